@@ -186,7 +186,7 @@ export type Refusal =
   /** Plain-text error (http-api §1.4) without the final newline. Only the 500 of §5.2 has `servedBy`. */
   | {
       readonly type: "text";
-      readonly status: 400 | 401 | 408 | 500 | 503;
+      readonly status: 400 | 401 | 404 | 408 | 409 | 500 | 503;
       readonly message: string;
       readonly servedBy?: string;
     }

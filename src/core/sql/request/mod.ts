@@ -11,6 +11,14 @@ export {
 } from "./batch.ts";
 export { bindParameters, notEnough } from "./binder.ts";
 export { type ParseMemory, parseBody, parseRequests, refusedBody } from "./body-parser.ts";
+export {
+  type DatabaseLimits,
+  type DatabaseOrder,
+  type DatabaseOrderAnswer,
+  databaseNameFault,
+  type LimitChanges,
+  noSuchDatabase,
+} from "./database-order.ts";
 export { bindValues } from "./direct-binder.ts";
 export { disallowedPragma } from "./disallowed-pragma.ts";
 export { bindHrana } from "./hrana-binder.ts";

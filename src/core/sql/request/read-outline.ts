@@ -37,6 +37,7 @@ export function outlineOf(format: BodyFormat, body: Uint8Array<ArrayBuffer>): Re
     }
     case "batch":
     case "commit":
+    case "databases":
       return plainWrite;
     case "transaction":
       return { ...plainWrite, baton: decodeContinuation(body)?.baton ?? null };

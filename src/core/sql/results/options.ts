@@ -18,6 +18,10 @@ export interface StatementOptions {
   readonly dbTimeoutMs: number;
   /** Allows rows in protobuf within the JSON for libSQL's clients (`HranaProtobuf`). Other nodes and sessions ignore it. */
   readonly protobufRows?: boolean;
+  /** Name of the database. Absent: the first one. */
+  readonly database?: string;
+  /** True if the user may reach no other database, so that ATTACH is refused. */
+  readonly isConfined?: boolean;
 }
 
 /** Options of a request without a query string. */
@@ -42,9 +46,9 @@ export type StatementEndpoint = "execute" | "query" | "request" | "load";
  * Format of a request's body. `json`: an array of statements. `text`: one SQL text. `batch`: many JSON bodies
  * (`joinBatch`). `HranaFormat`: requests of libSQL's clients, which keep foreign keys; with the endpoint `execute` the node's
  * configuration decides. `commit`: the changes of an open transaction, as the session gives them. `transaction`: a `json` or
- * `text` body for an open transaction (`encodeContinuation`).
+ * `text` body for an open transaction (`encodeContinuation`). `databases`: a `DatabaseOrder`, for the endpoint `execute`.
  */
-export type BodyFormat = "json" | "text" | "batch" | HranaFormat | "commit" | "transaction";
+export type BodyFormat = "json" | "text" | "batch" | HranaFormat | "commit" | "transaction" | "databases";
 
 /**
  * Form of a libSQL client's request. `pipeline`: any requests on a stream. `cursor`: one batch, whose results are lines of

@@ -28,7 +28,7 @@ export type JsonResult = { readonly type: "json"; readonly body: Uint8Array<Arra
 export type RunResult =
   | JsonResult
   /** A plain-text error without the final newline. */
-  | { readonly type: "text"; readonly status: 400 | 500 | 503; readonly message: string }
+  | { readonly type: "text"; readonly status: 400 | 404 | 409 | 500 | 503; readonly message: string }
   /** No client waits for the result. The caller must undo the changes so far. */
   | { readonly type: "stopped" };
 

@@ -24,7 +24,17 @@ export interface PackedRequests {
  */
 const headLength = 9;
 const endpoints = ["execute", "query", "request", "load", "analyse", "check", "watch"] as const;
-const formats = ["json", "text", "batch", "pipeline", "cursor", "commit", "single", "transaction"] as const;
+const formats = [
+  "json",
+  "text",
+  "batch",
+  "pipeline",
+  "cursor",
+  "commit",
+  "single",
+  "transaction",
+  "databases",
+] as const;
 /** For longer bodies, transferring a buffer costs less than copying it. */
 const longBodyBytes = 64 * 1024;
 

@@ -1,0 +1,39 @@
+/** Limits of a named database. An absent one does not apply. */
+export interface DatabaseLimits {
+  /** Size beyond which a write fails with SQLITE_FULL. */
+  readonly bytesMax?: number;
+  /** Time limit for the SQL of one request. */
+  readonly timeoutMs?: number;
+  /** Part of the writer's time, above 0 and up to 1, that it gets while other databases have writes. */
+  readonly writerShare?: number;
+}
+
+/** Changes of limits. Null removes a limit, and an absent one stays. */
+export type LimitChanges = { readonly [Name in keyof DatabaseLimits]?: number | null };
+
+/**
+ * A change of the list of named databases: the body of a write in the format `databases`, as JSON. Its answer is a
+ * `DatabaseOrderAnswer`, or a text with the status 404 or 409.
+ */
+export type DatabaseOrder =
+  /** A copy shares the pages of `from`, and begins with its limits. */
+  | { readonly type: "create"; readonly name: string; readonly from?: string; readonly limits?: LimitChanges }
+  | { readonly type: "change"; readonly name: string; readonly newName?: string; readonly limits?: LimitChanges }
+  | { readonly type: "drop"; readonly name: string }
+  /** Frees or joins a piece of the pages that drops and copies have left. */
+  | { readonly type: "sweep" };
+
+export interface DatabaseOrderAnswer {
+  /** True while another `sweep` has work to do. */
+  readonly needsSweep: boolean;
+}
+
+const namePattern = /^[a-z0-9_-]{1,64}$/;
+
+/** Returns the reason why a text is no name of a database, or null if it is one. */
+export const databaseNameFault = (name: string): string | null =>
+  namePattern.test(name) ? null : "a database's name has 1 to 64 characters: a-z, 0-9, - and _";
+
+/** Returns the refusal of a request for an unknown database. */
+export const noSuchDatabase = (name: string) =>
+  ({ type: "text", status: 404, message: `no such database: ${name}` }) as const;
