@@ -266,8 +266,8 @@ const table: Readonly<Record<string, Room>> = {
   },
   cdc: { rooms: ["base", "ports", "sql/results", "storage/rows"], types: ["service"] },
   "api/http": {
-    rooms: ["base", "base/streams", "metrics"],
-    types: ["ports", "auth", "sql/results", "service"],
+    rooms: ["base", "base/streams", "metrics", "sql/results"],
+    types: ["ports", "auth", "service"],
     packages: ["hono"],
   },
   "api/hrana": {

@@ -4,11 +4,18 @@ import { basicHeader, readBasicHeader } from "./basic-header.ts";
 import { Credentials, type Recognition } from "./credentials.ts";
 import type { User } from "./credentials-file.ts";
 import type { PasswordChecks } from "./password-checks.ts";
-import { hasPermission, type Permission } from "./permission.ts";
-import { type TokenFault, type WebTokens, webTokenOf } from "./web-tokens.ts";
+import { hasPermission, isAboutData, type Permission } from "./permission.ts";
+import { claimsBinding, type TokenFault, type WebTokens, webTokenOf } from "./web-tokens.ts";
 
 /** `busy`: too many passwords wait to be checked. */
-export type Decision = "allow" | "deny" | "busy" | TokenFault;
+export type Denial = "deny" | "busy" | TokenFault;
+
+/** The decision for a user who has the permissions, but for one database only. Code that knows no databases takes it for a denial. */
+export interface Binding {
+  readonly database: string;
+}
+
+export type Decision = "allow" | Binding | Denial;
 
 /** The sender of a request. */
 export interface RequestOrigin {
@@ -61,16 +68,24 @@ export class CredentialStore {
     return new Credentials(users, key, this.#checks);
   }
 
-  /** Skips the check of credentials if the user `*` has the permissions. */
+  /** Skips the check of credentials if the user `*` has the permissions, unless the credentials choose the database. */
   readonly authorize: Authorizer = (origin, permissions) => {
     const { everyone } = this.#current;
     const missing = permissions.filter((permission) => !hasPermission(everyone, permission));
-    if (missing.length === 0) return "allow";
+    if (missing.length === 0 && !(this.#mayBeBound(origin) && permissions.some(isAboutData))) return "allow";
     return andThen(this.#recognize(origin), (recognition) => decide(recognition, missing));
   };
 
   readonly userOf: FindUser = (origin) =>
     andThen(this.#recognize(origin), (recognition) => (typeof recognition === "string" ? null : recognition.name));
+
+  #mayBeBound({ authorization }: RequestOrigin): boolean {
+    const { bound } = this.#current;
+    if (authorization === null || (bound.size === 0 && this.#tokens === null)) return false;
+    const token = this.#tokens === null ? null : webTokenOf(authorization);
+    if (token !== null) return claimsBinding(token, bound);
+    return bound.has(readBasicHeader(authorization)?.username ?? "");
+  }
 
   #recognize({ authorization, remoteAddress }: RequestOrigin): Recognition | Promise<Recognition> {
     const token = this.#tokens === null ? null : webTokenOf(authorization);
@@ -97,5 +112,7 @@ function decide(recognition: Recognition, needed: readonly Permission[]): Decisi
   if (recognition === "unknown") return "busy";
   if (recognition === "nobody") return "deny";
   if (typeof recognition === "string") return recognition;
-  return needed.every((permission) => hasPermission(recognition.permissions, permission)) ? "allow" : "deny";
+  const { permissions, database } = recognition;
+  if (!needed.every((permission) => hasPermission(permissions, permission))) return "deny";
+  return database === undefined ? "allow" : { database };
 }

@@ -1,4 +1,4 @@
-import { done, failed, type Outcome, parseJson } from "../base/mod.ts";
+import { databaseNameFault, done, failed, type Outcome, parseJson } from "../base/mod.ts";
 import { isPermission, type Permissions, permissionsOf } from "./permission.ts";
 
 /** One entry of the credentials file. */
@@ -6,6 +6,8 @@ export interface User {
   readonly name: string;
   readonly secret: { readonly type: "password" | "bcrypt"; readonly text: string };
   readonly permissions: Permissions;
+  /** The only database that the user reaches. Absent: all. */
+  readonly database?: string;
 }
 
 /** The content of a credentials file. */
@@ -15,7 +17,7 @@ export interface CredentialsFile {
   readonly warnings: readonly string[];
 }
 
-const keys = ["username", "password", "perms"];
+const keys = ["username", "password", "perms", "db"];
 
 /** Each step doubles the time of a check. It is 0.1 s with a cost of 10, and some seconds with this cost. */
 const bcryptCostMax = 15;
@@ -63,7 +65,14 @@ function parseUser(entry: unknown): Outcome<User> {
   if (typeof password !== "string") return failed('"password" is no string');
   if (!isTextList(permissions)) return failed('"perms" is no list of strings');
   const secret = parseSecret(password);
-  return secret.ok ? done({ name, secret: secret.value, permissions: permissionsOf(permissions) }) : secret;
+  if (!secret.ok) return secret;
+  const user = { name, secret: secret.value, permissions: permissionsOf(permissions) };
+  const database: unknown = members.get("db");
+  if (database === undefined) return done(user);
+  if (typeof database !== "string") return failed('"db" is no string');
+  if (name === "*") return failed('"*" stands for all users, so it can\'t have a "db"');
+  const fault = databaseNameFault(database);
+  return fault === null ? done({ ...user, database }) : failed(`"db": ${fault}`);
 }
 
 /** Returns what has no effect in a user's entry. */

@@ -7,7 +7,7 @@ import { hasPermission, type Permissions, permissionsOf } from "./permission.ts"
 import type { Claims, TokenFault } from "./web-tokens.ts";
 
 /** A recognised user. */
-export type Identity = Pick<User, "name" | "permissions">;
+export type Identity = Pick<User, "name" | "permissions" | "database">;
 
 /** `nobody`: wrong credentials; `unknown`: too many checks are waiting. */
 export type Recognition = Identity | TokenFault | "nobody" | "unknown";
@@ -26,6 +26,8 @@ const wrongDigestsMax = 1024;
  */
 export class Credentials {
   readonly everyone: Permissions;
+  /** Users who reach one database only, named as in `BasicCredentials`. */
+  readonly bound = new Set<string>();
   readonly #key: Uint8Array;
   readonly #checks: PasswordChecks;
   /** Without passwords: heap snapshots must not contain any. */
@@ -42,10 +44,10 @@ export class Credentials {
     this.#checks = checks;
     this.everyone = users.find(({ name }) => name === "*")?.permissions ?? nothing;
     for (const user of users) {
-      const { name, permissions, secret } = user;
-      const identity: Identity = { name, permissions };
-      this.#byName.set(name, identity);
-      const username = byteText(name);
+      const { secret, ...identity } = user;
+      this.#byName.set(user.name, identity);
+      const username = byteText(user.name);
+      if (user.database !== undefined) this.bound.add(username);
       if (username === "" || username.includes(":")) continue;
       if (secret.type === "bcrypt") this.#hashed.set(username, user);
       else this.#byDigest.set(this.#digest({ username, password: byteText(secret.text) }), identity);
@@ -53,9 +55,12 @@ export class Credentials {
   }
 
   /** Returns the user for whom a token was made. */
-  withClaims({ subject, mayWrite }: Claims): Identity | "nobody" {
-    const holder = subject === null ? tokenHolder : this.#byName.get(subject);
-    if (holder === undefined) return "nobody";
+  withClaims({ subject, mayWrite, database }: Claims): Identity | "nobody" {
+    const user = subject === null ? tokenHolder : this.#byName.get(subject);
+    if (user === undefined) return "nobody";
+    // A token narrows what its user may do, and never widens it.
+    if (database !== undefined && database !== (user.database ?? database)) return "nobody";
+    const holder = database === undefined ? user : { ...user, database };
     if (mayWrite) return holder;
     return { ...holder, permissions: hasPermission(holder.permissions, "query") ? onlyQuery : nothing };
   }

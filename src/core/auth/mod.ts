@@ -1,11 +1,18 @@
 /** auth: users, permissions, certificates. */
 export { basicHeader } from "./basic-header.ts";
 export { Certificates } from "./certificates.ts";
-export { type Authorizer, CredentialStore, type Decision, type FindUser } from "./credential-store.ts";
+export {
+  type Authorizer,
+  type Binding,
+  CredentialStore,
+  type Decision,
+  type Denial,
+  type FindUser,
+} from "./credential-store.ts";
 export { type CredentialsFile, parseCredentials, type User } from "./credentials-file.ts";
 export { type NodeCredentials, openCredentials } from "./node-credentials.ts";
 export { PasswordChecks } from "./password-checks.ts";
 export { type CheckPassword, type PasswordChecked, startPasswordProgram } from "./password-program.ts";
-export { clientPermissions, type Permission } from "./permission.ts";
+export { clientPermissions, isAboutData, type Permission } from "./permission.ts";
 export { readHttpTls, readNodeTls } from "./tls-files.ts";
 export { type TokenFault, webTokenOf } from "./web-tokens.ts";

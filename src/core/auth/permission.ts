@@ -18,6 +18,11 @@ const permissions = [...clientPermissions, "join", "join-read-only"] as const;
 /** The permissions that a user can have. */
 export type Permission = (typeof permissions)[number];
 
+const dataPermissions: readonly Permission[] = ["execute", "query", "backup", "load"];
+
+/** Returns whether a permission is about the content of a database. */
+export const isAboutData = (permission: Permission): boolean => dataPermissions.includes(permission);
+
 /** Another name for `join-read-only`. */
 const replicaName = "join-read-replica";
 

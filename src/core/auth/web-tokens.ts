@@ -1,4 +1,12 @@
-import { done, failed, isJsonObject, type JsonObject, type Outcome, parseJson } from "../base/mod.ts";
+import {
+  databaseNameFault,
+  done,
+  failed,
+  isJsonObject,
+  type JsonObject,
+  type Outcome,
+  parseJson,
+} from "../base/mod.ts";
 import { type ReadFiles, readNamedFile } from "../config/mod.ts";
 import type { Clock, VerifyEd25519 } from "../ports/mod.ts";
 import { bytesOf, byteText, textOfBytes } from "./basic-header.ts";
@@ -8,6 +16,8 @@ export interface Claims {
   /** Name of a user. Null: the token stands for itself. */
   readonly subject: string | null;
   readonly mayWrite: boolean;
+  /** The only database that the token reaches. Absent: those of its user. */
+  readonly database?: string;
 }
 
 /** `immature`: its time has not begun. */
@@ -41,6 +51,12 @@ export function readTokenKey(files: ReadFiles, path: string): Outcome<Uint8Array
 /** Returns the token in an `Authorization` header. Null: there is none. */
 export const webTokenOf = (header: string | null): string | null =>
   /^bearer ([\w-]+\.[\w-]+\.[\w-]*)$/i.exec(header ?? "")?.[1] ?? null;
+
+/** Returns whether a token, valid or not, has the claim `db`, or is made for one of these users (`byteText`). */
+export function claimsBinding(token: string, bound: ReadonlySet<string>): boolean {
+  const { db, sub } = decodeObject(token.split(".")[1] ?? "") ?? {};
+  return db !== undefined || (typeof sub === "string" && bound.has(byteText(sub)));
+}
 
 /** Checks JSON Web Tokens (RFC 7519) that are signed with Ed25519. */
 export class WebTokens {
@@ -91,7 +107,10 @@ function claimsOf(claims: JsonObject | null): TimedClaims | null {
   const { sub: subject = null, a: access = "rw", exp: until = Number.POSITIVE_INFINITY, nbf: from = 0 } = claims;
   if (subject !== null && (typeof subject !== "string" || subject === "")) return null;
   if (typeof until !== "number" || typeof from !== "number" || (access !== "rw" && access !== "ro")) return null;
-  return { subject, mayWrite: access === "rw", from, until };
+  const timed = { subject, mayWrite: access === "rw", from, until };
+  const { db: database } = claims;
+  if (database === undefined) return timed;
+  return typeof database === "string" && databaseNameFault(database) === null ? { ...timed, database } : null;
 }
 
 function decodeObject(base64: string): JsonObject | null {

@@ -17,6 +17,7 @@ export {
 export { build } from "./build-info.ts";
 export { createHasher, type Hasher } from "./checksum.ts";
 export { ConfigurationError } from "./configuration-error.ts";
+export { databaseNameFault } from "./database-name.ts";
 export { equalBytes } from "./equal-bytes.ts";
 export { expandEnv } from "./expand-env.ts";
 export { freeBytes } from "./free-bytes.ts";

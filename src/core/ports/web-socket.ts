@@ -5,6 +5,8 @@ export type WebSocketMessage = string | Uint8Array<ArrayBuffer>;
 
 /** A client's WebSocket, as the app sees it. */
 export interface WebSocketPeer {
+  /** The URL of the client's request, absolute. */
+  readonly url: string;
   readonly remoteAddress: string;
   /** Empty: none. */
   readonly subprotocol: string;

@@ -1,6 +1,6 @@
 import type { LogIndex } from "../base/mod.ts";
 import type { ConnectionInfo } from "../ports/mod.ts";
-import type { BodyFormat, StatementEndpoint, StatementOptions } from "../sql/results/mod.ts";
+import type { BodyFormat, DatabaseChoice, StatementEndpoint, StatementOptions } from "../sql/results/mod.ts";
 import type { DirectWrite } from "../storage/writer/mod.ts";
 import type { PlainObject } from "./plain-value.ts";
 
@@ -83,7 +83,7 @@ export interface StatementCall {
 }
 
 /** Request to `/db/execute?queue` (http-api §12). The body is JSON, owned as in `StatementCall`. */
-export interface QueueCall {
+export interface QueueCall extends DatabaseChoice {
   readonly body: Uint8Array<ArrayBuffer>;
   readonly wait: boolean;
   /** Accepts the write even if there is no leader. */
@@ -93,7 +93,7 @@ export interface QueueCall {
 }
 
 /** Request to `/db/sql` (http-api §13.4). The body is owned as in `StatementCall`. */
-export interface AnalyseCall {
+export interface AnalyseCall extends DatabaseChoice {
   readonly format: "json" | "text";
   readonly body: Uint8Array<ArrayBuffer>;
   readonly pretty: boolean;

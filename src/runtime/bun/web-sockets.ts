@@ -5,6 +5,7 @@ const silenceSeconds = 60;
 
 /** The state that Bun keeps with a WebSocket. */
 export interface SocketData {
+  readonly url: string;
   readonly subprotocol: string;
   open: OpenWebSocket | null;
 }
@@ -19,6 +20,7 @@ export const socketHandler = (sockets: WebSockets): Bun.WebSocketHandler<SocketD
   backpressureLimit: 2 ** 32 - 1,
   open(socket) {
     socket.data.open = sockets.add({
+      url: socket.data.url,
       remoteAddress: socket.remoteAddress,
       subprotocol: socket.data.subprotocol,
       unsentBytes: () => socket.getBufferedAmount(),
@@ -35,6 +37,8 @@ export const socketHandler = (sockets: WebSockets): Bun.WebSocketHandler<SocketD
 export function upgrade(request: Request, server: Bun.Server<SocketData>, { app }: WebSockets): Response | undefined {
   const subprotocol = app.subprotocolFor(request.headers);
   const headers: Record<string, string> = subprotocol ? { "Sec-WebSocket-Protocol": subprotocol } : {};
-  if (subprotocol !== null && server.upgrade(request, { headers, data: { subprotocol, open: null } })) return undefined;
+  const { url } = request;
+  if (subprotocol !== null && server.upgrade(request, { headers, data: { url, subprotocol, open: null } }))
+    return undefined;
   return new Response(null, { status: 400 });
 }

@@ -11,6 +11,7 @@ export function upgrade(request: Request, remoteAddress: string, sockets: WebSoc
   const headers = new Headers(request.headers);
   if (subprotocol !== "") headers.set("sec-websocket-protocol", subprotocol);
   Object.defineProperty(request, "headers", { value: headers });
+  const { url } = request;
   let upgraded: Deno.WebSocketUpgrade;
   try {
     upgraded = Deno.upgradeWebSocket(request, {
@@ -25,6 +26,7 @@ export function upgrade(request: Request, remoteAddress: string, sockets: WebSoc
   let open: OpenWebSocket | null = null;
   socket.onopen = () => {
     open = sockets.add({
+      url,
       remoteAddress,
       subprotocol,
       unsentBytes: () => socket.bufferedAmount,

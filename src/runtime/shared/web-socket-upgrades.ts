@@ -7,6 +7,7 @@ const pingMs = 30_000;
 
 /** The slice of a request of `node:http` that is used. */
 export interface UpgradingRequest {
+  readonly url?: string | undefined;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
 }
 
@@ -74,7 +75,10 @@ export class WebSocketUpgrades {
     this.#server ??= this.#open();
     const server = await this.#server;
     const remoteAddress = socket.remoteAddress ?? "";
-    if (!socket.destroyed) server.handleUpgrade(request, socket, head, (opened) => this.#opened(opened, remoteAddress));
+    const { url: target = "/" } = request;
+    const url = target.startsWith("/") ? `http://localhost${target}` : target;
+    if (!socket.destroyed)
+      server.handleUpgrade(request, socket, head, (opened) => this.#opened(opened, url, remoteAddress));
   }
 
   async #open(): Promise<UpgradingServer> {
@@ -89,8 +93,9 @@ export class WebSocketUpgrades {
     });
   }
 
-  #opened(socket: LibrarySocket, remoteAddress: string): void {
+  #opened(socket: LibrarySocket, url: string, remoteAddress: string): void {
     const open = this.#sockets.add({
+      url,
       remoteAddress,
       subprotocol: socket.protocol,
       unsentBytes: () => socket.bufferedAmount,

@@ -2,6 +2,7 @@ import type { Timers, WebSocketApp, WebSocketListener, WebSocketMessage, WebSock
 
 /** The slice of a runtime's WebSocket that is used. */
 export interface WebSocketCalls {
+  readonly url: string;
   readonly remoteAddress: string;
   readonly subprotocol: string;
   unsentBytes(): number;
@@ -42,6 +43,10 @@ export class OpenWebSocket implements WebSocketPeer {
   /** Whether the server should wait with its end. */
   get isUnderWay(): boolean {
     return this.#isOpen || this.#awaitsFarewell;
+  }
+
+  get url(): string {
+    return this.#calls.url;
   }
 
   get remoteAddress(): string {

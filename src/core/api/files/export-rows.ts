@@ -1,4 +1,4 @@
-import { plainOptions } from "../../sql/results/mod.ts";
+import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
 import { FileFault } from "../../tabular/reading/mod.ts";
 import { csvLine, jsonObjects, type Row } from "../../tabular/writing/mod.ts";
 import { type Answer, contentTypes, type RouteContext, textError } from "../http/mod.ts";
@@ -15,7 +15,7 @@ function exactly(context: RouteContext): RouteContext {
   const { parameters } = context;
   const { query } = parameters.terms;
   const { qualifyColumns, rowsMax, dbTimeoutMs } = query.options;
-  const options = { ...plainOptions, exact: true, qualifyColumns, rowsMax, dbTimeoutMs };
+  const options = { ...plainOptions, ...choiceOf(query.options), exact: true, qualifyColumns, rowsMax, dbTimeoutMs };
   return { ...context, parameters: { ...parameters, terms: { ...parameters.terms, query: { ...query, options } } } };
 }
 

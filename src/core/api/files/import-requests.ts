@@ -1,5 +1,5 @@
 import { freeBytes, joinBytes, plainMessage } from "../../base/mod.ts";
-import { type BodyFormat, plainOptions } from "../../sql/results/mod.ts";
+import { type BodyFormat, choiceOf, plainOptions } from "../../sql/results/mod.ts";
 import { FileFault } from "../../tabular/reading/mod.ts";
 import { type Bytes, type RouteContext, refusalAnswer, textError } from "../http/mod.ts";
 import { type ImportBudget, ImportEnd } from "./import-budget.ts";
@@ -74,7 +74,8 @@ export class ImportRequests {
     const { authorization, remoteAddress } = own;
     const caller = isCleanup ? { authorization, remoteAddress, isClosed: () => false } : own;
     const { execute } = parameters.terms;
-    const options = { ...plainOptions, transaction: format === "json", dbTimeoutMs: execute.options.dbTimeoutMs };
+    const { dbTimeoutMs } = execute.options;
+    const options = { ...plainOptions, ...choiceOf(execute.options), transaction: format === "json", dbTimeoutMs };
     const terms = { ...execute, options, timeoutMs: this.#timeoutMs };
     const reply = await service.submit({ endpoint: "execute", format, body, terms }, caller);
     if (reply.type === "error") throw new ImportEnd(textError(500, reply.message));

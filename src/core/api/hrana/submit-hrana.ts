@@ -1,9 +1,17 @@
-import type { Permission } from "../../auth/mod.ts";
 import { done, failed, type Outcome } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import type { StatementReply } from "../../service/mod.ts";
 import type { HranaError, HranaFormat } from "../../sql/results/mod.ts";
-import { type Answer, authorize, type Bytes, type RouteContext, tokenFaults, useBody } from "../http/mod.ts";
+import {
+  type Answer,
+  admit,
+  type Bytes,
+  boundText,
+  type Parameters,
+  type RouteContext,
+  tokenFaults,
+  useBody,
+} from "../http/mod.ts";
 
 /** With a charset behind it, libSQL's clients would not read the body of an error. */
 const jsonHeaders = { "Content-Type": "application/json" } as const;
@@ -11,7 +19,14 @@ const linesHeaders = { "Content-Type": "text/plain; charset=utf-8" } as const;
 const retryHeaders = { ...jsonHeaders, "Retry-After": "1" } as const;
 
 /** Error codes by the status of an answer. */
-const codes = { 400: "INVALID_REQUEST", 401: "AUTH_BASIC_REJECTED", 503: "UNAVAILABLE", 500: "FAILED" } as const;
+const codes = {
+  400: "INVALID_REQUEST",
+  401: "AUTH_BASIC_REJECTED",
+  404: "NAMESPACE_DOESNT_EXIST",
+  409: "INVALID_REQUEST",
+  503: "UNAVAILABLE",
+  500: "FAILED",
+} as const;
 const retryLater: ReadonlySet<string> = new Set(["TRANSACTION_TIMEOUT", "TRANSACTION_BUSY"]);
 const decoder = new TextDecoder();
 
@@ -36,27 +51,33 @@ export async function submitHrana(
   const { config, bodyMemory } = context;
   const access = await accessOf(context);
   if (!access.ok) return access.error;
+  const { may, parameters } = access.value;
+  const own = parameters === context.parameters ? context : { ...context, parameters };
   return useBody(request, config.bodyBytesMax, bodyMemory, (body) => {
-    if (body.ok) return submit(format, body.value, access.value, context);
+    if (body.ok) return submit(format, body.value, may, own);
     if (body.error === "no-memory") return errorAnswer(503, "too many requests under way");
     if (body.error === "too-large") return errorAnswer(400, `the body is larger than ${config.bodyBytesMax} bytes`);
     return errorAnswer(400, "the body is incomplete");
   });
 }
 
+/** The rights of a caller, and the parameters with the database in which they hold. */
+interface Access {
+  readonly may: "read" | "write";
+  readonly parameters: Parameters;
+}
+
 /** Returns what the caller may do. The error is the answer to one who may not even read. */
-export async function accessOf({
-  caller,
-  config,
-}: Pick<HranaContext, "caller" | "config">): Promise<Outcome<"read" | "write", Answer>> {
-  const may = (...permissions: readonly Permission[]) => authorize(caller, permissions, config);
-  let decision = await may("query", "execute");
-  if (decision === "allow") return done("write");
-  if (decision === "deny") decision = await may("query");
-  if (decision === "allow") return done("read");
+export async function accessOf(context: HranaContext): Promise<Outcome<Access, Answer>> {
+  let entry = await admit(context, ["query", "execute"]);
+  if (entry.ok) return done({ may: "write", parameters: entry.value });
+  if (entry.error === "deny") entry = await admit(context, ["query"]);
+  if (entry.ok) return done({ may: "read", parameters: entry.value });
+  const decision = entry.error;
+  if (typeof decision === "object") return failed(errorAnswer(401, boundText(decision)));
   if (decision === "busy") return failed(errorAnswer(503, "too many passwords to check"));
   if (decision !== "deny") return failed(errorAnswer(401, tokenFaults[decision], `AUTH_JWT_${decision.toUpperCase()}`));
-  return failed(unauthorized(caller.authorization));
+  return failed(unauthorized(context.caller.authorization));
 }
 
 /** See `SubmitBody`. The body is JSON. `protobufRows`: see `StatementOptions`. */

@@ -8,7 +8,7 @@ import {
 } from "../../ports/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import { storeText } from "../../sql/request/mod.ts";
-import type { Api } from "../http/mod.ts";
+import type { Api, Parameters } from "../http/mod.ts";
 import { AnswerText } from "./answer-text.ts";
 import { HeldMemory } from "./held-memory.ts";
 import { MessageDecoder } from "./message-decoder.ts";
@@ -17,7 +17,7 @@ import { jsonToProtobuf } from "./protobuf-encoder.ts";
 import { serverMessage } from "./protobuf-schema.ts";
 import { errorText, type RunBody, type SocketReply, SocketStream } from "./socket-stream.ts";
 import { withStoredTexts } from "./stored-texts.ts";
-import { accessOf, type HranaContext, submitBody } from "./submit-hrana.ts";
+import { accessOf, errorAnswer, type HranaContext, submitBody } from "./submit-hrana.ts";
 import { hasRequest, versionOf } from "./versions.ts";
 
 /** The best one first. */
@@ -48,7 +48,14 @@ export const hranaWebSockets = (api: Api): WebSocketApp => ({
     const offered = headers.get("sec-websocket-protocol")?.split(/\s*,\s*/);
     return offered === undefined ? "" : (subprotocols.find((name) => offered.includes(name)) ?? null);
   },
-  connected: (peer) => new HranaWebSocket(api, peer),
+  connected(peer) {
+    const { parameters } = api.targets.read(peer.url);
+    // The URL's other parameters have no effect.
+    const database = parameters.ok ? parameters.value.database : null;
+    const own = api.targets.read(`http://localhost/${database === null ? "" : `?db=${database}`}`).parameters;
+    assert(own.ok, "the name was checked");
+    return new HranaWebSocket(api, peer, own.value, parameters.ok ? null : parameters.error);
+  },
 });
 
 /** A request that waits for its stream, or runs. */
@@ -70,6 +77,8 @@ interface OpenStream {
 class HranaWebSocket implements WebSocketListener {
   readonly #api: Api;
   readonly #peer: WebSocketPeer;
+  /** The reason why the client is refused at its `hello`, or null. */
+  readonly #urlFault: string | null;
   readonly #isProtobuf: boolean;
   readonly #decoder: MessageDecoder;
   readonly #version: number;
@@ -91,16 +100,14 @@ class HranaWebSocket implements WebSocketListener {
   #isClosed = false;
   #isLeaving = false;
 
-  constructor(api: Api, peer: WebSocketPeer) {
+  constructor(api: Api, peer: WebSocketPeer, parameters: Parameters, urlFault: string | null) {
+    this.#urlFault = urlFault;
     this.#api = api;
     this.#peer = peer;
     this.#isProtobuf = peer.subprotocol === "hrana3-protobuf";
     this.#decoder = new MessageDecoder(api, (json) => this.#read(json), this.#broken);
     this.#version = versionOf(peer.subprotocol);
-    const { service, config, targets } = api;
-    const { parameters } = targets.read("http://localhost/");
-    assert(parameters.ok, "no parameters are valid ones");
-    this.#context = { service, config, parameters: parameters.value };
+    this.#context = { service: api.service, config: api.config, parameters };
   }
 
   received(given: WebSocketMessage): void {
@@ -165,7 +172,7 @@ class HranaWebSocket implements WebSocketListener {
     const before = this.#greeted;
     const answer = async (): Promise<void> => {
       await before;
-      const access = await accessOf({ config: this.#api.config, caller: this.#caller() });
+      const access = await this.#accessOf({ ...this.#context, caller: this.#caller() });
       if (access.ok) {
         this.#send('{"type":"hello_ok"}');
         return;
@@ -267,11 +274,15 @@ class HranaWebSocket implements WebSocketListener {
   readonly #run: RunBody = async (format, body, always) => {
     const context = { ...this.#context, caller: this.#caller(always) };
     context.config.metrics.http.requests++;
-    const access = await accessOf(context);
-    return access.ok
-      ? submitBody(format, encoder.encode(JSON.stringify(body)), access.value, context, this.#isProtobuf)
-      : access.error;
+    const access = await this.#accessOf(context);
+    if (!access.ok) return access.error;
+    const { may, parameters } = access.value;
+    return submitBody(format, encoder.encode(JSON.stringify(body)), may, { ...context, parameters }, this.#isProtobuf);
   };
+
+  #accessOf(context: HranaContext): ReturnType<typeof accessOf> {
+    return this.#urlFault === null ? accessOf(context) : Promise.resolve(failed(errorAnswer(400, this.#urlFault)));
+  }
 
   #caller(always?: "always"): Caller {
     return {

@@ -1,8 +1,10 @@
-import type { Decision, Permission, TokenFault } from "../../auth/mod.ts";
-import { andThen } from "../../base/mod.ts";
+import type { Binding, Decision, Permission, TokenFault } from "../../auth/mod.ts";
+import { andThen, done, failed, type Outcome } from "../../base/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import { type Answer, textError } from "./answers.ts";
 import type { HttpConfig } from "./config.ts";
+import type { RouteContext } from "./context.ts";
+import { inDatabase, type Parameters } from "./parameters.ts";
 
 /** Checks the permissions of a request, and counts that as one check. */
 export function authorize(
@@ -15,11 +17,36 @@ export function authorize(
     return "allow";
   }
   return andThen(authorizer(caller, permissions), (decision) => {
-    if (decision === "allow") metrics.http.auth_ok++;
+    if (decision === "allow" || typeof decision === "object") metrics.http.auth_ok++;
     else metrics.http.auth_fail++;
     return decision;
   });
 }
+
+/** The parts of a `RouteContext` that decide whether, and in which database, a request runs. */
+type Asking = Pick<RouteContext, "caller" | "config" | "parameters">;
+
+/** The reason why a request may not run. A `Binding`: its user reaches only that database. */
+export type Refused = Exclude<Decision, "allow">;
+
+/** Checks the permissions of a request within a database. Returns its parameters: a bound user's name that user's database. */
+export function admit(
+  { caller, config, parameters }: Asking,
+  permissions: readonly Permission[],
+): Outcome<Parameters, Refused> | Promise<Outcome<Parameters, Refused>> {
+  return andThen(authorize(caller, permissions, config), (decision) => admitted(decision, parameters));
+}
+
+/** Does the same for a decision that was made. */
+export function admitted(decision: Decision, parameters: Parameters): Outcome<Parameters, Refused> {
+  if (decision === "allow") return done(parameters);
+  if (typeof decision === "string" || (parameters.database ?? decision.database) !== decision.database)
+    return failed(decision);
+  return done(inDatabase(parameters, decision.database, true));
+}
+
+export const boundText = ({ database }: Binding): string =>
+  `unauthorized: this user reaches only the database ${database}`;
 
 /** Messages for tokens that don't count. */
 export const tokenFaults: Readonly<Record<TokenFault, string>> = {
@@ -29,7 +56,8 @@ export const tokenFaults: Readonly<Record<TokenFault, string>> = {
 };
 
 /** Returns the answer to a caller who is not allowed to go on. */
-export function deniedAnswer(decision: Exclude<Decision, "allow">, permissions: readonly Permission[]): Answer {
+export function deniedAnswer(decision: Refused, permissions: readonly Permission[]): Answer {
+  if (typeof decision === "object") return textError(401, boundText(decision));
   if (decision === "busy") return textError(503, "too many passwords to check");
   if (decision !== "deny") return textError(401, tokenFaults[decision]);
   const needed = permissions.join(" and ");

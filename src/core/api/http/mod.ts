@@ -15,7 +15,7 @@ export {
   textError,
 } from "./answers.ts";
 export { type Api, createApi } from "./api.ts";
-export { authorize, deniedAnswer, tokenFaults } from "./authorize.ts";
+export { admit, admitted, authorize, boundText, deniedAnswer, tokenFaults } from "./authorize.ts";
 export {
   type BodyMemoryLimit,
   type Bytes,
@@ -42,7 +42,7 @@ export { compareByBytes, isObject, membersOf, writeJson, writeString } from "./j
 export { licenseText } from "./license-text.ts";
 export type { Logins } from "./logins.ts";
 export { nodeStruct } from "./node-report.ts";
-export { commaList } from "./parameters.ts";
+export { commaList, type Parameters } from "./parameters.ts";
 export { enqueueBody } from "./queued.ts";
 export { headersFor, standardHeadersOf } from "./standard-headers.ts";
 export { bodyFaultAnswer, bodyFormat, statementAnswer, submit, submitBody } from "./statements.ts";

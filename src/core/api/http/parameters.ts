@@ -1,4 +1,13 @@
-import { batonOf, done, failed, nearest, type Outcome, parseGoDuration, resultLimitMax } from "../../base/mod.ts";
+import {
+  batonOf,
+  databaseNameFault,
+  done,
+  failed,
+  nearest,
+  type Outcome,
+  parseGoDuration,
+  resultLimitMax,
+} from "../../base/mod.ts";
 import type { BackupFormat, ReadLevel, StatementTerms } from "../../service/mod.ts";
 import type { StatementEndpoint, StatementOptions } from "../../sql/results/mod.ts";
 import { parseQueryString } from "./query-string.ts";
@@ -10,6 +19,8 @@ export interface Parameters {
   /** Name of the open transaction to which the request belongs, with the request's number. Null without `tx`. */
   readonly baton: string | null;
   readonly compress: boolean;
+  /** Name of the request's database, which `terms` have too. Null: the first one. */
+  readonly database: string | null;
   readonly format: BackupFormat;
   readonly key: string;
   /** Mode in which a transaction begins. */
@@ -50,6 +61,7 @@ const knownNames = [
   ...durationNames,
   ...integerNames,
   ...limitNames,
+  "after",
   "associative",
   "blob_array",
   "bom",
@@ -57,15 +69,18 @@ const knownNames = [
   "bytes",
   "compress",
   "dates",
+  "db",
   "decimal",
   "encoding",
   "exact",
   "fmt",
   "freshness_strict",
+  "from",
   "header",
   "interval",
   "key",
   "level",
+  "limit",
   "mode",
   "noleader",
   "nonvoters",
@@ -73,6 +88,7 @@ const knownNames = [
   "norwrandom",
   "norwtime",
   "patch",
+  "prefix",
   "pretty",
   "q",
   "qualify_columns",
@@ -137,6 +153,9 @@ export function parseParameters(rawQuery: string): Outcome<Parameters> {
   if (level === null) return failed("level must be none, weak, linearizable, strong or auto");
   const baton = readBaton(values);
   if (!baton.ok) return baton;
+  const database = values.get("db");
+  const nameFault = database === undefined ? null : databaseNameFault(database);
+  if (nameFault !== null) return failed(nameFault);
 
   const timeoutMs = durationsMs.get("timeout") ?? timeoutMsDefault;
   const retries = integers.get("retries") ?? 0;
@@ -174,43 +193,54 @@ export function parseParameters(rawQuery: string): Outcome<Parameters> {
     redirect,
   };
   const queryLinearizableTimeoutMs = durationsMs.get("linearizable_timeout") ?? queryLinearizableTimeoutMsDefault;
-  return done(
-    Object.freeze({
-      terms: Object.freeze({
-        execute: Object.freeze({ ...shared, options: executeOptions }),
-        query: Object.freeze({
-          ...shared,
-          options: queryOptions,
-          // 0 means 1 s.
-          linearizableTimeoutMs:
-            queryLinearizableTimeoutMs === 0 ? linearizableTimeoutMsFallback : queryLinearizableTimeoutMs,
-        }),
-        request: Object.freeze({ ...shared, options: queryOptions }),
-        load: Object.freeze({ ...shared, options: loadOptions }),
+  const parameters: Parameters = Object.freeze({
+    terms: Object.freeze({
+      execute: Object.freeze({ ...shared, options: executeOptions }),
+      query: Object.freeze({
+        ...shared,
+        options: queryOptions,
+        // 0 means 1 s.
+        linearizableTimeoutMs:
+          queryLinearizableTimeoutMs === 0 ? linearizableTimeoutMsFallback : queryLinearizableTimeoutMs,
       }),
-      baton: baton.value,
-      compress: values.has("compress"),
-      format: backupFormat(values.get("fmt")),
-      key: values.get("key") ?? "",
-      mode: values.get("mode") ?? "deferred",
-      noleader: values.has("noleader"),
-      nonvoters: values.has("nonvoters"),
-      pretty,
-      q,
-      queue: values.has("queue"),
-      redirect,
-      retries,
-      rowFormat: rowFormats.find((format) => format === values.get("fmt")?.toLowerCase()) ?? null,
-      sync: values.has("sync"),
-      tables: Object.freeze(commaList(values.get("tables"))),
-      timeoutMs,
-      timings,
-      unknownNames: [...values.keys()].filter((name) => !knownNameSet.has(name)),
-      vacuum: values.has("vacuum"),
-      nodesAsArray: values.get("ver") === "2",
-      wait: values.has("wait"),
+      request: Object.freeze({ ...shared, options: queryOptions }),
+      load: Object.freeze({ ...shared, options: loadOptions }),
     }),
-  );
+    baton: baton.value,
+    compress: values.has("compress"),
+    database: null,
+    format: backupFormat(values.get("fmt")),
+    key: values.get("key") ?? "",
+    mode: values.get("mode") ?? "deferred",
+    noleader: values.has("noleader"),
+    nonvoters: values.has("nonvoters"),
+    pretty,
+    q,
+    queue: values.has("queue"),
+    redirect,
+    retries,
+    rowFormat: rowFormats.find((format) => format === values.get("fmt")?.toLowerCase()) ?? null,
+    sync: values.has("sync"),
+    tables: Object.freeze(commaList(values.get("tables"))),
+    timeoutMs,
+    timings,
+    unknownNames: [...values.keys()].filter((name) => !knownNameSet.has(name)),
+    vacuum: values.has("vacuum"),
+    nodesAsArray: values.get("ver") === "2",
+    wait: values.has("wait"),
+  });
+  return done(database === undefined ? parameters : inDatabase(parameters, database, false));
+}
+
+/** Returns the parameters of the same request in a named database. `isConfined`: see `StatementOptions`. */
+export function inDatabase(parameters: Parameters, database: string, isConfined: boolean): Parameters {
+  const named = (terms: StatementTerms): StatementTerms => ({
+    ...terms,
+    options: { ...terms.options, database, isConfined },
+  });
+  const { execute, query, request, load } = parameters.terms;
+  const terms = { execute: named(execute), query: named(query), request: named(request), load: named(load) };
+  return { ...parameters, database, terms };
 }
 
 /** Parameters that a statement of an open transaction can't have. */

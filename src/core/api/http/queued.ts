@@ -1,4 +1,5 @@
 import type { HttpRequest } from "../../ports/mod.ts";
+import { choiceOf } from "../../sql/results/mod.ts";
 import { type Answer, refusalAnswer } from "./answers.ts";
 import { type Bytes, useBody } from "./body.ts";
 import type { RouteContext } from "./context.ts";
@@ -17,7 +18,8 @@ export async function enqueueBody(request: HttpRequest, context: RouteContext): 
 async function enqueue(body: Bytes, startedMs: number, context: RouteContext): Promise<Answer> {
   const { service, config, parameters, caller } = context;
   const { wait, noleader, timeoutMs, timings, pretty } = parameters;
-  const reply = await service.enqueue({ body, wait, noleader, timeoutMs }, caller);
+  const choice = choiceOf(parameters.terms.execute.options);
+  const reply = await service.enqueue({ body, wait, noleader, timeoutMs, ...choice }, caller);
   const elapsedMs = timings ? config.clock.monotonicMs() - startedMs : null;
   switch (reply.type) {
     case "queued":

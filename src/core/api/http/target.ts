@@ -1,5 +1,5 @@
-import { failed, type Outcome } from "../../base/mod.ts";
-import { type Parameters, parseParameters } from "./parameters.ts";
+import { databaseNameFault, done, failed, type Outcome } from "../../base/mod.ts";
+import { inDatabase, type Parameters, parseParameters } from "./parameters.ts";
 import { percentDecode } from "./percent.ts";
 
 /** The parts of a request's URL. Frozen, and shared by all requests with the same URL. */
@@ -17,13 +17,39 @@ export interface Target {
 const cachedUrlLengthMax = 512;
 const cachedUrlsMax = 256;
 
-/**
- * Parses URLs and caches a few hundred short ones: clients send the same ones again and again. The cache has two
- * generations. So a flood of different URLs neither grows it nor empties it.
- */
-export class Targets {
+/** A few hundred short URLs. There are two generations, so a flood of different URLs neither grows the cache nor empties it. */
+class TargetCache {
   #young = new Map<string, Target>();
   #old = new Map<string, Target>();
+
+  get(url: string): Target | undefined {
+    const known = this.#young.get(url);
+    if (known !== undefined) return known;
+    const old = this.#old.get(url);
+    return old === undefined ? old : this.keep(url, old);
+  }
+
+  keep(url: string, target: Target): Target {
+    if (url.length > cachedUrlLengthMax) return target;
+    if (this.#young.size >= cachedUrlsMax) {
+      this.#old = this.#young;
+      this.#young = new Map();
+    }
+    this.#young.set(url, target);
+    return target;
+  }
+}
+
+/** A URL with the name of a database: all before the name, and the name. */
+const namedUrl = /^([^?#]*\?(?:[^#]*?&)??db=)([a-z0-9_-]{1,64})(?=&|$)/;
+/** Stands for any name in the cache. */
+const anyName = "-";
+
+/** Parses URLs and caches them: clients send the same ones again and again. */
+export class Targets {
+  readonly #plain = new TargetCache();
+  /** There may be a million names. So they have a cache of their own, and the rest of their URL is parsed once for all. */
+  readonly #named = new TargetCache();
   readonly #parsed: (target: Target) => void;
 
   /** `parsed` is called for each URL that is not in the cache. */
@@ -33,17 +59,18 @@ export class Targets {
 
   /** `url` is absolute, as `Request.url` is. */
   read(url: string): Target {
-    const known = this.#young.get(url);
-    if (known !== undefined) return known;
-    const target = this.#old.get(url) ?? this.#parse(url);
-    if (url.length <= cachedUrlLengthMax) {
-      if (this.#young.size >= cachedUrlsMax) {
-        this.#old = this.#young;
-        this.#young = new Map();
-      }
-      this.#young.set(url, target);
-    }
-    return target;
+    return this.#plain.get(url) ?? this.#named.get(url) ?? this.#readNew(url);
+  }
+
+  #readNew(url: string): Target {
+    const [start, head, name] = (url.includes("db=") ? namedUrl.exec(url) : null) ?? [];
+    if (start === undefined || head === undefined || name === undefined)
+      return (url.includes("/dev/") ? this.#named : this.#plain).keep(url, this.#parse(url));
+    const anyUrl = head + anyName + url.slice(start.length);
+    const any = this.#plain.get(anyUrl) ?? this.#plain.keep(anyUrl, this.#parse(anyUrl));
+    if (!any.parameters.ok || any.parameters.value.database !== anyName) return this.#parse(url);
+    const rawQuery = url.slice(url.indexOf("?") + 1).split("#", 1)[0] ?? "";
+    return this.#named.keep(url, { ...any, rawQuery, parameters: done(inDatabase(any.parameters.value, name, false)) });
   }
 
   #parse(url: string): Target {
@@ -63,11 +90,28 @@ function parseTarget(url: string): Target {
   const rawPath = pathStart < 0 ? "/" : url.slice(pathStart, pathEnd);
   const path = percentDecode(rawPath, false);
   if (!path.ok) return { path: "", rawQuery, route: rawPath, parameters: failed(`invalid URL escape "${path.error}"`) };
-  return { path: path.value, rawQuery, route: routedPath(path.value), parameters: parseParameters(rawQuery ?? "") };
+  const parameters = withNameIn(path.value, parseParameters(rawQuery ?? ""));
+  return { path: path.value, rawQuery, route: routedPath(path.value), parameters };
+}
+
+/**
+ * The path of a named database for libSQL's clients: `/dev/NAME/`, alone for a WebSocket. The clients replace all behind the last
+ * slash of their URL, so a URL without that slash loses the name.
+ */
+const namedPath =
+  /\/dev\/(?:(?:(.*)\/)?(?:v1\/(?:execute|batch)|v2\/pipeline|v3(?:-protobuf)?\/(?:pipeline|cursor))$|(?<=^\/dev\/)([^/]*)\/?$)/;
+
+function withNameIn(path: string, parameters: Outcome<Parameters>): Outcome<Parameters> {
+  const found = namedPath.exec(path);
+  if (found === null || !parameters.ok) return parameters;
+  const name = found[1] ?? found[2];
+  if (name === undefined) return failed("the URL of a named database ends with a slash: /dev/NAME/");
+  const fault = parameters.value.database === null ? databaseNameFault(name) : "db can't be used with /dev/NAME/";
+  return fault === null ? done(inDatabase(parameters.value, name, false)) : failed(fault);
 }
 
 const prefixes = /^\/(?:db\/(?:execute|query|request|backup|load|sql)|remove|status|nodes|readyz)/;
-/** Clients of libSQL append their paths to the path in their URL. That prefix is ignored. */
+/** Clients of libSQL append their paths to the path in their URL. That prefix is ignored, except `namedPath`. */
 const hrana = /^\/.+(\/(?:v1\/(?:execute|batch)|v2\/pipeline|v3(?:-protobuf)?\/(?:pipeline|cursor)))$/;
 const folders = /^\/(?:console|debug\/pprof)(?=[^/])/;
 

@@ -7,11 +7,15 @@ export const asksForEvents = (c: ApiContext): boolean =>
 
 /** Returns the terms that all requests for events have in common. */
 export function eventTermsOf(c: ApiContext, permission: Permission = "query"): EventsCall {
-  const { caller, config } = c.var;
+  const { caller, config, parameters } = c.var;
   return {
     format: c.req.header("Accept")?.includes("application/x-ndjson") === true ? "ndjson" : "sse",
     lastEventId: c.req.header("Last-Event-ID") || null,
-    isAllowed: async () => (await authorize(caller, [permission], config)) === "allow",
+    async isAllowed() {
+      const decision = await authorize(caller, [permission], config);
+      if (typeof decision === "string") return decision === "allow";
+      return permission === "query" && decision.database === parameters.database;
+    },
   };
 }
 

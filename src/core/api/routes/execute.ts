@@ -5,6 +5,7 @@ import type { ShortcutRoute } from "./route.ts";
 export const execute: ShortcutRoute = {
   counter: "executions",
   permissions: ["execute"],
+  isInDatabase: true,
   answer(request, context) {
     if (context.parameters.queue) return enqueueBody(request, context);
     return submitBody("execute", bodyFormat(request), request, context);

@@ -12,6 +12,7 @@ function answerAsJson(request: HttpRequest, context: RouteContext): Answer | Pro
 export const query: ShortcutRoute = {
   counter: "queries",
   permissions: ["query"],
+  isInDatabase: true,
   answer(request, context) {
     if (context.parameters.rowFormat === null) return answerAsJson(request, context);
     return import("../files/mod.ts").then(({ exportRows }) =>

@@ -5,5 +5,6 @@ import type { ShortcutRoute } from "./route.ts";
 export const request: ShortcutRoute = {
   counter: "requests",
   permissions: ["query", "execute"],
+  isInDatabase: true,
   answer: (request, context) => submitBody("request", "json", request, context),
 };

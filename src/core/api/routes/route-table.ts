@@ -29,6 +29,7 @@ import { begin, commit, rollback } from "./transaction.ts";
 import { watch } from "./watch.ts";
 
 const { json, text } = contentTypes;
+const isInDatabase = true;
 
 const readable = (route: Route): RouteTable[string] => ({ GET: route, HEAD: route });
 const getOrPost = (route: Route): RouteTable[string] => ({ GET: route, POST: route });
@@ -55,10 +56,10 @@ export const routeTable = ({ logins }: Api): RouteTable => ({
   "/db/transaction": { POST: { type: json, ...begin } },
   "/db/transaction/commit": { POST: { type: json, ...commit } },
   "/db/transaction/rollback": { POST: { type: json, ...rollback } },
-  "/db/sql": getOrPost({ type: json, counter: "sql_analyze", permissions: ["query"], handler: sql }),
-  "/db/import": { POST: { type: json, permissions: ["execute"], handler: importFile } },
-  "/db/tables": { GET: { type: json, permissions: ["query"], handler: tables } },
-  "/db/watch": { GET: { permissions: ["query"], handler: watch } },
+  "/db/sql": getOrPost({ type: json, counter: "sql_analyze", permissions: ["query"], isInDatabase, handler: sql }),
+  "/db/import": { POST: { type: json, permissions: ["execute"], isInDatabase, handler: importFile } },
+  "/db/tables": { GET: { type: json, permissions: ["query"], isInDatabase, handler: tables } },
+  "/db/watch": { GET: { permissions: ["query"], isInDatabase, handler: watch } },
   "/db/changes": { GET: { permissions: ["query"], handler: changes } },
 
   // Statements of libSQL's clients

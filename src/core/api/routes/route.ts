@@ -1,15 +1,19 @@
-import type { Permission } from "../../auth/mod.ts";
+import { type Decision, isAboutData, type Permission } from "../../auth/mod.ts";
+import { done, failed, type Outcome } from "../../base/mod.ts";
 import type { HttpCounter } from "../../metrics/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import {
   type Answer,
   type ApiContext,
   type ApiHandler,
+  admitted,
   authorize,
   type ContentType,
   deniedAnswer,
+  type Parameters,
   type RouteContext,
   send,
+  textError,
 } from "../http/mod.ts";
 
 interface Rules {
@@ -19,6 +23,24 @@ interface Rules {
   readonly counter?: HttpCounter;
   /** All of them are needed. Null: the route checks the caller itself, or is open. */
   readonly permissions: readonly Permission[] | null;
+  /** True if it works within the database that `parameters` name. Users who are bound to a database reach only such routes. */
+  readonly isInDatabase?: boolean;
+}
+
+/** Returns the parameters with which a route runs after a decision, or the refusal. */
+export function entryTo(
+  { permissions, isInDatabase = false }: Rules,
+  decision: Decision,
+  parameters: Parameters,
+): Outcome<Parameters, Answer> {
+  const needed = permissions ?? [];
+  if (isInDatabase) {
+    const entry = admitted(decision, parameters);
+    return entry.ok ? entry : failed(deniedAnswer(entry.error, needed));
+  }
+  if (decision !== "allow") return failed(deniedAnswer(decision, needed));
+  if (parameters.database === null || !needed.some(isAboutData)) return done(parameters);
+  return failed(textError(400, "db can't be used with this route"));
 }
 
 /** A route that works without Hono too: see `shortcut.ts`. */
@@ -39,7 +61,7 @@ export type Route = ShortcutRoute | HonoRoute;
  * stream for nobody.
  */
 export type RouteTable = Readonly<Record<string, Methods>>;
-type Methods = Readonly<Partial<Record<"GET" | "HEAD" | "POST" | "DELETE" | "*", Route>>>;
+type Methods = Readonly<Partial<Record<"GET" | "HEAD" | "POST" | "PATCH" | "DELETE" | "*", Route>>>;
 
 /** Returns the handler of a path. Other methods pass the rules of its first route, so they get a 401 before their 405. */
 export function handlerOf(methods: Methods): ApiHandler {
@@ -55,8 +77,9 @@ export function handlerOf(methods: Methods): ApiHandler {
     if (type !== undefined) c.header("Content-Type", type);
     if (counter !== undefined) config.metrics.http[counter]++;
     if (permissions !== null && !("isOpen" in route && route.isOpen?.(c))) {
-      const decision = await authorize(caller, permissions, config);
-      if (decision !== "allow") return send(c, deniedAnswer(decision, permissions));
+      const entry = entryTo(route, await authorize(caller, permissions, config), c.var.parameters);
+      if (!entry.ok) return send(c, entry.error);
+      c.set("parameters", entry.value);
     }
     if (own === undefined) return c.body(null, 405, allowed);
     return "answer" in own ? send(c, await own.answer(c.req.raw, c.var)) : own.handler(c, next);

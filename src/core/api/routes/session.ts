@@ -1,4 +1,12 @@
-import { type Authorizer, basicHeader, clientPermissions, type Decision, webTokenOf } from "../../auth/mod.ts";
+import {
+  type Authorizer,
+  type Binding,
+  basicHeader,
+  clientPermissions,
+  type Decision,
+  isAboutData,
+  webTokenOf,
+} from "../../auth/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
@@ -58,8 +66,9 @@ function authorizationIn(body: unknown): string | null {
 
 /** Decides whether a caller may use the console. Most tokens can't have the permission `ui`, so `query` is enough for them. */
 async function admit(authorizer: Authorizer, origin: Parameters<Authorizer>[0]): Promise<Decision> {
-  const decision = await authorizer(origin, ["ui"]);
-  return decision === "deny" && webTokenOf(origin.authorization) !== null ? authorizer(origin, ["query"]) : decision;
+  let decision = await authorizer(origin, ["ui"]);
+  if (decision === "deny" && webTokenOf(origin.authorization) !== null) decision = await authorizer(origin, ["query"]);
+  return typeof decision === "object" ? "allow" : decision;
 }
 
 async function describe(c: ApiContext, authorization: string | null): Promise<Response> {
@@ -72,13 +81,18 @@ async function describe(c: ApiContext, authorization: string | null): Promise<Re
   if (decision !== "allow") return c.json({ login: "needed", methods }, 200, notStored);
   const user = await config.userOf(origin);
   const permissions: string[] = [];
-  for (const permission of clientPermissions)
-    if (((await authorizer?.(origin, [permission])) ?? "allow") === "allow") permissions.push(permission);
+  let binding: Binding | null = null;
+  for (const permission of clientPermissions) {
+    const own = (await authorizer?.(origin, [permission])) ?? "allow";
+    if (typeof own === "object") binding = own;
+    if (own === "allow" || (typeof own === "object" && isAboutData(permission))) permissions.push(permission);
+  }
   const about = {
     login: user === null ? "none" : "done",
     methods,
     user: user || null,
     permissions,
+    ...binding,
     version: config.versionHeader,
   };
   const node = {

@@ -5,14 +5,13 @@ import {
   type Api,
   authorize,
   contentTypes,
-  deniedAnswer,
   headersFor,
   internalError,
   RequestCaller,
   standardHeadersOf,
   textError,
 } from "../http/mod.ts";
-import type { RouteTable, ShortcutRoute } from "./route.ts";
+import { entryTo, type RouteTable, type ShortcutRoute } from "./route.ts";
 
 /**
  * Answers the table's direct routes without Hono, by the same rules. Hono's context, middleware and headers cost 1.7 times
@@ -61,9 +60,11 @@ export function shortcutTo(
       const answer =
         permissions === null
           ? route.answer(request, context)
-          : andThen(authorize(caller, permissions, config), (decision) =>
-              decision === "allow" ? route.answer(request, context) : deniedAnswer(decision, permissions),
-            );
+          : andThen(authorize(caller, permissions, config), (decision) => {
+              if (decision === "allow" && route.isInDatabase === true) return route.answer(request, context);
+              const entry = entryTo(route, decision, context.parameters);
+              return entry.ok ? route.answer(request, { ...context, parameters: entry.value }) : entry.error;
+            });
       return answer instanceof Promise ? answer.then(finish, fail) : finish(answer);
     } catch (error) {
       return fail(error);

@@ -1,3 +1,4 @@
+import { choiceOf } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
@@ -25,6 +26,7 @@ async function analyse(c: ApiContext, format: "json" | "text", body: Bytes): Pro
   const { service, config, parameters, caller } = c.var;
   const { pretty, timings } = parameters;
   const startedMs = config.clock.monotonicMs();
-  const reply = await service.analyse({ format, body, pretty, timings }, caller);
+  const choice = choiceOf(parameters.terms.query.options);
+  const reply = await service.analyse({ format, body, pretty, timings, ...choice }, caller);
   return send(c, statementAnswer(reply, startedMs, c.var));
 }

@@ -1,6 +1,6 @@
 import type { StatementReply } from "../../service/mod.ts";
 import { quotedName, quotedText } from "../../sql/dump/mod.ts";
-import { plainOptions } from "../../sql/results/mod.ts";
+import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
 import { isInnerTable } from "../../sql/sqlite/mod.ts";
 import { type ApiHandler, type RouteContext, refuse, send, textError } from "../http/mod.ts";
 
@@ -82,7 +82,8 @@ async function read(
   dbTimeoutMs: number,
   { service, parameters, caller }: RouteContext,
 ): Promise<readonly Row[] | Refused> {
-  const terms = { ...parameters.terms.query, options: { ...plainOptions, dbTimeoutMs } };
+  const { query } = parameters.terms;
+  const terms = { ...query, options: { ...plainOptions, ...choiceOf(query.options), dbTimeoutMs } };
   const body = new TextEncoder().encode(sql);
   const reply = await service.submit({ endpoint: "query", format: "text", body, terms }, caller);
   if (reply.type !== "json" && reply.type !== "stream") return reply;

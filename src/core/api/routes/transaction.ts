@@ -1,7 +1,7 @@
 import { tokenOf } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import type { StatementEndpoint } from "../../sql/results/mod.ts";
-import { type Answer, authorize, deniedAnswer, type RouteContext, runVerb, textError } from "../http/mod.ts";
+import { type Answer, admit, deniedAnswer, type RouteContext, runVerb, textError } from "../http/mod.ts";
 import type { ShortcutRoute } from "./route.ts";
 
 const modes: ReadonlySet<string> = new Set(["deferred", "immediate", "concurrent", "readonly"]);
@@ -18,9 +18,9 @@ export const begin = ownRoute(async (_request, context) => {
   const mode = context.parameters.mode.toLowerCase();
   if (!modes.has(mode)) return textError(400, "mode must be deferred, immediate, concurrent or readonly");
   const endpoint = mode === "readonly" ? "query" : "execute";
-  const decision = await authorize(context.caller, [endpoint], context.config);
-  if (decision !== "allow") return deniedAnswer(decision, [endpoint]);
-  const begun = await runVerb(`BEGIN ${mode.toUpperCase()}`, null, endpoint, context);
+  const entry = await admit(context, [endpoint]);
+  if (!entry.ok) return deniedAnswer(entry.error, [endpoint]);
+  const begun = await runVerb(`BEGIN ${mode.toUpperCase()}`, null, endpoint, { ...context, parameters: entry.value });
   if (!begun.ok) return begun.error;
   return { status: 200, headers: noHeaders, body: JSON.stringify({ tx: tokenOf(begun.value ?? "") }) };
 });
@@ -30,13 +30,13 @@ const endRoute = (sql: "COMMIT" | "ROLLBACK"): ShortcutRoute =>
     const { baton } = context.parameters;
     if (baton === null) return textError(400, "the parameter tx is missing");
     let endpoint: StatementEndpoint & ("execute" | "query") = "execute";
-    let decision = await authorize(context.caller, [endpoint], context.config);
-    if (decision === "deny") {
+    let entry = await admit(context, [endpoint]);
+    if (!entry.ok && entry.error === "deny") {
       endpoint = "query";
-      decision = await authorize(context.caller, [endpoint], context.config);
+      entry = await admit(context, [endpoint]);
     }
-    if (decision !== "allow") return deniedAnswer(decision, [endpoint]);
-    const ended = await runVerb(sql, baton, endpoint, context);
+    if (!entry.ok) return deniedAnswer(entry.error, [endpoint]);
+    const ended = await runVerb(sql, baton, endpoint, { ...context, parameters: entry.value });
     return ended.ok ? { status: 200, headers: noHeaders, body: "{}" } : ended.error;
   });
 

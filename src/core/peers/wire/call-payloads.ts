@@ -1,5 +1,5 @@
-import { type Outcome, resultLimitMax } from "../../base/mod.ts";
-import type { BodyFormat, StatementOptions } from "../../sql/results/mod.ts";
+import { databaseNameFault, type Outcome, resultLimitMax } from "../../base/mod.ts";
+import type { BodyFormat, DatabaseChoice, StatementOptions } from "../../sql/results/mod.ts";
 import type { PageRequest } from "../../storage/pages/mod.ts";
 import type { RowPosition } from "../../storage/rows/mod.ts";
 import type {
@@ -27,14 +27,27 @@ const nothing: Codec<Nothing> = { write: () => [], read: () => ({}) };
 
 function statementsCodec(formats: readonly [BodyFormat, ...BodyFormat[]]): Codec<CallArguments["statements"]> {
   return {
-    write: ({ endpoint, format, terms, write }) => [endpoint, format, ...writeTerms(terms), writeToken(write)],
-    read: (reader) => ({
-      endpoint: reader.oneOf(["execute", "query", "request", "load"]),
-      format: reader.oneOf(formats),
-      terms: readTerms(reader),
-      write: readToken(reader),
-    }),
+    write: ({ endpoint, format, terms, write }) => {
+      const fields = [endpoint, format, ...writeTerms(terms), writeToken(write)];
+      const { database, isConfined = false } = terms.options;
+      // Older nodes refuse further fields.
+      return database === undefined ? fields : [...fields, database, isConfined];
+    },
+    read(reader) {
+      const endpoint = reader.oneOf(["execute", "query", "request", "load"]);
+      const format = reader.oneOf(formats);
+      const terms = readTerms(reader);
+      const write = readToken(reader);
+      if (reader.isAtEnd) return { endpoint, format, terms, write };
+      return { endpoint, format, terms: { ...terms, options: { ...terms.options, ...readChoice(reader) } }, write };
+    },
   };
+}
+
+function readChoice(reader: HeadReader): DatabaseChoice {
+  const database = reader.text();
+  if (databaseNameFault(database) !== null) reader.reject("no database's name");
+  return { database, isConfined: reader.flag() };
 }
 
 const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
@@ -65,6 +78,7 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
   "read-index": { write: ({ term }) => [term], read: (reader) => ({ term: reader.term() }) },
   statements: statementsCodec(["json", "text", "batch"]),
   pipeline: statementsCodec(["pipeline", "cursor", "single", "transaction"]),
+  databases: statementsCodec(["json", "text", "batch", "pipeline", "cursor", "single", "transaction", "databases"]),
   backup: {
     write: ({ format, vacuum, tables, noleader }) => [format, vacuum, tables, noleader],
     read: (reader) => ({
@@ -166,6 +180,7 @@ const valueCodecs: { readonly [N in CallName]: Codec<CallValues[N]> } = {
   "read-index": { write: ({ index }) => [index], read: (reader) => ({ index: reader.orNull(() => reader.index()) }) },
   statements: statementsValueCodec,
   pipeline: statementsValueCodec,
+  databases: statementsValueCodec,
   backup: nothing,
   load: nothing,
   remove: nothing,
@@ -247,7 +262,7 @@ export function readError(reader: HeadReader): CallError {
   return error;
 }
 
-const statuses = [400, 401, 408, 500, 503] as const;
+const statuses = [400, 401, 404, 408, 409, 500, 503] as const;
 
 function readStatus(reader: HeadReader): (typeof statuses)[number] {
   const value = reader.natural();

@@ -73,7 +73,7 @@ export type StatementsValue =
   | { readonly type: "json"; readonly served: boolean; readonly statements: number }
   | {
       readonly type: "text";
-      readonly status: 400 | 401 | 408 | 500 | 503;
+      readonly status: 400 | 401 | 404 | 408 | 409 | 500 | 503;
       readonly message: string;
       readonly served: boolean;
     }
@@ -120,6 +120,8 @@ export interface CallArguments {
   };
   /** The same with requests of libSQL's clients, which older nodes don't know. */
   readonly pipeline: CallArguments["statements"];
+  /** The same in a named database, or a change of their list. Needs the ability of this name. */
+  readonly databases: CallArguments["statements"];
   /** The answer has the backup as its body. */
   readonly backup: {
     readonly format: "binary" | "delete" | "sql";
@@ -164,6 +166,7 @@ export interface CallValues {
   readonly "read-index": { readonly index: LogIndex | null };
   readonly statements: StatementsValue;
   readonly pipeline: StatementsValue;
+  readonly databases: StatementsValue;
   readonly backup: Nothing;
   readonly load: Nothing;
   readonly remove: Nothing;

@@ -38,6 +38,14 @@ interface ForwardedStatements {
 
 type SentStatements = Pick<ForwardedStatements, "call" | "write" | "isRepeated">;
 
+type StatementsName = "statements" | "pipeline" | "databases";
+
+/** Returns the call for a request. An older leader answers that it does not know the call, and runs nothing. */
+function callNameOf({ format, terms }: StatementCall): StatementsName {
+  if (format === "databases" || terms.options.database !== undefined) return "databases";
+  return isHrana(format) || format === "transaction" ? "pipeline" : "statements";
+}
+
 /** Runs statements on the leader, which may be this node. Linearizable reads run here, at an index from the leader (http-api §11). */
 export class StatementForwarder {
   readonly #client: LeaderClient;
@@ -218,13 +226,12 @@ export class StatementForwarder {
       isRepeatable: mayRepeat,
       signal,
     };
-    const answered = (result: CallResult<"statements" | "pipeline">): void => {
+    const answered = (result: CallResult<StatementsName>): void => {
       // It may have been a COMMIT. The next attempt gets its outcome.
       if (isRepeated && result.type === "unanswered") settle(result);
       else settle(write === null ? attemptOf(result, mapping, leader) : write.remoteAttempt(result, mapping, leader));
     };
-    const name = isHrana(format) || format === "transaction" ? "pipeline" : "statements";
-    this.#client.send(leader, name, args, options, answered);
+    this.#client.send(leader, callNameOf(call), args, options, answered);
   }
 
   /** Returns the index at which a read may run. Null if this node is no longer a member. */

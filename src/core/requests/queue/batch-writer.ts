@@ -2,12 +2,12 @@ import type { Metrics } from "../../metrics/mod.ts";
 import type { Logger } from "../../ports/mod.ts";
 import type { StatementCall, StatementReply } from "../../service/mod.ts";
 import { type BatchFaults, decodeFaults } from "../../sql/request/mod.ts";
-import { plainOptions } from "../../sql/results/mod.ts";
+import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
 import type { LeaderOutcome, LeaderWatch, StatementForwarder } from "../forwarding/mod.ts";
 import { ownTerms } from "../local/mod.ts";
 
 /** Queued writes that are sent as one request. */
-export interface Batch {
+export interface Batch extends DatabaseChoice {
   /** See `joinBatch`. */
   readonly body: Uint8Array<ArrayBuffer>;
   /** Whether each request is a transaction of its own. */
@@ -109,8 +109,9 @@ function reasonOf(reply: StatementReply): string {
   return reply.type === "json" ? new TextDecoder().decode(reply.body) : reply.type;
 }
 
-function callOf({ body, transaction }: Batch): StatementCall {
+function callOf(batch: Batch): StatementCall {
+  const { body, transaction } = batch;
   const limits = { linearizableTimeoutMs: 0, timeoutMs: attemptsMsMax, redirect: false };
-  const terms = { ...ownTerms("weak", { ...plainOptions, transaction }), ...limits };
+  const terms = { ...ownTerms("weak", { ...plainOptions, ...choiceOf(batch), transaction }), ...limits };
   return { endpoint: "execute", format: "batch", body, terms };
 }

@@ -4,11 +4,12 @@ import type { Metrics } from "../../metrics/mod.ts";
 import type { Clock, Logger, Timers } from "../../ports/mod.ts";
 import type { Caller, QueueReply } from "../../service/mod.ts";
 import { type BatchFaults, joinBatch } from "../../sql/request/mod.ts";
+import { choiceOf, type DatabaseChoice } from "../../sql/results/mod.ts";
 import { unknownOutcome } from "../local/mod.ts";
 import type { Batch, BatchEnd, BatchWriter } from "./batch-writer.ts";
 
 /** A write for the queue. Its body has been checked. */
-export interface QueuedWrite {
+export interface QueuedWrite extends DatabaseChoice {
   /** Empty for a client that only waits for earlier writes. */
   readonly body: Uint8Array<ArrayBuffer>;
   readonly statements: number;
@@ -50,7 +51,7 @@ const text = (status: 408 | 500 | 503, message: string): QueueReply => ({ type: 
 
 /**
  * Queue of writes on this node (http-api §12). Clients get a response at once, and the writes follow in order, one batch at a
- * time. Clients wait while the queue is full.
+ * time for each database. Clients wait while the queue is full.
  */
 export class QueuedWrites {
   readonly #batchRequestsMax: number;
@@ -222,25 +223,32 @@ export class QueuedWrites {
   async #writeBatches(writer: Pick<BatchWriter, "write">): Promise<void> {
     this.#isWriting = true;
     while (this.#isReady() && !this.#stop.signal.aborted) {
-      const taken = this.#takeBatch();
-      this.#finish(taken, await this.#send(writer, taken));
+      const taken = this.#take();
+      const batches = [...Map.groupBy(taken, ({ write }) => write.database).values()];
+      // Nobody gets an answer before all batches have ended: a client may wait for all earlier writes.
+      const ends = await Promise.all(batches.map(async (batch) => [batch, await this.#send(writer, batch)] as const));
+      for (const [batch, end] of ends) this.#finish(batch, end);
     }
     this.#isWriting = false;
     if (this.#items.length === 0) this.#onEmpty?.();
     this.#continue();
   }
 
-  /** Removes the next batch from the queue, and admits writes that wait for room. */
-  #takeBatch(): readonly QueueItem[] {
+  /** Removes the next writes from the queue, which make one batch for each database. Admits writes that wait for room. */
+  #take(): readonly QueueItem[] {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
     this.#isDue = false;
     let count = 0;
     let bytes = 0;
-    const authorization = this.#items[0]?.write.caller.authorization;
+    const firsts = new Map<string | undefined, QueuedWrite>();
     for (const { write } of this.#items) {
+      const first = firsts.get(write.database) ?? write;
+      if (first === write) firsts.set(write.database, write);
       // The leader checks one user's permissions for a whole batch.
-      if (count === this.#batchRequestsMax || write.caller.authorization !== authorization) break;
+      const isSameUser =
+        write.caller.authorization === first.caller.authorization && write.isConfined === first.isConfined;
+      if (count === this.#batchRequestsMax || !isSameUser) break;
       if (count > 0 && bytes + write.body.length > batchBytesMax) break;
       count++;
       bytes += write.body.length;
@@ -263,6 +271,7 @@ export class QueuedWrites {
     this.#metrics.queue.objects_tx += statements;
     const batch: Batch = {
       body: joinBatch(taken.map(({ write }) => write.body)),
+      ...choiceOf(taken[0]?.write ?? {}),
       transaction: this.#transaction,
       authorization: taken[0]?.write.caller.authorization ?? null,
       sequenceNumber: taken[taken.length - 1]?.sequenceNumber ?? 0n,
@@ -284,7 +293,7 @@ export class QueuedWrites {
     for (const [message, places] of faultsByText) for (const place of places) faults[place] = message;
     this.#logFaults(taken, faultsByText);
     for (const [place, { sequenceNumber, ended }] of taken.entries()) {
-      this.writtenNumber = sequenceNumber;
+      if (sequenceNumber > this.writtenNumber) this.writtenNumber = sequenceNumber;
       ended?.({ type: "queued", sequenceNumber, error: faults[place] ?? null });
     }
   }

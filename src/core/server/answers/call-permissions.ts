@@ -14,6 +14,7 @@ const needs: Needs = {
   "read-index": () => ["query"],
   statements: ({ endpoint }) => forStatements(endpoint),
   pipeline: ({ endpoint }) => forStatements(endpoint),
+  databases: ({ endpoint, format }) => (format === "databases" ? ["all"] : forStatements(endpoint)),
   backup: () => ["backup"],
   load: () => ["load"],
   remove: () => ["remove"],
@@ -39,3 +40,12 @@ function forStatements(endpoint: CallArguments["statements"]["endpoint"]): reado
 
 export const permissionsFor = <N extends CallName>(name: N, args: CallArguments[N]): readonly Permission[] =>
   needs[name](args);
+
+/** Returns whether a call stays within the one database that its user reaches. */
+export function staysIn(database: string, name: CallName, args: CallArguments[CallName]): boolean {
+  // An index tells nothing of any database.
+  if (name === "read-index") return true;
+  if (!("terms" in args)) return "database" in args && args.database === database;
+  const { options } = args.terms;
+  return args.format !== "databases" && options.database === database && options.isConfined === true;
+}

@@ -50,7 +50,7 @@ import type {
   WatchCall,
 } from "../../service/mod.ts";
 import { disallowedPragma, parseBody, refusedBody } from "../../sql/request/mod.ts";
-import { plainOptions } from "../../sql/results/mod.ts";
+import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
 import type { NodeProbes } from "./node-probes.ts";
 import type { StatusFacts, VacuumTimes } from "./status-report.ts";
@@ -121,15 +121,17 @@ export class ClientService implements Service {
     const services = this.#open;
     if (!call.noleader && !(await knowsLeader(services))) return { type: "no-leader" };
     const { body, wait, timeoutMs } = call;
+    const choice = choiceOf(call);
     if (wait && isBarrier(body))
-      return this.#facts.queue.add({ body: new Uint8Array(0), statements: 0, wait, timeoutMs, caller });
+      return this.#facts.queue.add({ body: new Uint8Array(0), statements: 0, wait, timeoutMs, caller, ...choice });
     const checked = await checkQueued(body, services, caller);
     if (typeof checked !== "number") return checked;
-    return this.#facts.queue.add({ body, statements: checked, wait, timeoutMs, caller });
+    return this.#facts.queue.add({ body, statements: checked, wait, timeoutMs, caller, ...choice });
   }
 
-  async analyse({ format, body, pretty, timings }: AnalyseCall, caller: Caller): Promise<StatementReply> {
-    const terms = ownTerms("none", { ...plainOptions, pretty, timings });
+  async analyse(call: AnalyseCall, caller: Caller): Promise<StatementReply> {
+    const { format, body, pretty, timings } = call;
+    const terms = ownTerms("none", { ...plainOptions, ...choiceOf(call), pretty, timings });
     const statements: StatementWork = { endpoint: "analyse", format, body, terms };
     const services = this.#open;
     if (services === null) return unopened(statements);

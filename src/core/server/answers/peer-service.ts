@@ -21,7 +21,7 @@ import {
 } from "../../requests/local/mod.ts";
 import type { BackupReply, Caller } from "../../service/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
-import { permissionsFor } from "./call-permissions.ts";
+import { permissionsFor, staysIn } from "./call-permissions.ts";
 import { heartbeatOf } from "./heartbeat-call.ts";
 import { ownMeta } from "./node-probes.ts";
 
@@ -70,6 +70,7 @@ export class PeerService {
       "read-index": (call) => this.#readIndex(call),
       statements: (call) => this.#statements(call),
       pipeline: (call) => this.#statements(call),
+      databases: (call) => this.#statements(call),
       backup: (call) => this.#backup(call),
       load: (call) => this.#load(call),
       remove: (call) => this.#remove(call),
@@ -90,8 +91,9 @@ export class PeerService {
   #judged<N extends CallName>(decision: Decision, name: N, call: IncomingCall<N>): Promise<OutgoingAnswer<N>> {
     if (decision === "busy")
       return Promise.resolve(failed({ type: "refused", message: "too many passwords to check" }));
-    if (decision !== "allow") return Promise.resolve(failed({ type: "unauthorized" }));
-    const isWrite = name === "statements" || name === "pipeline" || name === "load";
+    const isAllowed = typeof decision === "string" ? decision === "allow" : staysIn(decision.database, name, call.args);
+    if (!isAllowed) return Promise.resolve(failed({ type: "unauthorized" }));
+    const isWrite = name === "statements" || name === "pipeline" || name === "databases" || name === "load";
     if ((!needsNoStore.has(name) && !this.#options.host.isOpen) || (isWrite && this.#options.isRestoring()))
       return Promise.resolve(failed({ type: "not-open" }));
     const answer: Answers[N] = this.#answers[name];
@@ -139,7 +141,9 @@ export class PeerService {
     }
   }
 
-  async #statements(call: IncomingCall<"statements" | "pipeline">): Promise<OutgoingAnswer<"statements">> {
+  async #statements(
+    call: IncomingCall<"statements" | "pipeline" | "databases">,
+  ): Promise<OutgoingAnswer<"statements">> {
     const { endpoint, format, terms, write } = call.args;
     const { cluster } = this.#options.host.metrics;
     if (endpoint === "query") cluster.num_query_req++;

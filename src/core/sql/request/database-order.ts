@@ -28,12 +28,6 @@ export interface DatabaseOrderAnswer {
   readonly needsSweep: boolean;
 }
 
-const namePattern = /^[a-z0-9_-]{1,64}$/;
-
-/** Returns the reason why a text is no name of a database, or null if it is one. */
-export const databaseNameFault = (name: string): string | null =>
-  namePattern.test(name) ? null : "a database's name has 1 to 64 characters: a-z, 0-9, - and _";
-
 /** Returns the refusal of a request for an unknown database. */
 export const noSuchDatabase = (name: string) =>
   ({ type: "text", status: 404, message: `no such database: ${name}` }) as const;

@@ -15,7 +15,6 @@ export {
   type DatabaseLimits,
   type DatabaseOrder,
   type DatabaseOrderAnswer,
-  databaseNameFault,
   type LimitChanges,
   noSuchDatabase,
 } from "./database-order.ts";

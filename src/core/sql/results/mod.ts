@@ -21,6 +21,8 @@ export { jsonString } from "./json-string.ts";
 export { type DirectRow, ObjectSink } from "./object-sink.ts";
 export {
   type BodyFormat,
+  choiceOf,
+  type DatabaseChoice,
   type HranaFormat,
   isHrana,
   plainOptions,

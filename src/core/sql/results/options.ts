@@ -24,6 +24,13 @@ export interface StatementOptions {
   readonly isConfined?: boolean;
 }
 
+/** The options that say in which database a request runs. */
+export type DatabaseChoice = Pick<StatementOptions, "database" | "isConfined">;
+
+/** Returns them, for other options of the same request. */
+export const choiceOf = ({ database, isConfined = false }: DatabaseChoice): DatabaseChoice =>
+  database === undefined ? {} : { database, isConfined };
+
 /** Options of a request without a query string. */
 export const plainOptions: StatementOptions = Object.freeze({
   transaction: false,

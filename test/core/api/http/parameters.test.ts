@@ -149,6 +149,7 @@ describe("meaning", () => {
     expect(rest).toEqual({
       baton: null,
       compress: false,
+      database: null,
       format: "binary",
       key: "",
       mode: "deferred",

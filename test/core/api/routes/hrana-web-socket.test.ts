@@ -52,6 +52,7 @@ class Client {
     this.node = new FakeNode({ submit }, config);
     const unsentBytes = (): number => this.unsentBytes;
     this.#listener = this.node.app.webSockets.connected({
+      url: "http://here:4001/",
       remoteAddress: "127.0.0.1",
       subprotocol,
       get unsentBytes() {

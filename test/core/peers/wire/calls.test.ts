@@ -63,6 +63,12 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     write: { key: 2n ** 64n - 1n, sinceIndex: logIndex(9), term: 3, isRetry: true },
   },
   pipeline: { endpoint: "request", format: "cursor", terms, write: null },
+  databases: {
+    endpoint: "execute",
+    format: "json",
+    terms: { ...terms, options: { ...terms.options, database: "acme", isConfined: true } },
+    write: null,
+  },
   backup: { format: "sql", vacuum: true, tables: ["a", "ü"], noleader: false },
   load: {},
   abilities: {},
@@ -117,6 +123,10 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
     { type: "error", message: "why" },
   ],
   pipeline: [{ type: "json", served: false, statements: 0 }],
+  databases: [
+    { type: "text", status: 404, message: "no", served: false },
+    { type: "text", status: 409, message: "no", served: false },
+  ],
   backup: [{}],
   load: [{}],
   remove: [{}],
