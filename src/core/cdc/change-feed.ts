@@ -1,6 +1,6 @@
 import { joinBytes } from "../base/mod.ts";
 import type { ChangesCall, RowChanges, RowPosition } from "../service/mod.ts";
-import type { ChangedTable } from "../storage/rows/mod.ts";
+import type { ChangedTable, ResetReason } from "../storage/rows/mod.ts";
 import { ChangeReader, type ChangeSelection, CommitWriter } from "./commit-writer.ts";
 import { eventId } from "./event-id.ts";
 import { type EventFormat, encodeEvent } from "./event-text.ts";
@@ -22,15 +22,22 @@ export class FeedForm implements ChangeSelection {
   readonly format: EventFormat;
   /** Equal for clients that get the same bytes. */
   readonly key: string;
+  readonly #database: string | null;
   readonly #tables: ReadonlySet<string> | null;
 
-  constructor({ tables, rowIdsOnly, exact, format }: Omit<ChangesCall, "lastEventId" | "since" | "isAllowed">) {
+  constructor(call: Omit<ChangesCall, "lastEventId" | "since" | "isAllowed">) {
+    const { database = null, tables, rowIdsOnly, exact, format } = call;
     const names = tables?.map((name) => name.toLowerCase()).sort() ?? null;
     this.rowIdsOnly = rowIdsOnly;
     this.exact = exact;
     this.format = format;
-    this.key = JSON.stringify([names, rowIdsOnly, exact, format]);
+    this.key = JSON.stringify([database, names, rowIdsOnly, exact, format]);
+    this.#database = database;
     this.#tables = names && new Set(names);
+  }
+
+  hasDatabase(name: string | null): boolean {
+    return name === this.#database;
   }
 
   hasTable({ name, isInternal }: ChangedTable): boolean {
@@ -119,7 +126,7 @@ export class ChangeFeed {
   reset(
     place: RowPosition,
     { format }: FeedForm,
-    why: { readonly reason: "gap" | "load" | "cluster"; readonly oldest?: number },
+    why: { readonly reason: "gap" | "cluster" | ResetReason; readonly oldest?: number },
   ): Uint8Array<ArrayBuffer> {
     return this.#event(format, "reset", place, { index: place.index, ...why });
   }
@@ -156,12 +163,13 @@ export class ChangeFeed {
       switch (read.type) {
         case "rows": {
           const reader = read instanceof ChangeReader ? read : new ChangeReader(read, place.row);
-          const { json, next, hasMore } = this.#writer.write(reader, form, partLimits, place.isBegun);
+          const { json, next, hasMore, reset } = this.#writer.write(reader, form, partLimits, place.isBegun);
           readBytes += reader.piece.changes.length;
-          if (!reader.isAtEnd) this.#begin(next, reader);
+          if (!reader.isAtEnd && reset === undefined) this.#begin(next, reader);
           place = { ...next, isBegun: hasMore && (place.isBegun || json !== null) };
           const id = eventId(place, this.#node.clusterId);
           if (json !== null) add(encodeEvent(form.format, { type: "commit", id, data: json }));
+          if (reset !== undefined) add(this.reset(place, form, { reason: reset }));
           break;
         }
         case "loaded":

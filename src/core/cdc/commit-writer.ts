@@ -3,6 +3,8 @@ import type { RowPiece, RowPosition } from "../service/mod.ts";
 import { JsonOutput, jsonString } from "../sql/results/mod.ts";
 import {
   type ChangedTable,
+  type DatabaseReset,
+  type ResetReason,
   type RowChange,
   RowDecoder,
   type RowValue,
@@ -11,8 +13,10 @@ import {
 
 /** The changes that a receiver wants, and their form. */
 export interface ChangeSelection {
+  /** Null stands for the first database. */
+  hasDatabase(name: string | null): boolean;
   hasTable(table: ChangedTable): boolean;
-  /** Whether statements that change the schema are included. */
+  /** Whether statements that change the schema are included, and resets of a named database. */
   readonly hasSchema: boolean;
   /** Leaves out the values, except for the keys of tables without row IDs. */
   readonly rowIdsOnly: boolean;
@@ -33,6 +37,8 @@ export interface CommitPart {
   readonly next: RowPosition;
   /** Whether more of this commit follows. */
   readonly hasMore: boolean;
+  /** Present if the commit has replaced the receiver's database. The rest of the commit is skipped then. */
+  readonly reset?: ResetReason;
 }
 
 const encoder = new TextEncoder();
@@ -57,6 +63,11 @@ export class ChangeReader {
     return this.#row;
   }
 
+  /** See `RowDecoder`. */
+  get database(): string | null {
+    return this.#changes.database;
+  }
+
   get isAtEnd(): boolean {
     return this.#changes.isAtEnd;
   }
@@ -67,7 +78,7 @@ export class ChangeReader {
   }
 
   /** Returns null at the end. Throws if the bytes are damaged: they were checked on their way. */
-  next(): RowChange | SchemaChange | null {
+  next(): RowChange | SchemaChange | DatabaseReset | null {
     const change = this.#changes.next();
     if (this.#changes.fault !== null) throw new Error(`entry ${this.piece.index}: ${this.#changes.fault}`);
     if (change !== null) this.#row++;
@@ -99,9 +110,11 @@ export class CommitWriter {
     while (events < limits.rowsMax && output.length < limits.bytesMax) {
       const change = reader.next();
       if (change === null) break;
-      if (change.type === "sql" ? !selection.hasSchema : !selection.hasTable(change.table)) continue;
+      if (!selection.hasDatabase(reader.database)) continue;
+      if ("table" in change ? !selection.hasTable(change.table) : !selection.hasSchema) continue;
+      if (change.type === "reset") return { json: null, next: { index, row: 0 }, hasMore: false, reset: change.reason };
       events++;
-      this.#event(change, selection);
+      this.#event(change, reader.database, selection);
     }
     output.close("]");
     const hasMore = !isLast || !reader.isAtEnd;
@@ -118,10 +131,14 @@ export class CommitWriter {
     return { json: isWanted ? output.take() : null, next: reader.place, hasMore };
   }
 
-  #event(change: RowChange | SchemaChange, selection: ChangeSelection): void {
+  #event(change: RowChange | SchemaChange, database: string | null, selection: ChangeSelection): void {
     const output = this.#output;
     output.item();
     output.open("{");
+    if (database !== null) {
+      output.member("database");
+      output.text(database);
+    }
     output.member("op");
     if (change.type === "sql") {
       output.ascii('"SCHEMA"');

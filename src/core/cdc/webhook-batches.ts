@@ -52,6 +52,7 @@ export class WebhookBatches {
     this.#ports = ports;
     this.#plan = plan;
     this.#selection = {
+      hasDatabase: () => true,
       hasTable: ({ name, isInternal }: ChangedTable) => (tables === null ? !isInternal : tables.test(name)),
       hasSchema: false,
       rowIdsOnly,

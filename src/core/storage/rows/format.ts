@@ -8,17 +8,24 @@
  * |---|---|
  * | `table` | n number, flags, text name, n columns; for each: flags, n position in the key or 0, text name |
  * | `sql` | text |
+ * | `database` | text name; empty for the first database |
+ * | `reset` | one byte: the place of its reason in `resetReasons` |
  * | `insert`, `delete` | n table, z row ID, values of all columns but virtual ones |
  * | `update` | n table, z old row ID, z new row ID, old values, new values |
  *
  * Tables without row IDs have none here. A table is described before its first change, and again after a change of the
- * schema. The newest description of a number counts.
+ * schema. The newest description of a number counts. Changes belong to the first database, until a record `database` names
+ * another. That record and `reset` occur only in clusters whose members all have the ability `databases`.
  */
 export const rowsFormat = 1;
 
 /** First byte of a record. Changes of rows have SQLite's numbers of the operations. */
-export const RecordKind = { table: 1, sql: 2, delete: 9, insert: 18, update: 23 } as const;
+export const RecordKind = { table: 1, sql: 2, database: 3, reset: 4, delete: 9, insert: 18, update: 23 } as const;
 export type RecordKind = (typeof RecordKind)[keyof typeof RecordKind];
+
+/** Ways in which all content of a named database changes at once. A rename drops one name and creates another. */
+export const resetReasons = ["load", "created", "dropped"] as const;
+export type ResetReason = (typeof resetReasons)[number];
 
 /**
  * First byte of a value. `z` follows an integer, 8 bytes follow a real (little-endian), and `n` and that many bytes a

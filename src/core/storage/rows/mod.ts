@@ -11,7 +11,7 @@ export {
   type RowPosition,
 } from "./archived-piece.ts";
 export { type EntryRows, pieceBytesMax } from "./entry-rows.ts";
-export { type ChangedColumn, type ChangedTable, RecordKind } from "./format.ts";
+export { type ChangedColumn, type ChangedTable, RecordKind, type ResetReason } from "./format.ts";
 export { RowCutter } from "./row-cutter.ts";
-export { type RowChange, RowDecoder, type RowValue, type SchemaChange } from "./row-decoder.ts";
+export { type DatabaseReset, type RowChange, RowDecoder, type RowValue, type SchemaChange } from "./row-decoder.ts";
 export { RowEncoder } from "./row-encoder.ts";

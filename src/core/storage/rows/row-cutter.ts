@@ -22,13 +22,17 @@ interface KnownTable {
 
 const firstBytes = 4096;
 
-/** Cuts an entry's stream of changes (`rowsFormat`) between two changes. Each piece repeats the tables that it needs. */
+/** Cuts an entry's stream of changes (`rowsFormat`) between two changes. Each piece repeats its tables and database. */
 export class RowCutter {
   readonly #bytesMax: number;
   readonly #put: (piece: CutPiece) => void;
   readonly #tables = new Map<number, KnownTable>();
   /** Tables that the present piece describes. */
   readonly #described = new Set<number>();
+  /** The newest record `database`, or null. */
+  #database: Uint8Array | null = null;
+  /** The same, while the present piece lacks it. */
+  #untold: Uint8Array | null = null;
   /** Bytes from `#from` to `#end` are not cut yet. */
   #input = new Uint8Array(0);
   #from = 0;
@@ -90,8 +94,16 @@ export class RowCutter {
       this.#described.delete(number);
       return true;
     }
+    if (kind === RecordKind.database) {
+      scanner.skip(scanner.natural());
+      if (scanner.isCut) return false;
+      this.#database = this.#input.slice(from, scanner.at);
+      this.#untold = this.#database;
+      return true;
+    }
     let number: number | null = null;
     if (kind === RecordKind.sql) scanner.skip(scanner.natural());
+    else if (kind === RecordKind.reset) scanner.skip(1);
     else {
       assert(
         kind === RecordKind.insert || kind === RecordKind.delete || kind === RecordKind.update,
@@ -110,9 +122,11 @@ export class RowCutter {
   #add(number: number | null, record: Uint8Array): void {
     const described = (): Uint8Array | null =>
       number === null || this.#described.has(number) ? null : (this.#tables.get(number)?.description ?? null);
-    const bytes = record.length + (described()?.length ?? 0);
+    const bytes = record.length + (described()?.length ?? 0) + (this.#untold?.length ?? 0);
     if (this.#pieceBytes > 0 && this.#pieceBytes + bytes > this.#bytesMax) this.#putPiece(false);
     if (this.#pieceBytes === 0) this.#copy(Uint8Array.of(rowsFormat));
+    if (this.#untold !== null) this.#copy(this.#untold);
+    this.#untold = null;
     const description = described();
     if (description !== null && number !== null) {
       this.#copy(description);
@@ -138,6 +152,7 @@ export class RowCutter {
     this.#firstRow = this.#rows;
     this.#pieceBytes = 0;
     this.#described.clear();
+    this.#untold = this.#database;
   }
 }
 

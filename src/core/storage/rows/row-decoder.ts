@@ -3,6 +3,8 @@ import {
   type ChangedTable,
   ColumnFlag,
   RecordKind,
+  type ResetReason,
+  resetReasons,
   rowsFormat,
   TableFlag,
   ValueKind,
@@ -33,6 +35,12 @@ export interface SchemaChange {
   readonly text: Uint8Array;
 }
 
+/** A change of a whole named database, without rows. */
+export interface DatabaseReset {
+  readonly type: "reset";
+  readonly reason: ResetReason;
+}
+
 const nothing: RowValue = { type: "null" };
 const naturalBitsMax = 31;
 /** Zigzag encoding of an integer of 64 bits has at most 10 bytes. */
@@ -42,6 +50,8 @@ const zigzagBytesMax = 10;
 export class RowDecoder {
   /** Reason why `next` has returned null before the end. Null: there is none. */
   fault: string | null = null;
+  /** Name of the database of the change that `next` has returned. Null: the first one. */
+  database: string | null = null;
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   readonly #tables = new Map<number, ChangedTable>();
@@ -58,10 +68,11 @@ export class RowDecoder {
   }
 
   /** Returns the next change. Null: there is none, or the bytes are damaged. */
-  next(): RowChange | SchemaChange | null {
+  next(): RowChange | SchemaChange | DatabaseReset | null {
     while (this.fault === null && !this.isAtEnd) {
       const kind = this.#byte();
       if (kind === RecordKind.table) this.#table();
+      else if (kind === RecordKind.database) this.database = this.#name() || null;
       else {
         const change = this.#change(kind);
         return this.fault === null ? change : null;
@@ -70,7 +81,11 @@ export class RowDecoder {
     return null;
   }
 
-  #change(kind: number): RowChange | SchemaChange | null {
+  #change(kind: number): RowChange | SchemaChange | DatabaseReset | null {
+    if (kind === RecordKind.reset) {
+      const reason = resetReasons[this.#byte()];
+      return reason === undefined ? this.#fail("a reset has an unknown reason") : { type: "reset", reason };
+    }
     if (kind === RecordKind.sql) return { type: "sql", text: this.#string() };
     if (kind !== RecordKind.insert && kind !== RecordKind.update && kind !== RecordKind.delete)
       return this.#fail(`there is no record ${kind}`);

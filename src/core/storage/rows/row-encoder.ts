@@ -1,4 +1,4 @@
-import { type ChangedTable, ColumnFlag, RecordKind, rowsFormat, TableFlag, ValueKind } from "./format.ts";
+import { type ChangedTable, ColumnFlag, RecordKind, type ResetReason, resetReasons, rowsFormat, TableFlag, ValueKind } from "./format.ts";
 
 const firstBytes = 16 * 1024;
 /** Longer texts and blobs are copied by the runtime, which costs more for short ones. */
@@ -71,6 +71,17 @@ export class RowEncoder {
   sql(text: string): void {
     this.#byte(RecordKind.sql);
     this.#string(text);
+  }
+
+  /** Names the database of the following changes. Null: the first one. */
+  database(name: string | null): void {
+    this.#byte(RecordKind.database);
+    this.#string(name ?? "");
+  }
+
+  reset(reason: ResetReason): void {
+    this.#byte(RecordKind.reset);
+    this.#byte(resetReasons.indexOf(reason));
   }
 
   /** Begins a changed row. Its row IDs and values follow. */
