@@ -3,7 +3,7 @@ import type { TransactionLimits } from "../../config/mod.ts";
 import type { ConnectionInfo, Timers } from "../../ports/mod.ts";
 import type { StatementReply } from "../../service/mod.ts";
 import type { SessionStep } from "../../sql/executor/mod.ts";
-import { outlineOf } from "../../sql/request/mod.ts";
+import { noSuchDatabase, outlineOf } from "../../sql/request/mod.ts";
 import { changedError, type HranaError, hranaFailure } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
 import type { ReaderSession } from "../../storage/threads/mod.ts";
@@ -29,7 +29,16 @@ export const notKept = failure(
 const lockTimeout = failure("SQLite error: database is locked", "SQLITE_BUSY");
 
 /** A step after which the session goes on. */
-type SessionNeed = Exclude<SessionStep, { type: "done" | "refused" | "stopped" }>;
+type SessionNeed = Exclude<SessionStep, { type: "done" | "refused" | "missing" | "stopped" }>;
+
+const isNeed = (step: SessionStep): step is SessionNeed =>
+  step.type !== "done" && step.type !== "refused" && step.type !== "missing" && step.type !== "stopped";
+
+/** Write locks that a transaction has taken at once, or waits for. No names: that of the first database. */
+interface Locks {
+  readonly names: readonly string[];
+  unlock(): void;
+}
 
 /** Returns the reply to a request that failed as a whole. */
 export const failedReply = (error: HranaError): StatementReply => ({
@@ -44,6 +53,8 @@ export interface OpenTransactionParts {
   readonly host: RequestContext;
   readonly timers: Pick<Timers, "after">;
   readonly limits: TransactionLimits;
+  /** Null: the first database. */
+  readonly database: string | null;
   /** Commits what a session has written. Returns the error, or null. */
   commit(body: Uint8Array<ArrayBuffer>): Promise<HranaError | null>;
   /** Waits until this node has everything that was committed before. Returns the error, or null. */
@@ -83,8 +94,8 @@ export class OpenTransaction {
   readonly user: string | null;
   #task: EventTask | null = null;
   #stepped: (step: SessionStep) => void = () => undefined;
-  /** Gives the write lock back. Null: it has none. */
-  #unlock: (() => void) | null = null;
+  /** Its locks. A write after an ATTACH adds those of the attached databases. */
+  readonly #locks: Locks[] = [];
   /** Monotonic time since which it has the lock, or null. */
   #lockedMs: number | null = null;
   /** True from the end of its client's node until the next request. */
@@ -139,9 +150,10 @@ export class OpenTransaction {
   }
 
   /** Waits until no other transaction may write, `waitMsMax` at most. Returns the error, or null. */
-  acquireLock(waitMsMax = Number.POSITIVE_INFINITY): Promise<HranaError | null> {
+  acquireLock(waitMsMax = Number.POSITIVE_INFINITY, attached: readonly string[] = []): Promise<HranaError | null> {
     if (this.#isOver) return Promise.resolve(this.#error ?? expired);
     const { host, timers, limits } = this.#parts;
+    const names = this.#unlocked(attached);
     return new Promise((resolve) => {
       const cancelWait = timers.after(Math.min(waitMsMax, limits.waitMsMax), () => this.#lockRefused?.(lockTimeout));
       const settle = (error: HranaError | null): void => {
@@ -150,16 +162,39 @@ export class OpenTransaction {
         resolve(error);
       };
       this.#lockRefused = (error) => {
-        this.#release();
+        this.#releaseNewest();
         settle(error);
       };
-      this.#unlock = host.writeLock.acquire(() => {
-        this.#lockedMs = host.nowMs();
-        this.#watchLock(this.#lockMsLeft);
-        this.#watchNode();
+      const granted = (): void => {
+        if (this.#lockedMs === null) {
+          this.#lockedMs = host.nowMs();
+          this.#watchLock(this.#lockMsLeft);
+          this.#watchNode();
+        }
         settle(null);
-      });
+      };
+      if (names.length > 0 || !this.#hasLock)
+        this.#locks.push({ names, unlock: host.writeLock.acquire(granted, names) });
+      else {
+        this.#locks.push({ names, unlock: () => undefined });
+        granted();
+      }
     });
+  }
+
+  get #hasLock(): boolean {
+    return this.#locks.length > 0;
+  }
+
+  get #lockedNames(): readonly string[] {
+    return this.#locks.flatMap(({ names }) => names);
+  }
+
+  /** Returns the named databases whose lock it lacks, of its own and the attached ones. */
+  #unlocked(attached: readonly string[]): readonly string[] {
+    const { database } = this.#parts;
+    const locked = this.#lockedNames;
+    return database === null ? [] : [...new Set([database, ...attached])].filter((name) => !locked.includes(name));
   }
 
   /** Opens the session on the newest snapshot. Returns false if no thread can take it. */
@@ -199,10 +234,10 @@ export class OpenTransaction {
     const request = { endpoint: rules, format, body, options: terms.options, commitsOnce, ...batons } as const;
     const wasResting = this.#isWaking;
     this.#isWaking = false;
-    const [hasLock, { isCapturing }] = [this.#unlock !== null, host];
+    const [hasLock, { isCapturing }] = [this.#hasLock, host];
     const order = { type: "run", request, cancelToken: task.cancelToken, hasLock, isCapturing } as const;
     let step = await this.#next(() => session.order(order, wasResting));
-    while (step.type !== "done" && step.type !== "refused" && step.type !== "stopped") {
+    while (isNeed(step)) {
       const next = await this.#answerTo(step, caller);
       step = await this.#next(() => session.order(next, true));
     }
@@ -215,6 +250,10 @@ export class OpenTransaction {
     const wasCommitted = this.#isCommitted;
     this.#isCommitted = false;
     if (step.type === "stopped" || this.#error !== null) return this.#fail(expired);
+    if (step.type === "missing") {
+      this.#close(null);
+      return noSuchDatabase(this.#parts.database ?? "");
+    }
     const unknown = this.#unknown;
     this.#unknown = null;
     if (step.type === "refused") {
@@ -242,7 +281,7 @@ export class OpenTransaction {
   /** Rolls back. Later requests get the error. */
   abort(error: HranaError): void {
     // After a COMMIT the rest of a request may read, or wait for the lock again.
-    if (this.#isOver || this.#isCommitting || (this.#isCommitted && this.#unlock === null)) return;
+    if (this.#isOver || this.#isCommitting || (this.#isCommitted && !this.#hasLock)) return;
     const reason = this.#unknown ?? error;
     this.#error = reason;
     if (this.#task !== null) this.#parts.host.cancelTokens.stop(this.#task.cancelToken);
@@ -270,14 +309,16 @@ export class OpenTransaction {
     });
   }
 
-  async #commit(body: Uint8Array<ArrayBuffer> | null): Promise<HranaError | null> {
+  async #commit({ body, attached = [] }: Extract<SessionStep, { type: "commit" }>): Promise<HranaError | null> {
     if (body === null || this.#isOver) {
       this.hasCommitted = !this.#isOver;
       return this.#error;
     }
     this.#isCommitting = true;
-    // Without the lock, a COMMIT waits like an ordinary write.
-    const turn = this.#unlock === null ? await this.#parts.host.writeLock.turn() : null;
+    const { host, database } = this.#parts;
+    // Without the lock of the first database, a COMMIT waits like an ordinary write.
+    const names = this.#hasLock ? [] : this.#unlocked(attached);
+    const turn = this.#hasLock && database === null ? null : await host.writeLock.turn(names);
     const error = await this.#parts.commit(body);
     turn?.leave();
     this.#isCommitting = false;
@@ -291,17 +332,18 @@ export class OpenTransaction {
   /** Gives the session what it needs. */
   async #answerTo(step: SessionNeed, caller: ConnectionInfo): Promise<SessionOrder> {
     if (step.type === "commit") {
-      const error = await this.#commit(step.body);
+      const error = await this.#commit(step);
       // The rest of the request can only read.
       this.#release();
       return { type: "resume", error };
     }
     if (step.type === "lock") {
-      const error = await this.acquireLock(step.waitMsMax);
+      const error = await this.acquireLock(step.waitMsMax, step.attached);
       const { isCapturing } = this.#parts.host;
       return error === null ? { type: "locked", isCapturing } : { type: "resume", error };
     }
-    this.#release();
+    if (step.type === "outdated") this.#releaseNewest();
+    else this.#release();
     return { type: "resume", error: step.type === "snapshot" ? await this.#parts.catchUp(caller) : changedError };
   }
 
@@ -320,7 +362,7 @@ export class OpenTransaction {
   #watchLock(ms: number): void {
     this.#cancelLock();
     this.#cancelLock = this.#parts.timers.after(ms, () => {
-      if (this.#parts.host.writeLock.isWanted) this.abort(tookTooLong);
+      if (this.#parts.host.writeLock.isWantedIn(this.#lockedNames)) this.abort(tookTooLong);
       else this.#watchLock(lockCheckMs);
     });
   }
@@ -339,6 +381,11 @@ export class OpenTransaction {
     this.abort(failure(`transaction rolled back: ${reason}`, "SQLITE_BUSY"));
   }
 
+  #releaseNewest(): void {
+    if (this.#locks.length > 1) this.#locks.pop()?.unlock();
+    else this.#release();
+  }
+
   #release(): void {
     this.#cancelLock();
     this.#cancelNodeCheck();
@@ -346,8 +393,7 @@ export class OpenTransaction {
     if (this.#lockedMs !== null)
       host.metrics.transactions.lock_duration_ms += Math.round(host.nowMs() - this.#lockedMs);
     this.#lockedMs = null;
-    this.#unlock?.();
-    this.#unlock = null;
+    for (const { unlock } of this.#locks.splice(0)) unlock();
   }
 
   #close(error: HranaError | null): void {

@@ -23,16 +23,22 @@ const idBytes = 16;
 const writerMsMax = 5_000;
 
 const tooMany = failure("too many transactions are open", "TRANSACTION_BUSY");
+const tooManyInOne = failure("too many transactions are open in this database", "TRANSACTION_BUSY");
 const usedBaton = failure("this baton was used before", "INVALID_REQUEST");
 const leaderChanged = failure(lostStream("1."), "SQLITE_BUSY");
 const objectsLost = failure(lostStream("2."), "SQLITE_BUSY");
 const partlyLost = failure("the request was carried out, at least in part, but its answer is lost", "ANSWER_LOST");
 const notYours = failure("another user has begun this transaction", "SQLITE_AUTH");
+const elsewhere = failure("this transaction belongs to another database", "SQLITE_AUTH");
 const unknownOutcome = failure("nobody knows whether this transaction was committed", "OUTCOME_UNKNOWN");
 
 /** Returns the key that the log keeps with the transaction's entry. A request may have several, one after the other. */
 const keyOf = (id: string, place = 0): bigint =>
   BigInt.asUintN(64, BigInt(`0x${id.slice(0, 16)}`) + BigInt(place)) || 1n;
+
+/** Returns a text that is equal for requests that reach the same databases. */
+const reachOf = ({ terms: { options } }: StatementWork): string =>
+  options.database === undefined ? "" : `${options.database}${options.isConfined === true ? "" : "+"}`;
 
 /** Returns the name of a client's user, or null. */
 export type FindUser = (caller: Caller) => string | null | Promise<string | null>;
@@ -54,6 +60,10 @@ interface OpenStream {
   readonly transaction: OpenTransaction;
   /** It ends with this term, but a COMMIT that the engine has goes on. */
   readonly term: Term;
+  /** Null: the first database. */
+  readonly database: string | null;
+  /** See `reachOf`. */
+  readonly reach: string;
   id: string;
   /** Address from which its last request has come: a client's, or that of the node that has forwarded it. */
   origin: string;
@@ -123,7 +133,7 @@ export class Transactions {
     return member !== undefined && node.raftStatus.peers.some(({ id, isSilent }) => id === member.id && isSilent);
   }
 
-  /** Waits for the end of the transaction that may write, `limitMs` at most. No other one gets the lock before. */
+  /** Waits for the end of the transactions that may write, `limitMs` at most. No other one gets their locks before. */
   writerEnded(limitMs = writerMsMax): Promise<void> {
     const { writeLock } = this.#host;
     return new Promise((resolve) => {
@@ -134,7 +144,7 @@ export class Transactions {
         resolve();
       };
       const cancelTimer = this.#ports.timers.after(limitMs, end);
-      const unlock = writeLock.acquire(end, true);
+      const unlock = writeLock.acquireTaken(end);
     });
   }
 
@@ -148,12 +158,15 @@ export class Transactions {
 
   async #begin(outline: RequestOutline, work: StatementWork, caller: Caller, user: string | null): Promise<Reply> {
     if (this.#open.size >= this.#limits.openMax) return failedReply(tooMany);
+    const { database = null } = work.terms.options;
+    if (database !== null && !this.#hasRoomFor(database)) return failedReply(tooManyInOne);
     const { term } = this.#host.cluster;
     const transaction = new OpenTransaction(
       {
         host: this.#host,
         timers: this.#ports.timers,
         limits: this.#limits,
+        database,
         commit: async (body) => {
           const error = await this.#commit(keyOf(stream.id, stream.commits), term, body);
           // The log certainly has no entry with this key. The first one must have the first key.
@@ -175,7 +188,8 @@ export class Transactions {
     const id = this.#newId();
     const counts = { commits: 0, isCounted: false, isNew: true };
     const origin = caller.remoteAddress;
-    const stream: OpenStream = { transaction, term, id, origin, nextId: id, ...counts, isOfOwnApi: false };
+    const place = { term, database, reach: reachOf(work) };
+    const stream: OpenStream = { transaction, ...place, id, origin, nextId: id, ...counts, isOfOwnApi: false };
     this.#open.set(id, stream);
     this.#host.metrics.transactions.open++;
     // A request that has moved here leaves a transaction open, although its words do not show it.
@@ -198,6 +212,13 @@ export class Transactions {
     return reply;
   }
 
+  /** A named database may have half as many streams as there are free places. So it leaves two thirds to the others. */
+  #hasRoomFor(database: string): boolean {
+    let own = 0;
+    for (const stream of this.#open.values()) if (stream.database === database) own++;
+    return 2 * own < this.#limits.openMax - this.#open.size;
+  }
+
   #newId(): string {
     const bytes = new Uint8Array(idBytes);
     this.#ports.entropy.fill(bytes);
@@ -205,7 +226,9 @@ export class Transactions {
   }
 
   async #continue(baton: string, work: StatementWork, caller: Caller, user: string | null): Promise<Reply> {
-    const answer = this.#answers.find(baton, user, work.body);
+    const reach = reachOf(work);
+    const sender = reach === "" ? user : `${reach}\n${user}`;
+    const answer = this.#answers.find(baton, sender, work.body);
     if (answer !== null && answer !== "too long") return answer;
     const [, id = "", number] = baton.split(".");
     const stream = this.#open.get(id);
@@ -215,6 +238,7 @@ export class Transactions {
     }
     const { transaction } = stream;
     if (transaction.user !== user) return failedReply(notYours);
+    if (stream.reach !== reach) return failedReply(elsewhere);
     if (transaction.isBusy || transaction.number !== Number(number))
       return failedReply(answer === null ? usedBaton : notKept);
     this.#answers.forget(transaction.baton);
@@ -222,7 +246,7 @@ export class Transactions {
     stream.origin = caller.remoteAddress;
     stream.isNew = transaction.isResting;
     const reply = transaction.isResting ? this.#wake(stream, work, caller) : this.#run(stream, work, caller);
-    this.#answers.keep(baton, user, work.body, reply);
+    this.#answers.keep(baton, sender, work.body, reply);
     // It may have ended before its first step.
     if (!this.#open.has(stream.id)) this.#answers.end(baton);
     return copyOf(await reply);

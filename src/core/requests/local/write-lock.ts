@@ -1,112 +1,113 @@
-/** A write's place in the line for the lock. */
-export class WriteTurn {
-  /** Changed by the lock only. */
-  state: "waiting" | "running" | "left" = "waiting";
-  readonly begin: (turn: WriteTurn) => void;
-  readonly #lock: WriteLock;
+import { LockLine } from "./lock-line.ts";
 
-  constructor(lock: WriteLock, begin: (turn: WriteTurn) => void) {
-    this.#lock = lock;
-    this.begin = begin;
-  }
-
+/** A write's place in the lines for its locks. */
+export interface WriteTurn {
   /** True until the write may begin. */
-  get isWaiting(): boolean {
-    return this.state === "waiting";
-  }
-
+  readonly isWaiting: boolean;
   /** Called once when the write has ended, or waits no more. */
-  leave(): void {
-    this.#lock.leave(this);
-  }
+  leave(): void;
 }
 
+/** Takes a place in one line, and calls `reached` at its front. Returns the function that leaves. */
+type Queue = (line: LockLine, reached: () => void) => () => void;
+
+const asWrite: Queue = (line, reached) => {
+  const turn = line.enter(reached);
+  return () => turn.leave();
+};
+const asTransaction: Queue = (line, reached) => line.acquire(reached);
+const asNextTransaction: Queue = (line, reached) => line.acquire(reached, true);
+const noNames: readonly string[] = [];
+
 /**
- * Lets an open transaction write while all others wait. After each transaction all ordinary writes that wait have their turn
- * together, then the next transaction, in the order in which they came. The lock only keeps transactions from failing: the
- * engine refuses a COMMIT if the database has changed since.
+ * The write locks of all databases. A transaction in a named database holds up only writes to that one. A transaction in
+ * the first database holds up all writes, because they take pages from the same file. Methods without names mean the first one.
  */
 export class WriteLock {
-  #writes: WriteTurn[] = [];
-  readonly #transactions: (() => void)[] = [];
-  /** Number of ordinary writes in progress. */
-  #running = 0;
-  #isTaken = false;
-  /** Whether the last turn was a transaction's. */
-  #isWritesTurn = false;
+  readonly #first = new LockLine();
+  /** Only lines that are in use. */
+  readonly #named = new Map<string, LockLine>();
 
-  /** Whether a write or a transaction waits for the lock. */
+  /** Whether a write or a transaction waits for the lock of the first database. */
   get isWanted(): boolean {
-    return this.#writes.length > 0 || this.#transactions.length > 0;
+    return this.#first.isWanted;
   }
 
-  /** Whether a transaction may write. */
+  /** Whether any transaction may write. */
   get isTaken(): boolean {
-    return this.#isTaken;
+    return this.#first.isTaken || [...this.#named.values()].some((line) => line.isTaken);
   }
 
-  /** Calls `begin` when an ordinary write may begin, which may be at once. */
-  enter(begin: (turn: WriteTurn) => void): WriteTurn {
-    const turn = new WriteTurn(this, begin);
-    if (this.#isTaken || this.#transactions.length > 0) this.#writes.push(turn);
-    else this.#begin([turn]);
+  /** Returns whether a write or a transaction waits for one of these locks. */
+  isWantedIn(names: readonly string[]): boolean {
+    return names.length === 0 ? this.isWanted : names.some((name) => this.#named.get(name)?.isWanted === true);
+  }
+
+  /** Calls `begin` when an ordinary write to these databases may begin, which may be at once. */
+  enter(begin: (turn: WriteTurn) => void, names = noNames): WriteTurn {
+    return names.length === 0 ? this.#first.enter(begin) : this.#pass([...names.toSorted(), null], asWrite, begin);
+  }
+
+  /** Resolves when such a write may begin. */
+  turn(names = noNames): Promise<WriteTurn> {
+    return new Promise((begin) => this.enter(begin, names));
+  }
+
+  /** Calls `granted` once these databases have no other write in progress. Returns a function that gives the locks back, or waits no more. */
+  acquire(granted: () => void, names = noNames): () => void {
+    return names.length === 0
+      ? this.#first.acquire(granted)
+      : this.#pass(names.toSorted(), asTransaction, granted).leave;
+  }
+
+  /** Does the same for all locks that are taken, before all other transactions. */
+  acquireTaken(granted: () => void): () => void {
+    const taken = [...this.#named].filter(([, line]) => line.isTaken).map(([name]) => name);
+    const names = this.#first.isTaken ? [...taken, null] : taken;
+    let left = names.length;
+    const turns = names.map((name) => this.#pass([name], asNextTransaction, () => --left === 0 && granted()));
+    return () => {
+      for (const turn of turns) turn.leave();
+    };
+  }
+
+  /** Passes the lines of these databases in order, and keeps its place in each. Null stands for the first database. */
+  #pass(names: readonly (string | null)[], queue: Queue, passed: (turn: WriteTurn) => void): WriteTurn {
+    const leaves: (() => void)[] = [];
+    let hasLeft = false;
+    const turn = {
+      isWaiting: true,
+      leave: (): void => {
+        hasLeft = true;
+        turn.isWaiting = false;
+        for (const leave of leaves.splice(0)) leave();
+      },
+    };
+    const next = (place: number): void => {
+      const name = names[place];
+      if (hasLeft) return;
+      if (name === undefined) {
+        turn.isWaiting = false;
+        passed(turn);
+        return;
+      }
+      const line = name === null ? this.#first : this.#lineOf(name);
+      const leaveLine = queue(line, () => next(place + 1));
+      const leave = (): void => {
+        leaveLine();
+        if (name !== null && line.isIdle && this.#named.get(name) === line) this.#named.delete(name);
+      };
+      // A write may end as soon as it begins.
+      if (hasLeft) leave();
+      else leaves.push(leave);
+    };
+    next(0);
     return turn;
   }
 
-  /** Resolves when an ordinary write may begin. */
-  turn(): Promise<WriteTurn> {
-    return new Promise((begin) => this.enter(begin));
-  }
-
-  /** See `WriteTurn.leave`. */
-  leave(turn: WriteTurn): void {
-    if (turn.state === "waiting") this.#writes.splice(this.#writes.indexOf(turn), 1);
-    else if (turn.state === "running") this.#running--;
-    turn.state = "left";
-    this.#advance();
-  }
-
-  /**
-   * Calls `granted` once no other write is in progress. Returns a function that gives the lock back, or waits no more.
-   * `isFirst`: before all other transactions.
-   */
-  acquire(granted: () => void, isFirst = false): () => void {
-    let state: "waiting" | "held" | "released" = "waiting";
-    const grant = (): void => {
-      state = "held";
-      granted();
-    };
-    if (isFirst) this.#transactions.unshift(grant);
-    else this.#transactions.push(grant);
-    this.#advance();
-    return () => {
-      if (state === "waiting") this.#transactions.splice(this.#transactions.indexOf(grant), 1);
-      else if (state === "held") this.#isTaken = false;
-      state = "released";
-      this.#advance();
-    };
-  }
-
-  #advance(): void {
-    if (this.#isTaken || !this.isWanted) return;
-    if (this.#isWritesTurn || this.#transactions.length === 0) {
-      const writes = this.#writes;
-      this.#writes = [];
-      this.#isWritesTurn = false;
-      this.#begin(writes);
-    }
-    if (this.#isTaken || this.#running > 0) return;
-    const grant = this.#transactions.shift();
-    if (grant === undefined) return;
-    this.#isTaken = true;
-    this.#isWritesTurn = true;
-    grant();
-  }
-
-  #begin(writes: readonly WriteTurn[]): void {
-    // All count before the first one begins, because it may end at once.
-    this.#running += writes.length;
-    for (const write of writes) write.state = "running";
-    for (const write of writes) if (write.state === "running") write.begin(write);
+  #lineOf(name: string): LockLine {
+    const line = this.#named.get(name) ?? new LockLine();
+    this.#named.set(name, line);
+    return line;
   }
 }

@@ -31,12 +31,12 @@ export interface SessionRequest extends SessionTerms {
 
 /** Result of a session's request, or the thing that it needs in order to continue. */
 export type SessionStep =
-  /** The write lock. `waitMsMax` is present if the client has set a `busy_timeout`. */
-  | { readonly type: "lock"; readonly waitMsMax?: number }
+  /** The write lock, also of the `attached` databases. `waitMsMax` is present if the client has set a `busy_timeout`. */
+  | { readonly type: "lock"; readonly waitMsMax?: number; readonly attached?: readonly string[] }
   /** The lock came too late: pages that the transaction has read have changed. */
   | { readonly type: "outdated" }
   /** The session's changes must be committed, in the engine's own format. Null: there are none. */
-  | { readonly type: "commit"; readonly body: Uint8Array<ArrayBuffer> | null }
+  | { readonly type: "commit"; readonly body: Uint8Array<ArrayBuffer> | null; readonly attached?: readonly string[] }
   /** The newest snapshot, because the transaction has ended. The session no longer needs the lock. */
   | { readonly type: "snapshot" }
   /**
@@ -54,6 +54,8 @@ export type SessionStep =
     }
   /** The body is invalid. The transaction is as before. */
   | { readonly type: "refused"; readonly message: string }
+  /** The named database does not exist. The session is over. */
+  | { readonly type: "missing" }
   | { readonly type: "stopped" };
 
 /** A client's open transaction, on a connection of its own. Its changes are private until the engine has committed them. */

@@ -45,3 +45,4 @@ export {
 export { outlineOf } from "./read-outline.ts";
 export { sqlOutline } from "./sql-outline.ts";
 export { storeText } from "./stored-text.ts";
+export { writtenDatabases } from "./written-databases.ts";

@@ -1,4 +1,13 @@
-import { type ChangedTable, ColumnFlag, RecordKind, type ResetReason, resetReasons, rowsFormat, TableFlag, ValueKind } from "./format.ts";
+import {
+  type ChangedTable,
+  ColumnFlag,
+  RecordKind,
+  type ResetReason,
+  resetReasons,
+  rowsFormat,
+  TableFlag,
+  ValueKind,
+} from "./format.ts";
 
 const firstBytes = 16 * 1024;
 /** Longer texts and blobs are copied by the runtime, which costs more for short ones. */
