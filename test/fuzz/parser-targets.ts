@@ -294,7 +294,7 @@ const rowChanges: FuzzTarget = {
     let valueBytes = 0;
     for (let change = decoder.next(); change !== null; change = decoder.next()) {
       records++;
-      const values = change.type === "sql" ? [] : [...(change.before ?? []), ...(change.after ?? [])];
+      const values = "table" in change ? [...(change.before ?? []), ...(change.after ?? [])] : [];
       for (const value of values) if (value.type === "text" || value.type === "blob") valueBytes += value.bytes.length;
     }
     if (decoder.fault === null && !decoder.isAtEnd) return "an end without a reason";

@@ -125,7 +125,7 @@ export interface WatchCall extends EventsCall {
 }
 
 /** Request to `/db/changes`. */
-export interface ChangesCall extends EventsCall {
+export interface ChangesCall extends EventsCall, DatabaseChoice {
   /** Index of the entry after which the changes begin, unless there is a `lastEventId`. Null: now. */
   readonly since: LogIndex | null;
   /** Names of tables. Null: all but internal ones. */

@@ -60,15 +60,10 @@ export class WriteLock {
       : this.#pass(names.toSorted(), asTransaction, granted).leave;
   }
 
-  /** Does the same for all locks that are taken, before all other transactions. */
+  /** Does the same for all locks that are taken, before all other transactions. The first database comes last: a COMMIT needs it. */
   acquireTaken(granted: () => void): () => void {
     const taken = [...this.#named].filter(([, line]) => line.isTaken).map(([name]) => name);
-    const names = this.#first.isTaken ? [...taken, null] : taken;
-    let left = names.length;
-    const turns = names.map((name) => this.#pass([name], asNextTransaction, () => --left === 0 && granted()));
-    return () => {
-      for (const turn of turns) turn.leave();
-    };
+    return this.#pass([...taken.sort(), null], asNextTransaction, granted).leave;
   }
 
   /** Passes the lines of these databases in order, and keeps its place in each. Null stands for the first database. */

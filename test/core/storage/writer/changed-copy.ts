@@ -22,8 +22,8 @@ export class ChangedCopy {
     const changes = new RowDecoder(section);
     this.#settable.clear();
     for (let change = changes.next(); change !== null; change = changes.next()) {
-      if (change.type !== "sql") this.#applyRow(change);
-      else this.#applySql(decoder.decode(change.text));
+      if ("table" in change) this.#applyRow(change);
+      else if (change.type === "sql") this.#applySql(decoder.decode(change.text));
     }
     if (changes.fault !== null) throw new Error(changes.fault);
   }

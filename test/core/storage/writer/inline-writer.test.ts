@@ -252,7 +252,7 @@ describe("a quick writer", () => {
       if (entry === null || !("pages" in entry)) throw new Error("an entry of pages");
       const changes = new RowDecoder(entry.pages.rows);
       for (let change = changes.next(); change !== null; change = changes.next())
-        if (change.type !== "sql") found.push([change.type, change.table.name, change.oldRowId, change.newRowId]);
+        if ("table" in change) found.push([change.type, change.table.name, change.oldRowId, change.newRowId]);
     }
     expect(found).toEqual([
       ["update", "t", 1, 1],

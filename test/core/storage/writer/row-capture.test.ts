@@ -150,7 +150,7 @@ test("only tables that an extension names are its inner ones", async () => {
   const changes = new RowDecoder(engine.storage.sections[0] ?? new Uint8Array());
   const found: string[] = [];
   for (let change = changes.next(); change !== null; change = changes.next())
-    if (change.type !== "sql") found.push(`${change.type} ${change.table.name} ${change.table.isInternal}`);
+    if ("table" in change) found.push(`${change.type} ${change.table.name} ${change.table.isInternal}`);
   expect(found).toEqual(["insert k_values true", "update k_values true", "insert k_notes false"]);
 });
 
