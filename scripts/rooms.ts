@@ -292,6 +292,7 @@ const table: Readonly<Record<string, Room>> = {
       "api/files",
       "auth",
       "sql/sqlite",
+      "sql/request",
       "sql/results",
       "sql/dump",
     ],

@@ -17,7 +17,7 @@ import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import { Forwarder, LeaderClient, LeaderWatch, StatementForwarder } from "../requests/forwarding/mod.ts";
 import { IdempotentWrites, LocalOperations } from "../requests/local/mod.ts";
 import type { Service } from "../service/mod.ts";
-import { NodeProbes, PeerService, Subscriptions } from "./answers/mod.ts";
+import { NamedDatabases, NodeProbes, PeerService, Subscriptions } from "./answers/mod.ts";
 import { isLoopback } from "./bound-address.ts";
 import { type MaintainedNode, Maintenance } from "./maintenance.ts";
 import { ClusterWatch } from "./monitoring/mod.ts";
@@ -60,6 +60,7 @@ export class NodeServices {
   readonly forwarder: Forwarder;
   readonly statementForwarder: StatementForwarder;
   readonly settings: SharedSettings;
+  readonly databases: NamedDatabases;
   /** Interval at which the users of row changes say that they still need them. */
   readonly renewMs: number;
   /** Time after which the position of a webhook is removed if nothing is sent. */
@@ -93,6 +94,7 @@ export class NodeServices {
     this.forwarder = new Forwarder(leader, this.local);
     this.statementForwarder = new StatementForwarder(leader, this.local, idempotentWrites, ports);
     this.settings = new SharedSettings(this, { clock, timers, log, closing }, options.sizes);
+    this.databases = new NamedDatabases(this, options.service, { clock, timers });
     this.renewMs = options.sizes.captureIdleMsMax / renewalsMin;
     this.webhookIdleMsMax = options.sizes.webhookIdleMsMax;
     const isOnLoopback = isLoopback(config.httpAddress);
@@ -122,6 +124,7 @@ export class NodeServices {
       idempotentWrites,
       membership: this.membership,
       settings: this.settings,
+      databases: this.databases,
       clusterWatch: this.clusterWatch,
       isRestoring: () => options.isRestoring(),
       notified: (founder) => this.formation.notified(founder),

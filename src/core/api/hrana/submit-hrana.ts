@@ -22,7 +22,7 @@ const retryHeaders = { ...jsonHeaders, "Retry-After": "1" } as const;
 const codes = {
   400: "INVALID_REQUEST",
   401: "AUTH_BASIC_REJECTED",
-  404: "NAMESPACE_DOESNT_EXIST",
+  404: "NO_SUCH_DATABASE",
   409: "INVALID_REQUEST",
   503: "UNAVAILABLE",
   500: "FAILED",

@@ -4,6 +4,7 @@ import { boot } from "./boot.ts";
 import { changes } from "./changes.ts";
 import { cluster } from "./cluster.ts";
 import { consoleFile, consoleRedirect, isLoginFile } from "./console.ts";
+import { changeDatabase, createDatabase, describeDatabase, dropDatabase, listDatabases } from "./databases.ts";
 import { debugVars } from "./debug-vars.ts";
 import { execute } from "./execute.ts";
 import { cursor, pipeline, protobufCursor, protobufPipeline, refuseCall, refuseSync, single } from "./hrana.ts";
@@ -79,6 +80,15 @@ export const routeTable = ({ logins }: Api): RouteTable => ({
   "/sync/*": { "*": noSync },
   "/wal_log.ReplicationLog/*": { "*": noCall },
   "/proxy.Proxy/*": { "*": noCall },
+
+  // Named databases
+  "/databases": { GET: { type: json, permissions: ["query"], handler: listDatabases } },
+  "/databases/*": {
+    GET: { type: json, permissions: ["query"], handler: describeDatabase },
+    POST: { type: json, permissions: ["all"], handler: createDatabase },
+    PATCH: { type: json, permissions: ["all"], handler: changeDatabase },
+    DELETE: { type: json, permissions: ["all"], handler: dropDatabase },
+  },
 
   // The database as a whole
   "/db/backup": { GET: { counter: "backups", permissions: ["backup"], handler: backup } },

@@ -1,8 +1,6 @@
-import type { StatementReply } from "../../service/mod.ts";
 import { quotedName, quotedText } from "../../sql/dump/mod.ts";
-import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
 import { isInnerTable } from "../../sql/sqlite/mod.ts";
-import { type ApiHandler, type RouteContext, refuse, send, textError } from "../http/mod.ts";
+import { type ApiHandler, ownQuery, type OwnRow as Row, refuse, send, textError } from "../http/mod.ts";
 
 /** Limit for counting the rows or the bytes of one table. */
 const countMsMax = 250;
@@ -15,13 +13,10 @@ const rowBytesLeast = 6;
 const listSql = `SELECT name, list.type, iif(list.type = 'virtual', sql, NULL) FROM pragma_table_list AS list JOIN sqlite_schema USING (name)
   WHERE schema = 'main' AND sqlite_schema.type <> 'trigger' AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY name COLLATE NOCASE`;
 
-type Row = readonly (string | number | null)[];
-type Refused = Exclude<StatementReply, { type: "json" | "stream" }>;
-
 /** `/db/tables`: tables and views with their numbers of rows, and with `bytes` their sizes. */
 export const tables: ApiHandler = async (c) => {
   const { parameters, config, target, caller } = c.var;
-  const listed = await read(listSql, 0, c.var);
+  const listed = await ownQuery(listSql, 0, c.var);
   if ("type" in listed) {
     if (listed.type === "error") return send(c, textError(503, listed.message));
     return refuse(c, listed, { status: 503, message: "store not open" });
@@ -30,7 +25,7 @@ export const tables: ApiHandler = async (c) => {
   const withBytes = new URLSearchParams(target.rawQuery ?? "").has("bytes");
   const endMs = config.clock.monotonicMs() + countsMsMax;
   const numberOf = async (sql: string): Promise<Row[number]> => {
-    const rows = caller.isClosed() ? [] : await read(sql, countMsMax, c.var);
+    const rows = caller.isClosed() ? [] : await ownQuery(sql, countMsMax, c.var);
     return "type" in rows ? null : (rows[0]?.[0] ?? null);
   };
   const inTime = async (sql: string): Promise<Row[number]> =>
@@ -75,22 +70,3 @@ const estimates = (name: string): readonly string[] => [
 const bytesSql = (names: readonly string[]): string =>
   `SELECT sum((SELECT pgsize FROM dbstat('main', 1) WHERE dbstat.name = part.name)) FROM sqlite_schema AS part
     WHERE tbl_name IN (${names.map(quotedText).join(", ")})`;
-
-/** Runs a query at the request's level. */
-async function read(
-  sql: string,
-  dbTimeoutMs: number,
-  { service, parameters, caller }: RouteContext,
-): Promise<readonly Row[] | Refused> {
-  const { query } = parameters.terms;
-  const terms = { ...query, options: { ...plainOptions, ...choiceOf(query.options), dbTimeoutMs } };
-  const body = new TextEncoder().encode(sql);
-  const reply = await service.submit({ endpoint: "query", format: "text", body, terms }, caller);
-  if (reply.type !== "json" && reply.type !== "stream") return reply;
-  const answer: { results: { values?: Row[]; error?: string }[]; error?: string } = JSON.parse(
-    await new Response(reply.body).text(),
-  );
-  const [result] = answer.results;
-  if (answer.error !== undefined) return { type: "error", message: answer.error };
-  return result?.error === undefined ? (result?.values ?? []) : { type: "text", status: 500, message: result.error };
-}

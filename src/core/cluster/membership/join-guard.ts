@@ -7,26 +7,26 @@ import type { SettingsHistory } from "../../storage/threads/mod.ts";
 /** Limit for asking a node for its abilities. */
 const askMs = 5_000;
 
-/** Ability that settings entries need. All nodes that have one had it when the first entry was written. */
-const needed: Ability = "row-changes";
+/** Abilities that settings entries need: all of them the first, and those with `databases` the second. It implies the first. */
+type LogAbility = Extract<Ability, "row-changes" | "databases">;
 
 /** The node whose log others must be able to read. */
 interface GuardedNode {
   readonly cluster: Pick<ClusterState, "others">;
   readonly network: Pick<PeerNetwork, "call">;
-  readonly store: { readonly settings: Pick<SettingsHistory, "isUsed"> };
+  readonly store: { readonly settings: Pick<SettingsHistory, "isUsed" | "mayHaveDatabases"> };
 }
 
 /**
- * Keeps nodes of earlier releases out of a cluster whose log they can't read. The first settings entry is written only
- * once all members can read it. From then on, every node is asked before it joins.
+ * Keeps nodes of earlier releases out of a cluster whose log they can't read. The first settings entry of a kind is written
+ * only once all members can read it. From then on, every node is asked before it joins.
  */
 export class JoinGuard {
   readonly #host: GuardedNode;
-  /** Joins of nodes that were not asked. */
+  /** Joins of nodes that were not asked for everything. */
   readonly #unchecked = new Set<Promise<unknown>>();
   /** First changes of settings that are under way. */
-  #changes = 0;
+  readonly #changes: Record<LogAbility, number> = { "row-changes": 0, databases: 0 };
 
   constructor(host: GuardedNode) {
     this.#host = host;
@@ -34,32 +34,45 @@ export class JoinGuard {
 
   /** Runs `join`, unless the node can't read the log. */
   async admit(joiner: NodeAddress, join: () => Promise<ChangeOutcome>): Promise<ChangeOutcome> {
-    if (this.#changes > 0 || this.#host.store.settings.isUsed) {
-      const fault = await this.#faultOf(joiner);
-      return fault === null ? join() : { type: "refused", reason: fault };
-    }
-    const joining = join();
+    const needed = (["databases", "row-changes"] as const).find(
+      (name) => this.#changes[name] > 0 || this.#isUsed(name),
+    );
+    const joining = needed === undefined ? join() : this.#checked(joiner, needed, join);
+    if (needed === "databases") return joining;
     this.#unchecked.add(joining);
     return joining.finally(() => this.#unchecked.delete(joining));
   }
 
+  async #checked(joiner: NodeAddress, needed: LogAbility, join: () => Promise<ChangeOutcome>): Promise<ChangeOutcome> {
+    const fault = await this.#faultOf(joiner, needed);
+    return fault === null ? join() : { type: "refused", reason: fault };
+  }
+
+  #isUsed(ability: LogAbility): boolean {
+    const { settings } = this.#host.store;
+    return ability === "databases" ? settings.mayHaveDatabases : settings.isUsed;
+  }
+
   /** Runs a change of settings once all members can read it. Returns the reason if it fails, which names the member. */
-  async whenAllCanRead(change: () => Promise<string | null>): Promise<string | null> {
-    const { cluster, store } = this.#host;
-    if (store.settings.isUsed) return change();
-    this.#changes++;
+  async whenAllCanRead(
+    change: () => Promise<string | null>,
+    needed: LogAbility = "row-changes",
+  ): Promise<string | null> {
+    const { cluster } = this.#host;
+    if (this.#isUsed(needed)) return change();
+    this.#changes[needed]++;
     try {
       // Nodes that have joined by then are asked as members. Later ones are asked before they join.
       await Promise.allSettled(this.#unchecked);
-      const faults = await Promise.all(cluster.others.map((member) => this.#faultOf(member)));
+      const faults = await Promise.all(cluster.others.map((member) => this.#faultOf(member, needed)));
       return faults.find((fault) => fault !== null) ?? (await change());
     } finally {
-      this.#changes--;
+      this.#changes[needed]--;
     }
   }
 
   /** Returns the reason why a node can't be relied on to read the log, or null. */
-  async #faultOf(node: NodeAddress): Promise<string | null> {
+  async #faultOf(node: NodeAddress, needed: LogAbility): Promise<string | null> {
     const result = await this.#host.network.call(node.address, "abilities", {}, { timeoutMs: askMs });
     switch (result.type) {
       case "answered":

@@ -20,7 +20,7 @@ interface SettingsContext {
     readonly store: { readonly settings: SettingsHistory };
   };
   readonly local: Pick<LocalOperations, "changeSettings">;
-  readonly forwarder: Pick<Forwarder, "keepCapturing">;
+  readonly forwarder: Pick<Forwarder, "keepCapturing" | "useDatabases">;
   readonly guard: Pick<JoinGuard, "whenAllCanRead">;
 }
 
@@ -78,6 +78,30 @@ export class SharedSettings implements SettingsService {
     });
     if (cluster.role !== "leader" || cluster.term !== term) return notLeader;
     return fault ?? this.current.capture ?? "the leader has turned the recording of row changes off";
+  }
+
+  /** Allows named databases, once all members know them. Returns the refusal if it can't, which names the member. */
+  async useDatabases(): Promise<Refusal | null> {
+    if (this.current.databases) return null;
+    const fault = await this.#context.forwarder.useDatabases(leaderMsMax, () => this.useDatabasesHere());
+    return typeof fault === "string"
+      ? { type: "text", status: 503, message: `no named databases yet: ${fault}` }
+      : fault;
+  }
+
+  /** Does the leader's part of `useDatabases`. */
+  async useDatabasesHere(): Promise<string | null | NotLeader> {
+    const { host, guard, local } = this.#context;
+    const { role, term } = host.cluster;
+    if (role !== "leader") return notLeader;
+    const fault = await this.#inTurn(async () => {
+      if (this.current.databases) return null;
+      const end = await guard.whenAllCanRead(() => local.changeSettings({ databases: true }, term), "databases");
+      if (end === null)
+        this.#ports.log.log("store", "named databases are in use: older versions can't take part any more");
+      return end;
+    });
+    return fault === null || (host.cluster.role === "leader" && host.cluster.term === term) ? fault : notLeader;
   }
 
   /** See `SettingsService`. */

@@ -11,6 +11,7 @@ const forMembers: ReadonlySet<CallName> = new Set([
   "image-ask",
   "rows",
   "keep-capturing",
+  "use-databases",
   "disk-room",
   "node-state",
 ]);

@@ -5,8 +5,9 @@ import type { NodeAddress } from "./calls.ts";
  * abilities are added here, and never removed.
  * - `row-changes`: reads settings entries, and entries with row changes.
  * - `disk-room`: answers the call of that name.
+ * - `databases`: knows named databases, and the settings entry that says so.
  */
-const known = ["row-changes", "disk-room"] as const;
+const known = ["row-changes", "disk-room", "databases"] as const;
 export type Ability = (typeof known)[number];
 
 /** The abilities of this node. */

@@ -105,6 +105,8 @@ export interface CallArguments {
   readonly "disk-room": Nothing;
   /** Asks the leader to record row changes for another hour at least. */
   readonly "keep-capturing": Nothing;
+  /** Asks the leader to allow named databases. Needs the ability `databases`. */
+  readonly "use-databases": Nothing;
   /**
    * Asks the leader for an index to read at (Raft thesis §6.4). The index is valid for reads that started in this term
    * of the caller.
@@ -162,6 +164,7 @@ export interface CallValues {
   readonly "disk-room": { readonly roomBytes: number };
   /** Row changes can be had after this entry. */
   readonly "keep-capturing": { readonly since: LogIndex };
+  readonly "use-databases": Nothing;
   /** Null if the caller is not a member: it would wait for the index for ever. */
   readonly "read-index": { readonly index: LogIndex | null };
   readonly statements: StatementsValue;

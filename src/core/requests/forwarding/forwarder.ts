@@ -30,6 +30,7 @@ import {
   backupMapping,
   type CaptureReply,
   captureMapping,
+  databasesMapping,
   loadMapping,
   removeMapping,
   stepdownMapping,
@@ -122,6 +123,13 @@ export class Forwarder {
       null,
       (message) => message,
     );
+  }
+
+  /** Asks the leader to allow named databases. `here` does it on this node. A text is the reason why it can't. */
+  useDatabases(timeoutMs: number, here: () => Promise<string | null | NotLeader>): Promise<string | null | Refusal> {
+    const there = this.#there({ name: "use-databases", args: {}, authorization: null }, databasesMapping, null);
+    const operation = { here: async () => localAttempt(await here()), there };
+    return this.#client.run<string | null>(operation, { timeoutMs }, null, (message) => message);
   }
 
   /** Returns the URL of the leader's API for a request with `redirect`, as the leader reports it (http-api §11.2). */

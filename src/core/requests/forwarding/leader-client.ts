@@ -5,7 +5,7 @@ import type { ClusterState } from "../../consensus/node/mod.ts";
 import type { CallBody, CallResult, Network } from "../../peers/transport/mod.ts";
 import type { CallArguments, CallName, NodeAddress } from "../../peers/wire/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
-import type { Caller, ForwardCall, Refusal } from "../../service/mod.ts";
+import type { Caller, ClusterSettings, ForwardCall, Refusal } from "../../service/mod.ts";
 import {
   EventTask,
   type NotLeader,
@@ -29,6 +29,7 @@ import type { LeaderWatch } from "./leader-watch.ts";
 export interface ForwardingHost extends RequestContext {
   readonly cluster: ClusterState;
   readonly network: Network;
+  readonly store: { readonly settings: { readonly current: Pick<ClusterSettings, "databases"> } };
   /** Advertised URL of this node's HTTP API. */
   readonly apiUrl: string;
 }

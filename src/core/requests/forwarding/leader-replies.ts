@@ -141,6 +141,14 @@ export const captureMapping: ReplyMapping<CaptureReply, "keep-capturing"> = {
   isRepeatable: true,
 };
 
+/** Null: the cluster may have named databases now. A text is the reason why it can't. */
+export const databasesMapping: ReplyMapping<string | null, "use-databases"> = {
+  answered: () => null,
+  refused: (message) => message,
+  unauthorized: "the leader takes this node for no member",
+  isRepeatable: true,
+};
+
 const actionMapping = <N extends "remove" | "stepdown">(unauthorized: string): ReplyMapping<ActionReply, N> => ({
   answered: (_value, _body, { address }) => ({ type: "done", servedBy: address }),
   refused: textError,

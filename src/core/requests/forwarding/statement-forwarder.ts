@@ -41,8 +41,10 @@ type SentStatements = Pick<ForwardedStatements, "call" | "write" | "isRepeated">
 type StatementsName = "statements" | "pipeline" | "databases";
 
 /** Returns the call for a request. An older leader answers that it does not know the call, and runs nothing. */
-function callNameOf({ format, terms }: StatementCall): StatementsName {
-  if (format === "databases" || terms.options.database !== undefined) return "databases";
+function callNameOf({ format, terms }: StatementCall, host: ForwardingHost): StatementsName {
+  // Once all members know names, the usual calls carry them: short ones share frames.
+  if (format === "databases" || (terms.options.database !== undefined && !host.store.settings.current.databases))
+    return "databases";
   return isHrana(format) || format === "transaction" ? "pipeline" : "statements";
 }
 
@@ -231,7 +233,7 @@ export class StatementForwarder {
       if (isRepeated && result.type === "unanswered") settle(result);
       else settle(write === null ? attemptOf(result, mapping, leader) : write.remoteAttempt(result, mapping, leader));
     };
-    this.#client.send(leader, callNameOf(call), args, options, answered);
+    this.#client.send(leader, callNameOf(call, this.#host), args, options, answered);
   }
 
   /** Returns the index at which a read may run. Null if this node is no longer a member. */

@@ -29,6 +29,7 @@ export {
   mustMove,
   needsSession,
   outlineOfWork,
+  ownCaller,
   ownTerms,
 } from "./request-way.ts";
 export type { StatementWork } from "./statement-task.ts";

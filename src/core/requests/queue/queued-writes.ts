@@ -225,7 +225,7 @@ export class QueuedWrites {
     while (this.#isReady() && !this.#stop.signal.aborted) {
       const taken = this.#take();
       const batches = [...Map.groupBy(taken, ({ write }) => write.database).values()];
-      // Nobody gets an answer before all batches have ended: a client may wait for all earlier writes.
+      // The answers wait until all batches have ended: a client may wait for all earlier writes.
       const ends = await Promise.all(batches.map(async (batch) => [batch, await this.#send(writer, batch)] as const));
       for (const [batch, end] of ends) this.#finish(batch, end);
     }

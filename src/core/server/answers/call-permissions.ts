@@ -11,6 +11,7 @@ const needs: Needs = {
   heartbeat: () => [],
   "disk-room": () => [],
   "keep-capturing": () => [],
+  "use-databases": () => [],
   "read-index": () => ["query"],
   statements: ({ endpoint }) => forStatements(endpoint),
   pipeline: ({ endpoint }) => forStatements(endpoint),

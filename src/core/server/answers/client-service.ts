@@ -52,6 +52,7 @@ import type {
 import { disallowedPragma, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
+import type { NamedDatabases } from "./named-databases.ts";
 import type { NodeProbes } from "./node-probes.ts";
 import type { StatusFacts, VacuumTimes } from "./status-report.ts";
 import type { Subscriptions } from "./subscriptions.ts";
@@ -62,6 +63,7 @@ interface NodeServices {
   readonly local: LocalOperations;
   readonly forwarder: Forwarder;
   readonly statementForwarder: StatementForwarder;
+  readonly databases: NamedDatabases;
   readonly leaderWatch: LeaderWatch;
   readonly subscriptions: Subscriptions;
   readonly clusterWatch: ClusterWatch;
@@ -110,10 +112,11 @@ export class ClientService implements Service {
   submit(call: StatementCall, caller: Caller): StatementReply | Promise<StatementReply> {
     const services = this.#open;
     if (services === null) return unopened(call);
-    return andThen(services.local.statements(call, caller), (reply) => {
-      if (reply.type !== "not-leader") return reply;
-      if (call.terms.redirect) return services.forwarder.leaderUrl(call.terms);
-      return services.statementForwarder.statements(call, caller, reply.isRead);
+    if (call.format === "databases") return services.databases.order(call, caller, () => run(services, call, caller));
+    if (call.terms.options.database === undefined) return run(services, call, caller);
+    return andThen(run(services, call, caller), (reply) => {
+      services.databases.answered(reply);
+      return reply;
     });
   }
 
@@ -122,6 +125,10 @@ export class ClientService implements Service {
     if (!call.noleader && !(await knowsLeader(services))) return { type: "no-leader" };
     const { body, wait, timeoutMs } = call;
     const choice = choiceOf(call);
+    // Most clients would never learn of a misspelt name.
+    const unknown =
+      choice.database === undefined ? null : ((await services?.databases.refusalOf(choice, caller)) ?? null);
+    if (unknown !== null && (unknown.type === "text" || !call.noleader)) return unknown;
     if (wait && isBarrier(body))
       return this.#facts.queue.add({ body: new Uint8Array(0), statements: 0, wait, timeoutMs, caller, ...choice });
     const checked = await checkQueued(body, services, caller);
@@ -300,6 +307,15 @@ export class ClientService implements Service {
   }
 }
 
+/** Runs statements here, or on the leader. */
+function run(services: NodeServices, call: StatementCall, caller: Caller): StatementReply | Promise<StatementReply> {
+  return andThen(services.local.statements(call, caller), (reply) => {
+    if (reply.type !== "not-leader") return reply;
+    if (call.terms.redirect) return services.forwarder.leaderUrl(call.terms);
+    return services.statementForwarder.statements(call, caller, reply.isRead);
+  });
+}
+
 /** Settles as an error if the node is closed first: then nothing else would settle a call that waits for a retry. */
 function untilClosed<T>(reply: Promise<T>, closing: AbortSignal): Promise<T | ReturnType<typeof textError>> {
   return unlessAborted(closing, reply).catch((error) => {
@@ -337,7 +353,7 @@ function notLeaderless(reply: Reply): StatementReply {
 /** Reports errors in the body even while the store is not open (http-api §16.3). */
 function unopened({ format, body }: StatementWork): StatementReply {
   // Only the log tells what has become of an open transaction.
-  if (isTransactional({ format, body })) return notOpen;
+  if (format === "databases" || isTransactional({ format, body })) return notOpen;
   const parsed = parseBody(format, body);
   if (!parsed.ok) return refusedBody(parsed.error);
   return parsed.value.disallowedPragma ? { type: "error", message: disallowedPragma } : notOpen;

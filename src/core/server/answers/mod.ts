@@ -1,6 +1,7 @@
 /** server/answers: answers the calls of clients and of other nodes with the parts of a node. */
 export { ClientService } from "./client-service.ts";
 export { DirectReads } from "./direct-reads.ts";
+export { NamedDatabases } from "./named-databases.ts";
 export { NodeProbes } from "./node-probes.ts";
 export { PeerService } from "./peer-service.ts";
 export type { VacuumTimes } from "./status-report.ts";

@@ -23,6 +23,7 @@ import type { BackupReply, Caller } from "../../service/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
 import { permissionsFor, staysIn } from "./call-permissions.ts";
 import { heartbeatOf } from "./heartbeat-call.ts";
+import type { NamedDatabases } from "./named-databases.ts";
 import { ownMeta } from "./node-probes.ts";
 
 /** Calls for database files and row changes, which `snapshotCalls` and `RowFeed` answer. */
@@ -40,6 +41,7 @@ export interface PeerServiceOptions {
   readonly idempotentWrites: IdempotentWrites;
   readonly membership: Membership;
   readonly settings: SharedSettings;
+  readonly databases: NamedDatabases;
   /** Whether the database that the cluster begins with is not loaded yet. */
   isRestoring(): boolean;
   /** Called when a node wants to found a cluster with this one. Returns the reason of a refusal, or null. */
@@ -67,6 +69,7 @@ export class PeerService {
       heartbeat: (call) => this.#heartbeat(call),
       "disk-room": async () => answered({ roomBytes: options.host.roomBytes }),
       "keep-capturing": () => this.#keepCapturing(),
+      "use-databases": () => this.#useDatabases(),
       "read-index": (call) => this.#readIndex(call),
       statements: (call) => this.#statements(call),
       pipeline: (call) => this.#statements(call),
@@ -123,6 +126,12 @@ export class PeerService {
     return "since" in reply ? answered(reply) : this.#notLeader();
   }
 
+  async #useDatabases(): Promise<OutgoingAnswer<"use-databases">> {
+    const fault = await this.#options.settings.useDatabasesHere();
+    if (typeof fault === "string") return failed({ type: "refused", message: fault });
+    return fault === null ? answered({}) : this.#notLeader();
+  }
+
   async #readIndex(call: IncomingCall<"read-index">): Promise<OutgoingAnswer<"read-index">> {
     const { metrics, cluster } = this.#options.host;
     metrics.store.num_verify_leader++;
@@ -153,9 +162,13 @@ export class PeerService {
     // A forwarded read is for the leader, so "auto" must not become "none" here.
     const level = terms.level === "auto" ? "weak" : terms.level;
     const work = { endpoint, format, body, terms: { ...terms, level }, isForwarded: true };
-    const { local, idempotentWrites } = this.#options;
+    const { local, idempotentWrites, databases } = this.#options;
     const caller = callerOf(call);
-    const reply = await (write === null ? local.statements(work, caller) : idempotentWrites.run(work, write, caller));
+    const isOrder = format === "databases";
+    const refusal = isOrder ? await databases.refusalOfForwarded(endpoint, body) : null;
+    const reply =
+      refusal ?? (await (write === null ? local.statements(work, caller) : idempotentWrites.run(work, write, caller)));
+    if (isOrder && reply.type === "json") databases.ordered(reply);
     switch (reply.type) {
       case "unknown":
         return { ...reply, type: "unanswered" };

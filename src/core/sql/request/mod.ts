@@ -11,6 +11,7 @@ export {
 } from "./batch.ts";
 export { bindParameters, notEnough } from "./binder.ts";
 export { type ParseMemory, parseBody, parseRequests, refusedBody } from "./body-parser.ts";
+export { isListMissing, type ListedDatabase, type ListRange, listedDatabase, listQuery } from "./database-list.ts";
 export {
   type DatabaseLimits,
   type DatabaseOrder,
@@ -35,6 +36,7 @@ export {
   stateOf,
 } from "./hrana-stream.ts";
 export { plainWrite, type RequestOutline } from "./outline.ts";
+export { limitRules, limitsOverHttp, parseOrder } from "./parse-order.ts";
 export {
   foreignKeysOf,
   type Parameter,

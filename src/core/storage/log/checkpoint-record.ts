@@ -11,7 +11,7 @@ import {
 } from "../../base/mod.ts";
 import type { MembershipEntry } from "./membership-entry.ts";
 import { getNatural, setNatural } from "./safe-integer.ts";
-import type { SettingsEntry } from "./settings-entry.ts";
+import { decodeSettings, type SettingsEntry } from "./settings-entry.ts";
 
 /** State of the database file at the last checkpoint, and the position in the log at which recovery continues. */
 export interface CheckpointRecord {
@@ -44,7 +44,9 @@ export interface CheckpointRecord {
 const versionWithoutMembership = 1;
 /** Version without settings, which older nodes can read. The payload ends with the membership. */
 const versionWithoutSettings = 2;
-const version = 3;
+const versionWithSettings = 3;
+/** The same with settings that have `databases`. Older nodes refuse this version clearly, but would stumble over the settings. */
+const versionWithDatabases = 4;
 const at = {
   version: 0,
   baseBytes: 2,
@@ -64,13 +66,25 @@ const at = {
   membershipBytes: 96,
   base: 104,
 } as const;
-const baseAt = { [versionWithoutMembership]: 64, [versionWithoutSettings]: 80, [version]: at.base } as const;
+const baseAt = {
+  [versionWithoutMembership]: 64,
+  [versionWithoutSettings]: 80,
+  [versionWithSettings]: at.base,
+  [versionWithDatabases]: at.base,
+} as const;
+
+/** Returns the oldest version that holds the settings. */
+function versionFor(entry: SettingsEntry | null): keyof typeof baseAt {
+  if (entry === null) return versionWithoutSettings;
+  const settings = decodeSettings(entry.index, entry.body);
+  return settings.ok && settings.value.databases ? versionWithDatabases : versionWithSettings;
+}
 
 /** Encodes the payload of a slot. */
 export function encodeCheckpointRecord(record: CheckpointRecord): Uint8Array<ArrayBuffer> {
   const base = new TextEncoder().encode(record.base);
   const { membership, settings } = record;
-  const used = settings === null ? versionWithoutSettings : version;
+  const used = versionFor(settings);
   const membershipAt = baseAt[used] + base.length;
   const settingsAt = membershipAt + (membership?.body.length ?? 0);
   const payload = new Uint8Array(settingsAt + (settings?.body.length ?? 0));
@@ -108,7 +122,8 @@ export function decodeCheckpointRecord(payload: Uint8Array<ArrayBuffer>): Outcom
   if (!isKnown(written) || payload.length < baseAt[written]) return failed("was written by a newer version");
   const hasMembership = written !== versionWithoutMembership;
   const baseEnd = hasMembership ? baseAt[written] + view.getUint16(at.baseBytes, true) : payload.length;
-  const membershipEnd = written === version ? baseEnd + view.getUint32(at.membershipBytes, true) : payload.length;
+  const membershipEnd =
+    written >= versionWithSettings ? baseEnd + view.getUint32(at.membershipBytes, true) : payload.length;
   return done({
     index: logIndex(getNatural(view, at.index)),
     term: term(getNatural(view, at.term)),
@@ -121,7 +136,7 @@ export function decodeCheckpointRecord(payload: Uint8Array<ArrayBuffer>): Outcom
     target: logIndex(getNatural(view, at.target)),
     base: new TextDecoder().decode(payload.subarray(baseAt[written], baseEnd)),
     membership: hasMembership ? entryOf(view, at.membershipIndex, payload.slice(baseEnd, membershipEnd)) : null,
-    settings: written === version ? entryOf(view, at.settingsIndex, payload.slice(membershipEnd)) : null,
+    settings: written >= versionWithSettings ? entryOf(view, at.settingsIndex, payload.slice(membershipEnd)) : null,
   });
 }
 

@@ -23,6 +23,8 @@ export interface ClusterSettings {
   readonly capture: { readonly since: LogIndex } | null;
   /** Null: no leader has sent changes to a webhook. */
   readonly webhook: WebhookPosition | null;
+  /** True, for ever, once the cluster may have named databases. Older nodes would ignore their names, so they can't read it. */
+  readonly databases?: true;
 }
 
 /** The newest entry whose changes the webhook's receiver has confirmed. */
@@ -37,6 +39,7 @@ export interface SettingsChange {
   /** Whether row changes are recorded, from this change on. */
   readonly capture?: boolean;
   readonly webhook?: WebhookPosition | null;
+  readonly databases?: true;
 }
 
 /** Size limit of the body. The checkpoint's record must have room for the last one that was removed from the log. */
@@ -45,14 +48,16 @@ export const settingsBytesMax = 256;
 /** Settings of a cluster that has never changed them. */
 export const firstSettings: ClusterSettings = { capture: null, webhook: null };
 
-const version = 1;
+const firstVersion = 1;
+/** The same members. Only the version says `databases`. */
+const versionWithDatabases = 2;
 
 /** Encodes the body of the next settings entry. */
 export function encodeSettings(former: ClusterSettings, change: SettingsChange): Uint8Array<ArrayBuffer> {
-  const { capture = former.capture !== null, webhook = former.webhook } = change;
+  const { capture = former.capture !== null, webhook = former.webhook, databases = former.databases } = change;
   const since = former.capture?.since ?? null;
   const value = {
-    version,
+    version: databases ? versionWithDatabases : firstVersion,
     capture: capture ? { since } : null,
     webhook: webhook && { through: webhook.through, time: webhook.timeMs },
   };
@@ -68,19 +73,21 @@ export function settingsOf({ index, body }: Pick<SettingsEntry, "index" | "body"
 
 /** Returns whether the entry differs from a new cluster's settings. If not, older nodes can take part again. */
 export function hasSettings(entry: SettingsEntry): boolean {
-  const { capture, webhook } = settingsOf(entry);
-  return capture !== null || webhook !== null;
+  const { capture, webhook, databases = false } = settingsOf(entry);
+  return capture !== null || webhook !== null || databases;
 }
 
 /** Decodes the body of the settings entry at `index`. The error is the reason why this version can't read it. */
 export function decodeSettings(index: LogIndex, body: Uint8Array): Outcome<ClusterSettings> {
   const parsed = parseJson(new TextDecoder().decode(body));
   if (!parsed.ok || !isJsonObject(parsed.value)) return failed("a settings entry that is no JSON object");
-  if (parsed.value.version !== version) return failed("a settings entry of a newer version");
+  const { version } = parsed.value;
+  if (version !== firstVersion && version !== versionWithDatabases)
+    return failed("a settings entry of a newer version");
   const capture = parseCapture(parsed.value.capture, index);
   const webhook = parseWebhook(parsed.value.webhook);
   if (capture === undefined || webhook === undefined) return failed("a settings entry with a broken setting");
-  return done({ capture, webhook });
+  return done(version === firstVersion ? { capture, webhook } : { capture, webhook, databases: true });
 }
 
 /** Returns undefined if the value is broken. Without a number, the changes begin after the entry at `index` itself. */

@@ -26,6 +26,11 @@ export class SettingsHistory {
     return this.#committed !== null || this.#ahead.length > 0;
   }
 
+  /** Whether nodes that receive this log must know named databases. Uncommitted entries count. */
+  get mayHaveDatabases(): boolean {
+    return this.#current.databases ?? this.#ahead.some((entry) => settingsOf(entry).databases);
+  }
+
   /** Whether no change of settings is in the log that may still leave it. */
   get isSettled(): boolean {
     return this.#ahead.length === 0;

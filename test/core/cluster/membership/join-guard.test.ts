@@ -7,6 +7,7 @@ import type { CallResult, PeerNetwork } from "../../../../src/core/peers/transpo
 const member = (name: string): Member => ({ id: nodeId(name), address: `${name}:4002`, voter: true });
 const answers: Readonly<Record<string, CallResult<"abilities">>> = {
   new: { type: "answered", value: { names: ["row-changes", "later"] }, body: null },
+  newest: { type: "answered", value: { names: ["row-changes", "databases"] }, body: null },
   old: { type: "failed", error: { type: "unsupported" } },
   lacking: { type: "answered", value: { names: [] }, body: null },
   opening: { type: "failed", error: { type: "not-open" } },
@@ -18,7 +19,7 @@ function guarded(...names: string[]) {
   const asked: string[] = [];
   const node = {
     cluster: { others: names.map(member) },
-    store: { settings: { isUsed: false } },
+    store: { settings: { isUsed: false, mayHaveDatabases: false } },
     network: {
       call: async (address: string) => {
         asked.push(address);
@@ -74,4 +75,20 @@ test("a node that joins while the first settings are written is asked by one sid
   joining.resolve();
   expect(await before).toEqual({ type: "done" });
   expect(await change).toBe(tooOld("old"));
+});
+
+test("named databases wait for a member that knows only row changes, and keep such a node out afterwards", async () => {
+  const { guard, node } = guarded("newest");
+  node.store.settings.isUsed = true;
+  const before = guard.admit(member("new"), async () => {
+    node.cluster.others.push(member("new"));
+    return { type: "done" };
+  });
+  expect(await guard.whenAllCanRead(written, "databases")).toBe(tooOld("new"));
+  expect(await before).toEqual({ type: "done" });
+  node.cluster.others.pop();
+  expect(await guard.whenAllCanRead(written, "databases")).toBe(null);
+  node.store.settings.mayHaveDatabases = true;
+  expect(await guard.admit(member("new"), joined)).toEqual({ type: "refused", reason: tooOld("new") });
+  expect(await guard.admit(member("newest"), joined)).toEqual({ type: "done" });
 });

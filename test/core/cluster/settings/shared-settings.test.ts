@@ -31,6 +31,7 @@ class SmallCluster {
         host: { cluster: this.cluster, store: { settings: this.history } },
         local: { changeSettings: (change, at) => this.#change(change, at) },
         forwarder: {
+          useDatabases: async () => ({ type: "no-leader" }),
           keepCapturing: async (_timeoutMs, here) => {
             const reply = this.cluster.role === "leader" ? await here() : this.there;
             return typeof reply === "object" && "type" in reply ? { type: "no-leader" } : reply;

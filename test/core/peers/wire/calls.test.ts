@@ -82,6 +82,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   },
   "disk-room": {},
   "keep-capturing": {},
+  "use-databases": {},
   "node-state": { apiUrl: "http://h:1" },
   remove: { id: "" },
   stepdown: { target: null, wait: true },
@@ -111,6 +112,7 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
   abilities: [{ names: [] }, { names: ["row-changes", "later"] }],
   heartbeat: [{}],
   "disk-room": [{ roomBytes: 0 }, { roomBytes: Number.MAX_SAFE_INTEGER }],
+  "use-databases": [{}],
   "keep-capturing": [{ since: logIndex(0) }],
   rows: [
     { type: "pieces", end: { index: logIndex(9), row: 1 } },
@@ -170,7 +172,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("every call's arguments and values come out as they went in", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(19);
+  expect(names.length).toBe(21);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });

@@ -8,6 +8,7 @@ import {
   firstSettings,
   hasSettings,
   settingsBytesMax,
+  settingsOf,
 } from "../../../../src/core/storage/log/settings-entry.ts";
 
 const natural = fc.maxSafeNat();
@@ -43,10 +44,18 @@ test("settings that were all taken back are none", () => {
   expect(hasSettings(entry({ capture: false, webhook: null }))).toBe(false);
 });
 
+test("no change takes named databases back, and only they make an entry that older nodes refuse", () => {
+  const [index, versionOf] = [logIndex(4), (body: Uint8Array) => JSON.parse(new TextDecoder().decode(body)).version];
+  const first = settingsOf({ index, body: encodeSettings(firstSettings, { databases: true }) });
+  const body = encodeSettings(first, { capture: false, webhook: null });
+  expect([hasSettings({ index, term: term(1), body }), versionOf(body)]).toEqual([true, 2]);
+  expect(versionOf(encodeSettings(firstSettings, { capture: true }))).toBe(1);
+});
+
 test.each([
   [new Uint8Array([123]), "no JSON object"],
   [bodyOf(null), "no JSON object"],
-  [bodyOf({ version: 2, capture: null, webhook: null }), "newer version"],
+  [bodyOf({ version: 3, capture: null, webhook: null }), "newer version"],
   [bodyOf({ version: 1, webhook: null }), "broken setting"],
   [bodyOf({ version: 1, capture: { since: -1 }, webhook: null }), "broken setting"],
   [bodyOf({ version: 1, capture: null, webhook: { through: 3 } }), "broken setting"],

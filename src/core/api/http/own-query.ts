@@ -1,0 +1,25 @@
+import type { StatementReply } from "../../service/mod.ts";
+import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
+import type { RouteContext } from "./context.ts";
+
+export type OwnRow = readonly (string | number | null)[];
+type Refused = Exclude<StatementReply, { type: "json" | "stream" }>;
+
+/** Runs a route's own query at the request's level, in its database. An error of the query is a 500. */
+export async function ownQuery(
+  sql: string,
+  dbTimeoutMs: number,
+  { service, parameters, caller }: RouteContext,
+): Promise<readonly OwnRow[] | Refused> {
+  const { query } = parameters.terms;
+  const terms = { ...query, options: { ...plainOptions, ...choiceOf(query.options), dbTimeoutMs } };
+  const body = new TextEncoder().encode(sql);
+  const reply = await service.submit({ endpoint: "query", format: "text", body, terms }, caller);
+  if (reply.type !== "json" && reply.type !== "stream") return reply;
+  const answer: { results: { values?: OwnRow[]; error?: string }[]; error?: string } = JSON.parse(
+    await new Response(reply.body).text(),
+  );
+  const [result] = answer.results;
+  if (answer.error !== undefined) return { type: "error", message: answer.error };
+  return result?.error === undefined ? (result?.values ?? []) : { type: "text", status: 500, message: result.error };
+}

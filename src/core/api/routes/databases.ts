@@ -1,0 +1,123 @@
+import { databaseNameFault, done, failed, isJsonObject, type JsonObject, type Outcome } from "../../base/mod.ts";
+import type { StatementReply } from "../../service/mod.ts";
+import {
+  isListMissing,
+  type ListedDatabase,
+  type ListRange,
+  limitRules,
+  limitsOverHttp,
+  listedDatabase,
+  listQuery,
+  noSuchDatabase,
+} from "../../sql/request/mod.ts";
+import { plainOptions } from "../../sql/results/mod.ts";
+import {
+  type ApiContext,
+  type ApiHandler,
+  ownQuery,
+  parseJson,
+  readBody,
+  refuse,
+  send,
+  servedBy,
+  textError,
+} from "../http/mod.ts";
+
+const pageLengthDefault = 1_000;
+const pageLengthMax = 10_000;
+const bodyBytesMax = 8_192;
+const folder = "/databases/";
+
+type Refused = Exclude<StatementReply, { type: "json" | "stream" }>;
+
+async function list(range: ListRange, c: ApiContext): Promise<readonly ListedDatabase[] | Refused> {
+  const rows = await ownQuery(listQuery(range), 0, c.var);
+  if (!("type" in rows)) return rows.map(listedDatabase);
+  return rows.type === "text" && isListMissing(rows.message) ? [] : rows;
+}
+
+const reportOf = (listed: ListedDatabase): object => ({ ...listed, limits: limitsOverHttp(listed.limits) });
+
+const report = (c: ApiContext, value: object): Response =>
+  c.body(JSON.stringify(value, null, c.var.parameters.pretty ? 4 : 0));
+
+const refusal = (c: ApiContext, reply: Refused): Response =>
+  reply.type === "error"
+    ? send(c, textError(reply.code === undefined ? 503 : 500, reply.message))
+    : refuse(c, reply, { status: 503, message: "store not open" });
+
+const invalid = (c: ApiContext, message: string): Response => send(c, textError(400, message));
+const searchOf = (c: ApiContext): URLSearchParams => new URLSearchParams(c.var.target.rawQuery ?? "");
+const nameOf = (c: ApiContext): string => c.var.target.path.slice(folder.length);
+
+/** `GET /databases`: a page of the named databases, in the order of their names. */
+export const listDatabases: ApiHandler = async (c) => {
+  const search = searchOf(c);
+  const [prefix, after] = [search.get("prefix") ?? "", search.get("after") ?? ""];
+  const [fault] = [prefix, after].flatMap((text) => (text === "" ? [] : (databaseNameFault(text) ?? [])));
+  if (fault !== undefined) return invalid(c, fault);
+  const limit = Number(search.get("limit") ?? pageLengthDefault);
+  if (!Number.isInteger(limit) || limit < 1 || limit > pageLengthMax)
+    return invalid(c, `limit must be a number from 1 to ${pageLengthMax}`);
+  const rows = await list({ prefix, after, limit: limit + 1 }, c);
+  if ("type" in rows) return refusal(c, rows);
+  const next = rows.length > limit ? rows[limit - 1]?.name : null;
+  return report(c, { databases: rows.slice(0, limit).map(reportOf), next });
+};
+
+/** `GET /databases/NAME`: its size and limits. */
+export const describeDatabase: ApiHandler = async (c) => {
+  const name = nameOf(c);
+  const fault = databaseNameFault(name);
+  if (fault !== null) return invalid(c, fault);
+  const rows = await list({ name }, c);
+  if ("type" in rows) return refusal(c, rows);
+  return rows[0] === undefined ? refusal(c, noSuchDatabase(name)) : report(c, reportOf(rows[0]));
+};
+
+/** `POST /databases/NAME`: creates a database, with `from` as a copy. */
+export const createDatabase: ApiHandler = async (c) => {
+  const wishes = await wishesOf(c, ["limits"]);
+  const from = searchOf(c).get("from") ?? undefined;
+  return wishes.ok ? order(c, { type: "create", from, limits: wishes.value["limits"] }, 201) : invalid(c, wishes.error);
+};
+
+/** `PATCH /databases/NAME`: renames a database, or changes its limits. */
+export const changeDatabase: ApiHandler = async (c) => {
+  const wishes = await wishesOf(c, ["name", "limits"]);
+  if (!wishes.ok) return invalid(c, wishes.error);
+  const { name: newName, limits } = wishes.value;
+  if (newName === undefined && limits === undefined) return invalid(c, "the body must have name or limits");
+  return order(c, { type: "change", newName, limits }, 200);
+};
+
+/** `DELETE /databases/NAME` */
+export const dropDatabase: ApiHandler = (c) => order(c, { type: "drop" }, 200);
+
+/** Reads a body, which may be empty, and gives its limits the names of `DatabaseLimits`. The service checks the values. */
+async function wishesOf(c: ApiContext, members: readonly string[]): Promise<Outcome<JsonObject>> {
+  const body = await readBody(c.req.raw, bodyBytesMax, c.var.bodyMemory);
+  if (body.ok && body.value.length === 0) return done({});
+  const parsed = body.ok ? parseJson(body.value) : body;
+  if (!parsed.ok || !isJsonObject(parsed.value) || Object.keys(parsed.value).some((name) => !members.includes(name)))
+    return failed(`the body must be a JSON object with nothing but ${members.join(" and ")}`);
+  const { limits: given } = parsed.value;
+  if (!isJsonObject(given)) return done(parsed.value);
+  const keys = new Map(Object.entries(limitRules).map(([key, { name }]) => [name, key]));
+  const unknown = Object.keys(given).find((name) => !keys.has(name));
+  if (unknown !== undefined) return failed(`there is no limit ${unknown}, only ${[...keys.keys()].join(", ")}`);
+  const limits = Object.fromEntries(Object.entries(given).map(([name, value]) => [keys.get(name), value]));
+  return done({ ...parsed.value, limits });
+}
+
+async function order(c: ApiContext, members: JsonObject, status: 200 | 201): Promise<Response> {
+  const { service, parameters, caller } = c.var;
+  const name = nameOf(c);
+  const body = new TextEncoder().encode(JSON.stringify({ ...members, name }));
+  const terms = { ...parameters.terms.execute, options: plainOptions };
+  const reply = await service.submit({ endpoint: "execute", format: "databases", body, terms }, caller);
+  if (reply.type !== "json" && reply.type !== "stream") return refusal(c, reply);
+  // No node has served a request that failed as a whole.
+  if (reply.servedBy === null) return send(c, textError(500, JSON.parse(await new Response(reply.body).text()).error));
+  return c.body(JSON.stringify({ name: members["newName"] ?? name }), status, servedBy(reply.servedBy));
+}

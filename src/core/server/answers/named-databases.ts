@@ -1,0 +1,160 @@
+import { failed } from "../../base/mod.ts";
+import type { NodeHost } from "../../cluster/host/mod.ts";
+import type { SharedSettings } from "../../cluster/settings/mod.ts";
+import { type Clock, delay, type Timers } from "../../ports/mod.ts";
+import { type LocalOperations, ownCaller, ownTerms, type Reply } from "../../requests/local/mod.ts";
+import type { Caller, Refusal, Service, StatementCall, StatementReply } from "../../service/mod.ts";
+import { type DatabaseOrder, type DatabaseOrderAnswer, parseOrder } from "../../sql/request/mod.ts";
+import { choiceOf, type DatabaseChoice, plainOptions, type StatementEndpoint } from "../../sql/results/mod.ts";
+
+/** A sweep rests this many times as long as it took, so that clients keep most of the writer's time. */
+const restFactor = 3;
+const restMsMin = 10;
+/** Pause after a sweep, or a change of the settings, has failed. */
+const retryMs = 5_000;
+/** Time for which a name counts as known without another look, and the number of such names. */
+const knownMs = 1_000;
+const knownMax = 10_000;
+const askMsMax = 30_000;
+
+const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
+
+interface NamedContext {
+  readonly host: Pick<NodeHost, "cluster" | "isOpen" | "store">;
+  readonly local: Pick<LocalOperations, "statements">;
+  readonly settings: Pick<SharedSettings, "current" | "useDatabases">;
+  readonly closing: AbortSignal;
+}
+
+/** A node's duties around named databases: older nodes are shut out before the first one, and the leader frees their pages. */
+export class NamedDatabases {
+  readonly #context: NamedContext;
+  readonly #service: Pick<Service, "submit">;
+  readonly #ports: { readonly clock: Clock; readonly timers: Timers };
+  readonly #known = new Set<string>();
+  #knownSinceMs = 0;
+  #nextUseMs = 0;
+  #isWatching = false;
+  /** Term in which this node has last begun to sweep as a new leader. */
+  #sweptTerm = 0;
+  #needsSweep = false;
+  #isSweeping = false;
+
+  constructor(
+    context: NamedContext,
+    service: Pick<Service, "submit">,
+    ports: { readonly clock: Clock; readonly timers: Timers },
+  ) {
+    this.#context = context;
+    this.#service = service;
+    this.#ports = ports;
+    context.host.cluster.watch(() => this.#leaderChanged());
+  }
+
+  /** Runs a client's change of the list of databases. `send` takes it to the leader. */
+  async order(
+    call: StatementCall,
+    caller: Caller,
+    send: () => StatementReply | Promise<StatementReply>,
+  ): Promise<StatementReply> {
+    const order = parseOrder(call.body);
+    if (!order.ok) return { type: "text", status: 400, message: order.error };
+    if (!this.#context.settings.current.databases) {
+      // An order that fails anyway must not shut older nodes out.
+      const database = order.value.type === "create" ? order.value.from : order.value.name;
+      const missing = database === undefined ? null : await this.refusalOf({ database }, caller);
+      const refusal = missing ?? (await this.#context.settings.useDatabases());
+      if (refusal !== null) return refusal;
+    }
+    const reply = await send();
+    this.ordered(reply);
+    return reply;
+  }
+
+  /** Returns the refusal of an order from another node, or null. */
+  async refusalOfForwarded(endpoint: StatementEndpoint, body: Uint8Array): Promise<Refusal | null> {
+    const order = endpoint === "execute" ? parseOrder(body) : failed("a change of databases is a write");
+    return order.ok ? this.#context.settings.useDatabases() : { type: "text", status: 400, message: order.error };
+  }
+
+  /** Takes note of the reply to an order. */
+  ordered(reply: Reply): void {
+    if (needsSweep(reply) === true) this.sweep();
+  }
+
+  /** Takes note of the reply to a request in a named database. A loaded or restored file brings databases without any order. */
+  answered(reply: StatementReply): void {
+    const { settings } = this.#context;
+    if (settings.current.databases || (reply.type !== "json" && reply.type !== "stream")) return;
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (nowMs < this.#nextUseMs) return;
+    this.#nextUseMs = nowMs + retryMs;
+    void settings.useDatabases();
+  }
+
+  /** Returns the refusal for an unknown database, or null. The caller needs the permission `execute`. */
+  async refusalOf(choice: DatabaseChoice, caller: Caller): Promise<Refusal | null> {
+    const { database } = choice;
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (nowMs - this.#knownSinceMs > knownMs || this.#known.size >= knownMax) {
+      this.#known.clear();
+      this.#knownSinceMs = nowMs;
+    }
+    if (database === undefined || this.#known.has(database)) return null;
+    const limits = { linearizableTimeoutMs: 0, timeoutMs: askMsMax, redirect: false };
+    const terms = { ...ownTerms("none", { ...plainOptions, ...choiceOf(choice) }), ...limits };
+    const ask = (endpoint: "query" | "execute"): StatementReply | Promise<StatementReply> =>
+      this.#service.submit({ endpoint, format: "text", body: encoder.encode("SELECT 1"), terms }, caller);
+    let reply = await ask("query");
+    // This node may be behind the leader.
+    if (reply.type !== "json") reply = await ask("execute");
+    if (reply.type === "error") return { type: "text", status: 503, message: reply.message };
+    if (reply.type !== "json" && reply.type !== "stream") return reply;
+    this.#known.add(database);
+    return null;
+  }
+
+  /** Frees the pages that drops and copies have left, piece by piece, while this node leads. */
+  sweep(): void {
+    this.#needsSweep = true;
+    if (!this.#isSweeping) void this.#sweep();
+  }
+
+  async #sweep(): Promise<void> {
+    const { host, local, closing } = this.#context;
+    const { clock, timers } = this.#ports;
+    this.#isSweeping = true;
+    await delay(timers, restMsMin, closing);
+    while (this.#needsSweep && host.cluster.role === "leader" && !closing.aborted) {
+      this.#needsSweep = false;
+      const startedMs = clock.monotonicMs();
+      const body = encoder.encode(JSON.stringify({ type: "sweep" } satisfies DatabaseOrder));
+      const work = { endpoint: "execute", format: "databases", body, terms: ownTerms("weak") } as const;
+      const hasMore = needsSweep(await local.statements(work, ownCaller));
+      this.#needsSweep ||= hasMore ?? true;
+      const restMs = Math.max(restMsMin, restFactor * (clock.monotonicMs() - startedMs));
+      await delay(timers, hasMore === null ? retryMs : Math.min(restMs, retryMs), closing);
+    }
+    this.#isSweeping = false;
+  }
+
+  /** A former leader may have left work. */
+  #leaderChanged(): void {
+    const { host, settings } = this.#context;
+    const { role, term } = host.cluster;
+    if (role !== "leader" || term === this.#sweptTerm) return;
+    // The settings may be committed only in this term.
+    if (!this.#isWatching) host.store.settings.watch(() => this.#leaderChanged());
+    this.#isWatching = true;
+    if (!settings.current.databases) return;
+    this.#sweptTerm = term;
+    this.sweep();
+  }
+}
+
+/** Returns null if the order has failed. */
+function needsSweep(reply: Reply): boolean | null {
+  if (reply.type !== "json" || reply.servedBy === null) return null;
+  const answer: DatabaseOrderAnswer = JSON.parse(decoder.decode(reply.body));
+  return answer.needsSweep;
+}

@@ -1,0 +1,72 @@
+import {
+  databaseNameFault,
+  done,
+  failed,
+  isJsonObject,
+  type JsonObject,
+  type Outcome,
+  parseJson,
+} from "../../base/mod.ts";
+import type { DatabaseLimits, DatabaseOrder, LimitChanges } from "./database-order.ts";
+
+const timeoutMsMax = 24 * 3_600_000;
+const isCount = (value: number): boolean => Number.isSafeInteger(value) && value > 0;
+
+/** The limits of a database, with their names in the HTTP API. */
+export const limitRules: {
+  readonly [Name in keyof DatabaseLimits]-?: {
+    readonly name: string;
+    readonly range: string;
+    fits(value: number): boolean;
+  };
+} = {
+  bytesMax: { name: "bytes_max", range: "a whole number above 0", fits: isCount },
+  timeoutMs: {
+    name: "timeout_ms",
+    range: `a whole number from 1 to ${timeoutMsMax}`,
+    fits: (value) => isCount(value) && value <= timeoutMsMax,
+  },
+  writerShare: { name: "writer_share", range: "a number above 0, up to 1", fits: (value) => value > 0 && value <= 1 },
+};
+
+/** Returns limits under their names in the HTTP API. */
+export const limitsOverHttp = (limits: LimitChanges): JsonObject =>
+  Object.fromEntries(Object.entries(limitRules).map(([key, { name }]) => [name, limits[key as keyof LimitChanges]]));
+
+/** The members of each order besides `type`. */
+const membersByType = new Map<unknown, readonly string[]>([
+  ["create", ["name", "from", "limits"]],
+  ["change", ["name", "newName", "limits"]],
+  ["drop", ["name"]],
+]);
+
+/** Parses and checks an order of a client. Only the leader itself gives a `sweep`. The error is the body of a 400. */
+export function parseOrder(body: Uint8Array): Outcome<Exclude<DatabaseOrder, { type: "sweep" }>> {
+  const parsed = parseJson(new TextDecoder().decode(body));
+  const fault = parsed.ok && isJsonObject(parsed.value) ? orderFault(parsed.value) : unknownOrder;
+  return parsed.ok && fault === null
+    ? done(parsed.value as Exclude<DatabaseOrder, { type: "sweep" }>)
+    : failed(fault ?? unknownOrder);
+}
+
+const unknownOrder = "no such change of databases";
+
+function orderFault({ type, ...members }: JsonObject): string | null {
+  const known = membersByType.get(type) ?? [];
+  if (!("name" in members && Object.keys(members).every((name) => known.includes(name)))) return unknownOrder;
+  const { limits = {}, ...names } = members;
+  const faults = Object.values(names).map((name) => databaseNameFault(typeof name === "string" ? name : ""));
+  return faults.find((fault) => fault !== null) ?? limitsFault(limits);
+}
+
+function limitsFault(limits: unknown): string | null {
+  if (!isJsonObject(limits)) return "limits must be an object";
+  const rules = new Map(Object.entries(limitRules));
+  for (const [name, value] of Object.entries(limits)) {
+    const rule = rules.get(name);
+    if (rule === undefined) return `there is no limit ${name}`;
+    if (value !== null && !(typeof value === "number" && rule.fits(value)))
+      return `${rule.name} must be ${rule.range}, or null`;
+  }
+  return null;
+}
