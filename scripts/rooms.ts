@@ -222,6 +222,7 @@ const table: Readonly<Record<string, Room>> = {
       "consensus/raft",
       "consensus/node",
       "storage/work",
+      "storage/programs",
       "storage/threads",
       "requests/local",
       "cluster/replication",

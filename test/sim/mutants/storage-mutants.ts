@@ -59,8 +59,8 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: "main-reads-the-past",
     about: "a read that main answers itself doesn't see the last commits",
-    file: "src/core/storage/threads/inline-reads.ts",
-    from: 'if (!this.#addFrames(reader)) return move("thread");',
+    file: "src/core/storage/threads/short-reads.ts",
+    from: "if (!this.#addFrames(reader)) return null;",
     to: "",
     where: alone,
     seedsMax: 40,

@@ -21,6 +21,7 @@ import {
   FilePacker,
   logSlowRequest,
   type ReaderPool,
+  type ShortReads,
   StorageMetrics,
   StorageThreads,
   type StorageThreadsEvents,
@@ -228,6 +229,10 @@ export class NodeHost implements RequestContext {
 
   get pool(): ReaderPool {
     return this.store.pool;
+  }
+
+  get shortReads(): ShortReads {
+    return this.store.shortReads;
   }
 
   get isCapturing(): boolean {
@@ -524,7 +529,7 @@ export class NodeHost implements RequestContext {
         break;
       case "close":
         // `db.sqlite` gets its name back now, so no reader may open it.
-        this.#store?.pool.close();
+        this.#store?.close();
         this.#threads.toEngine({ type: "stop" });
         break;
     }

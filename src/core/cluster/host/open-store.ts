@@ -5,6 +5,7 @@ import type { RuntimePorts } from "../../ports/mod.ts";
 import { RecentWrites } from "../../requests/local/mod.ts";
 import type { CheckpointOrder } from "../../storage/files/mod.ts";
 import type { BaseShape } from "../../storage/pages/mod.ts";
+import { loadInlineReader } from "../../storage/programs/mod.ts";
 import {
   type CancelTokenPool,
   FrameHistory,
@@ -12,7 +13,7 @@ import {
   type ReaderPoolEvents,
   type ReaderPoolOptions,
   SettingsHistory,
-  withInlineReads,
+  ShortReads,
 } from "../../storage/threads/mod.ts";
 import type { FromEngine } from "../../storage/work/mod.ts";
 
@@ -22,7 +23,7 @@ export type RecoveredStore = Extract<FromEngine, { type: "recovered" }>;
 export interface OpenStoreOptions {
   readonly ports: Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files" | "workers">;
   readonly cancelTokens: CancelTokenPool;
-  readonly readers: Omit<ReaderPoolOptions, "loadInlineReader">;
+  readonly readers: ReaderPoolOptions;
   /** Whether the main thread runs short reads. */
   readonly readsInline: boolean;
   readonly metrics: Metrics;
@@ -33,6 +34,11 @@ export interface OpenStoreEvents extends Pick<ReaderPoolEvents, "pagesRead" | "r
   dispatch(event: NodeEvent): void;
 }
 
+/** Number of the main thread among the readers. Reader threads have numbers from 1. */
+const mainReader = 0;
+/** Time for the short reads of one turn. Raft waits meanwhile. */
+const turnMs = 1;
+
 /** The parts of a node that exist once its log is recovered. */
 export class OpenStore {
   readonly recovered: RecoveredStore;
@@ -40,6 +46,7 @@ export class OpenStore {
   readonly recent: RecentWrites;
   readonly settings: SettingsHistory;
   readonly pool: ReaderPool;
+  readonly shortReads: ShortReads;
   readonly #options: OpenStoreOptions;
   /** Null: there was nothing to copy. */
   checkpointOrder: CheckpointOrder | null = null;
@@ -49,7 +56,7 @@ export class OpenStore {
 
   /** Starts the reader threads. `commitIndex`: entries up to here are committed. */
   constructor(recovered: RecoveredStore, commitIndex: LogIndex, options: OpenStoreOptions, events: OpenStoreEvents) {
-    const { ports, cancelTokens, metrics } = options;
+    const { ports, cancelTokens, metrics, readers } = options;
     const { dispatch } = events;
     this.#options = options;
     this.recovered = recovered;
@@ -59,9 +66,16 @@ export class OpenStore {
     this.recent.logged(recovered.answers);
     this.recent.commit(commitIndex);
     this.settings = new SettingsHistory(recovered.log.settings, commitIndex);
-    const readers = options.readsInline
-      ? withInlineReads(ports, options.readers, metrics.db)
-      : { ...options.readers, loadInlineReader: null };
+    const load = () => loadInlineReader({ ...readers.data, memory: readers.memory.share(), counts: metrics.db }, ports);
+    this.shortReads = new ShortReads(ports, {
+      history: this.history,
+      turnMs,
+      load: options.readsInline ? load : null,
+      joined: (through) => dispatch({ type: "reader-joined", reader: mainReader, through }),
+      left: () => dispatch({ type: "reader-left", reader: mainReader }),
+      released: (through) => dispatch({ type: "reader-released", reader: mainReader, through }),
+      failed: events.failed,
+    });
     this.pool = new ReaderPool(ports, cancelTokens, this.history, readers, {
       ...events,
       readerJoined: (reader, through) => dispatch({ type: "reader-joined", reader, through }),
@@ -95,6 +109,13 @@ export class OpenStore {
     const base = present(this.checkpointBase, "a checkpoint has been noted");
     this.#options.metrics.store.num_snapshots++;
     this.pool.dropVersions(base);
+    this.shortReads.dropVersions(base);
     this.history.dropThrough(base);
+  }
+
+  /** Ends all readers. */
+  close(): void {
+    this.pool.close();
+    this.shortReads.close();
   }
 }

@@ -15,7 +15,7 @@ import { type CheckpointLimits, Checkpoints } from "./checkpoints.ts";
 import { InFlightWrites } from "./in-flight-writes.ts";
 import { LeadershipTransfer } from "./leadership-transfer.ts";
 import type { NodeEffect, RefusalReason } from "./node-effect.ts";
-import type { NodeEvent, PeerEvent, Recovered } from "./node-event.ts";
+import type { NodeEvent, PeerEvent, ReadTerms, Recovered } from "./node-event.ts";
 import { NodeLog } from "./node-log.ts";
 import { NodeReads } from "./node-reads.ts";
 import { NodeRole } from "./node-role.ts";
@@ -101,6 +101,11 @@ export class ClusterNode {
    */
   canPin(at: LogIndex): boolean {
     return at <= this.commitIndex && this.#checkpoints.canPin(at);
+  }
+
+  /** Returns whether a read may run on the newest snapshot at once. It needs no event then. */
+  mayReadNow(terms: ReadTerms, nowMs: number): boolean {
+    return !this.#shutdown.isBegun && this.#reads.mayRunNow(terms, nowMs);
   }
 
   /** Bytes of log after the last checkpoint. */

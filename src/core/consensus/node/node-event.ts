@@ -56,6 +56,9 @@ export interface ReadEvent {
   readonly nowMs: number;
 }
 
+/** The parts of a read that decide when it may run. */
+export type ReadTerms = Pick<ReadEvent, "level" | "freshnessMs" | "freshnessStrict">;
+
 /** Entries of this node that are in its log, but not on disk yet. An `executed` with the same ticket follows. */
 export interface Logged {
   readonly type: "logged";

@@ -3,7 +3,7 @@ import { lastOf, type Message } from "../raft/mod.ts";
 import { noIndex } from "./in-flight-writes.ts";
 import { LeaderContact } from "./leader-contact.ts";
 import type { NodeEffect, RefusalReason } from "./node-effect.ts";
-import type { ReadEvent } from "./node-event.ts";
+import type { ReadEvent, ReadTerms } from "./node-event.ts";
 import type { NodeLog } from "./node-log.ts";
 import type { NodeRole } from "./node-role.ts";
 import type { NodeWrites } from "./node-writes.ts";
@@ -38,19 +38,24 @@ export class NodeReads {
     return this.#contact.lastMs;
   }
 
-  read({ request, level, freshnessMs, freshnessStrict, nowMs }: ReadEvent): void {
-    const { log, role, writes } = this.#context;
-    const isLocal = level === "none" || (level === "auto" && !role.hasVote);
-    if (isLocal) {
-      const isStale = level === "none" && !role.leads && this.#contact.isStale(nowMs, freshnessMs, freshnessStrict);
-      if (isStale) this.#refuse(request, "stale");
-      else this.#run(request);
-    } else if (!role.leads) this.#refuse(request, "no-leader");
-    else if (level === "strong") writes.addStrongRead(request);
+  /** Returns whether a read may run on the newest snapshot without waiting for anything. */
+  mayRunNow({ level, freshnessMs, freshnessStrict }: ReadTerms, nowMs: number): boolean {
+    const { log, role } = this.#context;
+    if (level === "none") return role.leads || !this.#contact.isStale(nowMs, freshnessMs, freshnessStrict);
+    if (level === "auto" && !role.hasVote) return true;
     // A new leader may not know the latest commit index yet.
-    else if (level === "linearizable" || !role.hasCommittedInTerm(log.commitIndex))
-      this.#context.askRaft(request, "read");
-    else this.#run(request);
+    if (!role.leads || !role.hasCommittedInTerm(log.commitIndex)) return false;
+    return level === "linearizable" ? role.isLoneVoter : level !== "strong";
+  }
+
+  read(event: ReadEvent): void {
+    const { request, level } = event;
+    const { role, writes } = this.#context;
+    if (this.mayRunNow(event, event.nowMs)) this.#run(request);
+    else if (level === "none") this.#refuse(request, "stale");
+    else if (!role.leads) this.#refuse(request, "no-leader");
+    else if (level === "strong") writes.addStrongRead(request);
+    else this.#context.askRaft(request, "read");
   }
 
   /** Runs the read once this node can read at `index`. */

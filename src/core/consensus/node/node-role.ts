@@ -1,5 +1,12 @@
 import { type LogIndex, logIndex, type NodeId, type Term, term } from "../../base/mod.ts";
-import { type IndexedConfiguration, isVoter, type Member, type RaftOutput, type RoleName } from "../raft/mod.ts";
+import {
+  type IndexedConfiguration,
+  isLoneVoter,
+  isVoter,
+  type Member,
+  type RaftOutput,
+  type RoleName,
+} from "../raft/mod.ts";
 import type { NodeEffect } from "./node-effect.ts";
 
 /** The node's role, and the cluster's members. Reports changes to the host. */
@@ -39,6 +46,10 @@ export class NodeRole {
 
   get hasVote(): boolean {
     return isVoter(this.#latest.configuration, this.#id);
+  }
+
+  get isLoneVoter(): boolean {
+    return isLoneVoter(this.#latest.configuration, this.#id);
   }
 
   /** True if the node leads others, which receive each entry. */

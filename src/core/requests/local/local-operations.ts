@@ -26,7 +26,7 @@ import { IdlePragmas } from "./idle-pragmas.ts";
 import type { Reply } from "./refusal-reply.ts";
 import { type NotLeader, refusalReply } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
-import { isOfStream, mustMove, needsSession, outlineOfWork } from "./request-way.ts";
+import { isOfStream, isPlainRead, mustMove, needsSession, outlineOfWork } from "./request-way.ts";
 import { leaderOnly, StatementTask, type StatementWork } from "./statement-task.ts";
 import { type ClusterEnd, checkpointEnd, clusterEnd, type IndexEnd, indexEnd, settingsFault } from "./task-ends.ts";
 import { type FindUser, Transactions } from "./transactions.ts";
@@ -78,13 +78,26 @@ export class LocalOperations {
     );
   }
 
+  /** Takes the short way if it can: a read on the newest snapshot, without a task and without an event for the node. */
   #run(work: StatementWork, outline: RequestOutline, caller: Caller): Reply | Promise<Reply> {
     const host = this.#host;
     const answer = new Deferred<Reply>();
     const ended = (reply: Reply): void => answer.resolve(reply);
-    const task = host.admit((id, token) => new StatementTask(host, id, token, work, caller, ended));
-    if (task === null) return full;
-    task.begin(null, outline);
+    const beginTask = (): void => {
+      const task = host.admit((id, token) => new StatementTask(host, id, token, work, caller, ended));
+      if (task === null) ended(full);
+      else task.begin(null, outline);
+    };
+    if (isPlainRead(work, outline) && host.node.mayReadNow(work.terms, host.nowMs())) {
+      const { endpoint, format, body, terms } = work;
+      host.shortReads.add({ endpoint, format, body, options: terms.options }, (found) => {
+        if (found !== null) {
+          host.cancelTokens.skip();
+          ended({ type: "json", body: found.body, servedBy: host.servedBy, statements: found.statements });
+        } else if (host.isOpen) beginTask();
+        else ended({ type: "error", message: refusalReply("stopping").message });
+      });
+    } else beginTask();
     return answer.result();
   }
 
@@ -120,9 +133,7 @@ export class LocalOperations {
     if (task === null) return full;
     const signal = new StopSwitch();
     task.indexWait = signal;
-    const finding = findIndex(signal);
-    host.pool.readAhead(task.work);
-    const index = await finding;
+    const index = await findIndex(signal);
     if (signal.aborted) return answer.result();
     if (typeof index !== "number") {
       host.end(task);

@@ -1,9 +1,9 @@
 import type { LogIndex, RequestId } from "../../base/mod.ts";
 import type { HeldMemory } from "../../base/streams/mod.ts";
-import type { ClusterState, NodeEvent } from "../../consensus/node/mod.ts";
+import type { ClusterState, NodeEvent, ReadTerms } from "../../consensus/node/mod.ts";
 import type { RaftStatus } from "../../consensus/raft/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
-import type { CancelTokenPool, ReaderPool } from "../../storage/threads/mod.ts";
+import type { CancelTokenPool, ReaderPool, ShortReads } from "../../storage/threads/mod.ts";
 import type { CancelToken, ToBackground } from "../../storage/work/mod.ts";
 import type { RecentWrites } from "./recent-writes.ts";
 import type { Task } from "./task.ts";
@@ -12,9 +12,12 @@ import type { WriteLock } from "./write-lock.ts";
 /** The parts of the node that requests in progress use. */
 export interface RequestContext {
   readonly cancelTokens: CancelTokenPool;
-  readonly pool: Pick<ReaderPool, "add" | "stop" | "credit" | "readAhead" | "openSession"> & {
+  readonly pool: Pick<ReaderPool, "add" | "stop" | "credit" | "openSession"> & {
     readonly memory: HeldMemory;
   };
+  readonly shortReads: Pick<ShortReads, "add" | "read">;
+  /** False once the node stops or has failed. */
+  readonly isOpen: boolean;
   readonly metrics: Metrics;
   readonly cluster: Pick<ClusterState, "role" | "term" | "leader" | "configuration" | "watch">;
   readonly node: {
@@ -23,6 +26,7 @@ export interface RequestContext {
     readonly raftStatus: Pick<RaftStatus, "hardState"> & {
       readonly peers: readonly Pick<RaftStatus["peers"][number], "id" | "isSilent">[];
     };
+    mayReadNow(terms: ReadTerms, nowMs: number): boolean;
   };
   readonly writeLock: WriteLock;
   /** Whether entries need the changes of rows, according to the newest committed settings. */

@@ -57,6 +57,10 @@ export function isWrite(work: StatementWork, outline: RequestOutline): boolean {
   return outline.writes || (terms.level === "strong" && !isHrana(format));
 }
 
+/** Returns whether a request only reads, as far as its words show, and has nothing that the node would log. */
+export const isPlainRead = (work: StatementWork, outline: RequestOutline): boolean =>
+  (work.endpoint === "query" || work.endpoint === "request") && outline.pragmas.length === 0 && !isWrite(work, outline);
+
 /** Returns whether a request belongs to an open transaction, or to a stream with temporary objects. */
 export const isTransactional = ({ format, body }: Pick<StatementWork, "format" | "body">): boolean =>
   outlineOf(format, body).baton !== null;

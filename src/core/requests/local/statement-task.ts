@@ -123,8 +123,6 @@ export class StatementTask extends ReadTask {
     } else {
       const nowMs = this.host.nowMs();
       this.host.dispatch({ type: "read", request: this.id, level, freshnessMs, freshnessStrict, nowMs });
-      const isWaiting = !this.isReading && this.host.isUnderWay(this);
-      if (level === "linearizable" && isWaiting) this.host.pool.readAhead(this.work);
     }
   }
 
@@ -171,7 +169,9 @@ export class StatementTask extends ReadTask {
   /** Starts the read. */
   override read(strongIndex: LogIndex): void {
     this.#strongIndex = strongIndex;
-    this.startRead();
+    const answer = this.host.shortReads.read(this.work);
+    if (answer === null) this.startRead();
+    else this.result({ ...answer, id: this.id });
   }
 
   /** A direct write has its effect already. */

@@ -29,10 +29,10 @@ export class DirectReads {
   /** Returns null if the read must go through `Service.submit`, which also has its error. */
   async query(sql: string, values: readonly unknown[]): Promise<DirectRow[] | null> {
     if (!this.#isPossible) return null;
-    if (!this.#isLoaded) await this.#host.pool.inline?.load();
+    if (!this.#isLoaded) await this.#host.shortReads.load();
     this.#isLoaded = true;
     await this.turn();
-    return this.#isPossible ? (this.#host.pool.inline?.query(sql, values, this.#limitMs) ?? null) : null;
+    return this.#isPossible ? this.#host.shortReads.query(sql, values, this.#limitMs) : null;
   }
 
   /** Lets the caller's other work have a turn, if reads have kept the thread for long. */

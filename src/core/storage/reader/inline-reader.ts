@@ -117,6 +117,7 @@ export class InlineReader {
         run.close();
         const isSuccess = first.type === "json" && !first.failed && faults === 0;
         if (isSuccess && !this.#limit.hasStopped && this.#clock.monotonicMs() - beganMs < this.#options.slowMs) {
+          this.#counter.add(endpoint, options.transaction, statements.length);
           return { ...first, statements: statements.length };
         }
       }
@@ -153,11 +154,6 @@ export class InlineReader {
     }
     if (rows !== null) this.#counter.add("query", false, 1);
     return rows;
-  }
-
-  /** Counts a request whose answer was used. */
-  count({ endpoint, options }: InlineRequest, { statements }: InlineAnswer): void {
-    if (endpoint === "query" || endpoint === "request") this.#counter.add(endpoint, options.transaction, statements);
   }
 
   close(): void {

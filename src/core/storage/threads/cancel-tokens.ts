@@ -39,7 +39,12 @@ export class CancelTokenPool {
     this.#freeSlots.push(token.slot);
   }
 
-  /** Calls of `take` so far. */
+  /** Counts a request that needs no token. */
+  skip(): void {
+    this.#takenTotal++;
+  }
+
+  /** Calls of `take` and `skip` so far. */
   get takenTotal(): number {
     return this.#takenTotal;
   }

@@ -1,12 +1,13 @@
-/** storage/threads: the main thread's side of the worker threads; inline reads and writes. */
+/** storage/threads: the main thread's side of the worker threads; short reads and inline writes. */
 export { CancelTokenPool } from "./cancel-tokens.ts";
 export { DataFolderSizes } from "./data-folder-sizes.ts";
 export { FilePacker } from "./file-packer.ts";
 export { FrameHistory } from "./frame-history.ts";
 export type { ReaderPoolEvents, ReaderPoolOptions, ReadJob, ReadJobState } from "./read-job.ts";
-export { ReaderPool, withInlineReads } from "./reader-pool.ts";
+export { ReaderPool } from "./reader-pool.ts";
 export type { ReaderSession } from "./reader-thread.ts";
 export { SettingsHistory } from "./settings-history.ts";
+export { ShortReads } from "./short-reads.ts";
 export { logSlowRequest } from "./slow-query-log.ts";
 export { StorageMetrics } from "./storage-metrics.ts";
 export { StorageThreads, type StorageThreadsEvents } from "./storage-threads.ts";

@@ -1,5 +1,4 @@
 import type { LogIndex, RequestId } from "../../base/mod.ts";
-import type { InlineRequest } from "../reader/mod.ts";
 import type {
   BackupOrder,
   CancelToken,
@@ -10,7 +9,6 @@ import type {
   StatementRequest,
   StatementResult,
 } from "../work/mod.ts";
-import type { LoadInlineReader } from "./inline-reads.ts";
 
 /**
  * `fresh`: not known to be long. `yielding`: told to stop because others wait, and to start again later. `long`: has yielded
@@ -41,8 +39,6 @@ export interface ReaderPoolOptions {
   readonly readersMax: number;
   readonly data: Omit<ReaderData, "base" | "calls" | "frames" | "memory">;
   readonly memory: SqlMemory;
-  /** Null: the main thread runs no reads. */
-  readonly loadInlineReader: LoadInlineReader | null;
 }
 
 /** Reports of a reader pool. The pool numbers its readers and pins. */
@@ -67,4 +63,4 @@ export interface ReaderPoolEvents {
 }
 
 /** Only a backup has tables. */
-export const isBackup = (work: InlineRequest | BackupOrder): work is BackupOrder => "tables" in work;
+export const isBackup = (work: ReadJob["work"]): work is BackupOrder => "tables" in work;

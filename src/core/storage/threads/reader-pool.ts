@@ -1,12 +1,9 @@
 import type { LogIndex, RequestId } from "../../base/mod.ts";
-import type { Clock, RuntimePorts, Timers, Workers } from "../../ports/mod.ts";
+import type { Clock, Timers, Workers } from "../../ports/mod.ts";
 import type { BaseShape, PageList, PageRequest } from "../pages/mod.ts";
-import { loadInlineReader } from "../programs/mod.ts";
-import type { InlineRequest } from "../reader/mod.ts";
-import { createSlowMarks, type MutableCounts, type SqlMemory } from "../work/mod.ts";
+import { createSlowMarks, type SqlMemory } from "../work/mod.ts";
 import type { CancelTokenPool } from "./cancel-tokens.ts";
 import type { FrameHistory } from "./frame-history.ts";
-import { InlineReads } from "./inline-reads.ts";
 import { isBackup, type ReaderPoolEvents, type ReaderPoolOptions, type ReadJob } from "./read-job.ts";
 import { type ReaderSession, ReaderThread, type ReaderThreadParts, type SessionEvents } from "./reader-thread.ts";
 
@@ -19,8 +16,6 @@ const stuckMs = 50;
 /** After this time in which all threads are stuck, another one is started. It ends after `extraIdleMs` without work. */
 const extraAfterMs = 150;
 const extraIdleMs = 30_000;
-/** After a turn with a single read, this many reads do not wait for the end of their turn. */
-const readsAtOnceMax = 16;
 /**
  * Spreads reads over reader threads. Reads wait until `dispatch`, or while all threads are busy, and go out in batches. If a
  * long read holds up a thread, other threads take over the rest of its batch. If long reads hold up all, another thread is
@@ -32,12 +27,6 @@ export class ReaderPool {
   readonly #events: ReaderPoolEvents;
   #parts: ReaderThreadParts;
   readonly #readers = new Map<number, ReaderThread>();
-  /** Null: the main thread runs no reads. */
-  readonly inline: InlineReads | null;
-  /** Reads of this turn of the event loop. */
-  #turnReads: ReadJob[] = [];
-  /** Number of reads that still need not wait for the end of their turn. */
-  #readsAtOnce = 0;
   readonly #queue: ReadJob[] = [];
   readonly #longReads: ReadJob[] = [];
   #lastReader = 0;
@@ -59,8 +48,6 @@ export class ReaderPool {
     this.#events = events;
     const slowFunctions = options.data.extensions.files.length > 0 ? createSlowMarks() : null;
     this.#parts = { workers: ports.workers, clock: ports.clock, cancelTokens, history, options, slowFunctions };
-    const { loadInlineReader } = options;
-    this.inline = loadInlineReader && new InlineReads(this.#parts.clock, history, loadInlineReader, events);
   }
 
   /** Memory that all threads with SQLite share. */
@@ -89,38 +76,16 @@ export class ReaderPool {
 
   /** Reads that no thread has yet. */
   get waiting(): number {
-    return this.#turnReads.length + this.#queue.length + this.#longReads.length;
+    return this.#queue.length + this.#longReads.length;
   }
 
-  /** Runs a read at the newest snapshot, or answers it at once. Call `dispatch` afterwards if any read is `waiting`. */
+  /** Queues a read for the newest snapshot. Call `dispatch` afterwards. */
   add(read: ReadJob): void {
-    // A waiting read came in the same turn, so this one is not alone in it.
-    if (this.#readsAtOnce === 0 || this.#queue.length > 0) this.#turnReads.push(read);
-    else {
-      this.#readsAtOnce--;
-      this.#answerInline([read]);
-    }
+    this.#queue.push(read);
   }
 
-  /** Prepares the answer to a read that other nodes have to allow first. Runs after the messages to them are sent. */
-  readAhead(work: InlineRequest): void {
-    if (this.inline !== null) this.#timers.soon(() => this.inline?.readAhead(work));
-  }
-
-  /** Queues the reads that the main thread cannot answer. */
-  #answerInline(reads: ReadJob[]): void {
-    for (const read of this.inline?.answer(reads) ?? reads) this.#queue.push(read);
-  }
-
-  /** Answers short reads, and sends the others to idle threads. */
+  /** Sends waiting reads to idle threads. */
   dispatch(): void {
-    if (this.#queue.length > 0) this.#readsAtOnce = 0;
-    if (this.#turnReads.length > 0) {
-      const arrived = this.#turnReads;
-      this.#turnReads = [];
-      this.#answerInline(arrived);
-      if (arrived.length === 1 && this.#queue.length === 0) this.#readsAtOnce = readsAtOnceMax;
-    }
     if (this.#queue.length + this.#longReads.length === 0) return;
     this.start();
     const idle: ReaderThread[] = [];
@@ -155,7 +120,7 @@ export class ReaderPool {
   stop(read: ReadJob): void {
     this.#parts.cancelTokens.stop(read.cancelToken);
     read.lane = "long";
-    if (takeOut(this.#turnReads, read) || takeOut(this.#queue, read) || takeOut(this.#longReads, read)) {
+    if (takeOut(this.#queue, read) || takeOut(this.#longReads, read)) {
       read.result({ type: "stopped", id: read.id });
       return;
     }
@@ -199,13 +164,11 @@ export class ReaderPool {
   /** Forgets versions of pages up to `base`. Call it before `FrameHistory.dropThrough`, since threads may lack older frames. */
   dropVersions(base: BaseShape): void {
     for (const reader of this.#readers.values()) reader.dropVersions(base);
-    this.inline?.dropVersions(base);
   }
 
   close(): void {
     this.#closed = true;
     this.#cancelWatch?.();
-    this.inline?.close();
     for (const reader of this.#readers.values()) reader.terminate();
     this.#readers.clear();
   }
@@ -351,19 +314,6 @@ export class ReaderPool {
     this.#parts = { ...this.#parts, slowFunctions: null };
     return true;
   }
-}
-
-/** Adds the loader for inline reads. `counts` receives the statements that they run. */
-export function withInlineReads(
-  ports: Pick<RuntimePorts, "clock" | "entropy" | "files">,
-  options: Omit<ReaderPoolOptions, "loadInlineReader">,
-  counts: MutableCounts,
-): ReaderPoolOptions {
-  const { data, memory } = options;
-  return {
-    ...options,
-    loadInlineReader: () => loadInlineReader({ ...data, memory: memory.share(), counts }, ports),
-  };
 }
 
 function takeOut(reads: ReadJob[], read: ReadJob): boolean {

@@ -38,7 +38,10 @@ export class HostDouble implements RequestContext {
       hardState: { term: term(3), votedFor: null },
       peers: [{ id: nodeId("n1"), isSilent: false }],
     },
+    mayReadNow: () => false,
   };
+  readonly isOpen = true;
+  readonly shortReads: RequestContext["shortReads"] = { add: (_, answered) => answered(null), read: () => null };
   readonly tasks = new Map<RequestId, Task>();
   readonly events: NodeEvent[] = [];
   isFull = false;
@@ -47,7 +50,6 @@ export class HostDouble implements RequestContext {
     add: () => {},
     stop: () => {},
     credit: () => {},
-    readAhead: () => {},
     openSession: () => null,
     memory: { hold: () => {}, release: () => {} },
   };

@@ -5,7 +5,6 @@ import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { EntryFrames } from "../../../../src/core/storage/pages/mod.ts";
 import { CancelTokenPool } from "../../../../src/core/storage/threads/cancel-tokens.ts";
 import { FrameHistory } from "../../../../src/core/storage/threads/frame-history.ts";
-import type { LoadInlineReader } from "../../../../src/core/storage/threads/inline-reads.ts";
 import type { ReadJob, ReadJobState } from "../../../../src/core/storage/threads/read-job.ts";
 import { ReaderPool } from "../../../../src/core/storage/threads/reader-pool.ts";
 import {
@@ -154,7 +153,7 @@ export class PoolWorld {
   #timers: { readonly atMs: number; readonly run: () => void }[] = [];
   #lastRequest = 0;
 
-  constructor(readersMin = 1, readersMax = 4, loadInlineReader: LoadInlineReader | null = null, startsLate = false) {
+  constructor(readersMin = 1, readersMax = 4, startsLate = false) {
     const data = {
       folder: "/data",
       foreignKeys: false,
@@ -192,7 +191,7 @@ export class PoolWorld {
       },
       this.cells,
       this.history,
-      { readersMin, readersMax, data, memory: new SqlMemory(1e9), loadInlineReader },
+      { readersMin, readersMax, data, memory: new SqlMemory(1e9) },
       {
         readerJoined: (reader, through) => this.events.push(`joined ${reader} at ${through}`),
         readerLeft: (reader) => this.events.push(`left ${reader}`),
@@ -233,25 +232,21 @@ export class PoolWorld {
     return this.#timers.length > 0;
   }
 
-  add(read: ReadDouble = this.request()): ReadDouble {
-    this.pool.add(read);
-    return read;
-  }
-
-  /** One that the pool doesn't know of yet; `like`: whose body it has. */
-  request(options = plainOptions, like: ReadDouble["work"] | null = null): ReadDouble {
+  add(): ReadDouble {
     const cancelToken = this.cells.take();
     if (cancelToken === null) throw new Error("no cell");
     const id = requestId(++this.#lastRequest);
-    return new ReadDouble(id, cancelToken, {
+    const read = new ReadDouble(id, cancelToken, {
       id,
       endpoint: "query",
       format: "json",
-      body: like !== null && "body" in like ? like.body : text("[]"),
-      options,
+      body: text("[]"),
+      options: plainOptions,
       cancelToken,
       key: null,
     });
+    this.pool.add(read);
+    return read;
   }
 
   addBackup(): ReadDouble {

@@ -14,7 +14,7 @@ function poolOf(readersMin = 1, readersMax = 4): PoolWorld {
 const bytes = (length: number): Uint8Array<ArrayBuffer> => new Uint8Array(length);
 
 test("threads that start late begin with the first read", () => {
-  const world = new PoolWorld(1, 4, null, true);
+  const world = new PoolWorld(1, 4, true);
   expect(world.threads.length).toBe(0);
   const read = world.add();
   world.pool.dispatch();
