@@ -369,10 +369,10 @@ const table: Readonly<Record<string, Room>> = {
     types: ["sql/extensions"],
     packages: ["drizzle-orm", "kysely"],
   },
-  "client/http": { rooms: ["base", "ports", "sql/words", "sql/results", "client"] },
+  "client/http": { rooms: ["base", "ports", "sql/words", "sql/results", "sql/request", "client"] },
   library: {
     rooms: ["client", "client/http", "base", "base/streams", "ports", "config", "server", "sql/results"],
-    types: ["sql/extensions", "service"],
+    types: ["sql/extensions", "sql/request", "service"],
   },
   "cli/bench": { rooms: ["base", "ports", "config"] },
   "cli/inspect": {

@@ -9,7 +9,9 @@ import type {
   CallParameters,
   ChangeEvent,
   ChangesOptions,
+  CommonOptions,
   Database,
+  Databases,
   Execution,
   ImportData,
   ImportOptions,
@@ -20,6 +22,7 @@ import type {
   Transaction,
   TransactionMode,
 } from "./database.ts";
+import { checkedName, DatabaseList } from "./database-list.ts";
 import { closedFailure, failure, fromCall, type HranaFailure, hasCode, statementFailure } from "./failure.ts";
 import { importPath, importResult } from "./file-import.ts";
 import { Link } from "./link.ts";
@@ -51,15 +54,25 @@ interface ScriptResponse {
   ];
 }
 
+/** The name of a database, and the first database, which owns the transport. */
+interface Named {
+  readonly name: string;
+  readonly first: ClientDatabase;
+}
+
 /** A database in this process or elsewhere. Only its transport differs. */
 export class ClientDatabase implements Database {
   readonly #transport: Transport;
   readonly #link: Link;
   readonly #transactions: TransactionQueue;
   readonly #open = new Set<ClientTransaction>();
+  /** Null: this is the first database. */
+  readonly #named: Named | null;
+  /** Ends the loops of a named database. The transport ends those of the first one. */
+  #ending: AbortController | null = null;
   #closed: Promise<void> | null = null;
   readonly fetch = async (asked: Request | URL | string, options?: RequestInit): Promise<Response> => {
-    if (this.#closed !== null) return new Response("the database is closed\n", { status: 503 });
+    if (this.#link.isClosed) return new Response("the database is closed\n", { status: 503 });
     return this.#link.run(() => this.#transport.answer(asked, options));
   };
   readonly [rawCalls]: RawDatabase = {
@@ -67,10 +80,24 @@ export class ClientDatabase implements Database {
     batch: (statements, hasForeignKeys) => this.#batch(statements, hasForeignKeys, null),
   };
 
-  constructor(transport: Transport, transactions: TransactionQueue) {
+  constructor(transport: Transport, transactions: TransactionQueue, named: Named | null = null) {
     this.#transport = transport;
-    this.#link = new Link(transport);
+    this.#link = new Link(transport, named === null ? null : named.first.#link);
     this.#transactions = transactions;
+    this.#named = named;
+  }
+
+  database(name: string): Database {
+    const named = { name: checkedName(name), first: this.#first };
+    return new ClientDatabase(named.first.#transport.inDatabase(name), this.#transactions, named);
+  }
+
+  get databases(): Databases {
+    return new DatabaseList(this.#first, (order) => this.#link.run(() => this.#first.#transport.order(order)));
+  }
+
+  get #first(): ClientDatabase {
+    return this.#named?.first ?? this;
   }
 
   async execute(sql: string | Sql<object>, ...parameters: CallParameters): Promise<Execution> {
@@ -112,7 +139,7 @@ export class ClientDatabase implements Database {
       yield* rowsOfCursor(body, signal, async () => this.#transport.direct?.turn()) as AsyncGenerator<T, void>;
     } catch (error) {
       // The end of the transport has cut the stream off.
-      throw this.#closed === null || signal?.aborted === true ? error : closedFailure();
+      throw !this.#link.isClosed || signal?.aborted === true ? error : closedFailure();
     }
   }
 
@@ -121,8 +148,8 @@ export class ClientDatabase implements Database {
     const stmt = encodeStatement(text, values, false);
     // SQLite judges the text and its values here. A stream's refusal has no code.
     await untilAborted(signal, () => this.#run({ ...stmt, sql: `EXPLAIN ${text}` }, signal));
-    if (this.#closed !== null) return;
-    const events = this.#transport.events({ type: "watch", sql: withLiterals(stmt) }, signal);
+    if (this.#link.isClosed) return;
+    const events = this.#transport.events({ type: "watch", sql: withLiterals(stmt) }, this.#loopSignal(signal));
     yield* this.#untilClosed(liveResults(events)) as AsyncGenerator<T[], void>;
   }
 
@@ -181,11 +208,15 @@ export class ClientDatabase implements Database {
   ): Promise<T> {
     if (!modes.has(mode)) throw failure("ARGS_INVALID", `there is no transaction of the kind ${mode}`);
     if (typeof work !== "function") throw failure("ARGS_INVALID", "a transaction must be a function");
-    return this.#transactions.run(mode, async () => {
+    const run = async (): Promise<T> => {
       const transaction = new ClientTransaction(this.#link);
-      this.#open.add(transaction);
-      return this.#transaction(transaction, work, mode).finally(() => this.#open.delete(transaction));
-    });
+      const sets = [this.#open, this.#first.#open];
+      for (const open of sets) open.add(transaction);
+      return this.#transaction(transaction, work, mode).finally(() => {
+        for (const open of sets) open.delete(transaction);
+      });
+    };
+    return this.#transactions.run(mode, run, this.#named?.name);
   }
 
   async #transaction<T>(
@@ -213,7 +244,14 @@ export class ClientDatabase implements Database {
       throw failure("ARGS_INVALID", "since must be the index of an event");
     if (stream.tables !== null && !Array.isArray(tables))
       throw failure("ARGS_INVALID", "tables must be an array of names");
-    yield* this.#untilClosed(changeEvents(this.#transport.events(stream, signal ?? null), signal ?? null));
+    const until = this.#loopSignal(signal ?? null);
+    yield* this.#untilClosed(changeEvents(this.#transport.events(stream, until), until));
+  }
+
+  #loopSignal(signal: AbortSignal | null): AbortSignal | null {
+    if (this.#named === null) return signal;
+    this.#ending ??= new AbortController();
+    return signal === null ? this.#ending.signal : AbortSignal.any([signal, this.#ending.signal]);
   }
 
   /** Ends without an error if `close` has come before the node could open the stream. */
@@ -221,7 +259,8 @@ export class ClientDatabase implements Database {
     try {
       yield* events;
     } catch (error) {
-      if (this.#closed === null || !hasCode(error, "UNAVAILABLE")) throw error;
+      const isEnd = hasCode(error, "UNAVAILABLE") || (this.#ending !== null && error === this.#ending.signal.reason);
+      if (!(this.#link.isClosed && isEnd)) throw error;
     }
   }
 
@@ -244,13 +283,14 @@ export class ClientDatabase implements Database {
   }
 
   async #close(): Promise<void> {
-    this.#transactions.close();
+    if (this.#named === null) this.#transactions.close();
     const idle = this.#link.close();
+    this.#ending?.abort();
     // Otherwise the node would wait for them. Others may begin once the first ones end.
     await this.#closeTransactions();
     await idle;
     await this.#closeTransactions();
-    await this.#transport.close();
+    if (this.#named === null) await this.#transport.close();
   }
 
   async #closeTransactions(): Promise<void> {
@@ -258,13 +298,15 @@ export class ClientDatabase implements Database {
   }
 }
 
-/** Runs the option `schema`. Closes the database if that fails. */
-export async function withSchema(database: Database, schema: string | undefined): Promise<Database> {
+/** Returns the database that `open` resolves with, after the option `schema`. Closes everything if that fails. */
+export async function asOpened(first: Database, { database: name, schema }: CommonOptions): Promise<Database> {
   try {
+    const database = name === undefined ? first : Object.assign(first.database(name), { close: () => first.close() });
+    if (name !== undefined) await database.query("SELECT 1");
     if (schema !== undefined) await database.exec(schema);
     return database;
   } catch (error) {
-    await database.close();
+    await first.close();
     throw error;
   }
 }

@@ -61,6 +61,8 @@ export interface BatchResult extends Execution {
 export interface CommonOptions {
   /** Statements that run before `open` resolves, each time. So write `CREATE TABLE IF NOT EXISTS`, unless the database is in memory. */
   readonly schema?: string | undefined;
+  /** Name of the database to open, which must exist. By default, the first database of the node or cluster. */
+  readonly database?: string | undefined;
 }
 
 /** Options of a database whose nodes run elsewhere. */
@@ -76,8 +78,8 @@ export interface RemoteOptions extends CommonOptions {
 /** Error of a database. */
 export interface DatabaseError extends Error {
   /**
-   * `SQLITE_CONSTRAINT`, `SQLITE_BUSY` and the like, or `CLOSED`, `OPEN_FAILED`, `UNAVAILABLE`, `FAILED`. After `OUTCOME_UNKNOWN` the
-   * write may have happened.
+   * `SQLITE_CONSTRAINT`, `SQLITE_BUSY` and the like, or `CLOSED`, `OPEN_FAILED`, `NO_SUCH_DATABASE`, `DATABASE_EXISTS`,
+   * `UNAVAILABLE`, `FAILED`. After `OUTCOME_UNKNOWN` the write may have happened.
    */
   readonly code: string;
   /** The broken constraint: `SQLITE_CONSTRAINT_UNIQUE`, `SQLITE_CONSTRAINT_FOREIGNKEY` and the like. */
@@ -166,6 +168,41 @@ export interface ImportResult {
   readonly warnings: readonly string[];
 }
 
+/** Limits of a named database. An absent one does not apply. */
+export interface Limits {
+  /** Size beyond which a write fails with `SQLITE_FULL`. */
+  readonly bytesMax?: number;
+  /** Time limit for the SQL of one call. */
+  readonly timeoutMs?: number;
+  /** Part of the writer's time, above 0 and up to 1, that it gets while other databases have writes. */
+  readonly writerShare?: number;
+}
+
+/** A named database in their list. */
+export interface DatabaseInfo {
+  readonly name: string;
+  readonly bytes: number;
+  readonly limits: Limits;
+}
+
+/** The named databases of a node or cluster. A name has 1 to 64 characters: `a-z`, `0-9`, `-` and `_`. */
+export interface Databases {
+  /** Creates an empty database, or a copy of `from` with its limits, and returns it. */
+  create(
+    name: string,
+    options?: { readonly from?: string | undefined; readonly limits?: Limits | undefined },
+  ): Promise<Database>;
+  /** Yields all databases in the order of their names, or those whose names begin with `prefix`. */
+  list(options?: { readonly prefix?: string | undefined }): AsyncIterable<DatabaseInfo>;
+  /** Returns null if there is no such database. */
+  get(name: string): Promise<DatabaseInfo | null>;
+  rename(name: string, newName: string): Promise<void>;
+  /** Changes limits. Null removes one, and an absent one stays. */
+  setLimits(name: string, limits: { readonly [Name in keyof Limits]?: number | null }): Promise<void>;
+  /** Deletes a database with all its data. */
+  drop(name: string): Promise<void>;
+}
+
 /** An open database. One in this process keeps the process running until `close`. */
 export interface Database extends Statements {
   /**
@@ -186,6 +223,13 @@ export interface Database extends Statements {
   import(table: string, data: ImportData, options?: ImportOptions): Promise<ImportResult>;
   /** Yields every committed change. Ends with `close`. The first event is a `position`. */
   changes(options?: ChangesOptions): AsyncIterable<ChangeEvent>;
+  /**
+   * Returns a named database on the same nodes. That costs next to nothing and creates none: calls fail if the name is unknown.
+   * It needs no `close`, which would leave this one open. It ends with the database that `open` has returned.
+   */
+  database(name: string): Database;
+  /** Creates, lists and drops named databases. */
+  readonly databases: Databases;
   /**
    * Answers a request for the HTTP API, so that your own server can offer it: `app.all("/quolite/*", mount(db.fetch))` in
    * Hono. Without `auth` every request may do everything. It also takes an address, which may be just a path, and then options.

@@ -25,6 +25,12 @@ export const failure = (code: string, message: string, extendedCode?: string): D
 export const statementFailure = ({ message, code, extended_code }: HranaFailure): DatabaseError =>
   failure(code, plainMessage({ message }), extended_code);
 
+/** Returns the code for a node's refusal in plain text. */
+export function refusalCode(status: number, message: string): string {
+  if (status === 404 && message.startsWith("no such database")) return "NO_SUCH_DATABASE";
+  return status === 503 ? "UNAVAILABLE" : "FAILED";
+}
+
 /** Returns whether an error has this code. */
 export const hasCode = (error: unknown, code: string): boolean =>
   error instanceof Error && "code" in error && error.code === code;

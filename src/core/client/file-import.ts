@@ -1,5 +1,5 @@
 import type { ImportData, ImportOptions, ImportResult } from "./database.ts";
-import { failure } from "./failure.ts";
+import { failure, refusalCode } from "./failure.ts";
 import type { ImportAnswer } from "./transport.ts";
 
 const codes: Readonly<Record<number, string>> = {
@@ -25,5 +25,8 @@ export function importPath(table: string, data: ImportData, { signal: _, ...choi
 /** Returns the result in an answer of `/db/import`, or throws its error. */
 export function importResult(answer: ImportAnswer): ImportResult {
   if ("result" in answer) return answer.result;
-  throw failure(codes[answer.status] ?? "FAILED", answer.message.trim() || `status ${answer.status}`);
+  throw failure(
+    codes[answer.status] ?? refusalCode(answer.status, answer.message),
+    answer.message.trim() || `status ${answer.status}`,
+  );
 }

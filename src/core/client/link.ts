@@ -5,11 +5,14 @@ import type { HranaRequest } from "./values.ts";
 /** The calls of a database on its transport. They are counted, so that `close` can wait for them. */
 export class Link {
   readonly #transport: Transport;
+  /** For a named database the link of the first one, whose `close` counts here too. */
+  readonly #first: Link | null;
   #underWay = 0;
   #isClosed = false;
   #becameIdle = (): void => undefined;
 
-  constructor(transport: Transport) {
+  constructor(transport: Transport, first: Link | null = null) {
+    this.#first = first;
     this.#transport = transport;
   }
 
@@ -29,14 +32,18 @@ export class Link {
     return this.#track(call);
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed || this.#first?.isClosed === true;
+  }
+
   requireOpen(): void {
-    if (this.#isClosed) throw closedFailure();
+    if (this.isClosed) throw closedFailure();
   }
 
   async #track<T>(call: () => Promise<T>): Promise<T> {
     this.#underWay++;
     try {
-      return await call();
+      return await (this.#first === null ? call() : this.#first.#track(call));
     } finally {
       if (--this.#underWay === 0) this.#becameIdle();
     }

@@ -1,7 +1,15 @@
 /** client: the database that programs use, over any transport. It needs no engine. */
-export { ClientDatabase, withSchema } from "./client-database.ts";
+export { asOpened, ClientDatabase } from "./client-database.ts";
 export type * from "./database.ts";
-export { closedFailure, failure, fromCall, type HranaFailure, hasCode, statementFailure } from "./failure.ts";
+export {
+  closedFailure,
+  failure,
+  fromCall,
+  type HranaFailure,
+  hasCode,
+  refusalCode,
+  statementFailure,
+} from "./failure.ts";
 export { Line } from "./line.ts";
 export { type RawDatabase, type RawStatements, rawCalls } from "./raw-calls.ts";
 export { sql } from "./sql-template.ts";
@@ -14,6 +22,7 @@ export {
   type ImportAnswer,
   type NodeEvent,
   type Transport,
+  withDatabase,
 } from "./transport.ts";
 export {
   decodeValue,

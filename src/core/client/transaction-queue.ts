@@ -20,6 +20,9 @@ const full = (): Error =>
 export class TransactionQueue {
   readonly #writers: Line;
   readonly #others: Line;
+  readonly #newWriters: () => Line;
+  /** Writers of named databases, each of which has a lock of its own. */
+  readonly #named = new Map<string, { readonly line: Line; count: number }>();
 
   constructor(
     timers: Pick<Timers, "after">,
@@ -28,17 +31,31 @@ export class TransactionQueue {
     const writers = Math.max(1, Math.min(writersMax, openMax - 1));
     const others = openMax - writers;
     const limits = { waitingMax, patienceMs: lockMsMax + marginMs, full };
-    this.#writers = new Line(timers, { ...limits, runningMax: writers });
+    this.#newWriters = () => new Line(timers, { ...limits, runningMax: writers });
+    this.#writers = this.#newWriters();
     this.#others = others > 0 ? new Line(timers, { ...limits, runningMax: others }) : this.#writers;
   }
 
   /** Runs a transaction when it has its turn, in the order of the calls. */
-  run<T>(mode: TransactionMode, transaction: () => Promise<T>): Promise<T> {
-    return (mode === "immediate" ? this.#writers : this.#others).run(transaction);
+  run<T>(mode: TransactionMode, transaction: () => Promise<T>, database: string | null = null): Promise<T> {
+    if (mode !== "immediate") return this.#others.run(transaction);
+    return database === null ? this.#writers.run(transaction) : this.#runNamed(database, transaction);
+  }
+
+  async #runNamed<T>(database: string, transaction: () => Promise<T>): Promise<T> {
+    const writers = this.#named.get(database) ?? { line: this.#newWriters(), count: 0 };
+    this.#named.set(database, writers);
+    writers.count++;
+    try {
+      return await writers.line.run(() => this.#others.run(transaction));
+    } finally {
+      if (--writers.count === 0) this.#named.delete(database);
+    }
   }
 
   /** Refuses all that still wait. */
   close(): void {
     for (const line of [this.#writers, this.#others]) line.close();
+    for (const { line } of this.#named.values()) line.close();
   }
 }

@@ -1,3 +1,4 @@
+import type { ClientOrder } from "../sql/request/mod.ts";
 import type { ChangeEvent, Execution, ImportData, ImportResult, Row, SqlParameters } from "./database.ts";
 import { linesOf } from "./lines.ts";
 import type { HranaRequest } from "./values.ts";
@@ -16,6 +17,10 @@ export interface Transport {
   import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportAnswer>;
   /** Answers a call of `Database.fetch`. */
   answer(asked: Request | URL | string, options?: RequestInit): Promise<Response>;
+  /** Changes the list of named databases. */
+  order(order: ClientOrder): Promise<void>;
+  /** Returns the same way for a named database. It ends with this one. */
+  inDatabase(name: string): Transport;
   /** Releases everything. No request is under way then, but streams may be. */
   close(): Promise<void>;
 }
@@ -46,6 +51,13 @@ export type NodeEvent = { readonly id?: string } & (
 
 /** An answer of `/db/import`. */
 export type ImportAnswer = { readonly result: ImportResult } | { readonly status: number; readonly message: string };
+
+/** Returns a path or a URL for a named database. */
+export function withDatabase(address: string, name: string | null): string {
+  if (name === null) return address;
+  // The first value of a parameter counts.
+  return address.replace(/\?|(?=#)|$/, (mark) => `?db=${name}${mark === "" ? "" : "&"}`);
+}
 
 /** Returns the format of a request's body. */
 export function formatOf(request: HranaRequest): "single" | "cursor" | "pipeline" {

@@ -14,9 +14,11 @@ import {
   type ImportAnswer,
   type ImportData,
   type NodeEvent,
+  refusalCode,
   type SqlParameters,
   statementFailure,
   type Transport,
+  withDatabase,
 } from "../client/mod.ts";
 import type { NodeServer } from "../server/mod.ts";
 import type {
@@ -29,7 +31,8 @@ import type {
   StatementReply,
   StatementTerms,
 } from "../service/mod.ts";
-import { plainOptions } from "../sql/results/mod.ts";
+import type { ClientOrder } from "../sql/request/mod.ts";
+import { choiceOf, plainOptions } from "../sql/results/mod.ts";
 import { directWrite, executionOfDirect } from "./direct-write.ts";
 import { withOwnBody } from "./own-body.ts";
 
@@ -78,33 +81,57 @@ export class NodeTransport implements Transport {
   readonly #node: DatabaseNode;
   readonly #removeFiles: () => void;
   /** A stream for each loop over events, whose end ends the loop. */
-  readonly #following = new Set<TransformStream<Uint8Array, Uint8Array>>();
+  readonly #following: Set<TransformStream<Uint8Array, Uint8Array>>;
+  /** The transport of the first database, which may be this one. */
+  readonly #first: NodeTransport;
+  readonly #name: string | null;
+  readonly #terms: StatementTerms;
   /** The reason why the node is not open. */
   #fault = "the database is not open";
+  /** Direct reads and writes know only the first database. */
   readonly direct: DirectCalls = {
-    query: (sql, values) => this.#node.directReads.query(sql, values),
+    query: (sql, values) => (this.#name === null ? this.#node.directReads.query(sql, values) : Promise.resolve(null)),
     turn: () => this.#node.directReads.turn(),
     write: (sql, values, signal) => {
-      const write = directWrite(sql, values);
+      const write = this.#name === null ? directWrite(sql, values) : null;
       return write === null ? null : this.#write(write, signal);
     },
   };
 
   /** The node has started. `removeFiles` is called after its end. */
-  constructor(node: DatabaseNode, removeFiles: () => void) {
+  constructor(
+    node: DatabaseNode,
+    removeFiles: () => void,
+    named: { readonly name: string; readonly first: NodeTransport } | null = null,
+  ) {
     this.#node = node;
     this.#removeFiles = removeFiles;
+    this.#first = named?.first ?? this;
+    this.#name = named?.name ?? null;
+    this.#terms = named === null ? terms : { ...terms, options: { ...plainOptions, database: named.name } };
+    this.#following = named === null ? new Set() : named.first.#following;
+    if (named !== null) return;
     node.ended.then((end) => {
       if (!end.ok) this.#fault = `the database has failed: ${end.error.message}`;
     });
   }
 
+  inDatabase(name: string): Transport {
+    return new NodeTransport(this.#node, this.#removeFiles, { name, first: this });
+  }
+
+  async order(order: ClientOrder): Promise<void> {
+    const reply = await this.#reply({ endpoint: "execute", format: "databases", body: encode(order), terms }, null);
+    if (reply.type === "text" && reply.status === 409) throw failure("DATABASE_EXISTS", reply.message);
+    await textOf(reply);
+  }
+
   async send(request: HranaRequest, signal: AbortSignal | null): Promise<unknown> {
-    return JSON.parse(await textOf(await this.#reply(callOf(request), signal)));
+    return JSON.parse(await textOf(await this.#reply(callOf(request, this.#terms), signal)));
   }
 
   async stream(request: HranaRequest, signal: AbortSignal | null): Promise<ReadableStream<Uint8Array>> {
-    const reply = await this.#reply(callOf(request), signal);
+    const reply = await this.#reply(callOf(request, this.#terms), signal);
     return reply.type === "stream" ? reply.body : new Blob([await textOf(reply)]).stream();
   }
 
@@ -124,7 +151,7 @@ export class NodeTransport implements Transport {
   ): Promise<Exclude<StatementReply, { type: "not-open" }>> {
     signal?.throwIfAborted();
     const reply = await this.#node.service.submit(call, signal === null ? caller : callerUntil(signal));
-    if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#fault);
+    if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#first.#fault);
     return reply;
   }
 
@@ -134,7 +161,7 @@ export class NodeTransport implements Transport {
     this.#following.add(closing);
     try {
       const reply = await this.#openEvents(source);
-      if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#fault);
+      if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#first.#fault);
       if (reply.type !== "stream") throw failureOf(reply);
       yield* eventsOf(interleave([reply.body, closing.readable]), signal);
     } finally {
@@ -147,9 +174,12 @@ export class NodeTransport implements Transport {
     const call = { format: "ndjson", lastEventId: null, isAllowed: async () => true } as const;
     if (source.type === "changes") {
       const since = source.since === null ? null : logIndex(source.since);
-      return service.changes({ ...call, since, tables: source.tables, rowIdsOnly: false, exact: true }, caller);
+      return service.changes(
+        { ...call, ...choiceOf(this.#terms.options), since, tables: source.tables, rowIdsOnly: false, exact: true },
+        caller,
+      );
     }
-    const options = { ...plainOptions, exact: true };
+    const options = { ...this.#terms.options, exact: true };
     const pace = { intervalMs: liveIntervalMs, refreshMs: null };
     return service.watch(
       { ...call, ...pace, queries: [source.sql], options, hasPositions: true, patch: false },
@@ -159,7 +189,7 @@ export class NodeTransport implements Transport {
 
   async import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportAnswer> {
     const options = { method: "POST", body: data, signal, duplex: "half" } as RequestInit;
-    const own = withOwnBody(new Request(`http://localhost${path}`, options));
+    const own = withOwnBody(new Request(`http://localhost${withDatabase(path, this.#name)}`, options));
     const { status, body } = await (await this.#node.httpApp()).importAs(callerUntil(signal), own);
     return status === 200 ? { result: JSON.parse(String(body)) } : { status, message: String(body) };
   }
@@ -167,7 +197,8 @@ export class NodeTransport implements Transport {
   async answer(asked: Request | URL | string, options?: RequestInit): Promise<Response> {
     // Servers give other things behind a request.
     const isAddress = typeof asked === "string" || asked instanceof URL;
-    const request = isAddress ? new Request(new URL(asked, "http://localhost"), options) : asked;
+    const given = isAddress ? new Request(new URL(asked, "http://localhost"), options) : asked;
+    const request = this.#name === null ? given : new Request(withDatabase(given.url, this.#name), given);
     return (await this.#node.httpApp()).fetch(withOwnBody(request));
   }
 
@@ -179,7 +210,7 @@ export class NodeTransport implements Transport {
   }
 }
 
-const callOf = (request: HranaRequest): StatementCall => ({
+const callOf = (request: HranaRequest, terms: StatementTerms): StatementCall => ({
   endpoint: "request",
   format: formatOf(request),
   body: encode(request),
@@ -213,5 +244,5 @@ async function textOf(reply: Exclude<StatementReply, { type: "not-open" }>): Pro
 
 function failureOf(refusal: Exclude<Refusal, { type: "not-open" }>): DatabaseError {
   if (refusal.type !== "text") return failure("UNAVAILABLE", "the cluster has no leader");
-  return failure(refusal.status === 503 ? "UNAVAILABLE" : "FAILED", refusal.message);
+  return failure(refusalCode(refusal.status, refusal.message), refusal.message);
 }

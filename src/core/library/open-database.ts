@@ -1,12 +1,12 @@
 import { connect, type Fetch } from "../client/http/mod.ts";
 import {
+  asOpened,
   ClientDatabase,
   type Database,
   failure,
   fromCall,
   type RemoteOptions,
   TransactionQueue,
-  withSchema,
 } from "../client/mod.ts";
 import { factsOf, parseCommandLine } from "../config/mod.ts";
 import type { RuntimePorts } from "../ports/mod.ts";
@@ -40,7 +40,7 @@ export function createOpen(runtime: RuntimePorts | Promise<RuntimePorts>, folder
     try {
       const ports = await runtime;
       if (isRemote(options)) return await connect({ clock: ports.clock, timers: ports.timers, fetch }, options);
-      return await withSchema(await openDatabase(ports, folders, options), options.schema);
+      return await asOpened(await openDatabase(ports, folders, options), options);
     } catch (error) {
       throw fromCall(open, error);
     }
@@ -54,7 +54,7 @@ async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: 
   // The program's own name and arguments mean nothing here.
   const ports: RuntimePorts = { ...runtime, process: { ...runtime.process, program: "quolite", commandLine: [] } };
   const facts = factsOf(ports);
-  const { dir, memory = false, log: write, schema: _, ...options } = given ?? {};
+  const { dir, memory = false, log: write, schema: _schema, database: _database, ...options } = given ?? {};
   if (memory === (dir !== undefined)) throw failure("OPEN_FAILED", "open() needs one of dir, url and memory: true");
   if (dir !== undefined && (typeof dir !== "string" || dir === ""))
     throw failure("OPEN_FAILED", "dir must be the path of a folder, as a text");

@@ -46,6 +46,8 @@ export class ApiClient {
   readonly #settings: ShellSettings;
   readonly #tls: ClientTls | null;
   readonly #headers: Readonly<Record<string, string>>;
+  /** The named database of all requests about data. Null: the first one. */
+  database: string | null = null;
   #current = 0;
   #running: AbortController | null = null;
 
@@ -106,7 +108,10 @@ export class ApiClient {
 
   /** Sends the request, also to where a 301 points. */
   async #follow(request: ApiRequest): Promise<HttpClientResponse> {
-    let url = request.base === undefined ? this.urlOf(request.path) : request.base + request.path;
+    const { database } = this;
+    const isNamed = database !== null && /^(?:db\/|boot)/.test(request.path);
+    const path = isNamed ? `${request.path}${request.path.includes("?") ? "&" : "?"}db=${database}` : request.path;
+    let url = request.base === undefined ? this.urlOf(path) : request.base + path;
     for (let redirects = 0; ; redirects++) {
       const response = await this.#sendTo(url, request);
       const location = response.status === 301 ? response.headers.get("location") : undefined;

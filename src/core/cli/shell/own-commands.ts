@@ -1,5 +1,6 @@
 import { literal } from "../../tabular/writing/mod.ts";
 import { type Command, needed, wordsOf } from "./command.ts";
+import { databases, use } from "./database-commands.ts";
 import { importCommand } from "./import-command.ts";
 import { allModes, CommandError, type Session } from "./session.ts";
 import { goText } from "./verbatim-json.ts";
@@ -55,6 +56,7 @@ function outputPath(argument: string): string {
 /** Returns the commands of `quolite sql`: rqlite's, and those that users of `sqlite3` expect. */
 export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Readonly<Record<string, Command>> => ({
   ...rqlite,
+  databases,
   dump: {
     argument: "[FILE [TABLE,…]]",
     sentence: "Write the database, or some tables, as SQL text into a file; without a file, print it",
@@ -120,6 +122,7 @@ export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Read
     "[PATTERN]",
     (matches) => `SELECT name FROM sqlite_master WHERE type IN ('table', 'view') AND ${matches("name")} ORDER BY name`,
   ),
+  use,
   width: {
     argument: "[N …]",
     sentence: "Set the widths of columns; 0 is as needed, and -N aligns to the right",

@@ -12,8 +12,9 @@ import {
 import { ApiClient, NoAnswerError } from "./api-client.ts";
 import { runLine } from "./commands.ts";
 import { Completion } from "./completion.ts";
+import { useDatabase } from "./database-commands.ts";
 import { isContinuation, isOpen, mayLackWhere, oneLine } from "./open-statement.ts";
-import { Session } from "./session.ts";
+import { CommandError, Session } from "./session.ts";
 import { readShellOptions, type ShellSettings, type ShellWork, shellHelp } from "./shell-options.ts";
 
 const leaving = /^\.?(?:quit|exit)$/i;
@@ -42,10 +43,11 @@ export async function runShell(ports: RuntimePorts, args: readonly string[]): Pr
   try {
     return await converse(ports, settings, work, readTls(files, settings));
   } catch (error) {
-    if (!(error instanceof FileError) && !(error instanceof NoAnswerError)) throw error;
-    if (work.bails) system.writeError(`ERR! ${error.message}\n`);
+    if (!(error instanceof FileError || error instanceof NoAnswerError || error instanceof CommandError)) throw error;
+    const isLoud = work.bails || error instanceof CommandError;
+    if (isLoud) system.writeError(`ERR! ${error.message}\n`);
     else system.writeOut(`ERR! ${error.message}\n`);
-    return work.bails ? 1 : 0;
+    return isLoud ? 1 : 0;
   }
 }
 
@@ -102,13 +104,15 @@ async function converse(
         log("this node asks who you are; start the shell with -u USER:PASSWORD");
       return headers.get("x-rqlite-version") ?? "unknown";
     });
+    if (work.database !== null) await useDatabase(session, work.database);
     if (isGreeting) {
       session.say(`Welcome to ${isRqlite ? "the rqlite CLI" : "quolite"}.`);
       session.say('Enter ".help" for usage hints.');
       session.say(`Connected to ${client.urlOf("").replace(/\/$/, "")} running version ${version}`);
     }
     while (hasReader && !session.hasBailed) {
-      const prompt = `${client.host}${session.script.isInTransaction ? "*" : ""}> `;
+      const place = client.database === null ? client.host : `${client.host}/${client.database}`;
+      const prompt = `${place}${session.script.isInTransaction ? "*" : ""}> `;
       if (printsPrompts && !system.writeOut(prompt)) break;
       const line = await readStatement(ports.timers, terminal, prompt, !isRqlite && terminal.isInteractive);
       if (line === null || leaving.test(line)) break;

@@ -1,4 +1,4 @@
-import { done, failed, type Outcome, parseGoDuration } from "../../base/mod.ts";
+import { databaseNameFault, done, failed, type Outcome, parseGoDuration } from "../../base/mod.ts";
 import type { ListedOption } from "../../config/mod.ts";
 import { allModes } from "./session.ts";
 
@@ -58,13 +58,20 @@ const options = {
     initial: null,
     sentence: "End at the first error, with the exit code 1. SQL on the command line always does.",
   },
+  database: {
+    short: "d",
+    initial: "",
+    placeholder: "NAME",
+    sentence: "Named database to work in. Beside --client-key, -d stands for --client-cert unless that is given.",
+  },
 } as const satisfies Readonly<Record<string, ShellOption>>;
 type OptionName = keyof typeof options;
 
 const table: readonly (readonly [OptionName, ShellOption])[] = Object.entries(options) as [OptionName, ShellOption][];
 
-const ownNames: readonly OptionName[] = ["mode", "bail"];
+const ownNames: readonly OptionName[] = ["mode", "bail", "database"];
 const rqliteTable = table.filter(([name]) => !ownNames.includes(name));
+const withoutCert = table.filter(([name]) => name !== "client-cert");
 type Table = typeof table;
 
 /** Work that the command line of `quolite sql` names. */
@@ -74,6 +81,8 @@ export interface ShellWork {
   readonly mode: (typeof allModes)[number] | null;
   readonly headers: boolean | null;
   readonly bails: boolean;
+  /** Null: the first database. */
+  readonly database: string | null;
 }
 
 /** Settings of a session. */
@@ -104,6 +113,9 @@ export function readShellOptions(
   isRqlite = true,
 ): Outcome<ShellCommandLine> {
   const known = isRqlite ? rqliteTable : table;
+  // In rqlite's shell `-d` names a certificate, which is of no use without its key.
+  const has = (flag: RegExp): boolean => args.some((token) => flag.test(token));
+  const isDatabaseShort = !isRqlite && (!has(/^(?:-[ibv]*k|--client-key)/) || has(/^--client-cert/));
   const lines: string[] = [];
   let headers: boolean | null = null;
   const given = new Map<OptionName, string>();
@@ -122,7 +134,9 @@ export function readShellOptions(
       continue;
     }
     const long = allModes.some((mode) => mode === word) ? `--mode=${word}` : word === "bail" ? "--bail" : token;
-    const found = long.startsWith("--") ? readLong(long, known) : readShort(token, known);
+    const found = long.startsWith("--")
+      ? readLong(long, known)
+      : readShort(token, isDatabaseShort ? withoutCert : known);
     if (!found.ok) return found;
     for (const { name, value } of found.value) {
       if (value !== null) given.set(name, value);
@@ -152,10 +166,13 @@ export function readShellOptions(
     return failed(
       `ERR! this shell talks to a node, and opens no file. To replace the node's database with it: quolite sql '.restore ${lines[0]}'`,
     );
+  const database = given.get("database") ?? null;
+  const nameFault = database === null ? null : databaseNameFault(database);
+  if (nameFault !== null) return failed(`ERR! ${nameFault}`);
   const alternatives = value("alternatives").split(",");
   return done({
     type: "run",
-    work: { lines, mode, headers, bails: isOn("bail") || lines.length > 0 },
+    work: { lines, mode, headers, bails: isOn("bail") || lines.length > 0, database },
     settings: {
       hosts: [
         joinHostPort(place.host ?? value("host"), port),
@@ -219,21 +236,24 @@ const joinHostPort = (host: string, port: string): string =>
   host.includes(":") && !host.startsWith("[") ? `[${host}]:${port}` : `${host}:${port}`;
 
 /** The options for shell completions and the man page. */
-export const shellOptions: readonly ListedOption[] = table.map(([name, { short, initial, placeholder, ...rest }]) => ({
-  ...rest,
-  names: [`-${short}`, `--${name}`],
-  placeholder: initial === null ? null : (placeholder ?? "VALUE"),
-  initialText: initial ?? "",
-}));
+export const shellOptions = listed(table);
+
+/** Of two options with one letter, the later has it. */
+function listed(known: Table): readonly ListedOption[] {
+  return known.map(([name, { short, initial, placeholder, ...rest }]) => ({
+    ...rest,
+    names: [...(known.findLast(([, other]) => other.short === short)?.[0] === name ? [`-${short}`] : []), `--${name}`],
+    placeholder: initial === null ? null : (placeholder ?? "VALUE"),
+    initialText: initial ?? "",
+  }));
+}
 
 /** Returns the text of `--help`. */
 export function shellHelp(isRqlite = true): string {
-  const entries = shellOptions
-    .slice(0, isRqlite ? rqliteTable.length : undefined)
-    .map(({ names, placeholder, initialText, sentence }) => {
-      const value = placeholder === null ? "" : initialText === "" ? `=${placeholder}` : `[=${initialText}]`;
-      return `  ${names.join(", ")}${value}\n      ${sentence}\n`;
-    });
+  const entries = listed(isRqlite ? rqliteTable : table).map(({ names, placeholder, initialText, sentence }) => {
+    const value = placeholder === null ? "" : initialText === "" ? `=${placeholder}` : `[=${initialText}]`;
+    return `  ${names.join(", ")}${value}\n      ${sentence}\n`;
+  });
   const usage = isRqlite ? "" : "Usage: quolite sql [options] [SQL or .COMMAND]…\n\n";
   return `${usage}Options:\n\n${entries.join("\n")}`;
 }

@@ -1,6 +1,6 @@
 import { messageOf } from "../../base/mod.ts";
 import { base64Of } from "../../sql/results/mod.ts";
-import { ClientDatabase, type Database, failure, type RemoteOptions, TransactionQueue, withSchema } from "../mod.ts";
+import { asOpened, ClientDatabase, type Database, failure, type RemoteOptions, TransactionQueue } from "../mod.ts";
 import { HttpTransport } from "./http-transport.ts";
 import { NodeList } from "./node-list.ts";
 import type { WebPorts } from "./remote-node.ts";
@@ -13,7 +13,7 @@ const refusal = (message: string): Error => failure("OPEN_FAILED", message);
 
 /** Opens a database whose nodes run elsewhere. Resolves once one of them has answered a query. */
 export async function connect(given: WebPorts, options: RemoteOptions): Promise<Database> {
-  const { url, auth, fetch: send = given.fetch, schema, ...rest } = options ?? {};
+  const { url, auth, fetch: send = given.fetch, schema, database, ...rest } = options ?? {};
   const [other] = Object.entries(rest).find(([, value]) => value !== undefined) ?? [];
   if (other !== undefined) throw refusal(`a database with a url has no option ${other}`);
   if (auth !== undefined && typeof auth !== "string") throw refusal("auth must be a text: name:password, or a token");
@@ -30,7 +30,10 @@ export async function connect(given: WebPorts, options: RemoteOptions): Promise<
     await transport.close();
     throw refusal(messageOf(error));
   }
-  return withSchema(new ClientDatabase(transport, new TransactionQueue(ports.timers, transactionLimits)), schema);
+  return asOpened(new ClientDatabase(transport, new TransactionQueue(ports.timers, transactionLimits)), {
+    schema,
+    database,
+  });
 }
 
 /** The message leaves the text out, since it may have a password. */

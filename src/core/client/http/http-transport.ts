@@ -1,5 +1,6 @@
 import { messageOf } from "../../base/mod.ts";
 import type { Timers } from "../../ports/mod.ts";
+import { type ClientOrder, limitsOverHttp } from "../../sql/request/mod.ts";
 import {
   type EventSource,
   encodeStatement,
@@ -13,7 +14,9 @@ import {
   type ImportResult,
   Line,
   type NodeEvent,
+  refusalCode,
   type Transport,
+  withDatabase,
 } from "../mod.ts";
 import { kindOf, type RequestKind } from "./repetition.ts";
 import { type Order, type Sender, unknown } from "./sender.ts";
@@ -29,13 +32,24 @@ const lineLimits = {
 /** A node sends an event every 15 seconds. */
 const eventsPatience = { quietMs: 16_000, checksMax: 1 };
 
+const methods = { create: "POST", change: "PATCH", drop: "DELETE" } as const;
+const orderCodes: Readonly<Record<number, string>> = {
+  401: "UNAUTHORIZED",
+  409: "DATABASE_EXISTS",
+  500: "OUTCOME_UNKNOWN",
+};
+/** Only older nodes answer it with a 404. */
+const namesPath = "/databases?limit=1&level=none";
+const tooOld = "the nodes run a version of quolite without named databases: upgrade them first";
+
 const simpleRead: HranaRequest = { stmt: encodeStatement("SELECT 1", [], false) };
 
 const readJson: Order<unknown>["read"] = (response, node, stop) => node.watch(response.json(), stop);
 
-const readImport: Order<ImportAnswer>["read"] = async (response, node, stop) => {
+/** Reads the answer of a route whose errors are plain text. */
+const readPlain: Order<ImportAnswer>["read"] = async (response, node, stop) => {
   const { status, headers } = response;
-  if (status === 200) return { result: (await readJson(response, node, stop)) as ImportResult };
+  if (response.ok) return { result: (await readJson(response, node, stop)) as ImportResult };
   const message = await node.watch(response.text(), stop);
   // A node's 503 has changed nothing. A proxy's may come after the commit.
   if (status >= 500 && !headers.has("x-rqlite-version")) throw new Error(`status ${status}`);
@@ -47,16 +61,69 @@ function orderOf<T>(request: HranaRequest, signal: AbortSignal | null, read: Ord
   return { path: paths[formatOf(request)], init, kind: kindOf(request), signal, errors: "codes", read };
 }
 
+/** The name of a database, and the transport of the first one. */
+interface Named {
+  readonly name: string;
+  readonly first: HttpTransport;
+}
+
 /** Sends requests to nodes that run elsewhere. */
 export class HttpTransport implements Transport {
   readonly direct = null;
   readonly #sender: Sender;
   /** Writes may wait for a transaction of this program. So neither its statements nor reads wait for them. */
   readonly #lines: Readonly<Record<RequestKind, Line | null>>;
+  readonly #timers: Pick<Timers, "after">;
+  readonly #named: Named | null;
+  /** Settles once a node has shown that it knows named databases. */
+  #knowsNames: Promise<void> | null = null;
 
-  constructor(sender: Sender, timers: Pick<Timers, "after">) {
+  constructor(sender: Sender, timers: Pick<Timers, "after">, named: Named | null = null) {
     this.#sender = sender;
-    this.#lines = { read: new Line(timers, lineLimits), write: new Line(timers, lineLimits), continuation: null };
+    this.#timers = timers;
+    this.#named = named;
+    this.#lines =
+      named === null
+        ? { read: new Line(timers, lineLimits), write: new Line(timers, lineLimits), continuation: null }
+        : named.first.#lines;
+  }
+
+  inDatabase(name: string): Transport {
+    return new HttpTransport(this.#sender, this.#timers, { name, first: this });
+  }
+
+  /** Sends a request in this transport's database. */
+  #send<T>(order: Order<T>): Promise<T> {
+    if (this.#named === null) return this.#sender.send(order);
+    const path = withDatabase(order.path, this.#named.name);
+    return this.#named.first.#requireNames().then(() => this.#sender.send({ ...order, path }));
+  }
+
+  /** Rejects if the nodes are too old: they would ignore a name, and use the first database. */
+  #requireNames(): Promise<void> {
+    const ask = async (): Promise<void> => {
+      const order = { path: namesPath, init: {}, kind: "read", signal: null, errors: null, read: readPlain } as const;
+      const answer = await this.#sender.send(order);
+      if ("status" in answer && answer.status === 404) throw failure("FAILED", tooOld);
+    };
+    this.#knowsNames ??= ask().catch((error: unknown) => {
+      this.#knowsNames = null;
+      throw error;
+    });
+    return this.#knowsNames;
+  }
+
+  async order(order: ClientOrder): Promise<void> {
+    await this.#requireNames();
+    const limits = order.type === "drop" || order.limits === undefined ? undefined : limitsOverHttp(order.limits);
+    const name = order.type === "change" ? order.newName : undefined;
+    const from = order.type === "create" && order.from !== undefined ? `?from=${order.from}` : "";
+    const init = { method: methods[order.type], body: JSON.stringify({ name, limits }) };
+    const path = `/databases/${order.name}${from}`;
+    const answer = await this.#sender.send({ path, init, kind: "write", signal: null, errors: null, read: readPlain });
+    if ("result" in answer) return;
+    const { status, message } = answer;
+    throw failure(orderCodes[status] ?? refusalCode(status, message), message.trim());
   }
 
   /** Finds a node that accepts the credentials, and learns the others. */
@@ -68,7 +135,7 @@ export class HttpTransport implements Transport {
 
   send(request: HranaRequest, signal: AbortSignal | null): Promise<unknown> {
     const order = orderOf(request, signal, readJson);
-    const sent = (): Promise<unknown> => this.#sender.send(order);
+    const sent = (): Promise<unknown> => this.#send(order);
     return this.#lines[order.kind]?.run(sent) ?? sent();
   }
 
@@ -76,7 +143,7 @@ export class HttpTransport implements Transport {
     // Another node would begin with the first row again, and at another moment.
     const broken = (reason: string): Error =>
       kindOf(request) === "write" ? unknown(reason) : failure("UNAVAILABLE", `the rows have ended early: ${reason}`);
-    return this.#sender.send(orderOf(request, signal, async (...answer) => this.#sender.bodyOf(...answer, broken)));
+    return this.#send(orderOf(request, signal, async (...answer) => this.#sender.bodyOf(...answer, broken)));
   }
 
   /** Goes on behind the last event, on any node, for as long as it takes. */
@@ -113,7 +180,7 @@ export class HttpTransport implements Transport {
       await this.send({ stmt: encodeStatement(`EXPLAIN ${source.sql}`, [], false) }, signal);
     const headers = { accept: "application/x-ndjson", ...(lastId !== null && { "last-event-id": lastId }) };
     const broken = (reason: string): Error => failure("UNAVAILABLE", reason);
-    return this.#sender.send({
+    return this.#send({
       path,
       init: { headers },
       kind: "read",
@@ -129,7 +196,7 @@ export class HttpTransport implements Transport {
 
   async import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportAnswer> {
     const init = { method: "POST", body: await blobOf(data, signal) };
-    return this.#sender.send({ path, init, kind: "write", signal, errors: null, read: readImport });
+    return this.#send({ path, init, kind: "write", signal, errors: null, read: readPlain });
   }
 
   answer(asked: Request | URL | string, options: RequestInit = {}): Promise<Response> {
@@ -137,7 +204,7 @@ export class HttpTransport implements Transport {
     const init = isAddress ? options : passedOn(asked);
     const kind = /^(?:GET|HEAD)$/i.test(init.method ?? "GET") ? "read" : "write";
     const path = pathOf(isAddress ? asked : asked.url);
-    return this.#sender.send({
+    return this.#send({
       path,
       init,
       kind,

@@ -1,6 +1,13 @@
 import { messageOf } from "../../base/mod.ts";
 import { unlessAborted } from "../../ports/mod.ts";
-import { closedFailure, type DatabaseError, failure, type HranaFailure, statementFailure } from "../mod.ts";
+import {
+  closedFailure,
+  type DatabaseError,
+  failure,
+  type HranaFailure,
+  refusalCode,
+  statementFailure,
+} from "../mod.ts";
 import type { NodeList } from "./node-list.ts";
 import type { Patience, RemoteNode, WebPorts } from "./remote-node.ts";
 import { isUnsent, type RequestKind, sentOnce } from "./repetition.ts";
@@ -225,7 +232,8 @@ function attemptOf(status: number, text: string, isStatement: boolean): Attempt<
   if (status === 414 || status === 431) return refused(failure("FAILED", tooLong));
   if (status === 200) return { type: "lost", reason: foreign };
   if (known === null && status >= 500) return { type: "lost", reason: message };
-  if (known === null) return refused(failure("FAILED", isStatement ? foreign : message));
+  if (known === null)
+    return refused(isStatement ? failure("FAILED", foreign) : failure(refusalCode(status, message), message));
   if (known.code === "UNAVAILABLE") return { type: "unsent", reason: message };
   if (known.code === "OUTCOME_UNKNOWN") return { type: "lost", reason: message };
   const isGeneral = known.code === "INVALID_REQUEST" || known.code === "FAILED";

@@ -36,7 +36,7 @@ export {
   stateOf,
 } from "./hrana-stream.ts";
 export { plainWrite, type RequestOutline } from "./outline.ts";
-export { limitRules, limitsOverHttp, parseOrder } from "./parse-order.ts";
+export { type ClientOrder, limitRules, limitsOverHttp, parseOrder } from "./parse-order.ts";
 export {
   foreignKeysOf,
   type Parameter,

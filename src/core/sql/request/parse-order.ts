@@ -40,13 +40,14 @@ const membersByType = new Map<unknown, readonly string[]>([
   ["drop", ["name"]],
 ]);
 
-/** Parses and checks an order of a client. Only the leader itself gives a `sweep`. The error is the body of a 400. */
-export function parseOrder(body: Uint8Array): Outcome<Exclude<DatabaseOrder, { type: "sweep" }>> {
+/** An order of a client. Only the leader itself gives a `sweep`. */
+export type ClientOrder = Exclude<DatabaseOrder, { type: "sweep" }>;
+
+/** Parses and checks an order. The error is the body of a 400. */
+export function parseOrder(body: Uint8Array): Outcome<ClientOrder> {
   const parsed = parseJson(new TextDecoder().decode(body));
   const fault = parsed.ok && isJsonObject(parsed.value) ? orderFault(parsed.value) : unknownOrder;
-  return parsed.ok && fault === null
-    ? done(parsed.value as Exclude<DatabaseOrder, { type: "sweep" }>)
-    : failed(fault ?? unknownOrder);
+  return parsed.ok && fault === null ? done(parsed.value as ClientOrder) : failed(fault ?? unknownOrder);
 }
 
 const unknownOrder = "no such change of databases";

@@ -1,0 +1,89 @@
+import { databaseNameFault } from "../base/mod.ts";
+import {
+  type ClientOrder,
+  isListMissing,
+  type LimitChanges,
+  type ListRange,
+  listedDatabase,
+  listQuery,
+  parseOrder,
+} from "../sql/request/mod.ts";
+import type { Database, DatabaseInfo, Databases } from "./database.ts";
+import { failure, fromCall } from "./failure.ts";
+
+const pageLength = 1_000;
+
+/** Returns a name. Throws if it is none. */
+export function checkedName(name: string): string {
+  const fault = databaseNameFault(typeof name === "string" ? name : "");
+  if (fault !== null) throw failure("ARGS_INVALID", fault);
+  return name;
+}
+
+/** See `Databases`. */
+export class DatabaseList implements Databases {
+  readonly #first: Pick<Database, "database" | "query">;
+  readonly #send: (order: ClientOrder) => Promise<void>;
+
+  /** `first` is the database that holds the list. */
+  constructor(first: Pick<Database, "database" | "query">, send: (order: ClientOrder) => Promise<void>) {
+    this.#first = first;
+    this.#send = send;
+  }
+
+  async create(name: string, { from, limits }: Parameters<Databases["create"]>[1] = {}): Promise<Database> {
+    await this.#order(this.create, { type: "create", name, from, limits });
+    return this.#first.database(name);
+  }
+
+  async *list({ prefix = "" }: Parameters<Databases["list"]>[0] = {}): AsyncGenerator<DatabaseInfo, void> {
+    if (prefix !== "") checkedName(prefix);
+    for (let after: string | undefined = ""; after !== undefined; ) {
+      const page: readonly DatabaseInfo[] = await this.#read({ prefix, after, limit: pageLength });
+      after = page[pageLength - 1]?.name;
+      yield* page;
+    }
+  }
+
+  async get(name: string): Promise<DatabaseInfo | null> {
+    const [found = null] = await this.#read({ name: checkedName(name) });
+    return found;
+  }
+
+  async rename(name: string, newName: string): Promise<void> {
+    await this.#order(this.rename, { type: "change", name, newName: newName ?? null });
+  }
+
+  async setLimits(name: string, limits: LimitChanges): Promise<void> {
+    await this.#order(this.setLimits, { type: "change", name, limits: limits ?? null });
+  }
+
+  async drop(name: string): Promise<void> {
+    await this.#order(this.drop, { type: "drop", name });
+  }
+
+  async #order(
+    method: Parameters<typeof fromCall>[0],
+    given: { readonly name: string } & Record<string, unknown>,
+  ): Promise<void> {
+    try {
+      checkedName(given.name);
+      // JSON would make null of NaN, which removes a limit.
+      const text = JSON.stringify(given, (_, value) => (Number.isNaN(value) ? "NaN" : value));
+      const order = parseOrder(new TextEncoder().encode(text));
+      if (!order.ok) throw failure("ARGS_INVALID", order.error);
+      await this.#send(order.value);
+    } catch (error) {
+      throw fromCall(method, error);
+    }
+  }
+
+  async #read(range: ListRange): Promise<readonly DatabaseInfo[]> {
+    try {
+      return (await this.#first.query(listQuery(range))).map((row) => listedDatabase(Object.values(row)));
+    } catch (error) {
+      if (error instanceof Error && isListMissing(error.message)) return [];
+      throw error;
+    }
+  }
+}
