@@ -5,6 +5,15 @@ import { parseExact } from "../../core/tabular/writing/mod.ts";
 /** Root of the API that has served this page. */
 export const homeUrl = new URL("..", location.href).href;
 
+/** The named database of this page: `console/?db=NAME`. Null: the first one, or the only one that the user reaches. */
+export const database = new URLSearchParams(location.search).get("db");
+
+/** Returns a path of the API for the page's database. */
+export function inDatabase(path: string): string {
+  if (database === null || !path.startsWith("db/")) return path;
+  return `${path}${path.includes("?") ? "&" : "?"}db=${encodeURIComponent(database)}`;
+}
+
 /** Root of the API that gets the requests now. */
 export const apiUrl = signal(homeUrl);
 
@@ -68,7 +77,7 @@ export async function send<T>(path: string, request: Request, read: (response: R
   const url = apiUrl.peek();
   try {
     // Without `no-store` a browser lets equal requests of several tabs wait for each other.
-    const response = await fetch(url + path, { method, headers, body: content, signal, cache: "no-store" });
+    const response = await fetch(url + inDatabase(path), { method, headers, body: content, signal, cache: "no-store" });
     isLost.value = false;
     if (response.status === 401) wasDenied.value = true;
     if (!response.ok) throw new Refusal(response.status, await response.text());

@@ -8,6 +8,8 @@ export interface Session {
   readonly methods: readonly ("password" | "token")[];
   readonly user?: string | null;
   readonly permissions?: readonly string[];
+  /** The only database that the user reaches. */
+  readonly database?: string;
   readonly version?: string;
   readonly loopback?: boolean;
   readonly recording_changes?: boolean;

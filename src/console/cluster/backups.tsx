@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useLayoutEffect } from "preact/hooks";
-import { apiUrl, NoAnswer, send } from "../client/connection.ts";
+import { apiUrl, database, inDatabase, NoAnswer, send } from "../client/connection.ts";
 import { may } from "../client/session.ts";
 import { resultsOf, succeeded, unknownOutcome } from "../client/statements.ts";
 import { type Backup, backupFile, takeBackup } from "../files/chosen-file.ts";
@@ -20,10 +20,10 @@ const formats = { "fmt=binary": "SQLite file", vacuum: "SQLite file without empt
 export function Backups(): VNode {
   const format = useSignal("fmt=binary");
   const isCompressed = useSignal(false);
-  const name = `backup.${format.value === "fmt=sql" ? "sql" : "sqlite"}${isCompressed.value ? ".gz" : ""}`;
+  const name = `${database ?? "backup"}.${format.value === "fmt=sql" ? "sql" : "sqlite"}${isCompressed.value ? ".gz" : ""}`;
   return (
     <>
-      <h2>Backup</h2>
+      <h2>Backup{database !== null && ` of ${database}`}</h2>
       <p class="actions">
         {may("backup") && (
           <>
@@ -51,7 +51,7 @@ export function Backups(): VNode {
             <a
               class="plain"
               download={name}
-              href={`${apiUrl.value}db/backup?${format.value}${isCompressed.value ? "&compress" : ""}`}
+              href={apiUrl.value + inDatabase(`db/backup?${format.value}${isCompressed.value ? "&compress" : ""}`)}
             >
               Download
             </a>
@@ -93,7 +93,7 @@ export function Restore({ backup }: { readonly backup: Backup }): VNode {
     if (kind === "database" && count === 0) loading.start(() => restore(backup));
   }, []);
   const named = `${file.name} (${sizeText(file.size)})`;
-  const whole = `the whole database${count ? `, with its ${counted(count, "table")},` : ""} on all nodes`;
+  const whole = `the whole database${database === null ? "" : ` ${database}`}${count ? `, with its ${counted(count, "table")},` : ""} on all nodes`;
   const questions = {
     database: `${named} replaces ${whole}.`,
     compressed: `If ${named} holds a SQLite file, it replaces ${whole}. If it holds SQL, that is run.`,

@@ -1,6 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
+import { database } from "../client/connection.ts";
 import { askForLogin, logOut, may, session } from "../client/session.ts";
 import { ChosenTable } from "../data/chosen-table.tsx";
 import { SaveBar } from "../data/save-bar.tsx";
@@ -87,7 +88,7 @@ export function Frame(): VNode {
   useLayoutEffect(start, []);
   useEffect(() => {
     isListOpen.value = false;
-    document.title = `${table ?? views.value.find(({ link }) => link === `#${view}`)?.name ?? "Console"} · quolite`;
+    document.title = `${table ?? views.value.find(({ link }) => link === `#${view}`)?.name ?? "Console"} · ${database ?? "quolite"}`;
   }, [address.value]);
 
   const toggleList = (): void => {

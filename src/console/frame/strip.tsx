@@ -34,7 +34,7 @@ function Lost(): VNode {
     <p class="latest" role="alert">
       <span class="bad">The node does not answer. This page keeps trying.</span>
       {others.map((other) => (
-        <a key={other.id} class="link" href={`${rootOf(other)}console/${location.hash}`}>
+        <a key={other.id} class="link" href={`${rootOf(other)}console/${location.search}${location.hash}`}>
           Go on at {other.id}
         </a>
       ))}

@@ -10,6 +10,7 @@ import { address, go, tableLink } from "../state/address.ts";
 import { counts, touched } from "../state/counts.ts";
 import { complain } from "../state/notice.ts";
 import { tables } from "../state/schema.ts";
+import { DatabaseSwitch } from "./database-switch.tsx";
 import { hasShop, isSelling, removal, removeShop, sell } from "./shop.ts";
 
 export function countText(table: string): string {
@@ -67,6 +68,7 @@ export function TableList(): VNode {
     all.filter(({ name }) => name.toLowerCase().includes(search.value.toLowerCase()));
   return (
     <nav class="side" aria-label="Tables">
+      <DatabaseSwitch />
       {all.length > 0 && (
         <input
           type="search"
