@@ -80,8 +80,10 @@ const table: Readonly<Record<string, Room>> = {
       "storage/archive",
     ],
   },
+  "storage/databases": { rooms: ["base", "sql/sqlite", "sql/request"], types: ["sql/results", "sql/executor"] },
   "storage/writer": {
     rooms: [
+      "storage/databases",
       "base",
       "ports",
       "sql/sqlite",
@@ -98,6 +100,7 @@ const table: Readonly<Record<string, Room>> = {
   },
   "storage/reader": {
     rooms: [
+      "storage/databases",
       "base",
       "ports",
       "sql/sqlite",

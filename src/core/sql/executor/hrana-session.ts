@@ -160,7 +160,7 @@ export class HranaSession {
 
   /** Makes SQLite read the schema again before the next statement. */
   forgetSchema(): void {
-    this.#context.runWithoutLimit("PRAGMA writable_schema=RESET");
+    this.#context.connection.forgetSchema();
   }
 
   /** Closes the connection, with a statement that may have paused. */

@@ -9,6 +9,8 @@ import type { StatementKind } from "./statement-kind.ts";
  * determines.
  */
 export interface PageStore {
+  /** True if it uses the same instance of SQLite. WASM memory may grow meanwhile, so it reads into other memory. */
+  readonly isNested?: boolean;
   readonly pageSize: number;
   readonly pageCount: number;
   /**
@@ -67,7 +69,7 @@ export interface SqlStatement {
   /** True for INSERT, UPDATE and DELETE with RETURNING: not read-only, yet with result columns. */
   readonly returning: boolean;
   /**
-   * True if the statement can't run inside the transaction of another request, or would affect it: VACUUM, BEGIN,
+   * True if the statement can't run inside the transaction of another request, or would affect it: VACUUM, ATTACH, BEGIN,
    * COMMIT, ROLLBACK, SAVEPOINT, RELEASE, and PRAGMAs that have no effect in a transaction or outlive the statement
    * (`foreign_keys`, `defer_foreign_keys`, …).
    */
@@ -146,6 +148,15 @@ export interface SqlConnection {
   run(sql: string): Outcome<null, SqlError>;
   /** Reads with SQL of quolite itself. Calls `onRow` for each row, whose values are valid only then. */
   read(sql: string, onRow: (row: SqlStatement) => void): Outcome<null, SqlError>;
+  /**
+   * Runs one of a fixed set of quolite's own statements to its first row, and returns what `read` makes of that. Null: there is
+   * no row. The observer gets no report. Another connection may be in the middle of a statement, but not this one.
+   */
+  runNested<T>(
+    sql: string,
+    bind: (statement: SqlStatement) => void,
+    read: (row: SqlStatement) => T,
+  ): Outcome<T | null, SqlError>;
   /** Returns the first column of all rows, as text. The list is empty if the query fails. */
   firstColumn(sql: string): readonly string[];
   /**
@@ -189,10 +200,12 @@ export interface SqlConnection {
    */
   setInterrupt(due: (() => boolean) | null): void;
   /**
-   * Rolls back an open transaction and restores every connection setting that SQL can change, but not the counters.
+   * Rolls back an open transaction, detaches databases, and restores every setting that SQL can change, but not the counters.
    * Costs little if nothing was changed. Returns true if a transaction was open.
    */
   resetState(): boolean;
+  /** Makes SQLite read the schema again, even if its version is the same. */
+  forgetSchema(): void;
   /**
    * Forgets all pages, because the store has changed. Only for writers, outside of transactions. The schema stays in
    * use while its version is the same. Returns false if a running statement still needs the old pages.
@@ -281,11 +294,17 @@ export interface ConnectionOptions {
   readonly check?: { readonly unknownFunctions: readonly string[] };
   /** Receives the changes of a writer. */
   readonly observer?: WriteObserver;
+  /** Set for a named database. Returns the pages of the one that an ATTACH names, or the reason for a refusal. */
+  readonly attach?: (name: string) => TransactionStore | string;
+  /** Set for a session's connection that serves one request after the other. It refuses temporary objects. */
+  readonly isShared?: boolean;
+  /** Returns the reason why a VACUUM may not run, or null. */
+  readonly vacuumRefusal?: (connection: SqlConnection) => string | null;
 }
 
 /**
- * Thrown after a trap of WASM or an overflow of its stack, also one that an extension has caused. The instance is lost,
- * but nothing else: no page was written since.
+ * Thrown after a trap of WASM or an overflow of its stack, also one that an extension has caused, and after a failure of a
+ * nested store. The instance and its open transactions are lost, but nothing else.
  */
 export class SqliteCrash extends Error {
   override readonly name = "SqliteCrash";

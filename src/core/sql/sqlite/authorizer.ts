@@ -1,4 +1,5 @@
 import { Action } from "./codes.ts";
+import type { Heap } from "./heap.ts";
 import { pragmaRules } from "./pragma-rules.ts";
 
 /** The authorizer's view of the connection that prepares the statement. */
@@ -7,6 +8,8 @@ export interface AuthorizerContext {
   readonly refusesTemporary: boolean;
   /** True while a VACUUM runs: VACUUM attaches a nameless database of its own. */
   readonly vacuuming: boolean;
+  /** True for a named database, which may attach others. */
+  readonly isNamed: boolean;
 }
 
 export type Decision =
@@ -22,6 +25,16 @@ const refused = (why: string): Decision => ({ type: "refused", why });
 const temporaryRefused = refused(
   "temporary objects are not supported: all writes share one connection, and it keeps nothing between requests",
 );
+
+const inFirstDatabase = "in the first database: only named databases can attach each other";
+const namedDatabaseTables: ReadonlySet<string> = new Set(["sqlite_databases", "sqlite_pages", "sqlite_sweeps"]);
+const underscoreAt = "sqlite".length;
+
+/** Returns whether an action writes to the tables that hold the named databases. `table` points to a name. */
+export function changesNamedDatabases(heap: Heap, action: number, table: number): boolean {
+  if (action !== Action.insert && action !== Action.update && action !== Action.delete) return false;
+  return heap.bytes[table + underscoreAt] === 0x5f && namedDatabaseTables.has(heap.string(table));
+}
 
 /** Returns true for actions that `authorizeAction` decides. All others, such as reading a column, are allowed. */
 export function isRestricted(action: number): boolean {
@@ -46,9 +59,13 @@ export function authorizeAction(
           ? allowed
           : refused("VACUUM INTO is not supported: SQL can't write files; a backup is what /db/backup gives");
       }
-      return refused("ATTACH is not supported: a node has one database");
+      if (!context.isNamed) return refused(`ATTACH is not supported ${inFirstDatabase}`);
+      // SQLite gives a meaning of its own to other names, such as `:memory:`, `file:…` and the empty one.
+      return /^[\w-]+$/.test(first ?? "")
+        ? allowed
+        : refused("ATTACH needs the name of a database in the statement's text, as in ATTACH 'acme' AS acme");
     case Action.detach:
-      return refused("DETACH is not supported: a node has one database");
+      return context.isNamed ? allowed : refused(`DETACH is not supported ${inFirstDatabase}`);
     case Action.insert:
       // Creating any object in `temp` inserts a row into temp's schema table.
       return context.refusesTemporary && database === "temp" ? temporaryRefused : allowed;

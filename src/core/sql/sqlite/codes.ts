@@ -84,3 +84,6 @@ export const Action = {
   alterTable: 26,
   call: 31,
 } as const;
+
+/** SQLite's message, with the flag that sets the limit. */
+export const outOfMemory = "out of memory (-sql-memory-max)";

@@ -1,4 +1,4 @@
-import { assert, done, failed, type Outcome } from "../../base/mod.ts";
+import { assert, done, failed, type Outcome, present } from "../../base/mod.ts";
 import {
   type ChangeCounters,
   type ConnectionOptions,
@@ -8,16 +8,28 @@ import {
   type SharedMemory,
   type SqlConnection,
   type SqlError,
+  SqliteCrash,
   type SqlStatement,
+  type TransactionStore,
   type WriteObserver,
 } from "./api.ts";
-import { authorizeAction, isRestricted } from "./authorizer.ts";
-import { Action, LimitId, preparePersistent, ResultCode, statusDeferredForeignKeys, Verdict } from "./codes.ts";
+import { Attachments } from "./attachments.ts";
+import { authorizeAction, changesNamedDatabases, isRestricted } from "./authorizer.ts";
+import {
+  Action,
+  LimitId,
+  outOfMemory,
+  preparePersistent,
+  ResultCode,
+  statusDeferredForeignKeys,
+  Verdict,
+} from "./codes.ts";
+import { Settings } from "./connection-settings.ts";
 import type { Heap, ScratchBuffer } from "./heap.ts";
 import { InnerTableGuard } from "./inner-tables.ts";
+import type { InstanceState } from "./instance-state.ts";
 import { ObservedWrites } from "./observed-writes.ts";
 import { ParsedSchema } from "./parsed-schema.ts";
-import { autoVacuumPragma, foreignKeysPragma, pragmaRules } from "./pragma-rules.ts";
 import {
   allowsShortRead,
   allowsShortWrite,
@@ -30,7 +42,7 @@ import { SqlWindow } from "./sql-window.ts";
 import { Statement, type StatementOwner } from "./statement.ts";
 import { cachedTextBytesMax, StatementCache } from "./statement-cache.ts";
 import { statementKind } from "./statement-kind.ts";
-import { savepointTable, type WriteHooks } from "./write-hooks.ts";
+import { savepointTable } from "./write-hooks.ts";
 
 /** Steps of the VM between two interrupt checks: about 20 to 50 µs. */
 const stepsPerCheck = 2_000;
@@ -41,36 +53,12 @@ const ownStatementsMax = 64;
 /** Length limit for a PRAGMA of quolite, and for SQLite's definition of its schema table. */
 const pragmaBytesMax = 100;
 
-/** PRAGMAs that don't return what was set. */
-const argumentPragmas: ReadonlySet<string> = new Set([autoVacuumPragma, "case_sensitive_like"]);
-const settingPattern = /^-?\w{1,20}$/;
-
 /** Prefixes that match every name. */
 const everyPrefix = [""];
 
-/** SQLite's message, with the flag that sets the limit. */
-export const outOfMemory = "out of memory (-sql-memory-max)";
+const noMemory: SqlError = { code: ResultCode.noMemory, message: outOfMemory };
 
 type Prepared = PreparedText & { readonly statement: Statement | null };
-
-/** State and C callbacks that all connections of an instance share. */
-export interface InstanceState {
-  readonly memory: SharedMemory | null;
-  readonly heap: Heap;
-  readonly bindScratch: ScratchBuffer;
-  /** Pointer to two words for results that C functions return by pointer. */
-  readonly outPointer: number;
-  readonly freeFunction: number;
-  readonly authorizerFunction: number;
-  readonly progressFunction: number;
-  readonly writeHooks: WriteHooks;
-  readonly hasExtensions: boolean;
-  /** See `SqlConnection`. */
-  isShadowName(module: string | null, ending: string): boolean;
-  /** Called with the pointer of a connection that is about to close. */
-  closing(database: number): void;
-  onClosed(connection: Connection): void;
-}
 
 /** A `sqlite3` object, opened and configured by `loadSqlite`. */
 export class Connection implements SqlConnection, StatementOwner {
@@ -88,10 +76,11 @@ export class Connection implements SqlConnection, StatementOwner {
   readonly #guard: InnerTableGuard;
   readonly #cache = new StatementCache<Statement>();
   readonly #own = new Map<string, Statement>();
+  readonly #nested = new Map<string, Statement>();
   /** Pointers of all statements that are not yet finalized. */
   readonly #statements = new Set<number>();
-  /** PRAGMAs that SQL has set since the last `resetState`, with their arguments. */
-  readonly #changed = new Map<string, string>();
+  readonly #settings: Settings;
+  readonly #attachments: Attachments;
   #closed = false;
   /** True while SQL of quolite itself is running: the authorizer allows everything. */
   #trusted = false;
@@ -112,7 +101,6 @@ export class Connection implements SqlConnection, StatementOwner {
   /** Added to SQLite's own number for `total_changes()`. */
   #totalChangesBefore = 0;
   #interruptCheck: (() => boolean) | null = null;
-  #foreignKeys: boolean;
   #observed: ObservedWrites | null = null;
 
   /** The C callbacks receive `number` to identify the connection. */
@@ -125,7 +113,8 @@ export class Connection implements SqlConnection, StatementOwner {
     this.#database = database;
     this.#number = number;
     this.#options = options;
-    this.#foreignKeys = options.foreignKeys;
+    this.#settings = new Settings(this, options.foreignKeys);
+    this.#attachments = new Attachments(this, options.attach);
     this.#isWriter = isWriter;
     this.#window = new SqlWindow(shared.heap);
     this.#schema = new ParsedSchema(this, database, shared.outPointer);
@@ -191,11 +180,39 @@ export class Connection implements SqlConnection, StatementOwner {
     });
   }
 
+  runNested<T>(
+    sql: string,
+    bind: (statement: SqlStatement) => void,
+    read: (row: SqlStatement) => T,
+  ): Outcome<T | null, SqlError> {
+    const { running } = this.heap;
+    this.#trusted = true;
+    if (this.#observed !== null) this.#observed.isPaused = true;
+    try {
+      let statement = this.#nested.get(sql);
+      if (statement === undefined) {
+        const prepared = this.#prepare(new TextEncoder().encode(sql), 0, true);
+        if (!prepared.ok) return prepared;
+        statement = present(prepared.value.statement, "the text has a statement");
+        this.#nested.set(sql, statement);
+      }
+      bind(statement);
+      const step = statement.step();
+      const value = step === "row" ? read(statement) : null;
+      statement.reset();
+      return typeof step === "object" ? failed(step) : done(value);
+    } finally {
+      this.#trusted = false;
+      if (this.#observed !== null) this.#observed.isPaused = false;
+      this.heap.running = running;
+    }
+  }
+
   runOnSchema(sql: string): Outcome<null, SqlError> {
     try {
       return this.run(`PRAGMA writable_schema=ON; ${sql}`);
     } finally {
-      this.#mustRun("PRAGMA writable_schema=OFF");
+      this.mustRun("PRAGMA writable_schema=OFF");
     }
   }
 
@@ -209,7 +226,7 @@ export class Connection implements SqlConnection, StatementOwner {
     const sqlBytesMax = exports.sqlite3_limit(this.#database, LimitId.sqlLength, pragmaBytesMax);
     const result = this.run(`PRAGMA writable_schema=ON; ${sql}`);
     exports.sqlite3_limit(this.#database, LimitId.sqlLength, sqlBytesMax);
-    this.#mustRun("PRAGMA writable_schema=RESET");
+    this.forgetSchema();
     return result;
   }
 
@@ -267,24 +284,15 @@ export class Connection implements SqlConnection, StatementOwner {
   }
 
   changedSettings(): ConnectionSettings {
-    const settings: Record<string, string> = {};
-    for (const [pragma, argument] of this.#changed) {
-      const value = (argumentPragmas.has(pragma) ? null : this.firstColumn(`PRAGMA ${pragma}`)[0]) ?? argument;
-      if (value !== this.#initial(pragma)) settings[pragma] = value;
-    }
-    return settings;
+    return this.#settings.changed();
   }
 
   changeSettings(settings: ConnectionSettings): void {
-    for (const [pragma, value] of Object.entries(settings)) {
-      if (pragmaRules[pragma]?.kind !== "setting" || !settingPattern.test(value)) continue;
-      this.#changed.set(pragma, value);
-      this.#setPragma(pragma, value);
-    }
+    this.#settings.change(settings);
   }
 
   restoreSettings(before: ConnectionSettings): void {
-    for (const pragma of this.#changed.keys()) this.#setPragma(pragma, before[pragma] ?? this.#initial(pragma));
+    this.#settings.restore(before);
   }
 
   isShadowName(module: string | null, ending: string): boolean {
@@ -305,10 +313,7 @@ export class Connection implements SqlConnection, StatementOwner {
   }
 
   setForeignKeys(isOn: boolean | null): void {
-    const wanted = isOn ?? this.#options.foreignKeys;
-    if (wanted === this.#foreignKeys) return;
-    this.#foreignKeys = wanted;
-    this.#mustRun(`PRAGMA ${foreignKeysPragma}=${this.#initial(foreignKeysPragma)}`);
+    this.#settings.setForeignKeys(isOn ?? this.#options.foreignKeys);
   }
 
   setInterrupt(due: (() => boolean) | null): void {
@@ -323,17 +328,22 @@ export class Connection implements SqlConnection, StatementOwner {
 
   resetState(): boolean {
     const open = this.inTransaction;
-    if (open) this.#mustRun("ROLLBACK");
-    this.restoreSettings({});
-    this.#changed.clear();
+    if (open) this.mustRun("ROLLBACK");
+    this.#settings.reset();
+    if (!this.#attachments.detachAll()) throw new SqliteCrash("a database can't be detached");
     return open;
+  }
+
+  forgetSchema(): void {
+    this.#schemaChanges++;
+    this.mustRun("PRAGMA writable_schema=RESET");
   }
 
   refresh(): boolean {
     // SQLite gives its lock back after the next read, and compares the file's version when it takes the lock again.
-    this.#mustRun("PRAGMA locking_mode=NORMAL; PRAGMA schema_version");
+    this.mustRun("PRAGMA locking_mode=NORMAL; PRAGMA schema_version");
     if (this.#options.isShort !== true) this.#followSchema();
-    this.#mustRun("PRAGMA locking_mode=EXCLUSIVE");
+    this.mustRun("PRAGMA locking_mode=EXCLUSIVE");
     return this.heap.exports.sqlite3_txn_state(this.#database, 0) === 0;
   }
 
@@ -355,12 +365,20 @@ export class Connection implements SqlConnection, StatementOwner {
   // Methods for statements and for the instance's callbacks.
 
   failure(code: number): SqlError {
-    const { exports } = this.heap;
     const refusal = this.#refusal;
     this.#refusal = null;
-    if (refusal !== null && (code & 0xff) === ResultCode.auth) return { code, message: refusal };
-    if ((code & 0xff) === ResultCode.noMemory) return this.#outOfMemory();
-    return { code, message: this.heap.string(exports.sqlite3_errmsg(this.#database)) };
+    const isRefused = (code & 0xff) === ResultCode.auth || code === ResultCode.cantOpen;
+    if (refusal !== null && isRefused) return { code, message: refusal };
+    if ((code & 0xff) === ResultCode.noMemory) return noMemory;
+    return { code, message: this.heap.string(this.heap.exports.sqlite3_errmsg(this.#database)) };
+  }
+
+  /** Returns the pages of a database that a running ATTACH opens, or null. */
+  attach(name: string): TransactionStore | null {
+    const store = this.#attachments.open(name);
+    if (typeof store !== "string") return store;
+    this.#refusal = store;
+    return null;
   }
 
   beforeStep(statement: Statement): void {
@@ -371,6 +389,7 @@ export class Connection implements SqlConnection, StatementOwner {
   afterStep(statement: Statement, ended: boolean): void {
     if (statement.kind === "vacuum") this.#vacuuming = false;
     else if (ended && statement.countsChanges) this.#changesShown = null;
+    else if (statement.kind === "attach" && !this.#attachments.update()) throw new SqliteCrash(outOfMemory);
     if (ended) this.#observed?.ended(statement);
   }
 
@@ -387,6 +406,10 @@ export class Connection implements SqlConnection, StatementOwner {
       this.#refusal ??= `no such table: ${savepointTable}`;
       return Verdict.deny;
     }
+    if (this.#options.attach === undefined && !this.#vacuuming && changesNamedDatabases(this.heap, action, first)) {
+      this.#refusal ??= `table ${this.#argument(first)} may not be modified: it holds the named databases`;
+      return Verdict.deny;
+    }
     if (this.#options.isShort === true) {
       // SQLite has no other interrupt check while it prepares a statement, and foreign keys may add any number of
       // statements.
@@ -401,7 +424,7 @@ export class Connection implements SqlConnection, StatementOwner {
     this.#guard.note(action, first, second);
     if (!isRestricted(action)) return Verdict.ok;
     const decision = authorizeAction(
-      { refusesTemporary: this.#isWriter, vacuuming: this.#vacuuming },
+      { refusesTemporary: this.#isWriter, vacuuming: this.#vacuuming, isNamed: this.#options.attach !== undefined },
       action,
       this.#argument(first),
       this.#argument(second),
@@ -411,7 +434,7 @@ export class Connection implements SqlConnection, StatementOwner {
       case "allowed":
         return Verdict.ok;
       case "sets":
-        this.#changed.set(decision.pragma, decision.argument);
+        this.#settings.set.set(decision.pragma, decision.argument);
         this.#setsPragma = true;
         return Verdict.ok;
       case "answered":
@@ -461,8 +484,10 @@ export class Connection implements SqlConnection, StatementOwner {
       if (this.#isWriter) this.#innerPrefixes ??= this.#readColumn(innerTablePrefixes);
     }
     const kind = statementKind(sql, from);
+    const refusal = kind === "vacuum" ? this.#options.vacuumRefusal?.(this) : null;
+    if (typeof refusal === "string") return failed({ code: ResultCode.error, message: refusal });
     // A PRAGMA may take effect while it is prepared, so a cached one would do nothing.
-    const kept = cacheable && kind !== "pragma" && kind !== "explain";
+    const kept = cacheable && (kind === "change" || kind === "with" || kind === "transaction" || kind === "other");
     let previousError = "";
     for (let place = this.#window.place(sql, from); place !== 0; place = this.#window.grow(sql, from)) {
       this.#refusal = null;
@@ -499,7 +524,8 @@ export class Connection implements SqlConnection, StatementOwner {
       if (pointer === 0) return done({ statement: null, tail: sql.length });
       if (kind === "pragma" && this.#answer !== null) {
         heap.exports.sqlite3_finalize(pointer);
-        const answer = this.#prepareOwn(this.#answer);
+        const query = new TextEncoder().encode(this.#answer);
+        const answer = this.#trust(() => this.#prepare(query, 0, false));
         return answer.ok ? done({ statement: answer.value.statement, tail: from + length }) : answer;
       }
       this.#window.advance(from + length);
@@ -512,17 +538,13 @@ export class Connection implements SqlConnection, StatementOwner {
         kind,
         text: kept && !changesSchema ? sql.slice(from) : null,
         length,
-        outsideTransaction: kind === "transaction" || kind === "vacuum" || this.#setsPragma,
+        outsideTransaction: kind === "transaction" || kind === "vacuum" || kind === "attach" || this.#setsPragma,
         guardedChanges,
         schemaChanges: this.#schemaChanges,
       });
       return done({ statement, tail: from + length });
     }
-    return failed(this.#outOfMemory());
-  }
-
-  #prepareOwn(sql: string): Outcome<Prepared, SqlError> {
-    return this.#trust(() => this.#prepare(new TextEncoder().encode(sql), 0, false));
+    return failed(noMemory);
   }
 
   /** Runs `work` while the authorizer allows all SQL. Calls may nest, because an observer runs SQL during a statement. */
@@ -534,10 +556,6 @@ export class Connection implements SqlConnection, StatementOwner {
     } finally {
       this.#trusted = before;
     }
-  }
-
-  #outOfMemory(): SqlError {
-    return { code: ResultCode.noMemory, message: outOfMemory };
   }
 
   #runText(sql: string): Outcome<null, SqlError> {
@@ -565,26 +583,12 @@ export class Connection implements SqlConnection, StatementOwner {
     }
   }
 
-  #setPragma(pragma: string, value: string): void {
-    // Only this PRAGMA needs the schema. If that can't be read, the client could not set it either.
-    if (pragma === autoVacuumPragma) this.run(`PRAGMA ${pragma}=${value}`);
-    else this.#mustRun(`PRAGMA ${pragma}=${value}`);
-  }
-
-  #mustRun(sql: string): void {
+  /** Runs SQL that fails only for lack of memory. */
+  mustRun(sql: string): void {
     const result = this.run(sql);
     // Other instances may use all of the shared memory.
     if (!result.ok && (result.error.code & 0xff) === ResultCode.noMemory) throw new NoMemoryError(sql);
     assert(result.ok, `${sql} works: ${result.ok ? "" : result.error.message}`);
-  }
-
-  /** Returns the value to which `resetState` restores the PRAGMA. */
-  #initial(pragma: string): string {
-    if (pragma === foreignKeysPragma) return this.#foreignKeys ? "1" : "0";
-    if (pragma === autoVacuumPragma) return this.firstColumn(`PRAGMA ${autoVacuumPragma}`)[0] ?? "0";
-    const rule = pragmaRules[pragma];
-    assert(rule?.kind === "setting", `PRAGMA ${pragma} is a setting`);
-    return rule.initial;
   }
 
   #finalize(statement: Statement): void {

@@ -1,5 +1,5 @@
 import { assert } from "../../base/mod.ts";
-import { SqliteCrash } from "./api.ts";
+import { SqliteCrash, type TransactionStore } from "./api.ts";
 import type { WasmExports } from "./wasm-exports.ts";
 
 /** A started WASM instance. */
@@ -24,7 +24,7 @@ export class Heap {
   #bytes: Uint8Array;
   #words: Int32Array;
   /** The connection that has called SQLite last. */
-  running: { shouldInterrupt(): boolean } | null = null;
+  running: { shouldInterrupt(): boolean; attach(name: string): TransactionStore | null } | null = null;
   #thrown: { readonly error: unknown } | null = null;
   #broken = false;
 

@@ -11,11 +11,13 @@ import {
   type TransactionStore,
   type WritablePageStore,
 } from "./api.ts";
+import { attachedMax } from "./attachments.ts";
 import { CSystem } from "./c-system.ts";
 import { CheckStandIns } from "./check-stand-ins.ts";
 import { DatabaseConfig, FunctionFlag, LimitId, OpenFlag, ResultCode } from "./codes.ts";
-import { Connection, type InstanceState } from "./connection.ts";
+import { Connection } from "./connection.ts";
 import { Heap, ScratchBuffer, type WasmInstance } from "./heap.ts";
+import type { InstanceState } from "./instance-state.ts";
 import { ReaderFile, TransactionFile, WriterFile } from "./page-file.ts";
 import { isShortFunction, scalarFunctions, shortExpressionDepthMax, shortValueBytesMax } from "./short-statements.ts";
 import { SqlFunctions } from "./sql-functions.ts";
@@ -166,7 +168,7 @@ class Instance implements Sqlite {
       isShadowName: (module, ending) => this.#extensions?.isShadowName(module, ending) === true,
       closing: (database) => this.#extensions?.closing(database),
       onClosed: (connection) => {
-        this.#connections[this.#connections.indexOf(connection)] = null;
+        this.#connections[this.#connections.findIndex((open) => open === connection)] = null;
         this.#releaseIfUnused();
       },
     };
@@ -228,7 +230,12 @@ class Instance implements Sqlite {
   }
 
   openSession(store: TransactionStore, options: ConnectionOptions): SqlConnection {
-    const connection = this.#open(new TransactionFile(this.#heap, store), OpenFlag.readWrite, false, options);
+    const connection = this.#open(
+      new TransactionFile(this.#heap, store),
+      OpenFlag.readWrite,
+      options.isShared === true,
+      options,
+    );
     this.#setPager(connection, "PRAGMA synchronous=OFF", options);
     if (options.observer !== undefined) connection.observe(options.observer);
     return connection;
@@ -268,7 +275,8 @@ class Instance implements Sqlite {
     exports.sqlite3_limit(database, LimitId.length, valueBytesMax);
     if (options.sqlBytesMax !== undefined) exports.sqlite3_limit(database, LimitId.sqlLength, options.sqlBytesMax);
     exports.sqlite3_limit(database, LimitId.likePatternLength, likePatternBytesMax);
-    exports.sqlite3_limit(database, LimitId.attached, 1); // for VACUUM
+    // VACUUM attaches a database of its own.
+    exports.sqlite3_limit(database, LimitId.attached, options.attach === undefined ? 1 : attachedMax);
     exports.sqlite3_drop_modules(database, this.#modules);
     const failure =
       this.#extensions?.register(database, options.isShort === true ? this.#refusingFunction : null) ?? null;

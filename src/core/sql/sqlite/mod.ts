@@ -1,6 +1,6 @@
 /** sql/sqlite: SQLite's WASM build: bindings, VFS, connections, forbidden SQL. */
 export * from "./api.ts";
-export { outOfMemory } from "./connection.ts";
+export { outOfMemory } from "./codes.ts";
 export type { Heap } from "./heap.ts";
 export { isInnerTable, virtualTablesOf } from "./inner-tables.ts";
 export { loadSqlite } from "./load.ts";

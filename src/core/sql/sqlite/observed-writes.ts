@@ -40,7 +40,7 @@ export class ObservedWrites implements HookReceiver {
   }
 
   beforeStep(statement: Statement): void {
-    if (!this.isOn || this.isPaused || this.#running !== null) return;
+    if (!this.isOn || this.isPaused || this.#running !== null || statement.readonly) return;
     this.#running = statement;
     this.isPaused = true;
     if (!this.#isJoined && this.#connection.inTransaction) {

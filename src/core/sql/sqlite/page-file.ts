@@ -24,7 +24,7 @@ const lockShared = 1;
 abstract class PageFile implements VfsFile {
   protected readonly heap: Heap;
   readonly #store: PageStore;
-  /** Buffer for reads of less than a page. */
+  /** Buffer for reads of less than a page, and for a nested store. */
   #page: Uint8Array<ArrayBuffer> = new Uint8Array(0);
   /** The change counter as the store has it. Null: page 1 was never read. */
   #counter: Uint8Array | null = null;
@@ -44,7 +44,7 @@ abstract class PageFile implements VfsFile {
 
   read(into: number, length: number, offset: number): number {
     const { pageSize, pageCount } = this.#store;
-    if (length === pageSize && offset % pageSize === 0) {
+    if (length === pageSize && offset % pageSize === 0 && this.#store.isNested !== true) {
       const pgno = offset / pageSize + 1;
       if (pgno <= pageCount) {
         this.#readPage(pgno, this.heap.view(into, length));

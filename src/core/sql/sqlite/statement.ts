@@ -1,4 +1,4 @@
-import type { SqlError, SqlStatement } from "./api.ts";
+import type { SqlError, SqlStatement, TransactionStore } from "./api.ts";
 import { ResultCode, statusPreparations, statusScanSteps, transientDestructor } from "./codes.ts";
 import type { Heap, ScratchBuffer } from "./heap.ts";
 import type { TableChange } from "./inner-tables.ts";
@@ -21,12 +21,13 @@ export interface StatementOwner {
   readonly freeFunction: number;
   /** Returns whether its statement has to stop. */
   shouldInterrupt(): boolean;
+  attach(name: string): TransactionStore | null;
   /** Returns the error of the last call, which returned `code`. */
   failure(code: number): SqlError;
   /** Null unless the changes of the connection are observed. */
   readonly observed: object | null;
   /**
-   * Called before and after each step of a statement of kind "change", "with" or "vacuum"; if the connection is
+   * Called before and after each step of a statement of kind "change", "with", "vacuum" or "attach"; if the connection is
    * observed, of each that writes. `ended` is true if the step returned no row.
    */
   beforeStep(statement: Statement): void;
@@ -97,7 +98,7 @@ export class Statement implements SqlStatement, CachedStatement {
     this.returning = this.countsChanges && heap.exports.sqlite3_column_count(pointer) > 0;
     this.parameterCount = heap.exports.sqlite3_bind_parameter_count(pointer);
     const isObserved = owner.observed !== null && !this.readonly && kind !== "transaction";
-    this.#watched = this.countsChanges || kind === "vacuum" || isObserved;
+    this.#watched = this.countsChanges || kind === "vacuum" || kind === "attach" || isObserved;
   }
 
   /** The statement's text as SQLite has kept it. */

@@ -2,6 +2,7 @@ import { assert } from "../../base/mod.ts";
 import type { SqlitePorts } from "./api.ts";
 import { OpenFlag, ResultCode } from "./codes.ts";
 import type { Heap, WasmInstance } from "./heap.ts";
+import { TransactionFile } from "./page-file.ts";
 import { ScratchBudget, ScratchFile } from "./scratch-file.ts";
 import type { VfsFile } from "./vfs-file.ts";
 
@@ -11,7 +12,8 @@ const methodFields = 13;
 /** Layout of `sqlite3_file`: pointer to the methods, then the index in `#files`. */
 const fileBytes = 8;
 const fileNumberAt = 4;
-const pathBytesMax = 64;
+/** Room for a database's name and the ending of its journal. */
+const pathBytesMax = 128;
 const scratchBytesMaxDefault = 1024 * 1024 * 1024;
 /** Most transactions and sorts need less. */
 const scratchMemoryBytesMaxDefault = 8 * 1024 * 1024;
@@ -33,7 +35,7 @@ const scratchFlags =
 
 /**
  * The instance's default VFS, so that SQLite also takes time and random bytes from `SqlitePorts`. It opens temporary
- * files and the page stores that were added. Any other file fails to open.
+ * files, the page stores that were added, and those of an ATTACH. Any other file fails to open.
  */
 export class Vfs {
   readonly #heap: Heap;
@@ -80,9 +82,10 @@ export class Vfs {
     if ((flags & OpenFlag.mainDatabase) === 0 || namePointer === 0) return null;
     const name = this.#heap.string(namePointer);
     const file = this.#unopened.get(name);
-    if (file === undefined) return null;
     this.#unopened.delete(name);
-    return file;
+    if (file !== undefined) return file;
+    const attached = this.#heap.running?.attach(name) ?? null;
+    return attached === null ? null : new TransactionFile(this.#heap, attached);
   }
 
   #file(pointer: number): VfsFile {
@@ -172,7 +175,12 @@ export class Vfs {
     const heap = this.#heap;
     const open = (_vfs: number, name: number, pointer: number, flags: number, flagsOut: number): number => {
       heap.setWord(pointer, 0);
-      const file = this.#open(name, flags);
+      let file: VfsFile | null;
+      try {
+        file = this.#open(name, flags);
+      } catch (error) {
+        return heap.keepError(error, ResultCode.cantOpen);
+      }
       if (file === null) return ResultCode.cantOpen;
       const number = this.#free.pop() ?? this.#files.length;
       this.#files[number] = file;

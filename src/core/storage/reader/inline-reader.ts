@@ -39,7 +39,7 @@ export type InlineAnswer = Omit<Extract<StatementResult, { type: "json" }>, "id"
 
 export type InlineResult = InlineAnswer | Move<"thread">;
 
-type OpenSnapshot = Omit<SnapshotConnection, "era">;
+type OpenSnapshot = Pick<SnapshotConnection, "pages" | "connection" | "runner">;
 
 /**
  * Runs short reads on the main thread. It tries only reads that are surely short, stops them at their deadline, and

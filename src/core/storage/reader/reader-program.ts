@@ -1,9 +1,10 @@
 import { assert, done, type LogIndex, type RequestId, unreachable } from "../../base/mod.ts";
 import { analyse } from "../../sql/executor/mod.ts";
-import { parseBody, refusedBody } from "../../sql/request/mod.ts";
+import { noSuchDatabase, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import type { ReadStep } from "../../sql/results/mod.ts";
 import { noMemoryForResponse, type RunLimit } from "../../sql/results/mod.ts";
 import { type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
+import { timeoutMsOf } from "../databases/mod.ts";
 import { PageVersions, RecordedPages, SnapshotPages } from "../files/mod.ts";
 import { type EntryFrames, encodePageChunk, type PageList } from "../pages/mod.ts";
 import type { FromReader, ProgramPorts, ReaderData, StatementRequest, StatementResult, ToReader } from "../work/mod.ts";
@@ -23,7 +24,7 @@ import { openBackup, openVacuumedBackup } from "./backup-source.ts";
 import type { ChunkSource } from "./read-streams.ts";
 import { ReadStreams } from "./read-streams.ts";
 import { SessionProgram } from "./session-program.ts";
-import { type SnapshotConnection, SnapshotConnections } from "./snapshot-connections.ts";
+import { type SnapshotConnection, SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 import { runWatched } from "./watched-reads.ts";
 
 /** Largest result in a single message. Longer ones come in chunks of about this size. */
@@ -177,14 +178,21 @@ export class ReaderProgram {
     const parsed = parseBody(request.format, request.body, { parseBytesMax, collectGarbage });
     if (!parsed.ok) return { ...refusedBody(parsed.error), id };
     const statements = parsed.value.statements.length;
+    const shown = showDatabase(snapshot, options);
+    if (shown === null) return { ...noSuchDatabase(options.database ?? ""), id };
     if (endpoint === "check")
       return { type: "json", id, body: new Uint8Array(0), failed: parsed.value.disallowedPragma, statements };
     if (endpoint === "analyse") {
-      const body = analyse(snapshot.connection, this.#ports.clock, parsed.value, options);
+      const body = analyse(shown.connection, this.#ports.clock, parsed.value, options);
       return body === null ? { ...noMemoryForResponse, id } : { type: "json", id, body, failed: false, statements };
     }
-    const limit = new RequestLimit(this.#data.cells, cancelToken, this.#ports.clock, options.dbTimeoutMs);
-    const run = snapshot.runner.startRead(endpoint, parsed.value, options, this.#flushingLimit(limit));
+    const limit = new RequestLimit(
+      this.#data.cells,
+      cancelToken,
+      this.#ports.clock,
+      timeoutMsOf(options, shown.limits, false),
+    );
+    const run = shown.runner.startRead(endpoint, parsed.value, options, this.#flushingLimit(limit));
     if ("to" in run) return { ...run, id };
     this.#packer.counter.add(endpoint, options.transaction, statements);
     const first = run.next(chunkBytes);

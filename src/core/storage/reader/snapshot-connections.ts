@@ -1,17 +1,43 @@
 import type { LogIndex } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { StatementRunner } from "../../sql/executor/mod.ts";
-import { NoMemoryError, type SqlConnection, type Sqlite } from "../../sql/sqlite/mod.ts";
+import type { StatementOptions } from "../../sql/results/mod.ts";
+import { type ConnectionOptions, NoMemoryError, type SnapshotStore, type Sqlite } from "../../sql/sqlite/mod.ts";
+import { DatabaseRows, NamedConnection, type ShownDatabase } from "../databases/mod.ts";
 import type { SnapshotPages } from "../files/mod.ts";
 import type { StatementSettings } from "../work/mod.ts";
 
 /** A reading connection and the snapshot that it shows. */
-export interface SnapshotConnection<Pages extends SnapshotPages = SnapshotPages> {
+export interface SnapshotConnection<Pages extends SnapshotPages = SnapshotPages> extends ShownDatabase {
   readonly pages: Pages;
-  readonly connection: SqlConnection;
-  readonly runner: StatementRunner;
+  /** Shows the named databases of that snapshot (`showDatabase`). */
+  readonly named: NamedConnection;
   /** Number of databases loaded before it was opened. */
   readonly era: number;
+}
+
+/**
+ * Returns the database of a request, or null if there is none. A named one keeps the snapshot pinned until the next call, or until
+ * the connection is given back.
+ */
+export function showDatabase(
+  snapshot: SnapshotConnection,
+  { database, isConfined }: Pick<StatementOptions, "database" | "isConfined">,
+): ShownDatabase | null {
+  const { connection, named, pages } = snapshot;
+  if (database === undefined) {
+    if (connection.inTransaction) connection.resetState();
+    return snapshot;
+  }
+  if (!connection.inTransaction) connection.run("BEGIN");
+  const shown = named.show(database, pages);
+  if (shown !== null) named.begin(isConfined === true);
+  return shown;
+}
+
+function close({ named, connection }: SnapshotConnection): void {
+  named.close();
+  connection.close();
 }
 
 /** Idle connections that are kept. Their schema is parsed and their cache is warm. */
@@ -54,8 +80,9 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
 
   give(connection: SnapshotConnection<Pages>): void {
     this.#taken--;
+    showDatabase(connection, {});
     if (connection.era === this.#era && this.#idle.length < idleMax) this.#idle.push(connection);
-    else connection.connection.close();
+    else close(connection);
   }
 
   /**
@@ -64,7 +91,7 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
    */
   beginEra(): void {
     this.#era++;
-    for (const { connection } of this.#idle.splice(0)) connection.close();
+    for (const connection of this.#idle.splice(0)) close(connection);
   }
 
   /** Opens new connections with this instance. The old one is freed with its last connection. */
@@ -79,10 +106,15 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     // SQLite may read the schema at once (`ConnectionOptions.cacheBytes`).
     pages.target(at);
     const { foreignKeys, bounds } = this.#settings;
+    const sqlite = this.#sqlite;
+    const open = (store: SnapshotStore, own: Partial<ConnectionOptions>): Omit<ShownDatabase, "limits"> => {
+      const connection = sqlite.openReader(store, { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, ...own });
+      return { connection, runner: new StatementRunner(connection, this.#clock, bounds.resultBytesMax) };
+    };
     try {
-      const connection = this.#sqlite.openReader(pages, { foreignKeys, sqlBytesMax: bounds.sqlBytesMax });
-      const runner = new StatementRunner(connection, this.#clock, bounds.resultBytesMax);
-      return { pages, connection, runner, era: this.#era };
+      const first = open(pages, {});
+      const named = new NamedConnection(new DatabaseRows(first.connection), open);
+      return { ...first, limits: {}, pages, named, era: this.#era };
     } catch (error) {
       if (error instanceof NoMemoryError) return null;
       throw error;

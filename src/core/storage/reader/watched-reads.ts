@@ -1,10 +1,11 @@
 import type { Hasher, LogIndex } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
-import { parseBody } from "../../sql/request/mod.ts";
+import { noSuchDatabase, parseBody } from "../../sql/request/mod.ts";
 import { errorBody, type RunLimit } from "../../sql/results/mod.ts";
+import { timeoutMsOf } from "../databases/mod.ts";
 import type { RecordedPages } from "../files/mod.ts";
 import type { StatementRequest, StatementResult, WatchedResult } from "../work/mod.ts";
-import type { SnapshotConnections } from "./snapshot-connections.ts";
+import { type SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
 /** Longest result of one query. */
 const resultBytesMax = 1024 * 1024;
@@ -35,8 +36,8 @@ export function runWatched(
   const queries: readonly string[] = JSON.parse(new TextDecoder().decode(body));
   const snapshot = connections.take(at);
   if (snapshot === null) return { type: "text", id, status: 500, message: "there is no memory for live queries" };
-  const { pages, runner } = snapshot;
-  const runOne = (query: string, limit: RunLimit): WatchedResult | null => {
+  const { pages } = snapshot;
+  const runOne = (query: string): WatchedResult | null => {
     const beganMs = clock.monotonicMs();
     const parsed = parseBody("text", encoder.encode(query));
     const pagesMax = Math.max(pagesMin, pages.pageCount * pagesShareMax);
@@ -46,7 +47,14 @@ export function runWatched(
       isRefused,
       tookMs: clock.monotonicMs() - beganMs,
     });
+    // The last query's named database has pinned the pages.
+    showDatabase(snapshot, {});
     pages.begin();
+    const shown = showDatabase(snapshot, options);
+    if (shown === null)
+      return finish(entryOf(errorBody(noSuchDatabase(options.database ?? "").message, options, null)), true);
+    const { runner, limits } = shown;
+    const limit = createLimit(timeoutMsOf(options, limits, false));
     if (!parsed.ok) return finish(entryOf(errorBody(parsed.error, options, null)), true);
     const read = runner.startRead("request", parsed.value, options, limit);
     const isRefused = "to" in read;
@@ -61,7 +69,7 @@ export function runWatched(
   const firstPage = hasher.hash64(steadyFirstPage(pages));
   const results: WatchedResult[] = [];
   for (const query of queries) {
-    const result = runOne(query, createLimit(options.dbTimeoutMs));
+    const result = runOne(query);
     if (result === null) break;
     results.push(result);
   }

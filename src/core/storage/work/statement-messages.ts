@@ -41,4 +41,9 @@ const shortBytesMax = 4 * 1024;
 
 /** Returns whether the main thread may try to run the request. The parsed statements decide the rest. */
 export const mayBeShort = ({ format, body, options }: Pick<StatementRequest, "format" | "body" | "options">): boolean =>
-  body.length <= shortBytesMax && format !== "batch" && format !== "commit" && options.dbTimeoutMs === 0;
+  body.length <= shortBytesMax &&
+  format !== "batch" &&
+  format !== "commit" &&
+  format !== "databases" &&
+  options.dbTimeoutMs === 0 &&
+  options.database === undefined;

@@ -1,6 +1,14 @@
 import { assert, done, present, type Term } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
-import { foreignKeysOf, type ParsedBody, type ParseMemory, parseBody, refusedBody } from "../../sql/request/mod.ts";
+import {
+  type DatabaseOrder,
+  foreignKeysOf,
+  noSuchDatabase,
+  type ParsedBody,
+  type ParseMemory,
+  parseBody,
+  refusedBody,
+} from "../../sql/request/mod.ts";
 import type { TransactionScope } from "../../sql/results/mod.ts";
 import {
   changedError,
@@ -10,6 +18,7 @@ import {
   type RunTally,
 } from "../../sql/results/mod.ts";
 import { type ChangeCounters, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
+import { type ShownDatabase, timeoutMsOf } from "../databases/mod.ts";
 import type { Storage } from "../files/mod.ts";
 import type { EntryAnswers } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
@@ -49,6 +58,8 @@ interface Job extends FinishedRequest {
   tally: RunTally | null;
   result: RunResult;
   final: boolean;
+  /** Time that it has used of its database's limit before it had to run alone. */
+  spentMs: number;
 }
 
 /** A group in progress. */
@@ -147,7 +158,7 @@ export class GroupRunner {
       if (parts === undefined) fail(running, "SQLITE_ERROR", message);
       // Queued writes of many clients. The others run again.
       else {
-        const place = this.#writer.runner.batchPlace;
+        const { batchPlace: place } = this.#writer.named.runner ?? this.#writer.runner;
         running.body = { ...running.body, parts: parts.with(place, { statements: [], fault: message }) };
       }
       group.running = null;
@@ -166,9 +177,10 @@ export class GroupRunner {
       assert(endpoint !== "analyse" && endpoint !== "check", "what runs nothing does not go to the writer");
       assert(endpoint !== "watch", "live queries do not go to the writer");
       const isCommit = request.format === "commit";
-      const parsed = isCommit
-        ? done(noStatements)
-        : parseBody(request.format, request.body, this.#memory, requests.length);
+      const parsed =
+        isCommit || request.format === "databases"
+          ? done(noStatements)
+          : parseBody(request.format, request.body, this.#memory, requests.length);
       const job: Job = {
         request,
         endpoint,
@@ -179,6 +191,7 @@ export class GroupRunner {
         alone: endpoint === "load" || options.dbTimeoutMs > 0 || isCommit,
         result: stoppedResult,
         final: false,
+        spentMs: 0,
       };
       if (!parsed.ok) settle(job, refusedBody(parsed.error));
       jobs.push(job);
@@ -211,10 +224,10 @@ export class GroupRunner {
       if (!isOpen) {
         foreignKeys = foreignKeysOf(job.body);
         connection.setForeignKeys(foreignKeys);
-        const begun = connection.run("BEGIN");
-        assert(begun.ok, `BEGIN works: ${begun.ok ? "" : begun.error.message}`);
+        this.#beginTransaction();
         isOpen = true;
       }
+      if (!this.#leaveFor(job.request.options.database, group, next)) return from;
       const outcome = this.#runJob(job, group, "group", limit);
       if (outcome.type === "move") {
         job.alone = true;
@@ -236,22 +249,83 @@ export class GroupRunner {
     const limit = this.#begin(job);
     if (limit === null) return;
     this.#writer.connection.setForeignKeys(foreignKeysOf(job.body));
+    // Rows of pages are written only within a transaction of the first database.
+    const isNested = job.request.options.database !== undefined || job.request.format === "databases";
+    if (isNested) this.#beginTransaction();
     const outcome = this.#runJob(job, group, "alone", limit);
     assert(outcome.type !== "move", "a request by itself is judged");
-    if (job.result.type === "stopped" || outcome.type === "undone") {
-      job.final = true;
-      this.#undo(group.before);
-    } else this.#append([job], group);
+    if (job.result.type === "stopped" || outcome.type === "undone") job.final = true;
+    else if (isNested) {
+      const committed = this.#writer.connection.run("COMMIT");
+      if (!committed.ok) fail(job, "SQLITE_FULL", `${committed.error.message}; nothing of this request was written`);
+    }
+    if (job.final) this.#undo(group.before);
+    else this.#append([job], group);
   }
 
-  /** Runs a request's statements, and notes its result unless it has to move. */
+  #beginTransaction(): void {
+    const begun = this.#writer.connection.run("BEGIN");
+    assert(begun.ok, `BEGIN works: ${begun.ok ? "" : begun.error.message}`);
+  }
+
+  /**
+   * Commits the named database of the requests before `next`, unless it is this one. Returns false if that has failed: the
+   * stretch is undone then, and that database's requests have to run alone.
+   */
+  #leaveFor(database: string | undefined, group: Group, next: number): boolean {
+    const { named } = this.#writer;
+    const { current } = named;
+    if (current === database || named.commit()) return true;
+    for (const job of group.jobs.slice(group.from, next)) job.alone ||= job.request.options.database === current;
+    this.#undo(group.before);
+    return false;
+  }
+
+  /** Runs a request, and notes its result unless it has to move. */
   #runJob(job: Job, group: Group, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
-    const { runner } = this.#writer;
+    const { format, body, options } = job.request;
+    const { named } = this.#writer;
+    job.mayHaveChanged = false;
     group.running = job;
-    const outcome = runner.runWrite(job.endpoint, job.body, job.request.options, scope, limit);
+    let outcome: GroupRunResult;
+    if (format === "databases") {
+      const order: DatabaseOrder = JSON.parse(new TextDecoder().decode(body));
+      outcome = { type: "done", result: named.carryOut(order) };
+      job.mayHaveChanged = outcome.result.type === "json";
+    } else if (options.database === undefined) outcome = this.#runStatements(job, this.#writer, scope, limit);
+    else {
+      const shown = named.enter(options.database, options.isConfined === true, scope, foreignKeysOf(job.body));
+      outcome =
+        shown === null
+          ? { type: "done", result: noSuchDatabase(options.database) }
+          : this.#runNamed(job, shown, scope, limit);
+    }
+    if (scope === "alone" && outcome.type === "done") named.commit();
     group.running = null;
-    this.#slow?.ran(job.body, limit);
     if (outcome.type !== "move") job.result = outcome.type === "stopped" ? stoppedResult : outcome.result;
+    return outcome;
+  }
+
+  /** Runs a request within its database's time limit. Time that it loses when a neighbour's stretch is undone does not count. */
+  #runNamed(job: Job, shown: ShownDatabase, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
+    const { options, cancelToken } = job.request;
+    const timeoutMs = timeoutMsOf(options, shown.limits, true);
+    if (timeoutMs === 0) return this.#runStatements(job, shown, scope, limit);
+    const leftMs = Math.max(Number.MIN_VALUE, timeoutMs - job.spentMs);
+    const own = new RequestLimit(this.#cells, cancelToken, this.#clock, leftMs);
+    const outcome = this.#runStatements(job, shown, scope, own);
+    if (outcome.type === "move") job.spentMs += own.elapsedMs;
+    return outcome;
+  }
+
+  #runStatements(
+    job: Job,
+    { runner }: Pick<ShownDatabase, "runner">,
+    scope: TransactionScope,
+    limit: RequestLimit,
+  ): GroupRunResult {
+    const outcome = runner.runWrite(job.endpoint, job.body, job.request.options, scope, limit);
+    this.#slow?.ran(job.body, limit);
     if (outcome.type === "done") {
       job.mayHaveChanged = runner.mayHaveChanged;
       job.tally = runner.tally;
@@ -283,6 +357,7 @@ export class GroupRunner {
    * requests have to run alone.
    */
   #commit(group: Group, next: number): boolean {
+    if (!this.#leaveFor(undefined, group, next)) return false;
     const ran = group.jobs.slice(group.from, next).filter((job) => !job.final);
     if (this.#writer.connection.run("COMMIT").ok) {
       // The request that ended the stretch may have changed a setting while it was prepared.
@@ -317,6 +392,7 @@ export class GroupRunner {
 
   /** Undoes everything since the start of the stretch. */
   #undo(before: ChangeCounters): void {
+    this.#writer.named.close();
     this.#writer.connection.resetState();
     if (this.#storage.writerStore.isTouched) {
       // Pages were committed, or written early for lack of memory. SQLite's cache depends on them, and they are to

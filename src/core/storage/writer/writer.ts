@@ -8,11 +8,14 @@ import type {
   Sqlite,
   WritablePageStore,
 } from "../../sql/sqlite/mod.ts";
+import { DatabaseRows, NamedConnection, vacuumRefusal } from "../databases/mod.ts";
+import { NamedWriter } from "./named-writer.ts";
 import type { RowCapture } from "./row-capture.ts";
 
 interface Opened {
   readonly connection: SqlConnection;
   readonly runner: StatementRunner;
+  readonly named: NamedWriter;
   readonly isCaptured: boolean;
 }
 
@@ -59,6 +62,10 @@ export class Writer {
     return this.#get().runner;
   }
 
+  get named(): NamedWriter {
+    return this.#get().named;
+  }
+
   /** Values that clients see of earlier statements. Null if there are none. */
   get counters(): ChangeCounters | null {
     return this.#opened?.connection.counters() ?? this.#past;
@@ -66,6 +73,7 @@ export class Writer {
 
   /** `past` has the values that clients see of earlier statements after the connection is opened again. */
   close(past: ChangeCounters | null = null): void {
+    this.#opened?.named.close();
     this.#opened?.connection.close();
     this.#opened = null;
     this.#past = past;
@@ -107,9 +115,21 @@ export class Writer {
     const observer = this.#observer;
     observer?.restart();
     const options = observer === null ? this.#options : { ...this.#options, observer };
-    const connection = this.#sqlite.openWriter(this.#store, options);
-    const runner = new StatementRunner(connection, this.#clock, this.#resultBytesMax);
-    return { connection, runner, isCaptured: observer !== null };
+    const store = this.#store;
+    const running = (connection: SqlConnection): Pick<Opened, "connection" | "runner"> => ({
+      connection,
+      runner: new StatementRunner(connection, this.#clock, this.#resultBytesMax),
+    });
+    const first = running(
+      this.#sqlite.openWriter(store, {
+        ...options,
+        vacuumRefusal: (connection) => vacuumRefusal(connection, store.pageCount * store.pageSize),
+      }),
+    );
+    const named = new NamedConnection(new DatabaseRows(first.connection), (pages, own) =>
+      running(this.#sqlite.openSession(pages, { ...this.#options, ...own, isShared: true })),
+    );
+    return { ...first, named: new NamedWriter(named), isCaptured: observer !== null };
   }
 
   get #observer(): RowCapture | null {

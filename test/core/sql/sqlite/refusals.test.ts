@@ -137,7 +137,7 @@ describe("databases and files", () => {
       for (const connection of [writer, reader]) {
         expect(refusal(connection, sql)).toEqual({
           code: 23,
-          message: "ATTACH is not supported: a node has one database",
+          message: "ATTACH is not supported in the first database: only named databases can attach each other",
         });
       }
     });

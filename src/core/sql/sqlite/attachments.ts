@@ -1,0 +1,44 @@
+import type { ConnectionOptions, SqlConnection, TransactionStore } from "./api.ts";
+
+/** SQLite's own limit. */
+export const attachedMax = 10;
+const decoder = new TextDecoder();
+const quoted = (alias: string): string => `"${alias.replaceAll('"', '""')}"`;
+
+/** The databases that a client has attached to a connection. */
+export class Attachments {
+  readonly #connection: Pick<SqlConnection, "read" | "run">;
+  readonly #attach: ConnectionOptions["attach"];
+  /** Names of the databases, by their aliases. */
+  #names = new Map<string, string>();
+
+  constructor(connection: Pick<SqlConnection, "read" | "run">, attach: ConnectionOptions["attach"]) {
+    this.#connection = connection;
+    this.#attach = attach;
+  }
+
+  /** Returns the pages for an ATTACH, or the reason for a refusal. Two page caches for one database would damage it. */
+  open(name: string): TransactionStore | string {
+    if ([...this.#names.values()].includes(name)) return `database ${name} is already attached`;
+    return this.#attach?.(name) ?? `no such database: ${name}`;
+  }
+
+  /** Called after an ATTACH or DETACH. Returns false if memory is exhausted. */
+  update(): boolean {
+    const before = this.#names;
+    const names = new Map<string, string>();
+    const read = this.#connection.read("PRAGMA database_list", (row) => {
+      if (row.columnNumber(0) > 1) names.set(decoder.decode(row.columnBytes(1)), decoder.decode(row.columnBytes(2)));
+    });
+    this.#names = names;
+    // With journals in files, SQLite would tie several together by a further file, and not roll back once that is closed.
+    const added = [...names.keys()].filter((alias) => !before.has(alias));
+    return read.ok && added.every((alias) => this.#connection.run(`PRAGMA ${quoted(alias)}.journal_mode=MEMORY`).ok);
+  }
+
+  /** Only outside of transactions. Returns false if one stays attached. */
+  detachAll(): boolean {
+    if (this.#names.size === 0) return true;
+    return [...this.#names.keys()].every((alias) => this.#connection.run(`DETACH ${quoted(alias)}`).ok);
+  }
+}

@@ -1,0 +1,69 @@
+import { assert } from "../../base/mod.ts";
+import type { ConnectionSettings, SqlConnection } from "./api.ts";
+import { autoVacuumPragma, foreignKeysPragma, pragmaRules } from "./pragma-rules.ts";
+
+/** PRAGMAs that don't return what was set. */
+const argumentPragmas: ReadonlySet<string> = new Set([autoVacuumPragma, "case_sensitive_like"]);
+const settingPattern = /^-?\w{1,20}$/;
+
+type Owner = Pick<SqlConnection, "run" | "firstColumn"> & { mustRun(sql: string): void };
+
+/** The settings of a connection that clients can change by PRAGMAs. `SqlConnection` describes the methods. */
+export class Settings {
+  /** PRAGMAs that SQL has set since the last `reset`, with their arguments. */
+  readonly set = new Map<string, string>();
+  readonly #owner: Owner;
+  #foreignKeys: boolean;
+
+  constructor(owner: Owner, foreignKeys: boolean) {
+    this.#owner = owner;
+    this.#foreignKeys = foreignKeys;
+  }
+
+  changed(): ConnectionSettings {
+    const settings: Record<string, string> = {};
+    for (const [pragma, argument] of this.set) {
+      const value = (argumentPragmas.has(pragma) ? null : this.#owner.firstColumn(`PRAGMA ${pragma}`)[0]) ?? argument;
+      if (value !== this.#initial(pragma)) settings[pragma] = value;
+    }
+    return settings;
+  }
+
+  change(settings: ConnectionSettings): void {
+    for (const [pragma, value] of Object.entries(settings)) {
+      if (pragmaRules[pragma]?.kind !== "setting" || !settingPattern.test(value)) continue;
+      this.set.set(pragma, value);
+      this.#setPragma(pragma, value);
+    }
+  }
+
+  restore(before: ConnectionSettings): void {
+    for (const pragma of this.set.keys()) this.#setPragma(pragma, before[pragma] ?? this.#initial(pragma));
+  }
+
+  reset(): void {
+    this.restore({});
+    this.set.clear();
+  }
+
+  setForeignKeys(isOn: boolean): void {
+    if (isOn === this.#foreignKeys) return;
+    this.#foreignKeys = isOn;
+    this.#setPragma(foreignKeysPragma, this.#initial(foreignKeysPragma));
+  }
+
+  #setPragma(pragma: string, value: string): void {
+    // Only this PRAGMA needs the schema. If that can't be read, the client could not set it either.
+    if (pragma === autoVacuumPragma) this.#owner.run(`PRAGMA ${pragma}=${value}`);
+    else this.#owner.mustRun(`PRAGMA ${pragma}=${value}`);
+  }
+
+  /** Returns the value to which `reset` restores the PRAGMA. */
+  #initial(pragma: string): string {
+    if (pragma === foreignKeysPragma) return this.#foreignKeys ? "1" : "0";
+    if (pragma === autoVacuumPragma) return this.#owner.firstColumn(`PRAGMA ${autoVacuumPragma}`)[0] ?? "0";
+    const rule = pragmaRules[pragma];
+    assert(rule?.kind === "setting", `PRAGMA ${pragma} is a setting`);
+    return rule.initial;
+  }
+}

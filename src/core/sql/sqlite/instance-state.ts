@@ -1,0 +1,22 @@
+import type { SharedMemory, SqlConnection } from "./api.ts";
+import type { Heap, ScratchBuffer } from "./heap.ts";
+import type { WriteHooks } from "./write-hooks.ts";
+
+/** State and C callbacks that all connections of an instance share. */
+export interface InstanceState {
+  readonly memory: SharedMemory | null;
+  readonly heap: Heap;
+  readonly bindScratch: ScratchBuffer;
+  /** Pointer to two words for results that C functions return by pointer. */
+  readonly outPointer: number;
+  readonly freeFunction: number;
+  readonly authorizerFunction: number;
+  readonly progressFunction: number;
+  readonly writeHooks: WriteHooks;
+  readonly hasExtensions: boolean;
+  /** See `SqlConnection`. */
+  isShadowName(module: string | null, ending: string): boolean;
+  /** Called with the pointer of a connection that is about to close. */
+  closing(database: number): void;
+  onClosed(connection: SqlConnection): void;
+}

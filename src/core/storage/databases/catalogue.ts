@@ -1,0 +1,128 @@
+/** The list of named databases, and the orders that change it. */
+import { unreachable } from "../../base/mod.ts";
+import { type DatabaseOrder, type DatabaseOrderAnswer, noSuchDatabase } from "../../sql/request/mod.ts";
+import type { RunResult } from "../../sql/results/mod.ts";
+import type { SqlConnection } from "../../sql/sqlite/mod.ts";
+import { type DatabaseRows, rowOf, rowsOf, type StoredDatabase, unusable } from "./database-rows.ts";
+import { layersMax, markForSweep, sweep } from "./sweep.ts";
+
+/**
+ * These tables never change: SQLite refuses ALTER for names with `sqlite_`, and `settings` (JSON) takes what comes later. That
+ * prefix keeps users' tables out of the way, and ours out of dumps.
+ *
+ * An entry with a name is a database. One without is dropped, or the `base` of others: they read from it the pages that they lack.
+ * A number is used again only after all rows with it are gone. The second UNIQUE finds the entries of a base.
+ */
+const tables = `
+  CREATE TABLE sqlite_databases(id INTEGER PRIMARY KEY, name TEXT UNIQUE, base INTEGER, settings TEXT, UNIQUE(base, id));
+  CREATE TABLE sqlite_pages(id INTEGER PRIMARY KEY, data BLOB NOT NULL);
+  CREATE TABLE sqlite_sweeps(id INTEGER PRIMARY KEY, pgno INTEGER NOT NULL)`;
+const hasTablesSql = "SELECT count(*) FROM pragma_table_info('sqlite_pages', 'main')";
+
+/** Page size of a new database: SQLite's default, and that of a new first database. */
+const pageSize = 4096;
+/**
+ * Bytes that SQLite leaves unused at the end of each page of a new database. A row of up to 4061 bytes lies within one page of the
+ * first database, and a longer one takes two. With 8 bytes for the record and the packing, 43 would do; 48 keeps pages aligned.
+ */
+const reservedBytes = 48;
+/** Size of the first database beyond which VACUUM is refused while it holds named ones. It would rewrite them all. */
+const vacuumBytesMax = 1024 ** 3;
+
+const encoder = new TextEncoder();
+const exists = (name: string): RunResult => ({ type: "text", status: 409, message: `database ${name} exists` });
+/** Returns SQL for `settings` with changes of limits, as JSON. */
+const patched = (settings: string, changes: string): string =>
+  `nullif(json_patch(iif(json_valid(${settings}), ${settings}, '{}'), ${changes}), '{}')`;
+
+/** Carries out an order in the open transaction. An order that is refused changes nothing. */
+export function carryOut(rows: DatabaseRows, order: DatabaseOrder): RunResult {
+  const refusal = change(rows, order);
+  if (refusal !== null) return refusal;
+  const sweeps = order.type === "drop" || order.type === "sweep";
+  const hasTables = order.type !== "sweep" || rows.number(hasTablesSql) > 0;
+  if (sweeps && hasTables) sweep(rows);
+  const answer: DatabaseOrderAnswer = { needsSweep: hasTables && rows.number("SELECT 1 FROM sqlite_sweeps") === 1 };
+  return { type: "json", body: encoder.encode(JSON.stringify(answer)), failed: false };
+}
+
+/** Returns the refusal, or null. */
+function change(rows: DatabaseRows, order: DatabaseOrder): RunResult | null {
+  if (order.type === "sweep") return null;
+  const found = rows.find(order.name);
+  if (order.type === "create") return found === null ? create(rows, order) : exists(order.name);
+  if (found === null) return noSuchDatabase(order.name);
+  switch (order.type) {
+    case "change": {
+      const { name, newName = name, limits = {} } = order;
+      if (newName !== name && rows.find(newName) !== null) return exists(newName);
+      const sql = `UPDATE sqlite_databases SET name = ?2, settings = ${patched("settings", "?3")} WHERE id = ?1`;
+      rows.run(sql, found.id, newName, JSON.stringify(limits));
+      return null;
+    }
+    case "drop":
+      removeName(rows, found);
+      markForSweep(rows, found.id);
+      return null;
+    default:
+      return unreachable(order);
+  }
+}
+
+function create(rows: DatabaseRows, { name, from, limits = {} }: DatabaseOrder & { type: "create" }): RunResult | null {
+  const changes = JSON.stringify(limits);
+  if (from === undefined) {
+    if (rows.number(hasTablesSql) === 0) {
+      const made = rows.connection.runOnSchema(tables);
+      if (!made.ok) throw unusable(made.error.message);
+    }
+    const sql = `INSERT INTO sqlite_databases(name, settings) VALUES(?1, ${patched("NULL", "?2")}) RETURNING id`;
+    rows.write({ id: rows.number(sql, name, changes) }, 1, emptyDatabase());
+    return null;
+  }
+  const original = rows.find(from);
+  if (original === null) return noSuchDatabase(from);
+  const { id, layers } = original;
+  // An original without changes since its last copy needs no further layer. So a template has any number of copies at one depth.
+  const isChanged = rows.number(`SELECT 1 FROM sqlite_pages WHERE ${rowsOf("?1", 2)}`, id) === 1;
+  const base = isChanged ? id : (layers[1] ?? null);
+  const add = (newName: string, limitChanges: string): void => {
+    const sql = `INSERT INTO sqlite_databases(name, base, settings)
+      SELECT ?2, ?3, ${patched("settings", "?4")} FROM sqlite_databases WHERE id = ?1 RETURNING id`;
+    const added = rows.number(sql, id, newName, base, limitChanges);
+    const firstPage = `SELECT data FROM sqlite_pages WHERE id = ${rowOf("?1", 1)}`;
+    rows.run(`INSERT INTO sqlite_pages VALUES(${rowOf("?2", 1)}, (${firstPage}))`, id, added);
+    if (newName === from && layers.length >= layersMax) markForSweep(rows, added);
+  };
+  if (isChanged) {
+    removeName(rows, original);
+    add(from, "{}");
+  }
+  add(name, changes);
+  return null;
+}
+
+function removeName(rows: DatabaseRows, { id }: StoredDatabase): void {
+  rows.run("UPDATE sqlite_databases SET name = NULL WHERE id = ?1", id);
+}
+
+/** Returns the only page of a new database (sqlite.org/fileformat2.html §1.3 and §1.6). */
+function emptyDatabase(): Uint8Array {
+  const page = new Uint8Array(pageSize);
+  const view = new DataView(page.buffer);
+  page.set(encoder.encode("SQLite format 3\0"));
+  view.setUint16(16, pageSize);
+  page.set([1, 1, reservedBytes, 64, 32, 32], 18);
+  // The change counter, the number of pages, and the counter for which that number is valid.
+  for (const at of [24, 28, 92]) view.setUint32(at, 1);
+  // The schema's table: a leaf without cells.
+  page[100] = 0x0d;
+  view.setUint16(105, pageSize - reservedBytes);
+  return page;
+}
+
+/** Returns the reason why the first database, of this size, may not be vacuumed, or null. */
+export const vacuumRefusal = (first: SqlConnection, sizeBytes: number): string | null =>
+  sizeBytes > vacuumBytesMax && first.firstColumn("SELECT 1 FROM sqlite_pages LIMIT 1").length > 0
+    ? "VACUUM would rewrite all named databases, and is refused beyond 1 GiB: free pages are used again without it"
+    : null;

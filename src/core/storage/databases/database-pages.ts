@@ -1,0 +1,80 @@
+import { equalBytes } from "../../base/mod.ts";
+import type { TransactionStore } from "../../sql/sqlite/mod.ts";
+import { type DatabaseRows, pgnoMax, type StoredDatabase } from "./database-rows.ts";
+import { pageCountIn } from "./packed-page.ts";
+
+/** Distance of two stamps. SQLite adds 1 to the stamp with each commit, and must never arrive at a later one by that. */
+const stampStep = 16;
+
+/** The pages of a named database, for SQLite's VFS. The transaction of the first database is open while they are used. */
+export class DatabasePages implements TransactionStore {
+  readonly isNested = true;
+  pageCount: number;
+  stamp = 0;
+  readonly #rows: DatabaseRows;
+  #database: StoredDatabase;
+  #firstPage: Uint8Array;
+  /** Number of pages beyond which a write fails. */
+  #pagesMax = 0;
+  /** True if SQLite's page cache must not outlive the transaction. */
+  #isOutdated = false;
+
+  constructor(rows: DatabaseRows, database: StoredDatabase) {
+    this.#rows = rows;
+    this.#database = database;
+    this.#firstPage = rows.firstPage(database);
+    this.pageCount = pageCountIn(this.#firstPage);
+  }
+
+  get pageSize(): number {
+    return this.#firstPage.length;
+  }
+
+  /** Page 1, valid until the next write or `show`. */
+  get firstPage(): Uint8Array {
+    return this.#firstPage;
+  }
+
+  /** Shows another database, or the same after changes by others. SQLite must have no transaction. */
+  show(database: StoredDatabase): void {
+    this.#database = database;
+    this.#firstPage = this.#rows.firstPage(database, this.#firstPage);
+    this.pageCount = pageCountIn(this.#firstPage);
+    this.#isOutdated = true;
+  }
+
+  pin(): void {
+    if (this.#isOutdated) this.stamp = (this.stamp + stampStep) >>> 0;
+    this.#isOutdated = false;
+    this.pageCount = pageCountIn(this.#firstPage);
+    // A database beyond its limit can still be changed and made smaller.
+    const allowed = Math.floor((this.#database.limits.bytesMax ?? Number.POSITIVE_INFINITY) / this.pageSize);
+    this.#pagesMax = Math.min(pgnoMax, Math.max(this.pageCount, allowed));
+  }
+
+  release(): void {}
+
+  readPage(pgno: number, into: Uint8Array): void {
+    if (pgno === 1) into.set(this.#firstPage);
+    else this.#rows.read(this.#database, pgno, into);
+  }
+
+  writePage(pgno: number, bytes: Uint8Array): boolean {
+    if (pgno > this.#pagesMax) return false;
+    this.#isOutdated = true;
+    if (pgno === 1) {
+      // SQLite writes it in each transaction.
+      if (equalBytes(bytes, this.#firstPage)) return true;
+      this.#firstPage.set(bytes);
+    }
+    this.#rows.write(this.#database, pgno, bytes);
+    this.pageCount = Math.max(this.pageCount, pgno);
+    return true;
+  }
+
+  truncate(pageCount: number): void {
+    this.#isOutdated = true;
+    this.#rows.truncate(this.#database, pageCount);
+    this.pageCount = pageCount;
+  }
+}

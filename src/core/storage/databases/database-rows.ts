@@ -1,0 +1,145 @@
+import type { DatabaseLimits } from "../../sql/request/mod.ts";
+import { type SqlConnection, SqliteCrash, type SqlStatement } from "../../sql/sqlite/mod.ts";
+import { PagePacker, pageSizeIn, unpackPage } from "./packed-page.ts";
+
+/**
+ * Bits of `sqlite_pages.id` for the page's number. The others have the database's. That never changes: 28 bits hold 1 TiB of
+ * 4 KiB pages, and leave numbers for 34 billion databases. SQL computes the ID, because a `number` ends at 33 million of them.
+ */
+const pgnoBits = 28;
+export const pgnoMax = 2 ** pgnoBits - 1;
+
+/** Returns SQL for the ID of a page's row. */
+export const rowOf = (database: string, pgno: string | number): string => `((${database} << ${pgnoBits}) + ${pgno})`;
+/** Returns SQL that selects a database's rows from a page on. */
+export const rowsOf = (database: string, from: string | number): string =>
+  `id BETWEEN ${rowOf(database, from)} AND ${rowOf(database, pgnoMax)}`;
+
+const findSql = "SELECT id, base, settings FROM sqlite_databases WHERE name = ?1";
+const baseSql = "SELECT base FROM sqlite_databases WHERE id = ?1";
+const readSql = `SELECT data FROM sqlite_pages WHERE id = ${rowOf("?1", "?2")}`;
+const writeSql = `INSERT OR REPLACE INTO sqlite_pages VALUES(${rowOf("?1", "?2")}, ?3)`;
+const truncateSql = `DELETE FROM sqlite_pages WHERE ${rowsOf("?1", "?2 + 1")}`;
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+const noLimits: DatabaseLimits = {};
+
+/** An entry of `sqlite_databases`. Copies and sweeps give a database other numbers, so it is valid for one transaction. */
+export interface StoredDatabase {
+  readonly id: number;
+  /** `id`, then the entries that have the pages which it lacks. Page 1 is always its own. */
+  readonly layers: readonly number[];
+  readonly limits: DatabaseLimits;
+}
+
+type Value = number | string | Uint8Array | null;
+
+/**
+ * Reads and writes named databases through a connection to the first one, in its open transaction. Calls may come from within
+ * a statement of another connection. Throws SqliteCrash if SQL fails or a row is damaged: that may have ended the transaction
+ * below, and the connection above must not go on.
+ */
+export class DatabaseRows {
+  readonly connection: SqlConnection;
+  /** True while the transaction is about to be rolled back. Pages are not written then. */
+  isDiscarding = false;
+  readonly #packer = new PagePacker();
+
+  constructor(connection: SqlConnection) {
+    this.connection = connection;
+  }
+
+  /** Returns null if there is no such database. */
+  find(name: string): StoredDatabase | null {
+    const found = this.connection.runNested(
+      findSql,
+      (statement) => bind(statement, [name]),
+      (row) => ({ id: row.columnNumber(0), base: row.columnNumber(1), limits: limitsOf(row.columnBytes(2)) }),
+    );
+    if (!found.ok && found.error.message !== "no such table: sqlite_databases") throw unusable(found.error.message);
+    if (!found.ok || found.value === null) return null;
+    const { id, base, limits } = found.value;
+    return { id, layers: this.layersOf(id, base), limits };
+  }
+
+  /** `base` is 0 for none. */
+  layersOf(id: number, base: number): readonly number[] {
+    const layers = [id];
+    // A base is older than its copies. Only a damaged chain has a ring.
+    for (let above = id, at = base; at > 0 && at < above; above = at, at = this.number(baseSql, at)) layers.push(at);
+    return layers;
+  }
+
+  /** Returns a copy of page 1. Its length is the database's page size. */
+  firstPage({ id }: Pick<StoredDatabase, "id">, buffer?: Uint8Array): Uint8Array {
+    const page = this.first(readSql, [id, 1], (row) => {
+      const packed = row.columnBytes(0);
+      const size = pageSizeIn(packed);
+      if (size === null) return null;
+      const into = buffer?.length === size ? buffer : new Uint8Array(size);
+      return unpackPage(packed, into) ? into : null;
+    });
+    if (page === null) throw unusable("page 1 is damaged");
+    return page;
+  }
+
+  /** Copies a page to memory that is not SQLite's. A page that was never written is blank. */
+  read({ layers }: Pick<StoredDatabase, "layers">, pgno: number, into: Uint8Array): void {
+    for (const layer of layers) {
+      const isWhole = this.first(readSql, [layer, pgno], (row) => unpackPage(row.columnBytes(0), into));
+      if (isWhole === false) throw unusable(`page ${pgno} is damaged`);
+      if (isWhole === true) return;
+    }
+    into.fill(0);
+  }
+
+  write({ id }: Pick<StoredDatabase, "id">, pgno: number, page: Uint8Array): void {
+    if (!this.isDiscarding) this.run(writeSql, id, pgno, this.#packer.pack(pgno, page));
+  }
+
+  /** Deletes the database's own pages beyond a number. */
+  truncate({ id }: Pick<StoredDatabase, "id">, pageCount: number): void {
+    if (!this.isDiscarding) this.run(truncateSql, id, pageCount);
+  }
+
+  run(sql: string, ...values: readonly Value[]): void {
+    this.first(sql, values, () => null);
+  }
+
+  /** Returns the first value of a statement's result. 0 stands for NULL and for no row. */
+  number(sql: string, ...values: readonly Value[]): number {
+    return this.first(sql, values, (row) => row.columnNumber(0)) ?? 0;
+  }
+
+  /** Returns what `read` makes of the first row, or null without a row. */
+  first<T>(sql: string, values: readonly Value[], read: (row: SqlStatement) => T): T | null {
+    const outcome = this.connection.runNested(sql, (statement) => bind(statement, values), read);
+    if (!outcome.ok) throw unusable(outcome.error.message);
+    return outcome.value;
+  }
+}
+
+export const unusable = (reason: string): SqliteCrash => new SqliteCrash(`a named database can't be used: ${reason}`);
+
+function bind(statement: SqlStatement, values: readonly Value[]): void {
+  let index = 1;
+  for (const value of values) {
+    if (typeof value === "number") statement.bindInteger(index, value);
+    else if (typeof value === "string") statement.bindText(index, encoder.encode(value));
+    else if (value === null) statement.bindNull(index);
+    else statement.bindBlob(index, value);
+    index++;
+  }
+}
+
+/** Reads `settings`. A loaded file may have anything there, and later releases more keys. */
+function limitsOf(settings: Uint8Array): DatabaseLimits {
+  if (settings.length === 0) return noLimits;
+  try {
+    const entries = Object.entries(JSON.parse(decoder.decode(settings)));
+    return Object.fromEntries(entries.filter(([, value]) => typeof value === "number" && value > 0));
+  } catch {
+    return noLimits;
+  }
+}

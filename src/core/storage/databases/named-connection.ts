@@ -1,0 +1,135 @@
+import { present } from "../../base/mod.ts";
+import type { StatementRunner } from "../../sql/executor/mod.ts";
+import { type DatabaseLimits, noSuchDatabase } from "../../sql/request/mod.ts";
+import type { StatementOptions } from "../../sql/results/mod.ts";
+import type { ConnectionOptions, SqlConnection } from "../../sql/sqlite/mod.ts";
+import { DatabasePages } from "./database-pages.ts";
+import { type DatabaseRows, type StoredDatabase, unusable } from "./database-rows.ts";
+import { StoredSchema } from "./stored-schema.ts";
+
+/** A connection that shows a database. */
+export interface ShownDatabase {
+  readonly connection: SqlConnection;
+  readonly runner: StatementRunner;
+  readonly limits: DatabaseLimits;
+}
+
+/** Opens a connection on the pages, with these options besides its own. */
+type Opener = (
+  pages: DatabasePages,
+  options: Pick<ConnectionOptions, "attach" | "cacheBytes">,
+) => Omit<ShownDatabase, "limits">;
+
+interface Opened extends Omit<ShownDatabase, "limits"> {
+  readonly pages: DatabasePages;
+  /** The schema that the connection has parsed, if it has parsed one. */
+  schema: StoredSchema;
+  name: string;
+  id: number;
+}
+
+/** The first database's cache has the same pages, so this one serves a single request. */
+const cacheBytes = 2 * 1024 * 1024;
+const noCounters = { lastInsertRowid: 0n, changes: 0 };
+
+/**
+ * One connection that shows any named database, one after the other. Databases with equal schemas share the parsed schema and the
+ * prepared statements. So an idle database takes no memory.
+ */
+export class NamedConnection {
+  readonly rows: DatabaseRows;
+  readonly #open: Opener;
+  /** True while the user may reach no other database. */
+  #isConfined = true;
+  #opened: Opened | null = null;
+  /** The stamp of the first database at the last `show`. */
+  #stamp: number | null = null;
+
+  constructor(rows: DatabaseRows, open: Opener) {
+    this.rows = rows;
+    this.#open = open;
+  }
+
+  /**
+   * Shows a database as the first one's open transaction has it. Returns null if there is none. With `below`, the page cache stays
+   * while name and stamp are the same.
+   */
+  show(name: string, below?: { readonly stamp: number }): ShownDatabase | null {
+    const database = this.rows.find(name);
+    if (database === null) return null;
+    const stamp = below?.stamp ?? null;
+    if (stamp === null || stamp !== this.#stamp || name !== this.#opened?.name) this.#switch(name, database);
+    this.#stamp = stamp;
+    const { connection, runner } = present(this.#opened, "a database is shown");
+    return { connection, runner, limits: database.limits };
+  }
+
+  /** Begins a request. It must not see the counters of a neighbour's. */
+  begin(isConfined: boolean): void {
+    const { connection } = present(this.#opened, "a database is shown");
+    this.#isConfined = isConfined;
+    connection.restoreCounters(noCounters);
+    connection.totalChanges = 0;
+  }
+
+  /** Ends a use that may have written. Rolls back what is not committed. The first database must not have changed otherwise. */
+  leave(): void {
+    const opened = this.#opened;
+    if (opened === null) return;
+    opened.connection.resetState();
+    if (!opened.schema.isIn(opened.pages)) opened.schema = new StoredSchema(opened.pages);
+  }
+
+  /** If the connection has an open write, the first database's transaction must be rolled back afterwards. */
+  close(): void {
+    this.rows.isDiscarding = true;
+    this.#opened?.connection.close();
+    this.rows.isDiscarding = false;
+    this.#opened = null;
+  }
+
+  #switch(name: string, database: StoredDatabase): void {
+    const opened = this.#opened;
+    opened?.pages.show(database);
+    if (opened === null || !opened.schema.hasLayoutOf(opened.pages)) {
+      this.close();
+      this.#opened = this.#openOn(name, database);
+      return;
+    }
+    const { schema, pages, connection } = opened;
+    const isOther = name !== opened.name || database.id !== opened.id;
+    const isSame = schema.isIn(pages);
+    if (!isSame) opened.schema = new StoredSchema(pages);
+    if (!isSame || (isOther && schema.hasVirtualTables)) connection.forgetSchema();
+    opened.name = name;
+    opened.id = database.id;
+  }
+
+  #openOn(name: string, database: StoredDatabase): Opened {
+    const pages = new DatabasePages(this.rows, database);
+    const schema = new StoredSchema(pages);
+    try {
+      const opened = this.#open(pages, { cacheBytes, attach: (other) => this.#attach(other) });
+      return { ...opened, pages, schema, name, id: database.id };
+    } catch (error) {
+      throw unusable(error instanceof Error ? error.message : String(error));
+    }
+  }
+
+  #attach(name: string): DatabasePages | string {
+    if (this.#isConfined) return "ATTACH is not allowed: this user may reach one database only";
+    if (name === this.#opened?.name) return `database ${name} is the main one of this request`;
+    const database = this.rows.find(name);
+    return database === null ? noSuchDatabase(name).message : new DatabasePages(this.rows, database);
+  }
+}
+
+/** Time limit of a user who is bound to a database without a limit of its own. An open transaction may hold the lock as long. */
+const confinedTimeoutMs = 5000;
+
+/** Returns the time limit of a request in a named database, or 0 for none. `holdsWriter`: other databases wait for it. */
+export function timeoutMsOf(options: StatementOptions, limits: DatabaseLimits, holdsWriter: boolean): number {
+  const ownMs = limits.timeoutMs ?? (holdsWriter && options.isConfined === true ? confinedTimeoutMs : 0);
+  const { dbTimeoutMs } = options;
+  return ownMs === 0 || dbTimeoutMs === 0 ? ownMs + dbTimeoutMs : Math.min(ownMs, dbTimeoutMs);
+}

@@ -1,0 +1,83 @@
+/**
+ * A page as the value of its row. This format never changes.
+ *
+ * | bytes | content |
+ * |---|---|
+ * | 0-1 | `start`, big-endian: length of the page's beginning |
+ * | 2-3 | `end`, big-endian: where the page goes on. Bytes from `start` to `end` are zero |
+ * | 4 … 3 + `start` | the beginning |
+ * | the rest | the page from `end` on. Missing bytes at the page's end are zero |
+ *
+ * The zeros in the middle are the free room of a B-tree page. So a table with one short row takes some 20 bytes. Two bytes suffice
+ * for pages of 64 KiB, because `end` comes from a field of two bytes.
+ */
+const headBytes = 4;
+/** Length of the file's header, which precedes the B-tree's on page 1 (sqlite.org/fileformat2.html §1.3). */
+export const fileHeaderBytes = 100;
+/** Offset in a B-tree's header of the place where its cells begin. */
+const cellsStartAt = 5;
+
+export const uint16At = (bytes: Uint8Array, at: number): number => ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);
+export const uint32At = (bytes: Uint8Array, at: number): number =>
+  uint16At(bytes, at) * 0x10000 + uint16At(bytes, at + 2);
+
+/** Packs pages of any content. Others than those of a B-tree only save less. */
+export class PagePacker {
+  #bytes = new Uint8Array(0);
+  #words = new Int32Array(0);
+
+  /** Returns a view that is valid until the next call. */
+  pack(pgno: number, page: Uint8Array): Uint8Array {
+    if (this.#bytes.length < headBytes + page.length) {
+      this.#bytes = new Uint8Array(headBytes + page.length);
+      this.#words = new Int32Array(this.#bytes.buffer);
+    }
+    const bytes = this.#bytes;
+    bytes.set(page, headBytes);
+    const length = this.#beforeZeros(page.length);
+    const end = Math.min(length, uint16At(page, (pgno === 1 ? fileHeaderBytes : 0) + cellsStartAt));
+    const start = this.#beforeZeros(end);
+    bytes.copyWithin(headBytes + start, headBytes + end, headBytes + length);
+    bytes[0] = start >> 8;
+    bytes[1] = start;
+    bytes[2] = end >> 8;
+    bytes[3] = end;
+    return bytes.subarray(0, headBytes + start + length - end);
+  }
+
+  /** Returns the offset in the page at which the zeros before `end` begin. */
+  #beforeZeros(end: number): number {
+    const bytes = this.#bytes;
+    const words = this.#words;
+    let at = end;
+    while (at > 0 && bytes[headBytes + at - 1] === 0) {
+      at--;
+      // The head takes word 0.
+      if (at % 4 === 0) while (at > 0 && words[at >> 2] === 0) at -= 4;
+    }
+    return at;
+  }
+}
+
+/** Returns false if the value is no packed page of this size. */
+export function unpackPage(packed: Uint8Array, into: Uint8Array): boolean {
+  const start = uint16At(packed, 0);
+  const end = uint16At(packed, 2);
+  const length = end + packed.length - headBytes - start;
+  if (start > end || length < end || length > into.length) return false;
+  into.set(packed.subarray(headBytes, headBytes + start));
+  into.fill(0, start, end);
+  into.set(packed.subarray(headBytes + start), end);
+  into.fill(0, length);
+  return true;
+}
+
+/** Returns the page size that a packed page 1 states, or null if SQLite has no such size. */
+export function pageSizeIn(packed: Uint8Array): number | null {
+  const stated = uint16At(packed, headBytes + 16);
+  const size = stated === 1 ? 65_536 : stated;
+  return size >= 512 && (size & (size - 1)) === 0 ? size : null;
+}
+
+/** Returns the number of pages that page 1 states. */
+export const pageCountIn = (firstPage: Uint8Array): number => uint32At(firstPage, 28);

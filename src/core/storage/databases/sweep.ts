@@ -1,0 +1,139 @@
+/**
+ * Tidies up after drops and copies. `sqlite_sweeps` lists the entries that may need it. Each step leaves the content of all
+ * databases as it was, so writes, orders and the loss of power may come between any two.
+ */
+import { type DatabaseRows, pgnoMax, rowOf, rowsOf } from "./database-rows.ts";
+import { pageCountIn } from "./packed-page.ts";
+
+/** Rows that one sweep changes, at about 1 MiB of log and a few ms of the writer. */
+const rowsPerSweep = 256;
+/** Cost of a step besides its rows. */
+const rowsPerStep = 8;
+/**
+ * Most layers of a database that is copied again and again. An old page takes a search in each. Beyond that the database gets its
+ * own copy of all pages.
+ */
+export const layersMax = 32;
+
+/** A listed entry. */
+interface Marked {
+  readonly id: number;
+  /** The last page that `separate` has handled. */
+  readonly pgno: number;
+  readonly isNamed: boolean;
+  /** 0: none. */
+  readonly base: number;
+}
+
+/** Lists an entry, unless its number is 0. */
+export function markForSweep(rows: DatabaseRows, id: number): void {
+  if (id !== 0) rows.run("INSERT OR REPLACE INTO sqlite_sweeps VALUES(?1, 0)", id);
+}
+
+const unmark = (rows: DatabaseRows, id: number): void => rows.run("DELETE FROM sqlite_sweeps WHERE id = ?1", id);
+
+/** Does a piece of the work, in the open transaction. The newest entries come first, so a small database goes with its drop. */
+export function sweep(rows: DatabaseRows): void {
+  const next = `SELECT id, pgno, name IS NOT NULL, base FROM sqlite_sweeps LEFT JOIN sqlite_databases USING (id)
+    ORDER BY id DESC LIMIT 1`;
+  for (let left = rowsPerSweep; left > 0; ) {
+    const marked = rows.first(next, [], (row) => ({
+      id: row.columnNumber(0),
+      pgno: row.columnNumber(1),
+      isNamed: row.columnNumber(2) === 1,
+      base: row.columnNumber(3),
+    }));
+    if (marked === null) return;
+    left -= rowsPerStep + step(rows, marked, left);
+  }
+}
+
+/** Changes up to `limit` rows, and returns their number. So do the functions below. */
+function step(rows: DatabaseRows, marked: Marked, limit: number): number {
+  const { id, base } = marked;
+  if (marked.isNamed) return separate(rows, marked, limit);
+  const above = "SELECT id FROM sqlite_databases WHERE base = ?1 AND id > ?1 LIMIT 1 OFFSET ?2";
+  const child = rows.number(above, id, 0);
+  if (child === 0) return free(rows, marked, limit);
+  if (rows.number(`SELECT 1 FROM sqlite_pages WHERE ${rowsOf("?1", 1)}`, id) === 0) {
+    // It was joined to its base, which takes over the entries above it.
+    const some = "SELECT id FROM sqlite_databases WHERE base = ?1 LIMIT ?3";
+    return changed(rows, `UPDATE sqlite_databases SET base = nullif(?2, 0) WHERE id IN (${some})`, id, base, limit);
+  }
+  if (rows.number(above, id, 1) === 0) return join(rows, id, child, limit);
+  unmark(rows, id);
+  return 0;
+}
+
+function changed(rows: DatabaseRows, sql: string, ...values: readonly number[]): number {
+  rows.run(sql, ...values);
+  return rows.connection.counters().changes;
+}
+
+/** Deletes an entry's first pages from a number on. */
+function remove(rows: DatabaseRows, id: number, from: number, limit: number): number {
+  const some = `SELECT id FROM sqlite_pages WHERE ${rowsOf("?1", "?2")} ORDER BY id LIMIT ?3`;
+  return changed(rows, `DELETE FROM sqlite_pages WHERE id IN (${some})`, id, from, limit);
+}
+
+/** Deletes an entry that nothing needs. Its base may then be needless, too. */
+function free(rows: DatabaseRows, { id, base }: Pick<Marked, "id" | "base">, limit: number): number {
+  const count = remove(rows, id, 1, limit);
+  if (count === limit) return count;
+  rows.run("DELETE FROM sqlite_databases WHERE id = ?1", id);
+  unmark(rows, id);
+  markForSweep(rows, base);
+  return count;
+}
+
+/** Moves pages from the only entry above a base into that base. Those are the changes since the copy, which are usually few. */
+function join(rows: DatabaseRows, base: number, child: number, limit: number): number {
+  const hasPages = rows.number(`SELECT 1 FROM sqlite_pages WHERE ${rowsOf("?1", 1)}`, child) === 1;
+  const isNamed = rows.number("SELECT name IS NOT NULL FROM sqlite_databases WHERE id = ?1", child) === 1;
+  const move = (from: number, count: number): number => {
+    const some = `SELECT ${rowOf("?2", `(id & ${pgnoMax})`)}, data FROM sqlite_pages WHERE ${rowsOf("?1", "?3")}`;
+    rows.run(`INSERT OR REPLACE INTO sqlite_pages ${some} ORDER BY id LIMIT ?4`, child, base, from, count);
+    return remove(rows, child, from, count);
+  };
+  // `separate` would have to begin again.
+  if (isNamed) unmark(rows, child);
+  let count = 0;
+  if (hasPages) {
+    count = move(2, limit);
+    if (count < limit) count += remove(rows, base, pageCountOf(rows, child) + 1, limit - count);
+    if (count === limit) return count;
+    move(1, 1);
+  }
+  unmark(rows, base);
+  if (!isNamed) {
+    markForSweep(rows, child);
+    return count;
+  }
+  const name = rows.first("SELECT name FROM sqlite_databases WHERE id = ?1", [child], (row) =>
+    row.columnBytes(0).slice(),
+  );
+  const settings = "(SELECT settings FROM sqlite_databases WHERE id = ?2)";
+  rows.run(`UPDATE sqlite_databases SET settings = ${settings} WHERE id = ?1`, base, child);
+  rows.run("DELETE FROM sqlite_databases WHERE id = ?1", child);
+  rows.run("UPDATE sqlite_databases SET name = CAST(?2 AS TEXT) WHERE id = ?1", base, name);
+  return count;
+}
+
+/** Gives a database its own copy of all pages, and then takes its base away. */
+function separate(rows: DatabaseRows, { id, pgno, base }: Marked, limit: number): number {
+  const pageCount = pageCountOf(rows, id);
+  const last = Math.min(pageCount, pgno + limit);
+  const some = `SELECT ${rowOf("?1", `(id & ${pgnoMax})`)}, data FROM sqlite_pages
+    WHERE id > ${rowOf("?2", "?3")} AND id <= ${rowOf("?2", "?4")}`;
+  for (const layer of rows.layersOf(id, base).slice(1))
+    rows.run(`INSERT OR IGNORE INTO sqlite_pages ${some}`, id, layer, pgno, last);
+  if (last < pageCount) rows.run("UPDATE sqlite_sweeps SET pgno = ?2 WHERE id = ?1", id, last);
+  else {
+    rows.run("UPDATE sqlite_databases SET base = NULL WHERE id = ?1", id);
+    unmark(rows, id);
+    markForSweep(rows, base);
+  }
+  return Math.max(0, last - pgno);
+}
+
+const pageCountOf = (rows: DatabaseRows, id: number): number => pageCountIn(rows.firstPage({ id }));

@@ -1,0 +1,193 @@
+import { beforeEach, expect, test } from "vitest";
+import { loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
+import { vacuumRefusal } from "../../../../src/core/storage/databases/mod.ts";
+import { entropy, wasm } from "../programs/worker-double.ts";
+import { clock, sqlite } from "../writer/group-fixture.ts";
+import { ask, DatabasesEngine, fill } from "./databases-fixture.ts";
+
+const instance = await sqlite();
+let engine: DatabasesEngine;
+beforeEach(() => {
+  engine = new DatabasesEngine(instance);
+  return () => engine.close();
+});
+
+const letters = (database: string): unknown =>
+  engine.values(database, "SELECT substr(v, 1, 1), count(*) FROM t GROUP BY 1");
+const copy = (from: string, name: string): string => engine.order({ type: "create", name, from });
+const drop = (name: string): string => engine.order({ type: "drop", name });
+
+function filled(name: string, rows: number): void {
+  engine.create(name);
+  engine.in(name, "CREATE TABLE t(v)", fill(rows));
+}
+
+test("an unknown name and a name that exists are refused, and nothing is written", () => {
+  expect(engine.in("a", "CREATE TABLE t(v)")).toBe("404 no such database: a");
+  expect([drop("a"), copy("a", "b")]).toEqual(["404 no such database: a", "404 no such database: a"]);
+  expect(engine.order({ type: "sweep" })).toBe(`{"needsSweep":false}`);
+  expect(engine.storage.entries).toBe(0);
+  engine.create("a", "b");
+  expect(copy("b", "a")).toBe("409 database a exists");
+  expect(engine.order({ type: "change", name: "b", newName: "a" })).toBe("409 database a exists");
+  expect(engine.storage.entries).toBe(1);
+});
+
+test("the rows have the format that every release reads", () => {
+  engine.order({ type: "create", name: "a", limits: { bytesMax: 1_000_000 } });
+  engine.in("a", "CREATE TABLE t(v)", "INSERT INTO t VALUES('hi')");
+  expect(engine.values(undefined, "SELECT * FROM sqlite_databases")).toEqual([[1, "a", null, `{"bytesMax":1000000}`]]);
+  expect(engine.values(undefined, "SELECT id, hex(data) FROM sqlite_pages WHERE id > (1 << 28) + 1")).toEqual([
+    [2 ** 28 + 2, "000A0FCA0D000000010FCA000FCA040102116869"],
+  ]);
+});
+
+test("a full page takes one page of the first database", () => {
+  engine.create("a");
+  engine.in("a", "CREATE TABLE t(v)", "INSERT INTO t VALUES(randomblob(4000000))");
+  expect(engine.storage.pageCount).toBeLessThan(engine.count("sqlite_pages") * 1.02);
+});
+
+test("databases work beyond the number 33,554,432", () => {
+  engine.create("first");
+  engine.connection.run(`INSERT INTO sqlite_databases(id) VALUES(${2 ** 34})`);
+  filled("a", 20);
+  copy("a", "b");
+  engine.in("b", "UPDATE t SET v = 'y' WHERE rowid < 6");
+  drop("a");
+  engine.sweepAll();
+  expect(letters("b")).toEqual([
+    ["x", 15],
+    ["y", 5],
+  ]);
+  expect(engine.count(`sqlite_pages WHERE id > ${2n ** 62n}`)).toBeGreaterThan(5);
+});
+
+test("all copies of a template share its pages, at one depth", () => {
+  filled("template", 400);
+  const before = engine.count("sqlite_pages");
+  for (let at = 0; at < 100; at++) copy("template", `copy${at}`);
+  expect(engine.count("sqlite_pages")).toBe(before + 101);
+  expect(engine.count("sqlite_databases WHERE base = 1")).toBe(101);
+  engine.in("copy7", "DELETE FROM t");
+  expect([letters("copy7"), letters("copy8")]).toEqual([[], [["x", 400]]]);
+});
+
+test("a copy of a copy of a copy keeps its content when the others go, and ends as one entry", () => {
+  filled("a", 3000);
+  for (const [from, name] of ["ab", "bc", "cd"] as const) {
+    copy(from ?? "", name ?? "");
+    engine.in(name ?? "", fill(1500, name));
+  }
+  const expected = letters("d");
+  for (const name of ["b", "c", "a"]) {
+    drop(name);
+    // Any sweep may be the last before the power fails.
+    do {
+      engine.writer.close();
+      expect(letters("d")).toEqual(expected);
+    } while (engine.order({ type: "sweep" }).includes("true"));
+  }
+  expect(engine.values("d", "PRAGMA integrity_check")).toEqual([["ok"]]);
+  expect(engine.values("d", "PRAGMA page_count")).toEqual([[engine.count("sqlite_pages")]]);
+  expect(engine.count("sqlite_databases")).toBe(1);
+});
+
+test("a large database goes in pieces, and its name is free at once", () => {
+  filled("a", 5000);
+  expect(drop("a")).toBe(`{"needsSweep":true}`);
+  filled("a", 3);
+  expect(engine.sweepAll()).toBeGreaterThan(3);
+  expect([letters("a"), engine.count("sqlite_pages")]).toEqual([[["x", 3]], 2]);
+});
+
+test("a database that is copied after each change gets its own pages again", () => {
+  filled("a", 1200);
+  for (let day = 0; day < 32; day++) {
+    engine.in("a", fill(1, "y"));
+    copy("a", `day${day}`);
+  }
+  engine.sweepAll();
+  expect(engine.count("sqlite_databases WHERE name = 'a' AND base IS NULL")).toBe(1);
+  expect(letters("a")).toEqual([
+    ["x", 1200],
+    ["y", 32],
+  ]);
+  expect(letters("day9")).toEqual([
+    ["x", 1200],
+    ["y", 10],
+  ]);
+});
+
+test("a copy that shrinks and grows again leaves the original alone", () => {
+  filled("a", 200);
+  copy("a", "b");
+  engine.in("b", "DELETE FROM t", "VACUUM");
+  expect(engine.values("b", "PRAGMA page_count")).toEqual([[2]]);
+  engine.in("b", fill(300, "y"));
+  expect([letters("a"), letters("b")]).toEqual([[["x", 200]], [["y", 300]]]);
+});
+
+test("schemas with the same version and first page are told apart", () => {
+  engine.create("a", "b");
+  for (const name of ["a", "b"]) engine.in(name, `CREATE TABLE t(n, /* ${"long".repeat(3000)} */ v DEFAULT '${name}')`);
+  engine.run(ask("a", "INSERT INTO t(n) VALUES(1)"), ask("b", "INSERT INTO t(n) VALUES(1)"));
+  expect([letters("a"), letters("b")]).toEqual([[["a", 1]], [["b", 1]]]);
+});
+
+test("a virtual table does not keep the settings of its neighbour", () => {
+  engine.create("a", "b");
+  for (const [name, weight] of [
+    ["a", 1],
+    ["b", 0],
+  ] as const) {
+    const rank = `INSERT INTO f(f, rank) VALUES('rank', 'bm25(${weight})')`;
+    engine.in(name, "CREATE VIRTUAL TABLE f USING fts5(v)", "INSERT INTO f VALUES('word')", rank);
+  }
+  const ranks = ["a", "b"].map((name) => engine.values(name, "SELECT rank < 0 FROM f('word')"));
+  expect(ranks).toEqual([[[1]], [[0]]]);
+});
+
+test("no database sees the counters of another", () => {
+  filled("a", 5);
+  engine.create("b");
+  engine.run({ sql: ["CREATE TABLE t(v)", "INSERT INTO t(rowid) VALUES(77)"] }, ask("a", fill(9)));
+  const counters = "SELECT last_insert_rowid(), changes(), total_changes()";
+  expect([engine.values(undefined, counters), engine.values("b", counters)]).toEqual([[[77, 1, 1]], [[0, 0, 0]]]);
+});
+
+test("SQL in the first database can't change the named ones, and VACUUM keeps them", () => {
+  filled("a", 5);
+  engine.run({ sql: ["CREATE TABLE t(v)", "CREATE TRIGGER r AFTER INSERT ON t BEGIN DELETE FROM sqlite_pages; END"] });
+  for (const sql of ["UPDATE SQLITE_DATABASES SET name = 'b'", "INSERT INTO t VALUES(1)", "DROP TABLE sqlite_pages"])
+    expect(engine.values(undefined, sql)).toMatch(/may not be (modified|dropped)/);
+  expect(engine.values(undefined, "VACUUM")).toEqual([]);
+  expect(letters("a")).toEqual([["x", 5]]);
+  expect(vacuumRefusal(engine.connection, 2 ** 30 + 1)).toContain("refused beyond 1 GiB");
+});
+
+test.for([
+  "UPDATE sqlite_pages SET data = x'ffff0000' WHERE id = (1 << 28) + 2",
+  "UPDATE sqlite_pages SET data = zeroblob(9000) WHERE id = (1 << 28) + 1",
+  "DELETE FROM sqlite_pages WHERE id = (1 << 28) + 1",
+])("a damaged database fails its own requests, and can be dropped: %s", async (damage) => {
+  engine.close();
+  engine = new DatabasesEngine(await loadSqlite(wasm, { clock, entropy }));
+  engine.spares.push(await loadSqlite(wasm, { clock, entropy }));
+  filled("a", 2);
+  filled("b", 2);
+  engine.connection.run(damage);
+  engine.order({ type: "sweep" });
+  const [before, damaged, after] = engine.run(ask("b", fill(1)), ask("a", fill(1)), ask("b", fill(1)));
+  expect(damaged).toContain("a named database can't be used");
+  expect(`${before}${after}`).not.toContain("error");
+  expect(letters("b")).toEqual([["x", 4]]);
+  expect(drop("a")).toBe(`{"needsSweep":false}`);
+});
+
+test("a database with a damaged entry can be used and dropped", () => {
+  filled("a", 2);
+  engine.connection.run("UPDATE sqlite_databases SET base = id, settings = '['");
+  expect(letters("a")).toEqual([["x", 2]]);
+  expect([drop("a"), engine.count("sqlite_pages")]).toEqual([`{"needsSweep":false}`, 0]);
+});

@@ -1,0 +1,68 @@
+import { present } from "../../../../src/core/base/mod.ts";
+import type { DatabaseOrder } from "../../../../src/core/sql/request/mod.ts";
+import { DatabaseRows } from "../../../../src/core/storage/databases/mod.ts";
+import type { StatementRequest } from "../../../../src/core/storage/work/mod.ts";
+import { type Ask, GroupEngine, resultText } from "../writer/group-fixture.ts";
+
+/** A writer with named databases. */
+export class DatabasesEngine extends GroupEngine {
+  orderRequest(order: DatabaseOrder): StatementRequest {
+    return { ...this.request({ sql: JSON.stringify(order) }), format: "databases" };
+  }
+
+  /** Runs the orders as one group. Returns the last answer. */
+  order(...orders: DatabaseOrder[]): string {
+    return resultText(
+      present(this.runRequests(orders.map((order) => this.orderRequest(order))).at(-1), "an order ran"),
+    );
+  }
+
+  create(...names: string[]): void {
+    this.order(...names.map((name) => ({ type: "create", name }) as const));
+  }
+
+  /** Returns the number of sweeps that were needed. */
+  sweepAll(): number {
+    let count = 1;
+    while (this.order({ type: "sweep" }) !== `{"needsSweep":false}`) count++;
+    return count;
+  }
+
+  /** Runs statements in a database, and returns the response. */
+  in(database: string, ...sql: string[]): string {
+    return this.run(ask(database, ...sql)).join();
+  }
+
+  /** Returns the rows of a query, or its error. Without a name it runs in the first database. */
+  values(database: string | undefined, sql: string): unknown {
+    const [text = ""] = this.run({ endpoint: "request", sql: [sql], options: database ? { database } : {} });
+    const [result] = text.startsWith("{") ? JSON.parse(text).results : [{ error: text }];
+    return result.error ?? result.values ?? [];
+  }
+
+  count(from: string): number {
+    return Number(this.connection.firstColumn(`SELECT count(*) FROM ${from}`)[0]);
+  }
+
+  /** Gives a database the pages of another engine's first one, as a loaded file does. */
+  takePages(name: string, { storage }: GroupEngine): void {
+    const rows = new DatabaseRows(this.connection);
+    const page = new Uint8Array(storage.pageSize);
+    this.connection.run("BEGIN");
+    const database = present(rows.find(name), "the database exists");
+    for (let pgno = 1; pgno <= storage.pageCount; pgno++) {
+      storage.readPage(pgno, page);
+      rows.write(database, pgno, page);
+    }
+    rows.truncate(database, storage.pageCount);
+    this.connection.run("COMMIT");
+    this.order({ type: "sweep" });
+  }
+}
+
+export const ask = (database: string, ...sql: string[]): Ask => ({ endpoint: "request", sql, options: { database } });
+
+/** Returns SQL that adds rows of about 1 kB to `t(v)`. */
+export const fill = (rows: number, letter = "x"): string =>
+  `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${rows})
+   INSERT INTO t(v) SELECT printf('%.*c', 1000, '${letter}') || i FROM n`;

@@ -1,0 +1,83 @@
+import { beforeEach, expect, test } from "vitest";
+import { sqlite } from "../writer/group-fixture.ts";
+import { ask, DatabasesEngine, fill } from "./databases-fixture.ts";
+
+const instance = await sqlite();
+const names = ["a", "b", "c"];
+let engine: DatabasesEngine;
+beforeEach(() => {
+  engine = new DatabasesEngine(instance);
+  engine.create(...names);
+  for (const name of names) engine.in(name, "CREATE TABLE t(v UNIQUE)");
+  return () => engine.close();
+});
+
+const counts = (): unknown[] => names.flatMap((name) => engine.values(name, "SELECT count(*) FROM t")).flat();
+const attachBoth = ["ATTACH 'b' AS b", "ATTACH c AS c"];
+const everywhere = ["main", "b", "c"].map((name) => `INSERT INTO ${name}.t VALUES(1)`);
+
+test("writes to many databases make one entry", () => {
+  const before = engine.storage.entries;
+  engine.run(...[...names, ...names].map((name, at) => ask(name, `INSERT INTO t VALUES(${at})`)));
+  expect([engine.storage.entries - before, counts()]).toEqual([1, [2, 2, 2]]);
+});
+
+test("a transaction over attached databases commits as a whole, and they are detached afterwards", () => {
+  expect(engine.in("a", ...attachBoth, "BEGIN", ...everywhere, "COMMIT")).not.toContain("error");
+  expect(counts()).toEqual([1, 1, 1]);
+  expect(engine.values("a", "SELECT * FROM b.t")).toBe("no such table: b.t");
+});
+
+test("a transaction over attached databases fails as a whole, also at its COMMIT", () => {
+  const inTransaction = (...sql: string[]): string =>
+    engine.run({ sql: [...attachBoth, ...everywhere, ...sql], options: { database: "a", transaction: true } }).join();
+  expect(inTransaction("INSERT INTO c.t VALUES(1)")).toContain("UNIQUE constraint failed");
+  engine.order({ type: "change", name: "c", limits: { bytesMax: 20_000 } });
+  expect(inTransaction("INSERT INTO c.t VALUES(zeroblob(50000))")).toContain("database or disk is full");
+  expect(counts()).toEqual([0, 0, 0]);
+});
+
+test.for([
+  ["ATTACH 'nobody' AS x", "no such database: nobody"],
+  ["ATTACH 'a' AS x", "database a is the main one"],
+  ["ATTACH 'b' AS x; ATTACH 'b' AS y", "database b is already attached"],
+  ["ATTACH ':memory:' AS x", "needs the name of a database"],
+  ["ATTACH '' AS x", "needs the name of a database"],
+  ["ATTACH 'b' || '' AS x", "needs the name of a database"],
+  ["VACUUM INTO 'b'", "VACUUM INTO is not supported"],
+  ["CREATE TEMP TABLE x(v)", "temporary objects are not supported"],
+] as const)("%s is refused", ([sql, reason]) => {
+  expect(engine.run({ sql: [sql], options: { database: "a" } }).join()).toContain(reason);
+});
+
+test("a user who is bound to a database can't attach, even after another user did", () => {
+  expect(engine.in("a", "ATTACH 'b' AS b", "DETACH b", "ATTACH 'b' AS b")).not.toContain("error");
+  const [answer] = engine.run({ sql: ["ATTACH 'b' AS b"], options: { database: "a", isConfined: true } });
+  expect(answer).toContain("this user may reach one database only");
+});
+
+test("a write beyond a database's size fails alone, and a smaller one still works", () => {
+  engine.order({ type: "change", name: "b", limits: { bytesMax: 100_000 } });
+  const answers = engine.run(ask("a", fill(1)), ask("b", fill(2)), ask("b", fill(200, "y")), ask("c", fill(200)));
+  expect(answers.map((answer) => answer.includes("database or disk is full"))).toEqual([false, false, true, false]);
+  engine.order({ type: "change", name: "c", limits: { bytesMax: 1 } });
+  engine.in("c", "DELETE FROM t WHERE rowid > 10", "VACUUM");
+  expect(counts()).toEqual([1, 2, 10]);
+  engine.order({ type: "change", name: "b", limits: { bytesMax: null } });
+  expect(engine.in("b", fill(200, "y"))).not.toContain("error");
+});
+
+test("a request beyond its database's time fails alone", () => {
+  engine.order(...names.map((name) => ({ type: "change", name, limits: { timeoutMs: 0.2 } }) as const));
+  const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) INSERT INTO t SELECT i FROM n";
+  const answers = engine.run(ask("a", fill(1)), ask("b", endless), ask("c", fill(1)));
+  expect(answers[1]).toMatch(/timeout|deadline exceeded/);
+  expect(counts()).toEqual([1, 0, 1]);
+});
+
+test("a full disk undoes all databases of a group, and their schemas", () => {
+  engine.storage.refusal = "the disk is full";
+  engine.run(ask("a", fill(1)), ask("b", "CREATE TABLE u(v)", fill(1)));
+  engine.storage.refusal = null;
+  expect([counts(), engine.values("b", "SELECT * FROM u")]).toEqual([[0, 0, 0], "no such table: u"]);
+});
