@@ -144,7 +144,9 @@ describe("databases and files", () => {
   }
 
   test("DETACH", () => {
-    expect(refusal(writer, "DETACH main").message).toBe("DETACH is not supported: a node has one database");
+    expect(refusal(writer, "DETACH main").message).toBe(
+      "DETACH is not supported in the first database: only named databases can attach each other",
+    );
   });
 
   test("VACUUM works, VACUUM INTO doesn't", () => {
