@@ -126,7 +126,7 @@ const partsOnDeno = [
   // These open a database with Node's adapter, which finds no SQLite on Deno.
   ...[
     "--exclude",
-    "test/core/**/{import-body,export-rows,literals,run-shell,request-way,idle-pragmas,table-rebuild}.test.ts",
+    "test/core/**/{databases,named-databases,import-body,export-rows,literals,run-shell,request-way,idle-pragmas,table-rebuild}.test.ts",
   ],
 ];
 /**

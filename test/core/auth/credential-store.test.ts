@@ -193,3 +193,25 @@ describe("a password against a bcrypt hash", () => {
     expect(gate.threads).toBe(0);
   });
 });
+
+test("a bound user gets a binding, even where everybody is allowed", () => {
+  const { store } = new Gate([
+    { username: "ada", password: "1", perms: ["execute"], db: "acme" },
+    { username: "*", perms: ["query", "ready"] },
+  ]);
+  const decide = (text: string, permission: Permission) =>
+    store.authorize({ authorization: basic(text), remoteAddress: "" }, [permission]);
+  expect([decide("ada:1", "execute"), decide("ada:1", "query")]).toEqual([{ database: "acme" }, { database: "acme" }]);
+  // With a wrong password, the request would run in the first database.
+  expect([decide("ada:2", "query"), decide("ada:1", "backup")]).toEqual(["deny", "deny"]);
+  expect([decide("ada:1", "ready"), decide("bob:1", "query")]).toEqual(["allow", "allow"]);
+});
+
+test.each([
+  [{ username: "ada", db: "Acme" }, "1 to 64 characters"],
+  [{ username: "ada", db: "" }, "1 to 64 characters"],
+  [{ username: "ada", db: ["acme"] }, "no string"],
+  [{ username: "*", db: "acme" }, "stands for all users"],
+])("a binding that can't hold is an error of the file: %j", (user, text) => {
+  expect(parseCredentials(JSON.stringify([user]))).toEqual({ ok: false, error: expect.stringContaining(text) });
+});

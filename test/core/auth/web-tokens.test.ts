@@ -11,6 +11,7 @@ const nowSeconds = 1_000_000;
 const users = [
   { username: "ada", password: "pw", perms: ["all"] },
   { username: "bob", password: "pw", perms: ["backup"] },
+  { username: "cy", password: "pw", perms: ["query"], db: "acme" },
 ];
 
 /** Opens the credentials of a node. `key` is the content of the file for tokens; null: there is no such flag. */
@@ -96,4 +97,18 @@ test("the file must have the right key, and there must be users", async () => {
   expect(
     without.ok && without.value.authorizer?.({ authorization: issuer.header({}), remoteAddress: "" }, ["query"]),
   ).toBe("deny");
+});
+
+test.each([
+  [{ db: "acme" }, { database: "acme" }],
+  [{ db: "acme", a: "ro" }, { database: "acme" }],
+  [{ db: "zeta", sub: "ada" }, { database: "zeta" }],
+  [{ sub: "cy" }, { database: "acme" }],
+  [{ db: "acme", sub: "cy" }, { database: "acme" }],
+  [{ db: "zeta", sub: "cy" }, "deny"],
+  [{ db: null }, "invalid"],
+  [{ db: "" }, "invalid"],
+  [{ db: ["acme"] }, "invalid"],
+])("the claim db binds a token, and never frees its user: %o", async (claims, decision) => {
+  expect(await decide(issuer.header(claims))).toEqual(decision);
 });

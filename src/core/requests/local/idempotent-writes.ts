@@ -2,7 +2,7 @@ import type { LogIndex } from "../../base/mod.ts";
 import { type IdempotencyToken, reasonTexts } from "../../peers/wire/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { StatementReply } from "../../service/mod.ts";
-import { lostFaults, shortenFaults } from "../../sql/request/mod.ts";
+import { lostFaults, noSuchDatabase, shortenFaults } from "../../sql/request/mod.ts";
 import { isHrana, withRaftIndex } from "../../sql/results/mod.ts";
 import { failedReply, notKept } from "./open-transaction.ts";
 import type { RecentWrite } from "./recent-writes.ts";
@@ -118,7 +118,15 @@ export class IdempotentWrites {
     if (response === null) return lost;
     const { kind } = response;
     const bytes = new Uint8Array(response.bytes);
-    if (kind === "text") return { type: "text", status: 500, message: new TextDecoder().decode(bytes), servedBy };
+    if (kind === "text") {
+      // The log has no status: older members could not read it.
+      const message = new TextDecoder().decode(bytes);
+      const missing = noSuchDatabase(message.slice(message.lastIndexOf(" ") + 1));
+      if (message === missing.message) return missing;
+      return format === "databases"
+        ? { type: "text", status: 409, message }
+        : { type: "text", status: 500, message, servedBy };
+    }
     if (kind === "json-failed") return { type: "json", body: bytes, servedBy: null, statements: 0 };
     const { raftIndex, pretty } = terms.options;
     const body = raftIndex ? withRaftIndex(bytes, pretty, index) : bytes;

@@ -261,7 +261,8 @@ export class ClientService implements Service {
     const { statusReport } = await import("./status-report.ts");
     const sizes = host === null || !host.isOpen ? null : await host.sizes.current();
     const vacuums = this.#services?.maintenance.vacuums ?? null;
-    const state = { sizes, lastBackupMs: this.#lastBackupMs, vacuums, hasBegun: this.#hasBegun };
+    const databases = (await this.#open?.databases.count()) ?? null;
+    const state = { sizes, databases, lastBackupMs: this.#lastBackupMs, vacuums, hasBegun: this.#hasBegun };
     return { type: "status", report: statusReport(this.#facts, host, state) };
   }
 

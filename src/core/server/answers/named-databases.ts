@@ -15,6 +15,8 @@ const retryMs = 5_000;
 /** Time for which a name counts as known without another look, and the number of such names. */
 const knownMs = 1_000;
 const knownMax = 10_000;
+/** Time for which a report waits for the number of databases. A million take some 50 ms. */
+const countMsMax = 250;
 const askMsMax = 30_000;
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
@@ -33,6 +35,8 @@ export class NamedDatabases {
   readonly #ports: { readonly clock: Clock; readonly timers: Timers };
   readonly #known = new Set<string>();
   #knownSinceMs = 0;
+  #count: number | null = null;
+  #counting: Promise<void> | null = null;
   #nextUseMs = 0;
   #isWatching = false;
   /** Term in which this node has last begun to sweep as a new leader. */
@@ -112,6 +116,27 @@ export class NamedDatabases {
     if (reply.type !== "json" && reply.type !== "stream") return reply;
     this.#known.add(database);
     return null;
+  }
+
+  /** Returns the number of named databases on this node, or the last one if the readers are busy. Null: there never was any. */
+  async count(): Promise<number | null> {
+    if (!this.#context.settings.current.databases) return null;
+    this.#counting ??= this.#recount().finally(() => {
+      this.#counting = null;
+    });
+    const counted = new AbortController();
+    await Promise.race([this.#counting, delay(this.#ports.timers, countMsMax, counted.signal)]);
+    counted.abort();
+    return this.#count;
+  }
+
+  async #recount(): Promise<void> {
+    const body = encoder.encode("SELECT count(name) FROM sqlite_databases");
+    const reply = await this.#context.local.statements(
+      { endpoint: "query", format: "text", body, terms: ownTerms("none") },
+      ownCaller,
+    );
+    if (reply.type === "json") this.#count = JSON.parse(decoder.decode(reply.body)).results[0]?.values?.[0][0] ?? 0;
   }
 
   /** Frees the pages that drops and copies have left, piece by piece, while this node leads. */

@@ -40,6 +40,8 @@ export interface VacuumTimes {
 interface StatusState {
   /** Null while the store is not open. */
   readonly sizes: FolderSizes | null;
+  /** Number of named databases. Null: the cluster has never had any. */
+  readonly databases: number | null;
   readonly lastBackupMs: number | null;
   readonly vacuums: VacuumTimes | null;
   /** Whether the node has got through its start. */
@@ -50,7 +52,7 @@ interface StatusState {
 export function statusReport(
   facts: StatusFacts,
   host: NodeHost | null,
-  { sizes, lastBackupMs, vacuums, hasBegun }: StatusState,
+  { sizes, databases, lastBackupMs, vacuums, hasBegun }: StatusState,
 ): PlainObject {
   const { config } = facts;
   const disco = facts.discovery();
@@ -82,7 +84,11 @@ export function statusReport(
           extensions: { names: host.extensionNames },
           mux: muxReport(config, host.network.stats),
           network: { interfaces: networkReport(facts.process) },
-          store: { ...storeReport(config, host, sizes, hasBegun), ...vacuumReport(vacuums) },
+          store: {
+            ...storeReport(config, host, sizes, hasBegun),
+            ...vacuumReport(vacuums),
+            ...(databases !== null && { databases }),
+          },
         }),
   };
 }

@@ -45,3 +45,35 @@ test("short URLs are cached, and a flood of others neither grows nor empties the
   const long = `http://h/db/query?q=${"x".repeat(600)}`;
   expect(targets.read(long)).not.toBe(targets.read(long));
 });
+
+test("thousands of names are parsed once, and leave other URLs in the cache", () => {
+  let parses = 0;
+  const targets = new Targets(() => parses++);
+  const plain = targets.read("http://h/db/query?q=1");
+  for (let nth = 0; nth < 5_000; nth++) {
+    const { parameters, rawQuery } = targets.read(`http://h/db/query?pretty&db=n${nth}&q=db=x`);
+    expect(parameters.ok && [parameters.value.terms.query.options.database, rawQuery]).toEqual([
+      `n${nth}`,
+      `pretty&db=n${nth}&q=db=x`,
+    ]);
+  }
+  expect([parses, targets.read("http://h/db/query?q=1") === plain]).toEqual([2, true]);
+});
+
+test.each([
+  ["/db/query?db=a&db=b", "a"],
+  ["/db/query?d%62=%61&db=b", "a"],
+  ["/db/query?xdb=a&q=db=b", null],
+  ["/dev/a/v2/pipeline", "a"],
+  ["/mounted/dev/a/v3-protobuf/cursor", "a"],
+  ["/dev/a/", "a"],
+  ["/dev/a", "a"],
+  ["/other/v2/pipeline", null],
+  ["/dev/v2/pipeline", "refused"],
+  ["/dev/A/v2/pipeline", "refused"],
+  ["/dev/a/b/v2/pipeline", "refused"],
+  ["/dev/a/v2/pipeline?db=b", "refused"],
+])("%s names the database %s", (path, name) => {
+  const { parameters } = new Targets().read(`http://h${path}`);
+  expect(parameters.ok ? parameters.value.database : "refused").toBe(name);
+});

@@ -51,3 +51,14 @@ test("the help names every option", () => {
   expect(shellHelp()).toMatch(/^Options:\n\n {2}-h, --help\n {6}/);
   expect(shellHelp()).toContain("  -s, --scheme[=http]\n");
 });
+
+test.each([
+  ["-d acme", "acme", ""],
+  ["-d cert -k key", null, "cert"],
+  ["-d cert --client-key=key --database acme", "acme", "cert"],
+  ["-d acme --client-cert cert -k key", "acme", "cert"],
+])("quolite sql %s has the database %s", (line, database, certFile) => {
+  expect(readShellOptions(line.split(" "), undefined, false)).toMatchObject({
+    value: { work: { database }, settings: { certFile } },
+  });
+});

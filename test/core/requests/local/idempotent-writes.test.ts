@@ -121,6 +121,18 @@ describe("a write that comes again", () => {
     expect(host.requestsOf("write")).toEqual([]);
   });
 
+  test.each([
+    ["json", "no such database: acme", 404],
+    ["databases", "no such database: acme", 404],
+    ["databases", "database acme exists", 409],
+    ["json", "json: unsupported value", 500],
+  ] as const)("gets the status of a refusal that the log has: %s, %s", async (format, message, status) => {
+    const response = { kind: "text", bytes: bytes(message) } as const;
+    host.recent.logged([{ index: logIndex(11), bytes: encodeAnswers([{ key: 7n, response }]) }]);
+    host.commit(11);
+    expect(await keyed.run({ ...workWith(), format }, retry, new Caller())).toMatchObject({ status, message });
+  });
+
   test("is carried out when that entry was cut", async () => {
     host.recent.logged([inEntry(11, 7n)]);
     const end = run(retry);
