@@ -49,12 +49,14 @@ export const hranaWebSockets = (api: Api): WebSocketApp => ({
     return offered === undefined ? "" : (subprotocols.find((name) => offered.includes(name)) ?? null);
   },
   connected(peer) {
-    const { parameters } = api.targets.read(peer.url);
+    // The path names a database as it does before that of a pipeline.
+    const { parameters } = api.targets.read(peer.url.replace(/\/?(?=\?|$)/, "/v3/pipeline"));
     // The URL's other parameters have no effect.
     const database = parameters.ok ? parameters.value.database : null;
     const own = api.targets.read(`http://localhost/${database === null ? "" : `?db=${database}`}`).parameters;
     assert(own.ok, "the name was checked");
-    return new HranaWebSocket(api, peer, own.value, parameters.ok ? null : parameters.error);
+    const mayNameOne = /\/dev\/|[?&]db\b/.test(peer.url);
+    return new HranaWebSocket(api, peer, own.value, !parameters.ok && mayNameOne ? parameters.error : null);
   },
 });
 

@@ -95,16 +95,15 @@ function parseTarget(url: string): Target {
 }
 
 /**
- * The path of a named database for libSQL's clients: `/dev/NAME/`, alone for a WebSocket. The clients replace all behind the last
+ * The path of a named database for libSQL's clients: `/dev/NAME/`. The clients replace all behind the last
  * slash of their URL, so a URL without that slash loses the name.
  */
-const namedPath =
-  /\/dev\/(?:(?:(.*)\/)?(?:v1\/(?:execute|batch)|v2\/pipeline|v3(?:-protobuf)?\/(?:pipeline|cursor))$|(?<=^\/dev\/)([^/]*)\/?$)/;
+const namedPath = /\/dev\/(?:(.*)\/)?(?:v1\/(?:execute|batch)|v2\/pipeline|v3(?:-protobuf)?\/(?:pipeline|cursor))$/;
 
 function withNameIn(path: string, parameters: Outcome<Parameters>): Outcome<Parameters> {
   const found = namedPath.exec(path);
   if (found === null || !parameters.ok) return parameters;
-  const name = found[1] ?? found[2];
+  const [, name] = found;
   if (name === undefined) return failed("the URL of a named database ends with a slash: /dev/NAME/");
   const fault = parameters.value.database === null ? databaseNameFault(name) : "db can't be used with /dev/NAME/";
   return fault === null ? done(inDatabase(parameters.value, name, false)) : failed(fault);

@@ -43,6 +43,7 @@ class Client {
     replies: readonly (StatementReply | Promise<StatementReply>)[] = [],
     config: Partial<HttpConfig> = {},
     subprotocol = "hrana3",
+    path = "/",
   ) {
     const left = [...replies];
     const submit = async ({ body }: StatementCall): Promise<StatementReply> => {
@@ -52,7 +53,7 @@ class Client {
     this.node = new FakeNode({ submit }, config);
     const unsentBytes = (): number => this.unsentBytes;
     this.#listener = this.node.app.webSockets.connected({
-      url: "http://here:4001/",
+      url: `http://here:4001${path}`,
       remoteAddress: "127.0.0.1",
       subprotocol,
       get unsentBytes() {
@@ -355,3 +356,23 @@ test("a write is not called failed if there is no memory for its response", asyn
   client.ask(open, execute("DELETE FROM t RETURNING *"));
   expect((await client.hears(3)).at(-1)).toMatchObject({ error: { code: "ANSWER_TOO_LONG" } });
 });
+
+test.each([
+  ["/dev/acme/", "acme"],
+  ["/proxy/dev/acme?level=none", "acme"],
+  ["/?db=acme", "acme"],
+  ["/other/?level=wrong", undefined],
+])("a WebSocket at %s has the database %s", async (path, database) => {
+  const client = new Client([], {}, "hrana3", path).say({ type: "hello" });
+  await client.ask(open, execute("a")).hears(3);
+  expect((client.node.asked as StatementCall).terms.options.database).toBe(database);
+});
+
+test.each(["/dev/", "/dev/Acme/", "/dev/a/b/", "/dev/acme/?level=wrong"])(
+  "a WebSocket at %s is refused",
+  async (path) => {
+    const client = new Client([], {}, "hrana3", path).say({ type: "hello" }).ask(open, execute("a"));
+    await expect.poll(() => client.closedWith).toBe(1008);
+    expect([client.received[0]?.["type"], client.node.calls]).toEqual(["hello_error", []]);
+  },
+);
