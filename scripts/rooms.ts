@@ -57,7 +57,7 @@ const table: Readonly<Record<string, Room>> = {
   "consensus/raft": { rooms: ["base", "consensus/outline"] },
   "consensus/node": { rooms: ["base", "consensus/raft"] },
   "storage/pages": { rooms: ["base"] },
-  "storage/log": { rooms: ["base"], types: ["storage/pages"] },
+  "storage/log": { rooms: ["base", "storage/pages"] },
   "storage/rows": { rooms: ["base"] },
   "storage/ltx": { rooms: ["base"] },
   "storage/files": {

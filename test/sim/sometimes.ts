@@ -21,6 +21,7 @@ export const sometimes: readonly string[] = [
   "stopped in an upload",
   "stopped in a recovery",
   "torn tail cut",
+  "differences logged",
   "segment begun",
   "segment recycled",
   "main thread writes to the log",

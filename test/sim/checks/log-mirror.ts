@@ -6,7 +6,9 @@ import {
   decodeSegmentHeader,
   EntryKind,
   entryHeaderBytes,
+  hasDifferences,
   isEndMark,
+  plainHead,
   segmentHeaderBytes,
   verifyEntry,
 } from "../../../src/core/storage/log/mod.ts";
@@ -33,8 +35,14 @@ function chained(before: bigint, term: number, kind: number, content: bigint): b
   return BigInt.asUintN(64, mixed ^ (mixed >> 29n));
 }
 
+/** The body of an entry as one node has stored it. */
+export interface LoggedBody {
+  readonly bytes: Uint8Array<ArrayBuffer>;
+  readonly checkedBytes: number;
+}
+
 /** Handles an entry in a log after another one. */
-export type Wrote = (entry: LoggedEntry, before: LoggedEntry, kind: number, body: Uint8Array<ArrayBuffer>) => void;
+export type Wrote = (entry: LoggedEntry, before: LoggedEntry, kind: number, body: LoggedBody) => void;
 
 /** One node's log, built from its engine's writes to the disk, with the synced part. */
 export class LogMirror {
@@ -107,16 +115,19 @@ export class LogMirror {
     this.#add(entry.header, file.bytes.subarray(bodyAt, bodyAt + entry.header.bodyBytes));
   }
 
-  #add({ index, term, kind, bodyChecksum }: Header, body: Uint8Array): void {
+  #add({ index, term, kind, bodyChecksum, checkedBytes }: Header, body: Uint8Array): void {
     // An image has a different name on every node.
     const image = kind === EntryKind.image ? decodeImageBody(body) : null;
-    const content = image?.ok === true ? image.value.checksum : bodyChecksum;
+    // Each node decides by itself which pages it stores as differences.
+    const head = kind === EntryKind.pages && hasDifferences(body) ? plainHead(body) : null;
+    const content =
+      image?.ok === true ? image.value.checksum : head === null ? bodyChecksum : this.#hasher.hash64(head);
     this.#cut(index - 1);
     const before = this.entry(index - 1);
     if (before === null) return;
     const entry = { index, term, chain: chained(before.chain, term, kind, content) };
     this.#entries.push(entry);
-    this.#wrote(entry, before, kind, new Uint8Array(body));
+    this.#wrote(entry, before, kind, { bytes: new Uint8Array(body), checkedBytes });
   }
 
   synced(path: string): void {

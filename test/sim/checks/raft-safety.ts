@@ -1,12 +1,12 @@
 import type { Hasher } from "../../../src/core/base/mod.ts";
 import type { ClusterNode, NodeEffect, NodeEvent } from "../../../src/core/consensus/node/mod.ts";
 import type { Member, Message, RoleName } from "../../../src/core/consensus/raft/mod.ts";
-import { EntryKind } from "../../../src/core/storage/log/mod.ts";
+import { EntryKind, hasDifferences } from "../../../src/core/storage/log/mod.ts";
 import type { FromEngine } from "../../../src/core/storage/work/mod.ts";
 import { Violation, type World } from "../world/world.ts";
 import { ClusterSights } from "./cluster-sights.ts";
 import { CommittedRows } from "./committed-rows.ts";
-import { LogMirror, type ReadFile } from "./log-mirror.ts";
+import { type LoggedBody, LogMirror, type ReadFile } from "./log-mirror.ts";
 import { PromiseKeeping } from "./promise-keeping.ts";
 import { RecordedChanges } from "./recorded-changes.ts";
 import { type RowCopies, sameRows } from "./row-copies.ts";
@@ -71,7 +71,7 @@ export class RaftSafety {
   readonly #changes = new RecordedChanges();
   readonly #copies: RowCopies;
   /** Entries that are not committed, by index and term. */
-  readonly #ahead = new Map<string, { readonly kind: number; readonly body: Uint8Array }>();
+  readonly #ahead = new Map<string, { readonly kind: number; readonly body: LoggedBody }>();
   readonly #rows = new CommittedRows((index) => this.termOf(index));
   readonly elections: Election[] = [];
   readonly #promises: PromiseKeeping;
@@ -360,7 +360,8 @@ export class RaftSafety {
       record = new NodeRecord(
         new LogMirror(this.#hasher, (entry, before, kind, body) => {
           const { index, term, chain } = entry;
-          const fault = this.#changes.wrote(entry, before, kind, body);
+          const fault = this.#changes.wrote(entry, before, kind, body.bytes);
+          if (kind === EntryKind.pages && hasDifferences(body.bytes)) this.#world.coverage.hit("differences logged");
           if (this.#changes.isOnAfter(before) && !this.#changes.isOnAfter(entry))
             this.#world.coverage.hit("row changes no longer recorded");
           if (fault !== null) this.#fail("entries are as the settings before them demand", `${name}: ${fault}`);
@@ -373,7 +374,7 @@ export class RaftSafety {
           this.#chains.set(key, chain);
           this.#kinds.set(key, kind);
           if (index > this.commitIndex) this.#ahead.set(key, { kind, body });
-          this.#rows.wrote(index, term, kind, body);
+          this.#rows.wrote(index, term, kind, body.bytes);
         }),
       );
       this.#records.set(name, record);

@@ -1,12 +1,14 @@
 import { joinBytes, messageOf } from "../../../src/core/base/mod.ts";
 import type { SqlConnection, Sqlite } from "../../../src/core/sql/sqlite/mod.ts";
-import { EntryKind } from "../../../src/core/storage/log/mod.ts";
-import { decodePagesHead } from "../../../src/core/storage/log/pages-body.ts";
+import { applyRecord, type DecodedPages, EntryKind, wordsOf } from "../../../src/core/storage/log/mod.ts";
+import { decodeStoredPages } from "../../../src/core/storage/log/stored-differences.ts";
+import { differenceMark, isDifference } from "../../../src/core/storage/pages/mod.ts";
 import { MemorySnapshots, MemoryStore } from "../../core/sql/sqlite/memory-store.ts";
 import { ChangedCopy, rowsOf } from "../../core/storage/writer/changed-copy.ts";
 import type { Coverage } from "../world/coverage.ts";
 import type { Dice } from "../world/dice.ts";
 import type { World } from "../world/world.ts";
+import type { LoggedBody } from "./log-mirror.ts";
 import type { QueryHistory } from "./query-history.ts";
 
 /** The property that the copies check. */
@@ -28,7 +30,7 @@ export class RowCopies {
   #pages: MemoryStore | null = new MemoryStore();
   #rows: { readonly connection: SqlConnection; readonly copy: ChangedCopy } | null = null;
   /** Entries of a transaction whose last one is missing so far. */
-  #parts: Uint8Array[] = [];
+  #parts: LoggedBody[] = [];
 
   /** `queries`: run after each entry. */
   constructor(sqlite: Sqlite, world: World, queries: QueryHistory) {
@@ -39,7 +41,7 @@ export class RowCopies {
   }
 
   /** Handles the next committed entry. Returns the difference between the copies, or null. */
-  committed(index: number, kind: number, body: Uint8Array): string | null {
+  committed(index: number, kind: number, body: LoggedBody): string | null {
     if (kind === EntryKind.part) this.#parts.push(body);
     else if (kind !== EntryKind.pages) this.#parts = [];
     if (kind === EntryKind.image) {
@@ -99,31 +101,29 @@ export class RowCopies {
   }
 }
 
-interface Decoded {
-  readonly partCount: number;
-  readonly pageSize: number;
-  readonly pageCount: number;
-  readonly pgnos: Uint32Array;
-  readonly rows: Uint8Array;
-  /** The pages, one after another. */
-  readonly bytes: Uint8Array;
-}
+type Decoded = DecodedPages & LoggedBody;
 
-function decode(body: Uint8Array): Decoded {
-  const view = new DataView(body.buffer, body.byteOffset, body.byteLength);
-  const headBytes = body.length - view.getUint32(8, true) * view.getUint32(16, true);
-  const head = decodePagesHead(body.subarray(0, headBytes));
+function decode({ bytes, checkedBytes }: LoggedBody): Decoded {
+  const head = decodeStoredPages(bytes.subarray(0, checkedBytes), bytes.length);
   if (!head.ok) throw new Error(head.error);
-  return { ...head.value, bytes: body.subarray(headBytes) };
+  return { ...head.value, bytes, checkedBytes };
 }
 
 /** Returns the database after a transaction. An empty one may get another page size. */
 function changedPages(before: MemoryStore, entries: readonly Decoded[]): MemoryStore {
   const [{ pageSize, pageCount }] = entries as [Decoded];
   const pages = before.pageSize === pageSize ? before : new MemoryStore(pageSize);
-  for (const { pgnos, bytes } of entries)
-    for (const [nth, pgno] of pgnos.entries())
-      pages.writePage(pgno, bytes.subarray(nth * pageSize, (nth + 1) * pageSize));
+  for (const { pgnos, places, bytes, checkedBytes } of entries) {
+    for (const [nth, pgno] of pgnos.entries()) {
+      const at = checkedBytes + (places?.[nth] ?? nth * pageSize);
+      const page = isDifference(at) ? new Uint8Array(pageSize) : bytes.subarray(at, at + pageSize);
+      if (isDifference(at)) {
+        pages.readPage(pgno, page);
+        applyRecord(wordsOf(bytes.subarray(at - differenceMark)), wordsOf(page));
+      }
+      pages.writePage(pgno, page);
+    }
+  }
   pages.truncate(pageCount);
   return pages;
 }

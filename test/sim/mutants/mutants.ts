@@ -1,5 +1,6 @@
 import { archiveMutants } from "./archive-mutants.ts";
 import { captureMutants } from "./capture-mutants.ts";
+import { differenceMutants } from "./difference-mutants.ts";
 import { logMutants } from "./log-mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { raftMutants } from "./raft-mutants.ts";
@@ -13,6 +14,7 @@ export const mutants: readonly Mutant[] = [
   ...storageMutants,
   ...raftMutants,
   ...logMutants,
+  ...differenceMutants,
   ...shippingMutants,
   ...captureMutants,
   ...archiveMutants,

@@ -1,8 +1,9 @@
 import { assert, type Hasher, segmentId } from "../../base/mod.ts";
 import type { FileHandle, Files } from "../../ports/mod.ts";
+import { isDifference } from "../pages/mod.ts";
 import { SumsWriter, sumsChecksum } from "./base-sums.ts";
 import { RecordFile } from "./checkpoint-file.ts";
-import { segmentPath } from "./paths.ts";
+import { LogPages, type VersionPlace } from "./log-pages.ts";
 import { withReserve } from "./reserve.ts";
 import type { CheckpointOrder } from "./shapes.ts";
 import { SyncingWriter } from "./syncing-writer.ts";
@@ -16,7 +17,7 @@ const batchBytes = 1024 * 1024;
  * crash, the next start completes or repeats it. Throws FileError. The checkpoint may then be ordered again, unless a
  * write or sync has failed: that is final.
  *
- * First the target is recorded, because from then on only snapshots from there on are complete. Pages are copied
+ * First the target is recorded, because from then on only snapshots from there on are complete. Whole pages are copied
  * without a check: each was verified when this process wrote it or recovered it. At the end, the hashes of all pages
  * must match the rolling checksum.
  */
@@ -46,25 +47,23 @@ function copyToBase(files: Files, folder: string, hasher: Hasher, order: Checkpo
 /** Copies the order's pages and their hashes to the base file, adjusts the length of both, and syncs them. */
 function copyPages(files: Files, folder: string, hasher: Hasher, order: CheckpointOrder): void {
   const { pageSize, pageCount, pgnos } = order;
-  const segments = new SegmentHandles(files, folder);
+  const segments = new LogPages(files, folder, hasher);
   const base = files.open(`${folder}/${order.base}`, "create");
   const writer = new SyncingWriter(base);
   const sums = new SumsWriter(files, folder, hasher, order.base, pageSize);
   try {
     const batch = new Uint8Array(Math.max(batchBytes, pageSize));
-    const pagesMax = Math.floor(batch.length / pageSize);
-    for (let from = 0; from < pgnos.length; ) {
-      const until = endOfRun(order, from, pagesMax, false);
-      for (let first = from; first < until; ) {
-        const past = Math.min(until, endOfRun(order, first, pagesMax, true));
-        segments.read(order, first, batch.subarray((first - from) * pageSize, (past - from) * pageSize));
-        first = past;
+    for (let row = 0; row < pgnos.length; ) {
+      const first = pgnos[row] ?? 1;
+      let filled = 0;
+      while (filled < batch.length && pgnos[row] === first + filled / pageSize) {
+        const { rows, bytes } = readRun(order, row, segments, base, batch.subarray(filled));
+        row += rows;
+        filled += bytes;
       }
-      const pages = batch.subarray(0, (until - from) * pageSize);
-      const first = pgnos[from] ?? 1;
+      const pages = batch.subarray(0, filled);
       sums.put(first, pages);
       writer.writeAt(pages, (first - 1) * pageSize);
-      from = until;
     }
     if (base.sizeBytes() > pageCount * pageSize) base.truncate(pageCount * pageSize);
     assert(base.sizeBytes() === pageCount * pageSize, "the log and the base hold every page of the database");
@@ -78,42 +77,35 @@ function copyPages(files: Files, folder: string, hasher: Hasher, order: Checkpoi
 }
 
 /**
- * Returns the end of the run of pages that begins at `from` and is consecutive in the base file. With `inLog`, the
- * pages must also be consecutive in the log.
+ * Reads the page whose rows of the order begin at `from`. Reads whole pages after it, too, while they are consecutive in
+ * the base file and in the log, and fit into `into`. Returns how many rows and bytes that were.
  */
-function endOfRun(order: CheckpointOrder, from: number, pagesMax: number, inLog: boolean): number {
-  const { pgnos, segments, positions, pageSize } = order;
-  const limit = Math.min(pgnos.length, from + pagesMax);
-  let end = from + 1;
-  while (end < limit && pgnos[end] === (pgnos[end - 1] ?? 0) + 1) {
-    const isNextInLog = segments[end] === segments[end - 1] && positions[end] === (positions[end - 1] ?? 0) + pageSize;
-    if (inLog && !isNextInLog) break;
-    end++;
+function readRun(
+  { pgnos, segments, positions, pageSize }: CheckpointOrder,
+  from: number,
+  log: LogPages,
+  base: FileHandle,
+  into: Uint8Array,
+): { readonly rows: number; readonly bytes: number } {
+  const pgno = pgnos[from] ?? 1;
+  const placeOf = (row: number): VersionPlace => ({
+    segment: segmentId(segments[row] ?? 0),
+    position: positions[row] ?? 0,
+  });
+  const { segment, position } = placeOf(from);
+  if (isDifference(position) || pgnos[from + 1] === pgno) {
+    const chain: VersionPlace[] = [];
+    while (pgnos[from + chain.length] === pgno) chain.push(placeOf(from + chain.length));
+    log.restore(pgno, chain, base, into.subarray(0, pageSize));
+    return { rows: chain.length, bytes: pageSize };
   }
-  return end;
-}
-
-/** The log's segments, opened when first used. */
-class SegmentHandles {
-  readonly #files: Files;
-  readonly #folder: string;
-  readonly #open = new Map<number, FileHandle>();
-
-  constructor(files: Files, folder: string) {
-    this.#files = files;
-    this.#folder = folder;
-  }
-
-  /** Reads log bytes from the position of the order's page number `nth`. */
-  read(order: CheckpointOrder, nth: number, into: Uint8Array): void {
-    const id = order.segments[nth] ?? 0;
-    const handle = this.#open.get(id) ?? this.#files.open(segmentPath(this.#folder, segmentId(id)), "read");
-    this.#open.set(id, handle);
-    const read = handle.readAt(into, order.positions[nth] ?? 0);
-    assert(read === into.length, `segment ${id} of the log holds every page it is said to hold`);
-  }
-
-  close(): void {
-    for (const handle of this.#open.values()) handle.close();
-  }
+  const follows = (nth: number): boolean =>
+    pgnos[from + nth] === pgno + nth &&
+    pgnos[from + nth + 1] !== pgno + nth &&
+    segments[from + nth] === segment &&
+    positions[from + nth] === position + nth * pageSize;
+  let rows = 1;
+  while (rows * pageSize < into.length && follows(rows)) rows++;
+  log.read(segment, position, into.subarray(0, rows * pageSize));
+  return { rows, bytes: rows * pageSize };
 }

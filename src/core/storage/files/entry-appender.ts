@@ -2,6 +2,7 @@ import { assert, done, failed, type Hasher, type LogIndex, type Outcome, type Te
 import type { Files } from "../../ports/mod.ts";
 import {
   type DecodedPages,
+  DifferenceWriter,
   type EntryAnswers,
   EntryKind,
   encodeImageBody,
@@ -73,6 +74,7 @@ export class EntryAppender {
   readonly #versions: PageVersions;
   readonly #pending: PendingPages;
   readonly #changes: ChangeFinder;
+  readonly #differences: DifferenceWriter;
   readonly #transactions: TransactionWriter;
   /** Hashes of pages at the latest entry. A page that was truncated gets a new hash when it is added again. */
   readonly #hashes = new PageHashes();
@@ -91,7 +93,8 @@ export class EntryAppender {
     this.pendingRows = new PendingRows(files, `${pendingPath}-rows`, transactionBytes);
     this.writerStore = new WriterStore(versions, log.writer, this.#pending, this.pendingRows);
     this.#changes = new ChangeFinder(hasher, this.writerStore, this.#pending, this.#hashes);
-    this.#transactions = new TransactionWriter(options, log, this.#pending, this.pendingRows);
+    this.#differences = new DifferenceWriter(this.writerStore);
+    this.#transactions = new TransactionWriter(options, log, this.#pending, this.pendingRows, this.#differences);
     this.currentTerm = currentTerm;
   }
 
@@ -296,7 +299,7 @@ export class EntryAppender {
     this.#assertTerm(entry.header.term);
     if (entry.kind === EntryKind.pages) this.#verifyChecksum(entry.header.index, entry.pages);
     if (entry.kind === EntryKind.image) this.forgetHashes();
-    const entryFrames = this.#log.appendIncoming(entry, body);
+    const entryFrames = this.#log.appendIncoming(entry, body, this.#differences);
     if (entryFrames !== null) this.#add(entryFrames);
     return entryFrames;
   }

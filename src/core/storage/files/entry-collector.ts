@@ -8,6 +8,7 @@ import {
   encodeWireHeader,
   entryHeaderBytes,
   type PreviousPages,
+  PreviousWords,
   partCountOf,
   wireChangesBytesMax,
 } from "../log/mod.ts";
@@ -19,8 +20,7 @@ const bytesMax = 8 * 1024 * 1024;
 /** Copies of new entries, in the format for other nodes. */
 export class EntryCollector {
   readonly #hasher: Hasher;
-  readonly #previous: PreviousPages;
-  #page = new Uint8Array(0);
+  readonly #previous: PreviousWords;
   readonly #bytesMax: number;
   #bytes = new Uint8Array(0);
   #used = 0;
@@ -33,15 +33,15 @@ export class EntryCollector {
 
   constructor(hasher: Hasher, past: PreviousPages, most: number = bytesMax) {
     this.#hasher = hasher;
-    this.#previous = past;
+    this.#previous = new PreviousWords(past);
     this.#bytesMax = most;
   }
 
-  /** Adds the next entry. `entry` has all its bytes in the log. */
-  add(header: EntryHeader, entry: Uint8Array): void {
+  /** Adds the next entry. `entry` has all its bytes in the log. `size` is as in `EntrySize`. */
+  add(header: EntryHeader, entry: Uint8Array, size: number): void {
     this.#first ??= header.index;
     this.#lastTerm = header.term;
-    this.#sizes.push(entry.length);
+    this.#sizes.push(size);
     const body = entry.subarray(entryHeaderBytes, entryHeaderBytes + header.bodyBytes);
     if (header.kind === EntryKind.image) this.#images.push(imageEntryOf(header.index, body));
     if (this.#isFull || this.#used + entry.length > this.#bytesMax) {
@@ -83,9 +83,7 @@ export class EntryCollector {
 
   #addChanges(header: EntryHeader, body: Uint8Array): number {
     this.#makeRoom(wireChangesBytesMax(body));
-    const { pageSize } = this.#previous;
-    if (this.#page.length !== pageSize) this.#page = new Uint8Array(pageSize);
-    return encodeWireChanges(this.#bytes, this.#used, header, body, this.#previous, this.#page, this.#hasher);
+    return encodeWireChanges(this.#bytes, this.#used, header, body, this.#previous, this.#hasher);
   }
 
   #makeRoom(more: number): void {
@@ -96,8 +94,11 @@ export class EntryCollector {
   }
 }
 
-const canSendAsChanges = ({ kind, bodyBytes }: EntryHeader, body: Uint8Array): boolean =>
-  kind === EntryKind.pages && bodyBytes <= changedBodyBytesMax && partCountOf(body) === 0;
+/** Returns whether nodes of all releases take the entry as changes. No other entry may have differences in the log. */
+export const canSendAsChanges = (
+  { kind, bodyBytes }: Pick<EntryHeader, "kind" | "bodyBytes">,
+  body: Uint8Array,
+): boolean => kind === EntryKind.pages && bodyBytes <= changedBodyBytesMax && partCountOf(body) === 0;
 
 /** Decodes the body of an image entry that was verified or made here. */
 export function imageEntryOf(index: LogIndex, body: Uint8Array): ImageEntry {

@@ -2,6 +2,7 @@ import { assert, type LogIndex, logIndex, type Outcome, type SegmentId } from ".
 import {
   type CheckpointRecord,
   checksumAfter,
+  type DifferenceWriter,
   type EntryColumns,
   EntryKind,
   type EntryTable,
@@ -15,10 +16,11 @@ import {
   type RecoveredLog,
   type SettingsEntry,
   SlotKind,
+  type StoredBody,
   type VerifiedEntry,
 } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
-import { EntryCollector } from "./entry-collector.ts";
+import { canSendAsChanges, EntryCollector } from "./entry-collector.ts";
 import { LogReader } from "./log-reader.ts";
 import { LogWriter, type LogWriterOptions, type SealedEntry } from "./log-writer.ts";
 import { NewestEntries } from "./newest-entries.ts";
@@ -29,6 +31,12 @@ import { SlotFile } from "./slot-file.ts";
 
 /** State at the beginning of a log that earlier entries have defined. */
 export type StartOfLog = Pick<CheckpointRecord, "membership" | "settings">;
+
+/** An entry in the log, with the position of its first whole page. */
+export interface SealedPages extends Pick<StoredBody, "places"> {
+  readonly point: LogPoint;
+  readonly pagesAt: number;
+}
 
 /** The log's entries: their table, and the files that store them. Throws FileError. */
 export class EntryLog {
@@ -89,24 +97,40 @@ export class EntryLog {
     return this.#seal(entry, checksum);
   }
 
+  /** The same for an entry that may have pages. `body` is the result of `begin`. It may be shortened by differences. */
+  sealPages(entry: SealedEntry, body: Uint8Array, checksum: bigint, differences: DifferenceWriter): SealedPages {
+    if (entry.kind !== EntryKind.part) this.frameIndexer.clear();
+    return this.#sealPages(entry, body, checksum, differences);
+  }
+
+  #sealPages(entry: SealedEntry, body: Uint8Array, checksum: bigint, differences: DifferenceWriter): SealedPages {
+    const stored = canSendAsChanges(entry, body) ? differences.shorten(body, entry.checkedBytes) : null;
+    const sealed = stored === null ? entry : { ...entry, ...stored, wholeBytes: entry.bodyBytes };
+    const point = this.#seal(sealed, checksum);
+    const bodyAt = point.position - this.writer.entryBytes(sealed.bodyBytes) + entryHeaderBytes;
+    return { point, pagesAt: bodyAt + sealed.checkedBytes, places: stored?.places ?? null };
+  }
+
   /**
    * Appends another node's entry, for which room is reserved. Returns its frames, or null if it doesn't change what
    * readers see.
    */
-  appendIncoming(entry: VerifiedEntry, body: Uint8Array): EntryFrames | null {
+  appendIncoming(entry: VerifiedEntry, body: Uint8Array, differences: DifferenceWriter): EntryFrames | null {
     const { kind, term, checkedBytes } = entry.header;
     const { collector } = this.writer;
     this.writer.collector = null;
-    this.begin(body.length).set(body);
+    const own = this.begin(body.length);
+    own.set(body);
     const isImage = entry.kind === EntryKind.image;
     const sealed = { kind, term, bodyBytes: body.length, checkedBytes: isImage ? body.length : checkedBytes };
-    const { index, segment, position } = this.#seal(sealed, checksumAfter(entry) ?? this.last.checksum);
+    const checksum = checksumAfter(entry) ?? this.last.checksum;
+    const { point, pagesAt, places } = this.#sealPages(sealed, own, checksum, differences);
+    const { index, segment } = point;
     this.writer.collector = collector;
     if (entry.kind === EntryKind.membership) this.memberships.add({ index, term, body: entry.body });
     if (entry.kind === EntryKind.settings) this.settings.add({ index, term, body: entry.body });
-    const bodyAt = position - this.writer.entryBytes(body.length) + entryHeaderBytes;
     const entryFrames = this.frameIndexer.add(
-      "pagesAt" in entry ? { ...entry, pagesAt: bodyAt + checkedBytes } : entry,
+      "pagesAt" in entry ? { ...entry, pagesAt, pages: { ...entry.pages, places } } : entry,
       segment,
     );
     assert(entryFrames.ok, `entry ${index} has all its parts before it`);
@@ -129,12 +153,12 @@ export class EntryLog {
   }
 
   #seal(entry: SealedEntry, checksum: bigint): LogPoint {
-    const { term, bodyBytes } = entry;
+    const { term, bodyBytes, wholeBytes = bodyBytes } = entry;
     const index = logIndex(this.table.lastIndex + 1);
     const entryChecksum = this.writer.seal(entry);
     const { segment, position } = this.writer;
     const point = { index, term, entryChecksum, checksum, segment, position };
-    this.table.push(point, { isWhole: entry.kind !== EntryKind.part, entryBytes: this.writer.entryBytes(bodyBytes) });
+    this.table.push(point, { isWhole: entry.kind !== EntryKind.part, entryBytes: this.writer.entryBytes(wholeBytes) });
     return point;
   }
 

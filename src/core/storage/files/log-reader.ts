@@ -1,15 +1,18 @@
-import { assert, type Hasher, type LogIndex, logIndex, type SegmentId } from "../../base/mod.ts";
+import { assert, type Hasher, joinBytes, type LogIndex, logIndex, type SegmentId } from "../../base/mod.ts";
 import type { FileHandle, Files } from "../../ports/mod.ts";
 import {
   decodeEntryHeader,
   decodeSegmentHeader,
   EntryKind,
   type EntryTable,
+  encodeWireChanges,
   encodeWireHeader,
   entryHeaderBytes,
+  hasDifferences,
   segmentHeaderBytes,
   type VerifiedEntry,
   verifyEntry,
+  wireChangesBytesMax,
 } from "../log/mod.ts";
 import { pageHash } from "../pages/mod.ts";
 import { imageEntryOf } from "./entry-collector.ts";
@@ -22,6 +25,15 @@ interface OpenSegment {
   readonly salt: bigint;
   readonly handle: FileHandle;
 }
+
+/** Entries in the format for other nodes, and the images among them. */
+interface FoundEntries {
+  readonly entries: Uint8Array[];
+  readonly images: ImageEntry[];
+}
+
+/** Returns the bytes that an entry takes in its segment. */
+const storedBytes = (table: EntryTable, index: LogIndex): number => table.at(index).position - table.beginOf(index);
 
 /** Reader of entries on disk, by their position in the table. Damaged entries break an invariant. Throws FileError. */
 export class LogReader {
@@ -48,49 +60,74 @@ export class LogReader {
       sizes.push(size);
       length += size;
     }
-    const bytes = new Uint8Array(length);
-    const images: ImageEntry[] = [];
+    const storedSizes = sizes.map((_, nth) => storedBytes(table, logIndex(from + nth)));
+    const stored = new Uint8Array(storedSizes.reduce((sum, size) => sum + size, 0));
+    const found: FoundEntries = { entries: [], images: [] };
     const end = from + sizes.length;
     let at = 0;
     for (let index = from; index < end; ) {
       const { segment } = table.at(index);
       let next = logIndex(index + 1);
       while (next < end && table.at(next).segment === segment) next = logIndex(next + 1);
-      const run = sizes.slice(index - from, next - from);
-      const into = bytes.subarray(at, at + run.reduce((sum, size) => sum + size, 0));
-      this.#withSegment(segment, (open) => this.#readRun(open, table.beginOf(index), index, run, into, images));
+      const run = storedSizes.slice(index - from, next - from);
+      const into = stored.subarray(at, at + run.reduce((sum, size) => sum + size, 0));
+      this.#withSegment(segment, (open) => this.#readRun(open, table.beginOf(index), index, run, into, found));
       at += into.length;
       index = next;
     }
-    const lastTerm = sizes.length === 0 ? null : table.at(logIndex(end - 1)).term;
-    const inLog = Uint32Array.from(sizes);
-    return { first: from, sizes: inLog, carriedSizes: inLog, lastTerm, images, bytes };
+    const { entries, images } = found;
+    return {
+      first: from,
+      sizes: Uint32Array.from(sizes),
+      carriedSizes: Uint32Array.from(entries, (entry) => entry.length),
+      lastTerm: sizes.length === 0 ? null : table.at(logIndex(end - 1)).term,
+      images,
+      bytes: entries.every(({ buffer }) => buffer === stored.buffer) ? stored : joinBytes(entries),
+    };
   }
 
   /** Returns one verified entry and its segment. */
   readOne(table: EntryTable, index: LogIndex): { readonly entry: VerifiedEntry; readonly segment: SegmentId } {
     const { segment } = table.at(index);
     const begin = table.beginOf(index);
-    const bytes = new Uint8Array(table.entryBytes(index));
-    const entry = this.#withSegment(segment, ({ id, salt, handle }) => {
-      handle.readAt(bytes, begin);
-      const view = new DataView(bytes.buffer);
-      return verifyEntry({ id, salt, bytes, view }, 0, this.#hasher, (pgno, page) =>
-        pageHash(this.#hasher, pgno, page),
-      );
+    const bytes = new Uint8Array(storedBytes(table, index));
+    const entry = this.#withSegment(segment, (open) => {
+      open.handle.readAt(bytes, begin);
+      return this.#verify(open, index, bytes);
     });
-    assert("header" in entry, `entry ${index} in segment ${segment} is damaged`);
     return { entry: "pagesAt" in entry ? { ...entry, pagesAt: entry.pagesAt + begin } : entry, segment };
   }
 
-  /** Reads consecutive entries of one segment, and rewrites their headers for other nodes. */
+  #verify({ id, salt }: OpenSegment, index: number, bytes: Uint8Array): VerifiedEntry {
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    const entry = verifyEntry({ id, salt, bytes, view }, 0, this.#hasher, (pgno, page) =>
+      pageHash(this.#hasher, pgno, page),
+    );
+    assert("header" in entry, `entry ${index} in segment ${id} is damaged`);
+    return entry;
+  }
+
+  /**
+   * Returns an entry with differences as changes. The other node has their bases, even if a checkpoint has overwritten
+   * them here. The entry is verified first, because the other node would take damage for a fault of its own pages.
+   */
+  #asChanges(open: OpenSegment, index: number, stored: Uint8Array): Uint8Array {
+    const entry = this.#verify(open, index, stored);
+    assert(entry.kind === EntryKind.pages, "only pages have differences");
+    const body = stored.subarray(entryHeaderBytes);
+    const into = new Uint8Array(wireChangesBytesMax(body));
+    const { header, pages } = entry;
+    return into.subarray(0, encodeWireChanges(into, 0, header, body, pages.pageSize, this.#hasher));
+  }
+
+  /** Reads consecutive entries of one segment, and converts them for other nodes. */
   #readRun(
     open: OpenSegment,
     begin: number,
     first: LogIndex,
     sizes: readonly number[],
     into: Uint8Array,
-    images: ImageEntry[],
+    { entries, images }: FoundEntries,
   ): void {
     const { id, salt, handle } = open;
     const read = handle.readAt(into, begin);
@@ -101,11 +138,15 @@ export class LogReader {
       const header = decodeEntryHeader({ id, salt, bytes: into, view }, at, this.#hasher);
       const isRight = typeof header === "object" && header.index === first + nth;
       assert(isRight, `entry ${first + nth} at byte ${begin + at} of segment ${id} is damaged`);
-      if (header.kind === EntryKind.image) {
-        const bodyAt = at + entryHeaderBytes;
-        images.push(imageEntryOf(header.index, into.subarray(bodyAt, bodyAt + header.bodyBytes)));
+      const entry = into.subarray(at, at + size);
+      const body = entry.subarray(entryHeaderBytes, entryHeaderBytes + header.bodyBytes);
+      if (header.kind === EntryKind.image) images.push(imageEntryOf(header.index, body));
+      if (header.kind === EntryKind.pages && hasDifferences(body))
+        entries.push(this.#asChanges(open, header.index, entry));
+      else {
+        encodeWireHeader(into, at, header, this.#hasher);
+        entries.push(entry);
       }
-      encodeWireHeader(into, at, header, this.#hasher);
       at += size;
     }
   }

@@ -47,6 +47,8 @@ export interface SealedEntry {
   readonly bodyBytes: number;
   /** Length of the body's part that its checksum covers. */
   readonly checkedBytes: number;
+  /** Size of the body before it was shortened by differences. See `EntrySize.entryBytes`. */
+  readonly wholeBytes?: number;
 }
 
 /**
@@ -145,7 +147,7 @@ export class LogWriter {
 
   /** Completes the current entry and returns its checksum. The entry is durable after `flush`. */
   seal(entry: SealedEntry): bigint {
-    const { kind, term, bodyBytes, checkedBytes } = entry;
+    const { kind, term, bodyBytes, checkedBytes, wholeBytes = bodyBytes } = entry;
     const { hasher } = this.#options;
     const bodyAt = this.#used + entryHeaderBytes;
     const index = logIndex(this.#lastIndex + 1);
@@ -162,19 +164,21 @@ export class LogWriter {
     };
     this.#lastChecksum = encodeEntryHeader(this.#buffer, this.#used, header, this.#salt, hasher);
     this.#lastIndex = index;
-    this.collector?.add(header, this.#buffer.subarray(this.#used, this.#used + this.entryBytes(bodyBytes)));
+    const size = this.entryBytes(wholeBytes);
+    this.collector?.add(header, this.#buffer.subarray(this.#used, this.#used + this.entryBytes(bodyBytes)), size);
     this.#used += this.entryBytes(bodyBytes);
-    this.#bytesUnflushed += this.entryBytes(bodyBytes);
+    this.#bytesUnflushed += size;
     return this.#lastChecksum;
   }
 
-  /** Reads log bytes from the buffer. Returns false if only the file has them. */
-  readBuffered(segment: SegmentId, position: number, into: Uint8Array): boolean {
-    if (segment !== this.#segment || position < this.#bufferStart) return false;
+  /** Reads log bytes from the buffer, up to the log's end. Returns their number, or 0 if only the file has them. */
+  readBuffered(segment: SegmentId, position: number, into: Uint8Array): number {
+    if (segment !== this.#segment || position < this.#bufferStart) return 0;
     const at = position - this.#bufferStart;
-    assert(at + into.length <= this.#used, "what the index knows was appended");
-    into.set(this.#buffer.subarray(at, at + into.length));
-    return true;
+    assert(at < this.#used, "what the index knows was appended");
+    const bytes = this.#buffer.subarray(at, Math.min(at + into.length, this.#used));
+    into.set(bytes);
+    return bytes.length;
   }
 
   /** Continues at another end, like the constructor. Everything must be flushed. Throws FileError. */
@@ -193,7 +197,7 @@ export class LogWriter {
     return segmentId(this.#newestSegment + 1);
   }
 
-  /** Writes and syncs the appended entries. Returns their size in bytes. Throws FileError, which is final. */
+  /** Writes and syncs the appended entries. Returns their size, as in `EntrySize`. Throws FileError, which is final. */
   flush(): number {
     this.#writeOut();
     this.#sync();

@@ -1,8 +1,8 @@
-import { assert, type Hasher, type LogIndex, type SegmentId } from "../../base/mod.ts";
-import type { FileHandle, Files } from "../../ports/mod.ts";
-import { type BaseShape, PageIndex } from "../pages/mod.ts";
+import type { Hasher, LogIndex } from "../../base/mod.ts";
+import type { Files } from "../../ports/mod.ts";
+import { type BaseShape, isDifference, PageIndex } from "../pages/mod.ts";
 import { BaseFile } from "./base-sums.ts";
-import { segmentPath } from "./paths.ts";
+import { type LogBuffer, LogPages } from "./log-pages.ts";
 
 /** All page versions as one thread sees them: its own page index, and its open files. */
 export class PageVersions {
@@ -10,7 +10,7 @@ export class PageVersions {
   readonly #files: Files;
   readonly #folder: string;
   readonly #hasher: Hasher;
-  readonly #segments = new Map<number, FileHandle>();
+  readonly #log: LogPages;
   readonly #bases = new Map<string, BaseFile>();
   #drops = 0;
 
@@ -18,6 +18,7 @@ export class PageVersions {
     this.#files = files;
     this.#folder = folder;
     this.#hasher = hasher;
+    this.#log = new LogPages(files, folder, hasher);
     this.index = new PageIndex(base);
   }
 
@@ -29,11 +30,24 @@ export class PageVersions {
     return this.#drops;
   }
 
-  /** Reads the page at a location of the index. */
-  readVersion(location: number, into: Uint8Array): void {
-    const segment = this.index.segmentOf(location);
-    const read = this.#segment(segment).readAt(into, this.index.positionOf(location));
-    assert(read === into.length, "a segment of the log holds every page it is said to hold");
+  /** Reads the page at a location of the index. `base` is that of the snapshot. Throws FileError. */
+  readVersion(
+    pgno: number,
+    location: number,
+    base: BaseShape,
+    into: Uint8Array,
+    buffer: LogBuffer | null = null,
+  ): void {
+    const { index } = this;
+    const position = index.positionOf(location);
+    if (!isDifference(position)) {
+      this.#log.read(index.segmentOf(location), position, into, buffer);
+      return;
+    }
+    const chain = index
+      .chainOf(location)
+      .map((one) => ({ segment: index.segmentOf(one), position: index.positionOf(one) }));
+    this.#log.restore(pgno, chain, this.baseFile(base), into, buffer);
   }
 
   /** Returns the open base file of a snapshot. It is valid while the snapshot is pinned. Throws FileError. */
@@ -55,7 +69,7 @@ export class PageVersions {
     this.#closeBases(bases);
     for (const file of this.#bases.values()) file.clearCache();
     this.#drops++;
-    this.#closeUnused();
+    this.#log.close(this.index.segments());
     return bases;
   }
 
@@ -66,15 +80,14 @@ export class PageVersions {
   truncateFrom(index: LogIndex): readonly string[] {
     const images = this.index.truncateFrom(index);
     this.#closeBases(images);
-    this.#closeUnused();
+    this.#log.close(this.index.segments());
     this.#drops++;
     return images;
   }
 
   close(): void {
-    for (const opened of [...this.#segments.values(), ...this.#bases.values()]) opened.close();
-    this.#segments.clear();
-    this.#bases.clear();
+    this.#log.close();
+    this.#closeBases([...this.#bases.keys()]);
   }
 
   #closeBases(files: readonly string[]): void {
@@ -82,22 +95,5 @@ export class PageVersions {
       this.#bases.get(file)?.close();
       this.#bases.delete(file);
     }
-  }
-
-  #closeUnused(): void {
-    const used = this.index.segments();
-    for (const [id, handle] of this.#segments) {
-      if (used.has(id)) continue;
-      handle.close();
-      this.#segments.delete(id);
-    }
-  }
-
-  #segment(id: SegmentId): FileHandle {
-    const open = this.#segments.get(id);
-    if (open !== undefined) return open;
-    const handle = this.#files.open(segmentPath(this.#folder, id), "read");
-    this.#segments.set(id, handle);
-    return handle;
   }
 }

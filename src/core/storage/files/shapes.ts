@@ -1,5 +1,6 @@
 import type { LogIndex, SegmentId, Term } from "../../base/mod.ts";
 import type { MembershipEntry, SettingsEntry, TermRuns } from "../log/mod.ts";
+import type { CheckpointPages } from "../pages/mod.ts";
 
 /** Size and checksum of a database file. */
 export interface ImageShape {
@@ -33,9 +34,9 @@ export interface ImageEntry extends CheckedImage {
 /** Entries in the format for other nodes, which store them by `append-entries`. */
 export interface EntryBatch {
   readonly first: LogIndex;
-  /** Size of each entry in the log. */
+  /** Size of each entry with whole pages. */
   readonly sizes: Uint32Array<ArrayBuffer>;
-  /** Size of each entry in `bytes`. Smaller than in the log if the entry is sent as changes. */
+  /** Size of each entry in `bytes`. It differs if the entry is sent as changes. */
   readonly carriedSizes: Uint32Array<ArrayBuffer>;
   /** Term of the last entry; null if there is none. */
   readonly lastTerm: Term | null;
@@ -60,7 +61,7 @@ export interface LogDescription {
 }
 
 /** Order for a checkpoint, with everything that the background thread needs. */
-export interface CheckpointOrder {
+export interface CheckpointOrder extends CheckpointPages {
   readonly index: LogIndex;
   readonly term: Term;
   /** End of entry `index`, at which recovery will continue. */
@@ -79,7 +80,4 @@ export interface CheckpointOrder {
   readonly membership: MembershipEntry | null;
   /** The settings at `index` in the same way. */
   readonly settings: SettingsEntry | null;
-  readonly pgnos: Uint32Array;
-  readonly segments: Uint32Array;
-  readonly positions: Float64Array;
 }

@@ -89,9 +89,9 @@ export class SnapshotPages implements SnapshotStore {
   }
 
   readPage(pgno: number, into: Uint8Array): void {
-    const { at, base } = this.#requirePin();
+    const { at, base, shape } = this.#requirePin();
     const location = this.#versions.index.find(pgno, at);
-    if (location !== -1) this.#versions.readVersion(location, into);
+    if (location !== -1) this.#versions.readVersion(pgno, location, shape.base, into);
     else this.#readBase(base, pgno, into);
   }
 
@@ -107,7 +107,12 @@ export class SnapshotPages implements SnapshotStore {
       const location = index.find(pgno + from, at);
       let next = from + 1;
       if (location !== -1) {
-        this.#versions.readVersion(location, into.subarray(from * pageSize, next * pageSize));
+        this.#versions.readVersion(
+          pgno + from,
+          location,
+          this.#shape.base,
+          into.subarray(from * pageSize, next * pageSize),
+        );
       } else {
         while (next < count && index.find(pgno + next, at) === -1) next++;
         const read = base.readAt(into.subarray(from * pageSize, next * pageSize), (pgno + from - 1) * pageSize);

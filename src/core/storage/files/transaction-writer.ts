@@ -1,5 +1,6 @@
 import { done, failed, type Outcome, type Term } from "../../base/mod.ts";
 import {
+  type DifferenceWriter,
   EntryKind,
   encodePagesHead,
   entryHeaderBytes,
@@ -32,6 +33,7 @@ export class TransactionWriter {
   readonly #log: EntryLog;
   readonly #pending: PendingPages;
   readonly #rows: PendingRows;
+  readonly #differences: DifferenceWriter;
   /** Pages and segments of the last entry. */
   #pgnos = new Uint32Array(0);
   #segments = new Uint32Array(0);
@@ -41,11 +43,13 @@ export class TransactionWriter {
     log: EntryLog,
     pending: PendingPages,
     rows: PendingRows,
+    differences: DifferenceWriter,
   ) {
     this.#options = options;
     this.#log = log;
     this.#pending = pending;
     this.#rows = rows;
+    this.#differences = differences;
   }
 
   /**
@@ -90,11 +94,12 @@ export class TransactionWriter {
       }
       const kind = isLast ? EntryKind.pages : EntryKind.part;
       const sealed = { kind, term, bodyBytes: body.length, checkedBytes: headBytes };
-      last = this.#log.seal(sealed, isLast ? checksum : before.checksum);
-      const pagesAt = last.position - this.#log.writer.entryBytes(body.length) + entryHeaderBytes + headBytes;
+      const after = isLast ? checksum : before.checksum;
+      const { point, pagesAt, places } = this.#log.sealPages(sealed, body, after, this.#differences);
+      last = point;
       for (let i = 0; i < count; i++) {
         segments[from + i] = last.segment;
-        positions[from + i] = pagesAt + i * pageSize;
+        positions[from + i] = pagesAt + (places?.[i] ?? i * pageSize);
       }
       from += count;
       part++;

@@ -1,15 +1,19 @@
 import { assert } from "../../base/mod.ts";
+import type { DifferenceBases } from "../log/mod.ts";
 import type { LogWriter } from "./log-writer.ts";
 import { OverlaidPages } from "./overlaid-pages.ts";
 import type { PageVersions } from "./page-versions.ts";
 import type { PendingPages } from "./pending-pages.ts";
 import type { PendingRows } from "./pending-rows.ts";
 
+/** Most versions that a read of one page combines. The next version of the page is whole. */
+const chainVersionsMax = 8;
+
 /**
  * The writer's pages: those of the open transaction, then the latest versions in the log, then the base file.
  * `Storage.appendPending` makes an entry of the pending pages, and `Storage.discardPending` drops them.
  */
-export class WriterStore extends OverlaidPages {
+export class WriterStore extends OverlaidPages implements DifferenceBases {
   readonly #versions: PageVersions;
   readonly #log: LogWriter;
   readonly #rows: PendingRows;
@@ -25,14 +29,21 @@ export class WriterStore extends OverlaidPages {
   override readBefore(pgno: number, into: Uint8Array): void {
     const { index } = this.#versions;
     const location = index.find(pgno, index.newest);
+    const { base } = index.shape(index.newest);
     if (location === -1) {
-      const base = this.#versions.baseFile(index.shape(index.newest).base);
-      const read = base.readAt(into, (pgno - 1) * this.pageSize);
+      const file = this.#versions.baseFile(base);
+      const read = file.readAt(into, (pgno - 1) * this.pageSize);
       assert(read === into.length, "the database file holds the page");
-      base.verify(pgno, into);
-    } else if (!this.#log.readBuffered(index.segmentOf(location), index.positionOf(location), into)) {
-      this.#versions.readVersion(location, into);
-    }
+      file.verify(pgno, into);
+    } else this.#versions.readVersion(pgno, location, base, into, this.#log);
+  }
+
+  /** See `DifferenceBases`. A page that every entry changes stays whole, because it is read after each of them. */
+  takesDifference(pgno: number): boolean {
+    if (pgno > this.pagesBefore) return false;
+    const { index } = this.#versions;
+    const location = index.find(pgno, index.newest);
+    return location === -1 || (!index.isHot(location) && index.chainOf(location).length < chainVersionsMax);
   }
 
   /** Like `readBefore`, but returns a blank page if there was none. */

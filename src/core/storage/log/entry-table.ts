@@ -28,7 +28,10 @@ export interface LogPoint {
 export interface EntrySize {
   /** False for a part of a transaction: no checkpoint may end there. */
   readonly isWhole: boolean;
-  /** Size in the log, with header and padding. */
+  /**
+   * Size with header and padding. Differences count as whole pages: memory, messages and checkpoints grow with the
+   * number of pages.
+   */
   readonly entryBytes: number;
 }
 
@@ -148,7 +151,7 @@ export class EntryTable {
     return this.at(index).segment === before.segment ? before.position : segmentHeaderBytes;
   }
 
-  /** Returns the size of entry `index` in the log. The entry must be in the table. */
+  /** Returns the size of entry `index`, as in `EntrySize`. The entry must be in the table. */
   entryBytes(index: LogIndex): number {
     const row = this.#rowOf(index);
     return (this.#bytesThrough[row] ?? 0) - (row === 0 ? 0 : (this.#bytesThrough[row - 1] ?? 0));

@@ -7,7 +7,7 @@ import type { VerifiedEntry } from "./verify-entry.ts";
 /** Position of the pages of one entry. */
 export interface Frames {
   readonly segment: SegmentId;
-  /** Position of the first page in the segment. */
+  /** Position of the first whole page in the segment. */
   readonly pagesAt: number;
   readonly pages: DecodedPages;
 }
@@ -75,7 +75,7 @@ function placesOf(frames: readonly Frames[]): Pick<EntryFrames, "pgnos" | "segme
   for (const { segment, pagesAt, pages } of frames) {
     pgnos.set(pages.pgnos, at);
     segments.fill(segment, at, at + pages.pgnos.length);
-    for (let i = 0; i < pages.pgnos.length; i++) positions[at++] = pagesAt + i * pages.pageSize;
+    for (let i = 0; i < pages.pgnos.length; i++) positions[at++] = pagesAt + (pages.places?.[i] ?? i * pages.pageSize);
   }
   return { pgnos, segments, positions };
 }

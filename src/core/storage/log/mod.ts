@@ -18,14 +18,17 @@ export { decodeImageBody, encodeImageBody } from "./image-body.ts";
 export { keptRoomBytes } from "./kept-room.ts";
 export { decodeAnswers, type EntryAnswers, encodeAnswers, type LoggedAnswer, noAnswers } from "./logged-answers.ts";
 export { type MembershipEntry, membershipBytesMax } from "./membership-entry.ts";
+export { type PreviousPages, PreviousWords, wordsOf } from "./page-changes.ts";
 export {
   bodyBytesOf,
   type DecodedPages,
   encodePagesHead,
   framesIn,
+  hasDifferences,
   pagesBodyBytes,
   pagesHeadBytes,
   partCountOf,
+  plainHead,
   recordedRows,
 } from "./pages-body.ts";
 export { type LogEnd, LogRecovery, type RecoveredLog } from "./recovery.ts";
@@ -57,6 +60,13 @@ export {
   slotPayloadBytesMax,
   slotPositions,
 } from "./slots.ts";
+export {
+  applyRecord,
+  type DifferenceBases,
+  DifferenceWriter,
+  recordBytesMax,
+  type StoredBody,
+} from "./stored-differences.ts";
 export { decodeTruncation, encodeTruncation, type Truncation } from "./truncation.ts";
 export { checksumAfter, type VerifiedEntry, verifyEntry } from "./verify-entry.ts";
 export {
@@ -64,7 +74,6 @@ export {
   decodeWireHeader,
   encodeWireChanges,
   encodeWireHeader,
-  type PreviousPages,
   type RestoredEntry,
   restoreWireEntry,
   verifyWireEntry,

@@ -4,6 +4,38 @@
  * WASM build.
  */
 
+/** Pages as they were before an entry. */
+export interface PreviousPages {
+  readonly pageSize: number;
+  /** Copies a page to `into`. Fills `into` with zeros if the page did not exist. */
+  readPrevious(pgno: number, into: Uint8Array): void;
+}
+
+/** Reads previous pages into a buffer of its own. */
+export class PreviousWords {
+  readonly #pages: PreviousPages;
+  #bytes = new Uint8Array(0);
+  #words = wordsOf(this.#bytes);
+
+  constructor(pages: PreviousPages) {
+    this.#pages = pages;
+  }
+
+  get pageSize(): number {
+    return this.#pages.pageSize;
+  }
+
+  /** Returns a page. It is valid until the next call. */
+  wordsOf(pgno: number): Uint32Array {
+    if (this.#bytes.length !== this.pageSize) {
+      this.#bytes = new Uint8Array(this.pageSize);
+      this.#words = wordsOf(this.#bytes);
+    }
+    this.#pages.readPrevious(pgno, this.#bytes);
+    return this.#words;
+  }
+}
+
 export const wordBytes = 4;
 /** Longer runs are copied as a block instead of word by word. */
 const shortRunWords = 32;
@@ -28,6 +60,12 @@ export function writePageChanges(before: Uint32Array, after: Uint32Array, into: 
   }
 }
 
+/** Writes a difference that replaces every word of a page, like `writePageChanges`. */
+export function writeWholePage(page: Uint32Array, into: Uint32Array, at: number): number {
+  into[at] = page.length;
+  return copyWords(page, 0, page.length, into, at + 1);
+}
+
 /**
  * Changes `page` to its next version. Returns false if the changes don't fit the page, whose content is undefined then.
  */
@@ -43,6 +81,10 @@ export function applyPageChanges(changes: Uint32Array, page: Uint32Array): boole
   }
   return true;
 }
+
+/** Returns a view of bytes that begin at a multiple of 4. */
+export const wordsOf = ({ buffer, byteOffset, length }: Uint8Array): Uint32Array =>
+  new Uint32Array(buffer, byteOffset, Math.floor(length / wordBytes));
 
 /** Copies words and returns the end of the copy in `into`. */
 function copyWords(words: Uint32Array, from: number, to: number, into: Uint32Array, at: number): number {

@@ -6,6 +6,8 @@ import { getNatural, setNatural } from "./safe-integer.ts";
 const version = 1;
 /** Version of a body with changes of rows. Older nodes refuse it. */
 const versionWithRows = 2;
+/** Version of a body with differences of pages (`stored-differences.ts`). It is never sent to other nodes. */
+const versionWithDifferences = 3;
 /** ID of the only database. 1 is reserved for a system database. */
 const userDatabase = 0;
 const at = {
@@ -98,13 +100,41 @@ export function encodePagesHead(
   return into.subarray(rowsAt, rowsAt + rowBytes);
 }
 
+/** Returns the number of pages in a body, and the position of their hashes. */
+function frameTableOf(body: Uint8Array): { readonly frameCount: number; readonly hashesAt: number } {
+  const view = new DataView(body.buffer, body.byteOffset, body.byteLength);
+  const rowsAt = at.answers + view.getUint32(at.answerWords, true) * wordBytes;
+  return {
+    frameCount: view.getUint32(at.frameCount, true),
+    hashesAt: rowsAt + inWords(view.getUint32(at.rowBytes, true)),
+  };
+}
+
 /** Returns the page numbers of a `pages` body that this node has made. */
 export function pgnosOf(body: Uint8Array): Uint32Array {
-  const view = new DataView(body.buffer, body.byteOffset, body.byteLength);
-  const frameCount = view.getUint32(at.frameCount, true);
-  const rowsAt = at.answers + view.getUint32(at.answerWords, true) * wordBytes;
-  const pgnosAt = rowsAt + inWords(view.getUint32(at.rowBytes, true)) + frameCount * hashBytes;
-  return new Uint32Array(body.buffer, body.byteOffset + pgnosAt, frameCount);
+  const { frameCount, hashesAt } = frameTableOf(body);
+  return new Uint32Array(body.buffer, body.byteOffset + hashesAt + frameCount * hashBytes, frameCount);
+}
+
+/** Returns the hashes of the same pages, each as two words. */
+export function hashWordsOf(body: Uint8Array): Uint32Array {
+  const { frameCount, hashesAt } = frameTableOf(body);
+  return new Uint32Array(body.buffer, body.byteOffset + hashesAt, 2 * frameCount);
+}
+
+export const hasDifferences = (body: Uint8Array): boolean =>
+  body.length >= at.answers && body[at.version] === versionWithDifferences && body[at.version + 1] === 0;
+
+export function markDifferences(body: Uint8Array): void {
+  body[at.version] = versionWithDifferences;
+}
+
+/** Returns a copy of the head of a body with differences, as it was without them. */
+export function plainHead(body: Uint8Array): Uint8Array {
+  const { frameCount, hashesAt } = frameTableOf(body);
+  const head = new Uint8Array(body.subarray(0, aligned(hashesAt + frameCount * (hashBytes + pgnoBytes))));
+  head[at.version] = new DataView(head.buffer).getUint32(at.rowBytes, true) > 0 ? versionWithRows : version;
+  return head;
 }
 
 /** Returns the number of parts before a `pages` body that this node has made. */
@@ -136,11 +166,16 @@ export interface DecodedPages extends PagesHead {
   readonly answers: Uint8Array<ArrayBuffer>;
   /** A view of the row changes in this entry; empty if they were not recorded. */
   readonly rows: Uint8Array;
+  /**
+   * Position of each page, counted from the first whole one. See `isDifference`. Null: all pages are whole, and follow
+   * one another.
+   */
+  readonly places: Int32Array | null;
 }
 
 export const noRows = new Uint8Array(0);
 
-/** Returns the size of the whole body with this head. */
+/** Returns the size of the body with this head, if all of its pages are whole. */
 export const bodyBytesOf = ({ pgnos, pageSize, answers, rows }: DecodedPages): number =>
   pagesBodyBytes(pgnos.length, pageSize, answers.length, rows.length);
 
@@ -178,5 +213,6 @@ export function decodePagesHead(head: Uint8Array): Outcome<DecodedPages> {
     hashes,
     answers,
     rows: rowBytes === 0 ? noRows : head.subarray(rowsAt, rowsAt + rowBytes),
+    places: null,
   });
 }

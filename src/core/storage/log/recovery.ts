@@ -3,6 +3,7 @@ import type { EntryFrames } from "../pages/mod.ts";
 import {
   decodeEntryHeader,
   EntryKind,
+  entryHeaderBytes,
   groupStartAt,
   isEndMark,
   possibleEntryPositions,
@@ -12,6 +13,7 @@ import { EntryTable, type LogPoint } from "./entry-table.ts";
 import { FrameIndexer } from "./frame-indexer.ts";
 import type { EntryAnswers } from "./logged-answers.ts";
 import type { MembershipEntry } from "./membership-entry.ts";
+import { bodyBytesOf } from "./pages-body.ts";
 import { repairAdvice } from "./repair-advice.ts";
 import { decodeSegmentHeader, segmentHeaderBytes } from "./segment-header.ts";
 import type { SettingsEntry } from "./settings-entry.ts";
@@ -193,7 +195,8 @@ export class LogRecovery {
       this.#answers.push({ index, bytes: entry.pages.answers });
     const checksum = checksumAfter(entry) ?? this.#entries.last.checksum;
     const point = { index, term, entryChecksum: header.checksum, checksum, segment, position: end };
-    this.#entries.push(point, { isWhole: entry.kind !== EntryKind.part, entryBytes: end - position });
+    const entryBytes = "pages" in entry ? entryHeaderBytes + bodyBytesOf(entry.pages) : end - position;
+    this.#entries.push(point, { isWhole: entry.kind !== EntryKind.part, entryBytes });
     return done(null);
   }
 

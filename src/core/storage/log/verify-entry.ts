@@ -1,4 +1,5 @@
 import { type Hasher, unreachable } from "../../base/mod.ts";
+import { isDifference } from "../pages/mod.ts";
 import { aligned } from "./alignment.ts";
 import {
   type DecodedHeader,
@@ -9,8 +10,9 @@ import {
   type SegmentBytes,
 } from "./entry-header.ts";
 import { decodeImageBody, type ImageBody } from "./image-body.ts";
-import { bodyBytesOf, type DecodedPages, decodePagesHead } from "./pages-body.ts";
+import type { DecodedPages } from "./pages-body.ts";
 import { decodeSettings } from "./settings-entry.ts";
+import { decodeStoredPages } from "./stored-differences.ts";
 
 /** An entry that was verified completely. */
 export type VerifiedEntry = {
@@ -27,7 +29,7 @@ export type VerifiedEntry = {
   | {
       readonly kind: typeof EntryKind.pages | typeof EntryKind.part;
       readonly pages: DecodedPages;
-      /** Position of the first page in the segment. */
+      /** Position of the first whole page in the segment. */
       readonly pagesAt: number;
     }
   | { readonly kind: typeof EntryKind.image; readonly image: ImageBody }
@@ -102,12 +104,13 @@ export function verifyBody({ header, body, bodyAt, end }: FoundEntry, hashPage: 
     }
     case EntryKind.pages:
     case EntryKind.part: {
-      const decoded = decodePagesHead(body.subarray(0, header.checkedBytes));
+      const decoded = decodeStoredPages(body.subarray(0, header.checkedBytes), body.length);
       if (!decoded.ok) return refused(decoded.error);
       const pages = decoded.value;
-      if (bodyBytesOf(pages) !== body.length) return refused("a pages entry whose length doesn't fit its pages");
       for (let i = 0; i < pages.pgnos.length; i++) {
-        const pageAt = header.checkedBytes + i * pages.pageSize;
+        const pageAt = header.checkedBytes + (pages.places?.[i] ?? i * pages.pageSize);
+        // The checksum of the body covers differences.
+        if (isDifference(pageAt)) continue;
         const pgno = pages.pgnos[i] ?? 0;
         if (hashPage(pgno, body.subarray(pageAt, pageAt + pages.pageSize)) !== pages.hashes[i])
           return torn(`the checksum of page ${pgno} is wrong`);

@@ -8,8 +8,17 @@ import {
   encodeEntryHeader,
   entryHeaderBytes,
 } from "./entry-header.ts";
-import { applyPageChanges, wordBytes, writePageChanges } from "./page-changes.ts";
-import { bodyBytesOf, type DecodedPages, decodePagesHead, pgnosOf } from "./pages-body.ts";
+import {
+  applyPageChanges,
+  type PreviousPages,
+  type PreviousWords,
+  wordBytes,
+  wordsOf,
+  writePageChanges,
+  writeWholePage,
+} from "./page-changes.ts";
+import { bodyBytesOf, type DecodedPages, decodePagesHead, hasDifferences, pgnosOf, plainHead } from "./pages-body.ts";
+import { differenceIn, wordsOfRecord } from "./stored-differences.ts";
 import { findEntry, type HashPage, type NoEntry, type VerifiedEntry, verifyBody } from "./verify-entry.ts";
 
 /**
@@ -28,13 +37,6 @@ const noSalt = 0n;
  */
 export const changedBodyBytesMax = 4 * 1024 * 1024;
 const pageSizes: readonly number[] = [512, 1024, 2048, 4096, 8192, 16_384, 32_768, 65_536];
-
-/** Pages as they were before an entry. */
-export interface PreviousPages {
-  readonly pageSize: number;
-  /** Copies a page to `into`. Fills `into` with zeros if the page did not exist. */
-  readPrevious(pgno: number, into: Uint8Array): void;
-}
 
 /** A `pages` entry that was received as changes. Its head is verified. */
 export interface WireChanges {
@@ -68,35 +70,51 @@ export const wireChangesBytesMax = (body: Uint8Array): number =>
 
 /**
  * Writes a `pages` entry without parts as changes to `position` of `into`, which must be a multiple of 64. Returns its
- * size. `body` is the entry's, and `before` is a buffer for one page.
+ * size. `body` is the entry's in the log, and `previous` has the pages before it. If only their size is known, the changes of
+ * a whole page replace all of it.
  */
 export function encodeWireChanges(
   into: Uint8Array,
   position: number,
   header: EntryHeader,
   body: Uint8Array,
-  previous: PreviousPages,
-  before: Uint8Array,
+  previous: PreviousWords | number,
   hasher: Hasher,
 ): number {
-  const { checkedBytes } = header;
+  const hasRecords = hasDifferences(body);
+  const head = hasRecords ? plainHead(body) : body.subarray(0, header.checkedBytes);
   const bodyAt = position + entryHeaderBytes;
-  into.set(body.subarray(0, checkedBytes), bodyAt);
+  into.set(head, bodyAt);
   const words = wordsOf(into);
-  const beforeWords = wordsOf(before);
-  let at = (bodyAt + checkedBytes) / wordBytes;
-  let pageAt = checkedBytes;
+  const stored = wordsOf(body);
+  const pageWords = (typeof previous === "number" ? previous : previous.pageSize) / wordBytes;
+  let at = (bodyAt + head.length) / wordBytes;
+  let recordAt = head.length / wordBytes;
+  let pageAt = header.checkedBytes / wordBytes;
   for (const pgno of pgnosOf(body)) {
-    previous.readPrevious(pgno, before);
-    const after = wordsOf(body.subarray(pageAt, pageAt + before.length));
-    const end = writePageChanges(beforeWords, after, words, at + 1);
+    const difference = hasRecords ? differenceIn(stored, recordAt) : null;
+    let end = at + 1 + (difference?.length ?? 0);
+    if (difference !== null && difference.length > 0) words.set(difference, at + 1);
+    else {
+      const after = stored.subarray(pageAt, pageAt + pageWords);
+      end =
+        typeof previous === "number"
+          ? writeWholePage(after, words, end)
+          : writePageChanges(previous.wordsOf(pgno), after, words, end);
+      pageAt += after.length;
+    }
+    recordAt += wordsOfRecord(difference?.length ?? 0);
     words[at] = end - at - 1;
     at = end;
-    pageAt += before.length;
   }
-  const bodyBytes = at * wordBytes - bodyAt;
-  encodeWireHeader(into, position, { ...header, kind: EntryKind.changes, bodyBytes }, hasher);
-  const end = position + aligned(entryHeaderBytes + bodyBytes);
+  const sent = {
+    kind: EntryKind.changes,
+    bodyBytes: at * wordBytes - bodyAt,
+    checkedBytes: head.length,
+    bodyChecksum: hasRecords ? hasher.hash64(head) : header.bodyChecksum,
+  };
+  encodeWireHeader(into, position, { ...header, ...sent }, hasher);
+  const end = position + aligned(entryHeaderBytes + sent.bodyBytes);
   into.fill(0, at * wordBytes, end);
   return end - position;
 }
@@ -116,6 +134,8 @@ export function verifyWireEntry(
   const found = findEntry(segment, position, hasher);
   if (!("header" in found)) return found;
   const { header, body } = found;
+  if ((header.kind === EntryKind.pages || header.kind === EntryKind.part) && hasDifferences(body))
+    return { kind: "refused", reason: "differences in the format of a log" };
   if (header.kind !== EntryKind.changes) return verifyBody(found, hashPage);
   const decoded = decodePagesHead(body.subarray(0, header.checkedBytes));
   if (!decoded.ok) return { kind: "refused", reason: decoded.error };
@@ -167,6 +187,3 @@ export function decodeWireHeader(
   if (typeof header === "string") return null;
   return { index: header.index, kind: header.kind, bytes: aligned(entryHeaderBytes + header.bodyBytes) };
 }
-
-const wordsOf = ({ buffer, byteOffset, length }: Uint8Array): Uint32Array =>
-  new Uint32Array(buffer, byteOffset, Math.floor(length / wordBytes));

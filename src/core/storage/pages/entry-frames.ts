@@ -20,7 +20,7 @@ export interface EntryFrames {
   readonly pgnos: Uint32Array;
   /** Segment of each page in `pgnos`. The pages of a large transaction may lie in several. See `SegmentId`. */
   readonly segments: Uint32Array;
-  /** Byte position of each page in its segment. */
+  /** Byte position of each page in its segment, below 2^32. See `isDifference`. */
   readonly positions: Float64Array;
   /**
    * File in the data folder by which the entry replaces the whole database; `pgnos` is empty then. Null for other
@@ -28,6 +28,12 @@ export interface EntryFrames {
    */
   readonly image: string | null;
 }
+
+/** Added to the position of a difference. Everything in the log begins at a multiple of 4. */
+export const differenceMark = 1;
+
+/** Returns whether the log has only a difference from the page's version before. */
+export const isDifference = (position: number): boolean => (position & differenceMark) !== 0;
 
 /** A database file that contains all entries up to `index`. Later page versions are in the log. */
 export interface BaseShape {

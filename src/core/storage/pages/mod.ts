@@ -1,5 +1,5 @@
 /** storage/pages: which version of a page a snapshot sees; checksums of pages. */
-export type { BaseShape, EntryFrames } from "./entry-frames.ts";
+export { type BaseShape, differenceMark, type EntryFrames, isDifference } from "./entry-frames.ts";
 export {
   decodePageChunk,
   encodePageChunk,
@@ -10,5 +10,5 @@ export {
   pagesPerChunk,
 } from "./page-chunk.ts";
 export { PageHashes, pageHash } from "./page-hashes.ts";
-export { type DatabaseShape, type IndexedEntries, PageIndex } from "./page-index.ts";
+export { type CheckpointPages, type DatabaseShape, type IndexedEntries, PageIndex } from "./page-index.ts";
 export { absent, PageMap } from "./page-map.ts";

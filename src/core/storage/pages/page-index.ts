@@ -1,5 +1,5 @@
 import { assert, type LogIndex, logIndex, partitionPoint, present, type SegmentId, segmentId } from "../../base/mod.ts";
-import type { BaseShape, EntryFrames } from "./entry-frames.ts";
+import { type BaseShape, type EntryFrames, isDifference } from "./entry-frames.ts";
 import { absent, PageMap } from "./page-map.ts";
 import { none, VersionChains, type VersionColumns } from "./version-chains.ts";
 
@@ -10,7 +10,10 @@ export interface DatabaseShape {
   readonly base: BaseShape;
 }
 
-/** Latest version of each page up to an index, as a checkpoint copies them. Page numbers ascend, without duplicates. */
+/**
+ * Latest version of each page up to an index, as a checkpoint copies them. Page numbers ascend. A page that has to be
+ * restored from differences has one row for each version in its chain (`PageIndex.chainOf`).
+ */
 export interface CheckpointPages {
   readonly pgnos: Uint32Array<ArrayBuffer>;
   readonly segments: Uint32Array<ArrayBuffer>;
@@ -125,6 +128,27 @@ export class PageIndex {
     return this.#versions.index(version) > this.#baseAt(at).index ? version : -1;
   }
 
+  /**
+   * Returns the locations from which a version is restored, the oldest first. All but the first are differences. If the
+   * first is one, too, it refers to the base file.
+   */
+  chainOf(location: number): number[] {
+    const versions = this.#versions;
+    const baseIndex = this.#baseAt(logIndex(versions.index(location))).index;
+    const chain = [location];
+    for (let version = location; isDifference(versions.position(version)); chain.push(version)) {
+      version = versions.older(version);
+      if (version === none || versions.index(version) <= baseIndex) break;
+    }
+    return chain.reverse();
+  }
+
+  /** Returns whether both of the two latest entries have changed the page at this location. */
+  isHot(location: number): boolean {
+    const older = this.#versions.older(location);
+    return older !== none && this.#versions.index(older) === this.#entries.at(-2)?.index;
+  }
+
   /** Returns whether all these pages are the same in two snapshots, of which `to` is not the older one. */
   isSame(pgnos: Iterable<number>, from: LogIndex, to: LogIndex): boolean {
     if (this.lastChangeAt(from) === this.lastChangeAt(to)) return true;
@@ -159,21 +183,16 @@ export class PageIndex {
   /** Returns the pages to copy so that the base file of `upTo` becomes the database at `upTo`. */
   plan(upTo: LogIndex): CheckpointPages {
     const { pageCount } = this.shape(upTo);
-    const pgnos = this.#newestOf.keys();
-    const segments = new Uint32Array(pgnos.length);
-    const positions = new Float64Array(pgnos.length);
-    let count = 0;
-    for (const pgno of pgnos) {
+    const versions = this.#versions;
+    const rows: number[] = [];
+    for (const pgno of this.#newestOf.keys()) {
       const location = pgno <= pageCount ? this.find(pgno, upTo) : -1;
-      if (location === -1) continue;
-      pgnos[count] = pgno;
-      segments[count] = this.#versions.segment(location);
-      positions[count++] = this.#versions.position(location);
+      if (location !== -1) rows.push(...this.chainOf(location));
     }
     return {
-      pgnos: pgnos.slice(0, count),
-      segments: segments.slice(0, count),
-      positions: positions.slice(0, count),
+      pgnos: Uint32Array.from(rows, (row) => versions.pgno(row)),
+      segments: Uint32Array.from(rows, (row) => versions.segment(row)),
+      positions: Float64Array.from(rows, (row) => versions.position(row)),
     };
   }
 

@@ -5,6 +5,7 @@ import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts"
 import type { Storage } from "../../../../src/core/storage/files/storage.ts";
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
 import {
+  filledPage,
   firstTerm,
   folder,
   hasher,
@@ -33,7 +34,7 @@ function filledFolder(): FaultyFiles {
   if (order === null) throw new Error("nothing to do");
   runCheckpoint(files, folder, hasher, order);
   storage.checkpointed(order.index);
-  storage.writerStore.writePage(7, randomPage(dice, pageSize));
+  storage.writerStore.writePage(7, filledPage(dice, pageSize));
   storage.appendPending(firstTerm);
   storage.flush();
   storage.close();
@@ -69,7 +70,7 @@ describe("a damaged page of the database", () => {
     expect(() => storage.writerStore.readPage(556, page)).toThrow(/page 556/);
   });
 
-  test("harms nobody when the log has a newer one", () => {
+  test("harms nobody when the log has a newer one that is whole", () => {
     snapshotAt(readerOf(files, storage), storage.lastIndex).readPage(7, page);
     storage.writerStore.readPage(7, page);
   });

@@ -8,6 +8,7 @@ import { FaultyFiles } from "../../../sim/faulty-files.ts";
 import { databaseChecksum } from "../pages/database-checksum.ts";
 import {
   differenceAtEnd,
+  filledPage,
   firstTerm,
   folder,
   hasher,
@@ -19,6 +20,8 @@ import {
   type Version,
 } from "./storage-fixture.ts";
 
+/** Seed for pages that are stored and sent whole. */
+const filledSeed = 99;
 const pageSize = 4096;
 const segmentBytes = 32_768;
 const all = logIndex(Number.MAX_SAFE_INTEGER);
@@ -56,7 +59,7 @@ function write(storage: Storage, transactions: readonly (readonly number[])[], s
   }
   for (const pgnos of transactions) {
     for (const pgno of pgnos) {
-      const page = randomPage(dice, pageSize);
+      const page = (seed === filledSeed ? filledPage : randomPage)(dice, pageSize);
       pages[pgno - 1] = page;
       storage.writerStore.writePage(pgno, page);
     }
@@ -174,7 +177,8 @@ test("what is kept of a big group ends at an entry, and the sizes go on", () => 
     bodyChecksum: 0n,
   };
   for (let index = 5; index <= 9; index++) {
-    collector.add({ ...header, index } as Parameters<EntryCollector["add"]>[0], new Uint8Array(index === 7 ? 128 : 64));
+    const size = index === 7 ? 128 : 64;
+    collector.add({ ...header, index } as Parameters<EntryCollector["add"]>[0], new Uint8Array(size), size);
   }
   const batch = collector.take();
   expect([batch?.first, batch?.lastTerm, [...(batch?.sizes ?? [])], batch?.bytes.length]).toEqual([
@@ -251,7 +255,7 @@ test("a follower whose database differs stops, and says both checksums", () => {
   const other = nodeOf(2);
   write(leader.storage, [[1, 2]], 1);
   write(other.storage, [[1, 2]], 2);
-  write(leader.storage, [[2]], 3);
+  write(leader.storage, [[2]], filledSeed);
   const batch = leader.storage.readEntries(logIndex(2), all, 1_000_000);
   if (batch === "compacted") throw new Error("compacted");
   const expected = leader.storage.checksum.toString(16);

@@ -36,11 +36,11 @@ function sectionsOf(storage: Storage): readonly Uint8Array[] {
   const sections: Uint8Array[] = [];
   let parts: Uint8Array[] = [];
   let position = 0;
-  for (const bytes of batch.sizes) {
+  for (const bytes of batch.carriedSizes) {
     const entry = verifyWireEntry(batch.bytes, position, hasher, (pgno, page) => pageHash(hasher, pgno, page));
     if (!("header" in entry)) throw new Error(entry.reason);
     if ("pages" in entry) parts.push(entry.pages.rows);
-    if (entry.kind === EntryKind.pages) {
+    if (entry.kind === EntryKind.pages || entry.kind === EntryKind.changes) {
       sections.push(joinBytes(parts));
       parts = [];
     }

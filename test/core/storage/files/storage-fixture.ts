@@ -73,6 +73,11 @@ export function fillSpares(files: FaultyFiles, storage: Storage, wanted: { path:
   }
 }
 
+/** Returns a page that has no word in common with others, so the log keeps it whole. */
+export const filledPage = (dice: Prng, pageSize: number): Uint8Array<ArrayBuffer> =>
+  new Uint8Array(new Uint32Array(pageSize / 4).fill(dice.word()).buffer);
+
+/** Returns a page with few words, so the log may keep it as a difference from another such page. */
 export function randomPage(dice: Prng, pageSize: number): Uint8Array<ArrayBuffer> {
   const page = new Uint8Array(pageSize);
   const words = new Uint32Array(page.buffer);

@@ -4,6 +4,7 @@ import type { Storage } from "../../../../src/core/storage/files/storage.ts";
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
 import {
   emptyVersion,
+  filledPage,
   firstTerm,
   folder,
   hasher,
@@ -50,7 +51,7 @@ export function recordRun(): Recording {
   const transaction = (...pgnos: readonly number[]): void => {
     pages = pages.slice();
     for (const pgno of pgnos) {
-      const page = randomPage(dice, pageSize);
+      const page = (pgno % 3 === 0 ? randomPage : filledPage)(dice, pageSize);
       pages[pgno - 1] = page;
       storage.writerStore.writePage(pgno, page);
     }

@@ -5,6 +5,7 @@ import { settingsOf } from "../../../../src/core/storage/log/mod.ts";
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
 import {
   differenceAtEnd,
+  filledPage,
   firstTerm,
   folder,
   mustDo,
@@ -122,7 +123,7 @@ test("segments keep to ids that were never used", () => {
   storage.saveHardState(firstTerm, null);
   const fill = (): void => {
     for (let entry = 0; entry < 8; entry++) {
-      storage.writerStore.writePage(1, randomPage(dice, 4096));
+      storage.writerStore.writePage(1, filledPage(dice, 4096));
       mustDo(storage.appendPending(firstTerm));
       storage.flush();
     }

@@ -52,7 +52,7 @@ describe("changes of rows in an entry", () => {
           encodePagesHead(body, head, { pgnos, hashes, from: 0, count: pages.length }, bytes, rows.length).set(rows);
           expect([body[0], body[28], body.length - headBytes]).toEqual([2, rows.length, pages.length * pageSize]);
           const decoded = decodePagesHead(body.subarray(0, headBytes));
-          expect(decoded).toEqual({ ok: true, value: { ...head, pgnos, hashes, answers: bytes, rows } });
+          expect(decoded).toEqual({ ok: true, value: { ...head, pgnos, hashes, answers: bytes, rows, places: null } });
           expect(pgnosOf(body)).toEqual(pgnos);
           expect(decoded.ok && bodyBytesOf(decoded.value)).toBe(body.length);
           body[0] = 3;
@@ -75,7 +75,7 @@ describe("what an entry keeps of keyed requests", () => {
         expect(decoded).toEqual({
           ok: true,
           value: {
-            ...{ pageSize, pageCount: 77, checksum: 5n, leaderTimeMs: 2 ** 41, partCount: 4 },
+            ...{ pageSize, pageCount: 77, checksum: 5n, leaderTimeMs: 2 ** 41, partCount: 4, places: null },
             pgnos: Uint32Array.from(pages, (_, at) => at + 3),
             hashes: BigUint64Array.from(pages),
             answers: bytes,

@@ -1,7 +1,13 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
-import { type BaseShape, type EntryFrames, PageIndex } from "../../../../src/core/storage/pages/mod.ts";
+import {
+  type BaseShape,
+  differenceMark,
+  type EntryFrames,
+  isDifference,
+  PageIndex,
+} from "../../../../src/core/storage/pages/mod.ts";
 
 const pageSize = 512;
 const base: BaseShape = { index: logIndex(3), file: "db.sqlite", pageSize, pageCount: 4 };
@@ -17,7 +23,10 @@ function noteOf(index: number, pgnos: readonly number[], pageCount: number, imag
     leaderTimeMs: 0,
     pgnos: Uint32Array.from(pgnos),
     segments: new Uint32Array(pgnos.length).fill((index % 5) + 1),
-    positions: Float64Array.from(pgnos, (pgno) => index * 1000 + pgno),
+    positions: Float64Array.from(
+      pgnos,
+      (pgno) => index * 1000 + pgno * 4 + ((index + pgno) % 3 === 0 ? 0 : differenceMark),
+    ),
     image,
   };
 }
@@ -35,6 +44,13 @@ class PlainIndex {
       if (place >= 0) return entryFrames.positions[place] ?? -1;
     }
     return -1;
+  }
+
+  /** Returns the positions from which the page is restored, the oldest first. */
+  chain(pgno: number, at: number): number[] {
+    const position = this.find(pgno, at);
+    if (position === -1) return [];
+    return isDifference(position) ? [...this.chain(pgno, Math.floor(position / 1000) - 1), position] : [position];
   }
 
   pageCount(at: number): number {
@@ -66,11 +82,11 @@ function compare(index: PageIndex, plain: PlainIndex): void {
       expect(position, `page ${pgno} at ${at}`).toBe(plain.find(pgno, at));
       if (location === -1) continue;
       expect(index.segmentOf(location)).toBe((Math.floor(position / 1000) % 5) + 1);
-      if (pgno <= shape.pageCount) planned.push(position);
+      if (pgno <= shape.pageCount) planned.push(...plain.chain(pgno, at));
     }
     const plan = index.plan(logIndex(at));
     expect(Array.from(plan.positions)).toEqual(planned);
-    expect(Array.from(plan.pgnos)).toEqual(planned.map((position) => position % 1000));
+    expect(Array.from(plan.pgnos)).toEqual(planned.map((position) => (position % 1000) >> 2));
   }
 }
 
@@ -111,7 +127,7 @@ test("a snapshot far in the past finds its version of a busy page without walkin
   for (let i = 0; i < entries; i++) index.add(noteOf(4 + i, [7], 9));
   let found = 0;
   for (let i = 0; i < entries; i += 7)
-    if (index.positionOf(index.find(7, logIndex(4 + i))) === (4 + i) * 1000 + 7) found++;
+    if (index.positionOf(index.find(7, logIndex(4 + i))) >> 2 === (4 + i) * 250 + 7) found++;
   expect(found).toBe(Math.ceil(entries / 7));
   expect(index.find(7, logIndex(3))).toBe(-1);
 });

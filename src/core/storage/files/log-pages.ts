@@ -1,0 +1,97 @@
+import { assert, type Hasher, type SegmentId } from "../../base/mod.ts";
+import { FileError, type FileHandle, type Files } from "../../ports/mod.ts";
+import { applyRecord, recordBytesMax, repairAdvice, wordsOf } from "../log/mod.ts";
+import { differenceMark, isDifference, pageHash } from "../pages/mod.ts";
+import { segmentPath } from "./paths.ts";
+
+/** Place of a page's version in the log. */
+export interface VersionPlace {
+  readonly segment: SegmentId;
+  readonly position: number;
+}
+
+/** The log's end in memory, which the file may lack. See `LogWriter.readBuffered`. */
+export interface LogBuffer {
+  readBuffered(segment: SegmentId, position: number, into: Uint8Array): number;
+}
+
+/** Reads pages from the log's segments, which are opened when first used. Throws FileError. */
+export class LogPages {
+  readonly #files: Files;
+  readonly #folder: string;
+  readonly #hasher: Hasher;
+  readonly #open = new Map<number, FileHandle>();
+  /** Buffers that are aligned to words. */
+  #page = new Uint8Array(0);
+  #pageWords = wordsOf(this.#page);
+  #record = new Uint8Array(0);
+  #recordWords = wordsOf(this.#record);
+
+  constructor(files: Files, folder: string, hasher: Hasher) {
+    this.#files = files;
+    this.#folder = folder;
+    this.#hasher = hasher;
+  }
+
+  /** Reads consecutive whole pages. */
+  read(segment: SegmentId, position: number, into: Uint8Array, buffer: LogBuffer | null = null): void {
+    const read = this.#readAt(segment, position, into, buffer);
+    assert(read === into.length, "a segment of the log holds every page it is said to hold");
+  }
+
+  /**
+   * Restores a page from its chain (`PageIndex.chainOf`). A checkpoint may have changed any of its bytes in the base
+   * file, but only bytes that the chain replaces. So the result is verified, and not the base.
+   */
+  restore(
+    pgno: number,
+    chain: readonly VersionPlace[],
+    base: Pick<FileHandle, "readAt">,
+    into: Uint8Array,
+    buffer: LogBuffer | null = null,
+  ): void {
+    if (this.#page.length !== into.length) this.#resize(into.length);
+    const page = this.#page;
+    if (isDifference(chain[0]?.position ?? 0)) base.readAt(page, (pgno - 1) * page.length);
+    let hash: bigint | null = null;
+    for (const { segment, position } of chain) {
+      if (isDifference(position)) {
+        this.#readAt(segment, position - differenceMark, this.#record, buffer);
+        hash = applyRecord(this.#recordWords, this.#pageWords);
+      } else this.read(segment, position, page, buffer);
+    }
+    if (pageHash(this.#hasher, pgno, page) !== hash)
+      throw new FileError(
+        "EIO",
+        `page ${pgno} of the database or the log is not what was written there. ${repairAdvice}`,
+      );
+    into.set(page);
+  }
+
+  /** Closes all segments but those in `kept`. */
+  close(kept?: ReadonlySet<number>): void {
+    for (const [id, handle] of this.#open) {
+      if (kept?.has(id) === true) continue;
+      handle.close();
+      this.#open.delete(id);
+    }
+  }
+
+  #resize(pageSize: number): void {
+    this.#page = new Uint8Array(pageSize);
+    this.#pageWords = wordsOf(this.#page);
+    this.#record = new Uint8Array(recordBytesMax(pageSize));
+    this.#recordWords = wordsOf(this.#record);
+  }
+
+  #readAt(segment: SegmentId, position: number, into: Uint8Array, buffer: LogBuffer | null): number {
+    const buffered = buffer?.readBuffered(segment, position, into) ?? 0;
+    if (buffered > 0) return buffered;
+    let handle = this.#open.get(segment);
+    if (handle === undefined) {
+      handle = this.#files.open(segmentPath(this.#folder, segment), "read");
+      this.#open.set(segment, handle);
+    }
+    return handle.readAt(into, position);
+  }
+}
