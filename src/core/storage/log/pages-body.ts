@@ -125,6 +125,7 @@ export function hashWordsOf(body: Uint8Array): Uint32Array {
 export const hasDifferences = (body: Uint8Array): boolean =>
   body.length >= at.answers && body[at.version] === versionWithDifferences && body[at.version + 1] === 0;
 
+/** Gives a body the version with differences. */
 export function markDifferences(body: Uint8Array): void {
   body[at.version] = versionWithDifferences;
 }
