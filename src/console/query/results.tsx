@@ -59,7 +59,7 @@ function Running({ startMs }: { readonly startMs: number }): VNode {
 }
 
 async function share(statements: readonly Statement[]): Promise<void> {
-  const link = `${apiUrl.peek()}console/${linkTo(scriptOf(statements))}`;
+  const link = `${apiUrl.peek()}console/${location.search}${linkTo(scriptOf(statements))}`;
   // A page without HTTPS has no clipboard, except on localhost.
   const isCopied = await navigator.clipboard?.writeText(link).then(
     () => true,

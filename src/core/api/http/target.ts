@@ -41,7 +41,7 @@ class TargetCache {
 }
 
 /** A URL with the name of a database: all before the name, and the name. */
-const namedUrl = /^([^?#]*\?(?:[^#]*?&)??db=)([a-z0-9_-]{1,64})(?=&|$)/;
+const namedUrl = /^([^?#]*(?:\?(?:[^#]*?&)??db=|\/dev\/))([a-z0-9_-]{1,64})(?=[&/]|$)/;
 /** Stands for any name in the cache. */
 const anyName = "-";
 
@@ -63,14 +63,15 @@ export class Targets {
   }
 
   #readNew(url: string): Target {
-    const [start, head, name] = (url.includes("db=") ? namedUrl.exec(url) : null) ?? [];
-    if (start === undefined || head === undefined || name === undefined)
-      return (url.includes("/dev/") ? this.#named : this.#plain).keep(url, this.#parse(url));
+    const [start, head, name] = (url.includes("db=") || url.includes("/dev/") ? namedUrl.exec(url) : null) ?? [];
+    if (start === undefined || head === undefined || name === undefined) return this.#plain.keep(url, this.#parse(url));
     const anyUrl = head + anyName + url.slice(start.length);
     const any = this.#plain.get(anyUrl) ?? this.#plain.keep(anyUrl, this.#parse(anyUrl));
     if (!any.parameters.ok || any.parameters.value.database !== anyName) return this.#parse(url);
-    const rawQuery = url.slice(url.indexOf("?") + 1).split("#", 1)[0] ?? "";
-    return this.#named.keep(url, { ...any, rawQuery, parameters: done(inDatabase(any.parameters.value, name, false)) });
+    const own = head.endsWith("/")
+      ? { path: any.path.replace(`/dev/${anyName}/`, `/dev/${name}/`) }
+      : { rawQuery: url.slice(url.indexOf("?") + 1).split("#", 1)[0] ?? "" };
+    return this.#named.keep(url, { ...any, ...own, parameters: done(inDatabase(any.parameters.value, name, false)) });
   }
 
   #parse(url: string): Target {

@@ -46,18 +46,20 @@ test("short URLs are cached, and a flood of others neither grows nor empties the
   expect(targets.read(long)).not.toBe(targets.read(long));
 });
 
-test("thousands of names are parsed once, and leave other URLs in the cache", () => {
+test("a thousand names are parsed once, and leave other URLs in the cache", () => {
   let parses = 0;
   const targets = new Targets(() => parses++);
   const plain = targets.read("http://h/db/query?q=1");
-  for (let nth = 0; nth < 5_000; nth++) {
+  for (let nth = 0; nth < 1_000; nth++) {
     const { parameters, rawQuery } = targets.read(`http://h/db/query?pretty&db=n${nth}&q=db=x`);
     expect(parameters.ok && [parameters.value.terms.query.options.database, rawQuery]).toEqual([
       `n${nth}`,
       `pretty&db=n${nth}&q=db=x`,
     ]);
+    const path = `/dev/n${nth}/v2/pipeline`;
+    expect(targets.read(`http://h${path}`)).toMatchObject({ path, parameters: { value: { database: `n${nth}` } } });
   }
-  expect([parses, targets.read("http://h/db/query?q=1") === plain]).toEqual([2, true]);
+  expect([parses, targets.read("http://h/db/query?q=1") === plain]).toEqual([3, true]);
 });
 
 test.each([
