@@ -95,8 +95,8 @@ const table: Readonly<Record<string, Room>> = {
       "storage/rows",
       "storage/files",
       "storage/work",
+      "storage/pages",
     ],
-    types: ["storage/pages"],
   },
   "storage/reader": {
     rooms: [
@@ -116,6 +116,7 @@ const table: Readonly<Record<string, Room>> = {
   },
   "storage/background": {
     rooms: [
+      "storage/databases",
       "base",
       "ports",
       "sql/sqlite",

@@ -3,10 +3,12 @@ import { done, failed, type Outcome } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, readNamedFile } from "../config/mod.ts";
 import type { Metrics } from "../metrics/mod.ts";
-import type { FileHandle, Logger, RuntimePorts } from "../ports/mod.ts";
+import { delay, type FileHandle, type Logger, type RuntimePorts, type Timers } from "../ports/mod.ts";
 import { type LocalOperations, refusalReply, type UploadEnd } from "../requests/local/mod.ts";
 import { openNameless } from "../storage/work/mod.ts";
 import { storeSources } from "./store-sources.ts";
+
+const retryMs = 5_000;
 
 type RestoreConfig = Pick<Config, "autoRestoreFile" | "restoreFrom" | "dataFolder">;
 
@@ -75,7 +77,7 @@ export class AutoRestore {
     const { Restore } = await import("../backup/scheduled/mod.ts");
     const { clock, timers } = this.#ports;
     const ports = { clock, timers, log: this.#log, metrics: this.#metrics, signal };
-    this.#restore = new Restore(this.#source, restoredNode(host, local, signal), ports);
+    this.#restore = new Restore(this.#source, restoredNode(host, local, ports), ports);
     const prepared = await this.#restore.prepare();
     if (!this.#restore.hasFile) this.#source = null;
     return prepared;
@@ -89,7 +91,20 @@ export class AutoRestore {
   }
 }
 
-function restoredNode(host: NodeHost, local: LocalOperations, signal: AbortSignal): RestoredNode {
+function restoredNode(
+  host: NodeHost,
+  local: LocalOperations,
+  { timers, log, signal }: { readonly timers: Timers; readonly log: Logger; readonly signal: AbortSignal },
+): RestoredNode {
+  /** A member may be away for a moment. The cluster must not begin empty for that. */
+  const allowDatabases = async (): Promise<void> => {
+    while (!signal.aborted && host.cluster.role === "leader") {
+      const refusal = await local.databases?.use();
+      if (refusal?.type !== "text") return;
+      log.log("store", `the restore waits: ${refusal.message}`);
+      await delay(timers, retryMs, signal);
+    }
+  };
   const caller = { isClosed: () => signal.aborted, remoteAddress: "this node" };
   return {
     isEmpty: () => host.store.history.isEmpty,
@@ -98,7 +113,11 @@ function restoredNode(host: NodeHost, local: LocalOperations, signal: AbortSigna
     async check(body) {
       const checked = await local.check(body, caller);
       if (checked.type !== "held") return failed(faultOf(checked) ?? "");
-      const file: CheckedFile = { load: async () => faultOf(await checked.install()), drop: () => checked.drop() };
+      const load = async (): Promise<string | null> => {
+        if (checked.hasDatabases) await allowDatabases();
+        return faultOf(await local.install(checked));
+      };
+      const file: CheckedFile = { load, drop: () => checked.drop() };
       return done(file);
     },
   };
@@ -111,6 +130,8 @@ function faultOf(end: UploadEnd): string | null {
       return null;
     case "refused":
       return end.reason === "no-leader" ? "this node is no longer the leader" : refusalReply(end.reason).message;
+    case "text":
+      return end.message;
     case "unsound":
     case "failed":
       return end.reason;

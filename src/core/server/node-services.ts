@@ -95,6 +95,7 @@ export class NodeServices {
     this.statementForwarder = new StatementForwarder(leader, this.local, idempotentWrites, ports);
     this.settings = new SharedSettings(this, { clock, timers, log, closing }, options.sizes);
     this.databases = new NamedDatabases(this, options.service, { clock, timers });
+    this.local.databases = { use: () => this.settings.useDatabases(), sweep: () => this.databases.sweep() };
     this.renewMs = options.sizes.captureIdleMsMax / renewalsMin;
     this.webhookIdleMsMax = options.sizes.webhookIdleMsMax;
     const isOnLoopback = isLoopback(config.httpAddress);

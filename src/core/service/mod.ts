@@ -28,6 +28,7 @@ export type {
   EventsReply,
   ForwardCall,
   LeaderReply,
+  LoadCall,
   LoadFileReply,
   NodeReport,
   NodesCall,

@@ -22,7 +22,7 @@ export interface Service {
   /** Resolves when the first bytes of a backup are ready. Cancelling the stream stops the backup. */
   backup(call: BackupCall, caller: Caller): Promise<BackupReply>;
   /** Replaces the database through the log. The body begins with `SQLite format`, and errors if the client disconnects. */
-  loadFile(call: ForwardCall, body: ReadableStream<Uint8Array>, caller: Caller): Promise<LoadFileReply>;
+  loadFile(call: LoadCall, body: ReadableStream<Uint8Array>, caller: Caller): Promise<LoadFileReply>;
   /** Replaces the database of a cluster of one node (`/boot`). The body is as for `loadFile`. */
   boot(body: ReadableStream<Uint8Array>, caller: Caller): Promise<BootReply>;
   remove(call: RemoveCall, caller: Caller): Promise<ActionReply>;
@@ -139,7 +139,7 @@ export interface ChangesCall extends EventsCall, DatabaseChoice {
 export type BackupFormat = "binary" | "delete" | "sql";
 
 /** Request to `/db/backup` (http-api §13.1). */
-export interface BackupCall extends ForwardCall {
+export interface BackupCall extends ForwardCall, DatabaseChoice {
   readonly format: BackupFormat;
   readonly vacuum: boolean;
   /** Tables of an SQL dump. Empty: all. */
@@ -147,6 +147,9 @@ export interface BackupCall extends ForwardCall {
   /** Returns this node's own database, even if it is not the leader. */
   readonly noleader: boolean;
 }
+
+/** Request to `/db/load` with a database file. */
+export type LoadCall = ForwardCall & DatabaseChoice;
 
 /** Request to `/remove` (http-api §14.6). */
 export interface RemoveCall extends ForwardCall {

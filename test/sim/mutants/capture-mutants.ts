@@ -15,7 +15,7 @@ export const captureMutants: readonly Mutant[] = [
     name: "rollback-to-keeps-changes",
     about: "changes that SQLite has undone stay in the entry",
     file: "src/core/storage/files/pending-rows.ts",
-    from: "this.#cut(this.#savepoints[number] ?? this.#committed);",
+    from: "this.#cut(this.#marksOf(source).savepoints[number] ?? this.#nested.committed);",
     to: "",
     where: alone,
     seedsMax: 40,

@@ -1,12 +1,13 @@
 import { type LogIndex, logIndex } from "../../base/mod.ts";
 import { interleave } from "../../base/streams/mod.ts";
+import { choiceOf } from "../../sql/results/mod.ts";
 import { type ApiHandler, commaList, send, textError } from "../http/mod.ts";
 import { eventTermsOf, sendEvents } from "./event-response.ts";
 import { watchQueries } from "./watch.ts";
 
 /** `/db/changes`: every committed change of a row, in order. With `q` also live queries, since browsers have few connections. */
 export const changes: ApiHandler = async (c) => {
-  const { service, caller, target } = c.var;
+  const { service, caller, target, parameters } = c.var;
   const search = new URLSearchParams(target.rawQuery ?? "");
   const since = indexOf(search.get("since"));
   if (since === "invalid") return send(c, textError(400, "since is not the index of a log entry"));
@@ -15,6 +16,7 @@ export const changes: ApiHandler = async (c) => {
   const reply = await service.changes(
     {
       ...terms,
+      ...choiceOf(parameters.terms.query.options),
       since,
       tables: tables.length === 0 ? null : tables,
       rowIdsOnly: search.has("row_ids_only"),

@@ -1,3 +1,4 @@
+import { choiceOf } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
@@ -56,7 +57,8 @@ async function loadFile(c: ApiContext, body: ReadableStream<Uint8Array>): Promis
   const { service, config, parameters, caller } = c.var;
   const { timeoutMs, redirect, timings, pretty } = parameters;
   const startedMs = config.clock.monotonicMs();
-  const reply = await service.loadFile({ timeoutMs, redirect }, body, caller);
+  const choice = choiceOf(parameters.terms.load.options);
+  const reply = await service.loadFile({ ...choice, timeoutMs, redirect }, body, caller);
   switch (reply.type) {
     case "done": {
       const elapsedMs = timings ? config.clock.monotonicMs() - startedMs : null;

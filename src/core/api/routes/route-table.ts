@@ -61,7 +61,7 @@ export const routeTable = ({ logins }: Api): RouteTable => ({
   "/db/import": { POST: { type: json, permissions: ["execute"], isInDatabase, handler: importFile } },
   "/db/tables": { GET: { type: json, permissions: ["query"], isInDatabase, handler: tables } },
   "/db/watch": { GET: { permissions: ["query"], isInDatabase, handler: watch } },
-  "/db/changes": { GET: { permissions: ["query"], handler: changes } },
+  "/db/changes": { GET: { permissions: ["query"], isInDatabase, handler: changes } },
 
   // Statements of libSQL's clients
   "/v1/execute": { POST: { type: json, ...single } },
@@ -91,8 +91,8 @@ export const routeTable = ({ logins }: Api): RouteTable => ({
   },
 
   // The database as a whole
-  "/db/backup": { GET: { counter: "backups", permissions: ["backup"], handler: backup } },
-  "/db/load": { POST: { counter: "loads", permissions: ["load"], handler: load } },
+  "/db/backup": { GET: { counter: "backups", permissions: ["backup"], isInDatabase, handler: backup } },
+  "/db/load": { POST: { counter: "loads", permissions: ["load"], isInDatabase, handler: load } },
   "/boot": { POST: { counter: "boot", permissions: ["load"], handler: boot } },
   "/snapshot": { POST: { counter: "user_snapshots", permissions: ["snapshot"], handler: snapshot } },
   "/reap": { POST: { counter: "user_reaps", permissions: ["snapshot"], handler: reap } },

@@ -1,9 +1,10 @@
 import { parseRestoreTarget, type RestoreTarget } from "../../backup/log/mod.ts";
-import { done, failed, type Outcome } from "../../base/mod.ts";
+import { databaseNameFault, done, failed, type Outcome } from "../../base/mod.ts";
 import { bool, type ParsedFlags, string } from "../../config/mod.ts";
 
 /** Flags of `quolite restore`. Those that `litestream restore` has, too, are named alike. */
 export const restoreOptions = {
+  d: string("", "NAME", "Restore only this named database, as an ordinary SQLite file."),
   force: bool(false, "Replace FILE if it exists."),
   list: bool(false, "Only list the states that can be restored."),
   o: string("", "FILE", "File to write."),
@@ -18,18 +19,23 @@ export interface RestoreOrder {
   /** Path of the new file. Null: only list the states. */
   readonly output: string | null;
   readonly replaces: boolean;
+  /** Absent: the whole file, with all named databases. */
+  readonly database?: string;
 }
 
 /** Checks the flags against each other. */
 export function restoreOrder({ values, rest }: ParsedFlags<typeof restoreOptions>): Outcome<RestoreOrder> {
   const [url, ...excess] = rest;
-  const { force: replaces, list, o, timestamp, txid } = values;
+  const { d, force: replaces, list, o, timestamp, txid } = values;
   if (url === undefined)
     return failed("the replica's URL is missing: s3://BUCKET/PREFIX, gs://…, sftp://… or file:///DIR");
   if (excess.length > 0) return failed(`the URL comes last, after all flags; there is more: ${excess.join(" ")}`);
   if (timestamp !== "" && txid !== "") return failed("-timestamp and -txid can't be used together");
   if (list && o !== "") return failed("-list writes no file, so it can't be used with -o");
   if (!list && o === "") return failed("-o FILE is missing");
+  if (list && d !== "") return failed("-list shows the states of all databases, so it can't be used with -d");
+  const nameFault = d === "" ? null : databaseNameFault(d);
+  if (nameFault !== null) return failed(nameFault);
   const text = timestamp || txid;
   const target = text === "" ? done({ type: "newest" } as const) : parseRestoreTarget(text);
   if (!target.ok) return target;
@@ -38,5 +44,5 @@ export function restoreOrder({ values, rest }: ParsedFlags<typeof restoreOptions
     return failed(
       `"${text}" is a ${target.value.type === "time" ? "time" : "TXID"}: use ${type === "txid" ? "-timestamp" : "-txid"}`,
     );
-  return done({ url, target: target.value, output: list ? null : o, replaces });
+  return done({ url, target: target.value, output: list ? null : o, replaces, ...(d === "" ? {} : { database: d }) });
 }

@@ -4,7 +4,7 @@ import { createHasher, done, failed, friendlySize, messageOf, type Outcome } fro
 import { flagsText, parseFlags } from "../../config/mod.ts";
 import { blockingFiles, type RuntimePorts } from "../../ports/mod.ts";
 import { storeSources } from "../../server/mod.ts";
-import { verifyFile } from "../../storage/background/mod.ts";
+import { extractDatabase, type VerifiedFile, verifyFile } from "../../storage/background/mod.ts";
 import { txidText } from "../../storage/ltx/mod.ts";
 import { missingFolder, OutputFile, takenBy } from "./output-file.ts";
 import { type RestoreOrder, restoreOptions, restoreOrder } from "./restore-options.ts";
@@ -38,7 +38,7 @@ export async function runRestore(ports: RuntimePorts, args: readonly string[]): 
 /** Returns the text for the output. Rejects if the store or the disk fails. */
 async function carryOut(
   ports: RuntimePorts,
-  { url, target, output, replaces }: RestoreOrder,
+  { url, target, output, replaces, database }: RestoreOrder,
 ): Promise<Outcome<string>> {
   const { process: system, timers } = ports;
   const place = openStoreUrl(url, storeSources(ports, blockingFiles(ports.files)));
@@ -51,11 +51,15 @@ async function carryOut(
   const fault = missingFolder(ports.files, path) ?? (replaces ? null : takenBy(ports.files, path));
   if (fault !== null) return failed(fault);
   const file = new OutputFile(ports.files, path, replaces, system.pid);
+  // It never gets its name.
+  const whole =
+    database === undefined ? null : { database, file: new OutputFile(ports.files, `${path}.all`, false, system.pid) };
   try {
-    const restored = await restoreInto(file, reader, target, ports);
+    const restored = await restoreInto(file, whole, reader, target, ports);
     return restored.ok ? restored : failed(`${place.value.name}: ${restored.error}`);
   } finally {
     file.close();
+    whole?.file.close();
   }
 }
 
@@ -66,8 +70,10 @@ async function listStates(reader: ReplicaReader, name: string): Promise<Outcome<
   return done(`TXID              TIME\n${lines.join("")}`);
 }
 
+/** With `whole`, the replica goes to that file, and only its named database to the output. */
 async function restoreInto(
   output: OutputFile,
+  whole: { readonly database: string; readonly file: OutputFile } | null,
   reader: ReplicaReader,
   target: RestoreTarget,
   { process: system, clock, entropy }: RuntimePorts,
@@ -75,18 +81,22 @@ async function restoreInto(
   const isTerminal = system.hasErrorTerminal();
   const say = (text: string): void => system.writeError(isTerminal ? `${eraseLine}${text}` : `${text}\n`);
   const progress = new RestoreProgress(clock, isTerminal ? terminalIntervalMs : lineIntervalMs, say);
-  const { handle } = output;
+  const { handle } = whole?.file ?? output;
   const restored = await reader.restore(target, handle, progress);
-  if (restored.ok) say("checking the database");
-  const checked = restored.ok
-    ? await verifyFile({ file: handle, ...restored.value }, await system.loadWasm(), { clock, entropy })
-    : restored;
+  const wasm = await system.loadWasm();
+  let written: Outcome<VerifiedFile> = restored.ok ? done({ file: handle, ...restored.value }) : restored;
+  if (written.ok && whole !== null)
+    written = await extractDatabase(written.value, whole.database, output.handle, wasm, { clock, entropy });
+  if (written.ok) say("checking the database");
+  const checked = written.ok ? await verifyFile(written.value, wasm, { clock, entropy }) : written;
   if (isTerminal) system.writeError(eraseLine);
   if (!restored.ok) return restored;
+  if (!written.ok) return written;
   if (!checked.ok) return failed(`the database is damaged: ${checked.error}`);
   const finished = output.finish();
   if (!finished.ok) return finished;
-  const { last, timeMs, pageSize, pageCount } = restored.value;
+  const { last, timeMs } = restored.value;
+  const { pageSize, pageCount } = written.value;
   const state = `state ${txidText(last)} of ${new Date(timeMs).toISOString()}`;
   return done(`restored ${output.path}: ${state}, ${friendlySize(pageSize * pageCount)}\n`);
 }

@@ -44,11 +44,22 @@ function statementsCodec(formats: readonly [BodyFormat, ...BodyFormat[]]): Codec
   };
 }
 
-function readChoice(reader: HeadReader): DatabaseChoice {
+function readDatabase(reader: HeadReader): string {
   const database = reader.text();
   if (databaseNameFault(database) !== null) reader.reject("no database's name");
-  return { database, isConfined: reader.flag() };
+  return database;
 }
+
+const readChoice = (reader: HeadReader): DatabaseChoice => ({
+  database: readDatabase(reader),
+  isConfined: reader.flag(),
+});
+
+/** A last field that only calls for a named database have. Older nodes refuse it. */
+const nameCodec = {
+  write: ({ database }: CallArguments["load"]) => (database === undefined ? [] : [database]),
+  read: (reader: HeadReader): CallArguments["load"] => (reader.isAtEnd ? {} : { database: readDatabase(reader) }),
+};
 
 const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
   "node-meta": nothing,
@@ -81,15 +92,16 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
   pipeline: statementsCodec(["pipeline", "cursor", "single", "transaction"]),
   databases: statementsCodec(["json", "text", "batch", "pipeline", "cursor", "single", "transaction", "databases"]),
   backup: {
-    write: ({ format, vacuum, tables, noleader }) => [format, vacuum, tables, noleader],
+    write: (args) => [args.format, args.vacuum, args.tables, args.noleader, ...nameCodec.write(args)],
     read: (reader) => ({
       format: reader.oneOf(["binary", "delete", "sql"]),
       vacuum: reader.flag(),
       tables: reader.list(() => reader.text()),
       noleader: reader.flag(),
+      ...nameCodec.read(reader),
     }),
   },
-  load: nothing,
+  load: nameCodec,
   remove: { write: ({ id }) => [id], read: (reader) => ({ id: reader.text() }) },
   stepdown: {
     write: ({ target, wait }) => [target, wait],

@@ -130,9 +130,10 @@ export interface CallArguments {
     readonly vacuum: boolean;
     readonly tables: readonly string[];
     readonly noleader: boolean;
+    readonly database?: string;
   };
   /** The body is the database file. */
-  readonly load: Nothing;
+  readonly load: { readonly database?: string };
   readonly remove: { readonly id: string };
   readonly stepdown: { readonly target: string | null; readonly wait: boolean };
   readonly join: Member;

@@ -1,5 +1,13 @@
 /** Codes of refusals and unknown outcomes that the other node acts upon. */
-export const reasonCodes = ["has-cluster", "other-cluster", "forgotten", "leadership-lost", "unsound-file"] as const;
+export const reasonCodes = [
+  "has-cluster",
+  "other-cluster",
+  "forgotten",
+  "leadership-lost",
+  "unsound-file",
+  "no-database",
+  "conflict",
+] as const;
 export type ReasonCode = (typeof reasonCodes)[number];
 
 /**
@@ -12,4 +20,6 @@ export const reasonTexts: Readonly<Record<ReasonCode, string>> = {
   forgotten: "nobody remembers so far back",
   "leadership-lost": "leadership lost while committing log",
   "unsound-file": "not a sound database",
+  "no-database": "no such database",
+  conflict: "conflicts with the databases",
 };

@@ -8,6 +8,7 @@ import type {
   BackupReply,
   Caller,
   ForwardCall,
+  LoadCall,
   LoadFileReply,
   Refusal,
   RemoveCall,
@@ -38,6 +39,8 @@ import {
 import type { Attempt, LeaderOperation } from "./leader-retry.ts";
 import { notLeader, refusedAttempt } from "./leader-retry.ts";
 
+const nameOf = ({ database }: LoadCall) => (database === undefined ? {} : { database });
+
 /** Runs backups, loads and changes of the cluster on the leader, which may be this node (http-api §11). */
 export class Forwarder {
   readonly #client: LeaderClient;
@@ -52,7 +55,7 @@ export class Forwarder {
 
   backup(call: BackupCall, caller: Caller): Promise<BackupReply> {
     const { format, vacuum, tables } = call;
-    const args = { format, vacuum, tables, noleader: false };
+    const args = { format, vacuum, tables, noleader: false, ...nameOf(call) };
     const there = this.#there(
       { name: "backup", args, authorization: caller.authorization },
       backupMapping,
@@ -62,17 +65,17 @@ export class Forwarder {
     return this.#client.run({ here, there }, call, caller, textError);
   }
 
-  async loadFile(call: ForwardCall, file: ReadableStream<Uint8Array>, caller: Caller): Promise<LoadFileReply> {
+  async loadFile(call: LoadCall, file: ReadableStream<Uint8Array>, caller: Caller): Promise<LoadFileReply> {
     const body = new RetryableBody(file);
     const { authorization } = caller;
     const send = this.#there(
-      { name: "load", args: {}, authorization, body: () => body.open() },
+      { name: "load", args: nameOf(call), authorization, body: () => body.open() },
       loadMapping,
       "remote_loads",
     );
     const operation: LeaderOperation<LoadFileReply> = {
       here: async () => {
-        const end = await this.#local.load(body.open(), caller);
+        const end = await this.#local.load(body.open(), caller, call.database);
         const isNotLeader = end.type === "refused" && end.reason === "no-leader";
         return isNotLeader && !body.isRead ? notLeader : { type: "done", value: this.#loadReply(end) };
       },
@@ -173,6 +176,8 @@ export class Forwarder {
     switch (end.type) {
       case "installed":
         return { type: "done", servedBy: this.#host.servedBy, warning: end.warning };
+      case "text":
+        return end;
       case "unsound":
         return unsoundReply(end.reason);
       case "refused":

@@ -8,7 +8,7 @@ import {
   type ReasonCode,
 } from "../../peers/wire/mod.ts";
 import type { ActionReply, BackupReply, LoadFileReply, StatementCall, StatementReply } from "../../service/mod.ts";
-import { errorReply, textError, unknownOutcome, unknownReply, unsoundReply } from "../local/mod.ts";
+import { declinedReply, errorReply, textError, unknownOutcome, unknownReply, unsoundReply } from "../local/mod.ts";
 import type { Attempt } from "./leader-retry.ts";
 import { refusedAttempt } from "./leader-retry.ts";
 
@@ -93,7 +93,9 @@ export const statementMappings = {
 export const transactionMapping: ReplyMapping<StatementReply, "statements"> = {
   ...statementMappings.request,
   answered(value, body, leader) {
-    if (value.type !== "json") return unknownReply(value.message);
+    // A 404 answers only a request that would begin a transaction.
+    const isCertain = value.type === "json" || (value.type === "text" && value.status === 404);
+    if (!isCertain) return unknownReply(value.message);
     return statementMappings.request.answered(value, body, leader);
   },
   refused: unknownReply,
@@ -115,7 +117,9 @@ export const loadMapping: ReplyMapping<LoadFileReply, "load"> = {
     warning: body instanceof Uint8Array && body.length > 0 ? new TextDecoder().decode(body) : null,
   }),
   refused: (message, code) =>
-    code === "unsound-file" ? unsoundReply(message) : textError(`remote node failed to load: ${message}`),
+    code === "unsound-file"
+      ? unsoundReply(message)
+      : (declinedReply(message, code) ?? textError(`remote node failed to load: ${message}`)),
   unauthorized: { type: "text", status: 401, message: "remote load not authorized" },
   isRepeatable: false,
 };
@@ -129,7 +133,7 @@ export const indexMapping: ReplyMapping<LogIndex | null | StatementReply, "read-
 
 export const backupMapping: ReplyMapping<BackupReply, "backup"> = {
   answered: (_value, body, { address }) => ({ type: "stream", body: streamOf(body), servedBy: address }),
-  refused: textError,
+  refused: (message, code) => declinedReply(message, code) ?? textError(message),
   unauthorized: { type: "text", status: 401, message: "remote backup not authorized" },
   isRepeatable: true,
 };

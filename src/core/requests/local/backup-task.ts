@@ -18,7 +18,7 @@ export class BackupTask extends ReadTask {
     host: RequestContext,
     id: RequestId,
     token: CancelToken,
-    { format, vacuum, tables }: BackupOrder,
+    { format, vacuum, tables, database }: BackupOrder,
     connection: ConnectionInfo,
     reply: (reply: BackupReply | NotLeader) => void,
     finished: () => void,
@@ -26,7 +26,7 @@ export class BackupTask extends ReadTask {
     super(host, id, token, connection);
     this.#reply = reply;
     this.#finished = finished;
-    this.work = { format, vacuum, tables };
+    this.work = { format, vacuum, tables, database };
   }
 
   override read(): void {
@@ -36,7 +36,10 @@ export class BackupTask extends ReadTask {
   override result(result: StatementResult): void {
     if (result.type === "stream")
       this.#reply({ type: "stream", body: this.stream(result.body), servedBy: this.host.servedBy });
-    else this.broken(result.type === "text" ? result.message : "context canceled");
+    else if (result.type === "text" && result.status === 404) {
+      this.#reply({ type: "text", status: result.status, message: result.message });
+      this.host.end(this);
+    } else this.broken(result.type === "text" ? result.message : "context canceled");
   }
 
   override end(): void {

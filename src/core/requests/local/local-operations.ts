@@ -1,4 +1,4 @@
-import { andThen, type LogIndex, type NodeId, nodeId, type Term } from "../../base/mod.ts";
+import { andThen, type LogIndex, type NodeId, nodeId, present, type Term } from "../../base/mod.ts";
 import { Deferred, type StopSignal, StopSwitch } from "../../base/streams/mod.ts";
 import type { TransactionLimits } from "../../config/mod.ts";
 import type { CheckpointResult, NodeEvent } from "../../consensus/node/mod.ts";
@@ -9,7 +9,7 @@ import {
   type ReadRequester,
 } from "../../consensus/raft/mod.ts";
 import { type ConnectionInfo, delay, type Logger, type RuntimePorts, type Timers } from "../../ports/mod.ts";
-import type { BackupReply, Caller, StepdownCall } from "../../service/mod.ts";
+import type { BackupReply, Caller, Refusal, StepdownCall } from "../../service/mod.ts";
 import type { RequestOutline } from "../../sql/request/mod.ts";
 import type { SettingsChange } from "../../storage/log/mod.ts";
 import type { BackupOrder } from "../../storage/work/mod.ts";
@@ -23,6 +23,7 @@ import {
 } from "./cluster-change.ts";
 import { askNode, type EventTask, type TaskEvent } from "./event-task.ts";
 import { IdlePragmas } from "./idle-pragmas.ts";
+import { loadNamed } from "./named-load.ts";
 import type { Reply } from "./refusal-reply.ts";
 import { type NotLeader, refusalReply } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
@@ -37,6 +38,14 @@ const full = refusalReply("full");
 /** Interval between attempts to begin a change of members. */
 const pauseMs = 50;
 
+/** The node's duties around named databases, as far as loads need them. */
+export interface DatabaseDuties {
+  /** Allows named databases, once all members know them. Returns the refusal if it can't. */
+  use(): Promise<Refusal | null>;
+  /** Frees the pages that nothing needs any more. */
+  sweep(): void;
+}
+
 /** Runs operations on this node for clients and for other nodes. Never forwards. */
 export class LocalOperations {
   readonly #host: RequestContext;
@@ -45,6 +54,8 @@ export class LocalOperations {
   readonly userOf: FindUser;
   readonly #backedUp: () => void;
   readonly #idlePragmas: IdlePragmas;
+  /** Set once the node has all its parts. */
+  databases: DatabaseDuties | null = null;
 
   /** `backedUp` is called when the last byte of a backup has been produced. */
   constructor(
@@ -158,7 +169,21 @@ export class LocalOperations {
 
   async upload(body: ReadableStream<Uint8Array>, caller: ConnectionInfo): Promise<UploadEnd> {
     const checked = await this.check(body, caller);
-    return checked.type === "held" ? checked.install() : checked;
+    return checked.type === "held" ? this.install(checked) : checked;
+  }
+
+  /** Replaces all databases by a checked file. Named ones in it wait for all members, as the first that is created does. */
+  async install(held: HeldUpload): Promise<UploadEnd> {
+    if (!held.hasDatabases) return held.install();
+    const databases = present(this.databases, "the node has all its parts");
+    const refusal = await databases.use();
+    if (refusal !== null) {
+      held.drop();
+      return refusal.type === "text" ? refusal : { type: "refused", reason: "no-leader" };
+    }
+    const end = await held.install();
+    databases.sweep();
+    return end;
   }
 
   /** Receives and checks a database file, and holds it until `install` or `drop`. */
@@ -176,13 +201,15 @@ export class LocalOperations {
     return this.#ask(null, ({ id }) => ({ type: "checkpoint", request: id }), checkpointEnd);
   }
 
-  /** Replaces the database, if this node leads. */
-  async load(body: ReadableStream<Uint8Array>, caller: ConnectionInfo): Promise<UploadEnd> {
-    const { cluster, metrics } = this.#host;
+  /** Replaces a named database, or else all, if this node leads. */
+  async load(body: ReadableStream<Uint8Array>, caller: ConnectionInfo, database?: string): Promise<UploadEnd> {
+    const { cluster, metrics, writeLock } = this.#host;
     // Otherwise the node would receive and check the whole file first.
     if (cluster.role !== "leader") return { type: "refused", reason: "no-leader" };
-    const end = await this.upload(body, caller);
+    const isNamed = database !== undefined;
+    const end = await (isNamed ? loadNamed(this, writeLock, database, body, caller) : this.upload(body, caller));
     if (end.type === "installed") metrics.store.num_loads++;
+    if (end.type === "installed" && isNamed) this.databases?.sweep();
     return end;
   }
 

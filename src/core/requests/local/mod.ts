@@ -8,6 +8,8 @@ export { LocalOperations } from "./local-operations.ts";
 export { PendingCommits } from "./pending-commits.ts";
 export { RecentWrites } from "./recent-writes.ts";
 export {
+  declinedCode,
+  declinedReply,
   errorReply,
   type NotLeader,
   type Reply,

@@ -50,7 +50,8 @@ export class PendingCommits {
     const task = this.#tasks.get(request);
     const image = present(task instanceof UploadTask ? task.image : null, "an image that was checked");
     this.#logged.set(ticket, { requests: [request], results: null });
-    this.#threads.toEngine({ type, ticket, term, request, image });
+    const hasDatabases = task instanceof UploadTask && task.hasDatabases;
+    this.#threads.toEngine({ type, ticket, term, request, image, hasDatabases });
   }
 
   changeSettings({ type, ticket, term, request }: Of<"append-settings">): void {

@@ -9,7 +9,7 @@ export interface NotLeader {
   readonly isRead: boolean;
 }
 
-type TextReply = Extract<Refusal, { type: "text" }>;
+export type TextReply = Extract<Refusal, { type: "text" }>;
 
 /** The reply of this node to a request with statements. */
 export type Reply = StatementReply | NotLeader;
@@ -49,6 +49,17 @@ export const unsoundReply = (reason: string): TextReply => ({
   status: 400,
   message: `invalid SQLite data: ${reason}`,
 });
+
+/** Statuses of refusals that concern named databases, by the codes with which they travel between nodes. */
+const declinedStatuses = { "no-database": 404, conflict: 409 } as const;
+
+/** Returns the code for such a refusal. */
+export const declinedCode = ({ status }: TextReply): ReasonCode | undefined =>
+  (["no-database", "conflict"] as const).find((code) => declinedStatuses[code] === status);
+
+/** Returns the refusal that another node has sent with this code, or null for other codes. */
+export const declinedReply = (message: string, code?: ReasonCode): TextReply | null =>
+  code === "no-database" || code === "conflict" ? { type: "text", status: declinedStatuses[code], message } : null;
 
 const unknownEnding = "; whether this request was carried out is unknown";
 

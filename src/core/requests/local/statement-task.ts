@@ -3,7 +3,7 @@ import type { StopSwitch } from "../../base/streams/mod.ts";
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { StatementReply, StatementTerms } from "../../service/mod.ts";
-import type { RequestOutline } from "../../sql/request/mod.ts";
+import { type RequestOutline, writtenDatabases } from "../../sql/request/mod.ts";
 import { withRaftIndex } from "../../sql/results/mod.ts";
 import type { CancelToken, StatementRequest, StatementResult, WatchedResults } from "../../storage/work/mod.ts";
 import type { DirectWrite } from "../../storage/writer/mod.ts";
@@ -141,12 +141,18 @@ export class StatementTask extends ReadTask {
       const turn = this.host.writeLock.enter((begun) => {
         this.#turn = begun;
         this.#beginWrite();
-      });
+      }, this.#writtenDatabases);
       if (turn.isWaiting) {
         this.#turn = turn;
         this.host.metrics.transactions.writes_delayed++;
       }
     }
+  }
+
+  /** The body of a write in the first database stays unread, because a getter may have to make it. */
+  get #writtenDatabases(): readonly string[] | undefined {
+    const { options } = this.#call.terms;
+    return options.database === undefined ? undefined : writtenDatabases(options, this.#call.body);
   }
 
   #beginWrite(): void {

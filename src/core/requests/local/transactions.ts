@@ -5,7 +5,7 @@ import type { Caller } from "../../service/mod.ts";
 import { committedResponse } from "../../sql/executor/mod.ts";
 import type { RequestOutline } from "../../sql/request/mod.ts";
 import { isResting, lostStream } from "../../sql/request/mod.ts";
-import type { HranaError } from "../../sql/results/mod.ts";
+import { type HranaError, plainOptions } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
 import { answerLost, expired, failedReply, failure, notKept, OpenTransaction } from "./open-transaction.ts";
 import type { Reply } from "./refusal-reply.ts";
@@ -168,7 +168,7 @@ export class Transactions {
         limits: this.#limits,
         database,
         commit: async (body) => {
-          const error = await this.#commit(keyOf(stream.id, stream.commits), term, body);
+          const error = await this.#commit(keyOf(stream.id, stream.commits), stream, body);
           // The log certainly has no entry with this key. The first one must have the first key.
           if (error === null || error.code === unknownOutcome.code) stream.commits++;
           return error;
@@ -333,9 +333,14 @@ export class Transactions {
     return cluster.role === "leader" && cluster.term === term;
   }
 
-  async #commit(key: bigint, term: Term, body: Uint8Array<ArrayBuffer>): Promise<HranaError | null> {
+  async #commit(
+    key: bigint,
+    { term, database }: OpenStream,
+    body: Uint8Array<ArrayBuffer>,
+  ): Promise<HranaError | null> {
     const write = { key, isAllowed: () => this.#isLeading(term) };
-    const work = { endpoint: "request", format: "commit", body, terms: ownTerms("weak"), write } as const;
+    const terms = ownTerms("weak", database === null ? plainOptions : { ...plainOptions, database });
+    const work = { endpoint: "request", format: "commit", body, terms, write } as const;
     const reply = await this.#operations.statements(work, ownCaller);
     if (reply.type === "json") return reply.servedBy === null ? JSON.parse(new TextDecoder().decode(reply.body)) : null;
     if (reply.type === "not-leader") return leaderChanged;

@@ -2,8 +2,8 @@ import { freeBytes, type RequestId } from "../../base/mod.ts";
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { CheckedImage } from "../../storage/files/mod.ts";
-import type { CancelToken, FromBackground } from "../../storage/work/mod.ts";
-import { lossTexts, unknownOutcome } from "./refusal-reply.ts";
+import { type CancelToken, type FromBackground, losesDatabases } from "../../storage/work/mod.ts";
+import { lossTexts, type TextReply, unknownOutcome } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { NodeAnswer } from "./task.ts";
 import { Task } from "./task.ts";
@@ -16,11 +16,17 @@ export type UploadEnd =
   | { readonly type: "unsound"; readonly reason: string }
   /** Nothing has changed. */
   | { readonly type: "refused"; readonly reason: RefusalReason }
+  /** A refusal that concerns named databases. Nothing has changed. */
+  | TextReply
   | { readonly type: "failed"; readonly reason: string };
 
 /** A checked database file that is not in the log yet. */
 export interface HeldUpload {
   readonly type: "held";
+  readonly image: CheckedImage;
+  /** Whether it has the tables of named databases. */
+  readonly hasDatabases: boolean;
+  readonly warning: string | null;
   /** Replaces the database by the file, if this node leads. */
   install(): Promise<UploadEnd>;
   drop(): void;
@@ -35,6 +41,7 @@ const windowChunks = 8;
 export class UploadTask extends Task {
   /** The checked image for the engine. */
   image: CheckedImage | null = null;
+  hasDatabases = false;
   readonly #host: RequestContext;
   readonly #checked: (end: HeldUpload | UploadEnd) => void;
   #ended: (end: UploadEnd) => void;
@@ -100,13 +107,22 @@ export class UploadTask extends Task {
         this.#credited?.();
         break;
       case "upload-checked": {
-        this.image = message.image;
-        this.#warning = message.warning;
+        const { image, hasDatabases, warning } = message;
+        this.image = image;
+        this.hasDatabases = hasDatabases;
+        this.#warning = warning;
         this.#step = "held";
         const end = new Promise<UploadEnd>((ended) => {
           this.#ended = ended;
         });
-        this.#checked({ type: "held", install: () => this.#install(end), drop: () => this.cancel() });
+        this.#checked({
+          type: "held",
+          image,
+          hasDatabases,
+          warning,
+          install: () => this.#install(end),
+          drop: () => this.cancel(),
+        });
         break;
       }
       case "upload-refused":
@@ -128,9 +144,9 @@ export class UploadTask extends Task {
   }
 
   override answered(answer: NodeAnswer): void {
-    this.#end(
-      "reason" in answer ? { type: "failed", reason: answer.reason } : { type: "installed", warning: this.#warning },
-    );
+    if (!("reason" in answer)) this.#end({ type: "installed", warning: this.#warning });
+    else if (answer.reason === losesDatabases) this.#end({ type: "text", status: 409, message: losesDatabases });
+    else this.#end({ type: "failed", reason: answer.reason });
   }
 
   override refused(reason: RefusalReason): void {

@@ -29,6 +29,7 @@ import type {
   EventsReply,
   ForwardCall,
   LeaderReply,
+  LoadCall,
   LoadFileReply,
   NodesCall,
   NodesReply,
@@ -161,7 +162,7 @@ export class ClientService implements Service {
     return call.redirect ? services.forwarder.leaderUrl(call) : services.forwarder.backup(call, caller);
   }
 
-  loadFile(call: ForwardCall, body: ReadableStream<Uint8Array>, caller: Caller): Promise<LoadFileReply> {
+  loadFile(call: LoadCall, body: ReadableStream<Uint8Array>, caller: Caller): Promise<LoadFileReply> {
     return this.#forward(call, (forwarder) => forwarder.loadFile(call, body, caller));
   }
 
@@ -325,7 +326,7 @@ function untilClosed<T>(reply: Promise<T>, closing: AbortSignal): Promise<T | Re
   });
 }
 
-function bootReply(end: UploadEnd): BootReply {
+function bootReply(end: Exclude<UploadEnd, { type: "text" }>): BootReply {
   switch (end.type) {
     case "installed":
       return { type: "done", warning: end.warning };

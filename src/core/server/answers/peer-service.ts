@@ -14,6 +14,7 @@ import {
 import { abilities, type CallError, type CallName, type ReasonCode, reasonTexts } from "../../peers/wire/mod.ts";
 import {
   type ChangeOutcome,
+  declinedCode,
   type IdempotentWrites,
   type LocalOperations,
   type NotLeader,
@@ -207,10 +208,12 @@ export class PeerService {
     host.metrics.cluster.num_load_req++;
     const { body } = call;
     if (!(body instanceof ReadableStream)) return failed({ type: "refused", message: "no file" });
-    const end = await local.load(body, callerOf(call));
+    const end = await local.load(body, callerOf(call), call.args.database);
     switch (end.type) {
       case "installed":
         return { type: "answered", value: {}, body: end.warning === null ? null : encoder.encode(end.warning) };
+      case "text":
+        return this.#refused(end);
       case "unsound":
         return failed({ type: "refused", message: end.reason, code: "unsound-file" });
       case "refused":
@@ -262,7 +265,9 @@ export class PeerService {
 
   #refused(reply: Exclude<BackupReply | NotLeader, { type: "stream" }>): Failed {
     if (reply.type === "not-open") return failed(reply);
-    return reply.type === "text" ? failed({ type: "refused", message: reply.message }) : this.#notLeader();
+    if (reply.type !== "text") return this.#notLeader();
+    const code = declinedCode(reply);
+    return failed({ type: "refused", message: reply.message, ...(code && { code }) });
   }
 
   #notLeader(): Failed {

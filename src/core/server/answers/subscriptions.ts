@@ -10,12 +10,14 @@ import type {
   ClusterReports,
   EventsCall,
   EventsReply,
+  Refusal,
   Service,
   SettingsService,
+  StatementReply,
   StatementTerms,
   WatchCall,
 } from "../../service/mod.ts";
-import { plainOptions } from "../../sql/results/mod.ts";
+import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
 
 /** Streams of all kinds together. */
 const streamsMax = 1_024;
@@ -47,6 +49,7 @@ interface Loaded {
 /** Live queries, and streams of changes and of the cluster's state. Their code is loaded with the first client. */
 export class Subscriptions {
   readonly #load: () => Promise<Loaded>;
+  readonly #service: Pick<Service, "submit">;
   #loaded: Promise<Loaded> | null = null;
   #isStopping = false;
 
@@ -56,6 +59,7 @@ export class Subscriptions {
     { clock, timers, log }: Pick<RuntimePorts, "clock" | "timers"> & { readonly log: Logger },
     { memoryBytesMax }: Config,
   ) {
+    this.#service = service;
     const share = (bytesMax: number, least: number): number => memoryShare(memoryBytesMax, bytesMax, least);
     this.#load = async () => {
       const [cdc, hasher] = await Promise.all([import("../../cdc/mod.ts"), createHasher()]);
@@ -86,13 +90,26 @@ export class Subscriptions {
   }
 
   async watch(call: WatchCall, caller: Caller): Promise<EventsReply> {
+    const refusal = await this.#refusalOf(call.options, caller);
+    if (refusal !== null) return refusal;
     this.#loaded ??= this.#load();
     return (await this.#loaded).queries.watch(call, caller);
   }
 
   async changes(call: ChangesCall, caller: Caller): Promise<EventsReply> {
+    const refusal = await this.#refusalOf(call, caller);
+    if (refusal !== null) return refusal;
     this.#loaded ??= this.#load();
     return (await this.#loaded).changes.open(call, caller);
+  }
+
+  /** Returns the refusal for an unknown database, or null. Only that is certain: browsers give up after any other status. */
+  async #refusalOf(choice: DatabaseChoice, caller: Caller): Promise<Refusal | null> {
+    if (choice.database === undefined) return null;
+    let reply = await read(this.#service, "none", choice, caller);
+    // This node may be behind the leader.
+    if (reply.type === "text") reply = await read(this.#service, "linearizable", choice, caller);
+    return reply.type === "text" && reply.status === 404 ? reply : null;
   }
 
   async cluster(call: EventsCall, caller: Caller): Promise<EventsReply> {
@@ -109,9 +126,19 @@ export class Subscriptions {
 
 /** Runs a linearizable read. Afterwards this node has everything that was committed before. */
 async function catchUp(service: Pick<Service, "submit">, caller: Caller): Promise<boolean> {
+  const reply = await read(service, "linearizable", {}, caller);
+  return reply.type === "json" && !new TextDecoder().decode(reply.body).includes('"error"');
+}
+
+function read(
+  service: Pick<Service, "submit">,
+  level: StatementTerms["level"],
+  choice: DatabaseChoice,
+  caller: Caller,
+): StatementReply | Promise<StatementReply> {
   const terms: StatementTerms = {
-    options: plainOptions,
-    level: "linearizable",
+    options: { ...plainOptions, ...choiceOf(choice) },
+    level,
     freshnessMs: 0,
     freshnessStrict: false,
     linearizableTimeoutMs: catchUpMsMax,
@@ -119,6 +146,5 @@ async function catchUp(service: Pick<Service, "submit">, caller: Caller): Promis
     redirect: false,
   };
   const body = new TextEncoder().encode('["SELECT 1"]');
-  const reply = await service.submit({ endpoint: "query", format: "json", body, terms }, caller);
-  return reply.type === "json" && !new TextDecoder().decode(reply.body).includes('"error"');
+  return service.submit({ endpoint: "query", format: "json", body, terms }, caller);
 }

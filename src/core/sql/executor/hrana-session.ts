@@ -74,7 +74,7 @@ export class HranaSession {
 
   /**
    * `connection` comes from `openSession`. `foreignKeys`: null means as the node is configured. `takeChanges` returns what
-   * SQLite has committed.
+   * SQLite has committed. `hasAllLocks`: see `SessionScope`.
    */
   constructor(
     connection: SqlConnection,
@@ -83,11 +83,13 @@ export class HranaSession {
     foreignKeys: true | null,
     takeChanges: () => Uint8Array<ArrayBuffer> | null,
     memory: ParseMemory = {},
+    hasAllLocks = (): boolean => true,
   ) {
     this.#memory = memory;
     connection.setForeignKeys(foreignKeys);
     this.#context = new RunContext(connection, clock, resultBytesMax);
     this.#scope = new SessionScope(this.#context, "session", true);
+    this.#scope.hasAllLocks = hasAllLocks;
     this.#takeChanges = takeChanges;
   }
 
@@ -156,6 +158,11 @@ export class HranaSession {
     // SQLite's cache would hide from the store which pages the next transaction reads.
     if (isResting) this.#context.runWithoutLimit("PRAGMA shrink_memory");
     return { type: "done", body, failed: false, isOpen, isNext: isOpen && scope.hasCommitted, isResting };
+  }
+
+  /** See `SessionScope`. */
+  beginAgain(between: () => void): boolean {
+    return this.#scope.beginAgain(between);
   }
 
   /** Makes SQLite read the schema again before the next statement. */

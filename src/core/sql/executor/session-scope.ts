@@ -29,6 +29,10 @@ const explainedBytesMax = 64 * 1024;
 /** Number of `temp` in the programs of SQLite. */
 const temporaryDatabase = 1;
 const decoder = new TextDecoder();
+const beginSql = new TextEncoder().encode("BEGIN");
+/** Most statements that are kept to begin a transaction again, and the length of each. */
+const openingMax = 64;
+const openingBytesMax = 1024;
 
 /** Returns whether a write certainly leaves the database itself alone. */
 function writesOnlyTemporary(connection: SqlConnection, sql: Uint8Array): boolean {
@@ -48,10 +52,14 @@ export class SessionScope extends Scope {
   #terms: SessionTerms = { baton: "", nextBaton: "" };
   /** True if the session may write, because no other connection does. */
   #hasLock = false;
+  /** Returns false if that lock lacks a database that was attached since. */
+  hasAllLocks = (): boolean => true;
   /** True if the last statement has committed something, provided that no transaction is open after it. */
   #mayCommit = false;
   /** True if the snapshot is that of a transaction, which may have ended. */
   #isOfTransaction = false;
+  /** The statements that made the transaction's state: BEGIN, savepoints and settings. Null: it has written, or they are too many. */
+  #opening: Uint8Array[] | null = [];
 
   beginRequest(terms: SessionTerms, mayWrite: boolean, hasLock: boolean): void {
     this.#terms = terms;
@@ -77,16 +85,35 @@ export class SessionScope extends Scope {
   override change(type: TransactionVerb["type"], mode?: TransactionMode): StatementError | null {
     if (type === "begin" && this.#terms.commitsOnce === true && this.hasCommitted) return outsideTransaction;
     this.#mayCommit = type === "commit";
+    if (type === "begin" && this.isAutocommit) this.#opening = [beginSql];
     return super.change(type, mode);
   }
 
   override admit(statement: SqlStatement, sql: Uint8Array): HranaError | null {
     this.#mayCommit = !statement.readonly || !this.isAutocommit;
+    if (this.isAutocommit) this.#opening = [];
+    if (isWrite(statement)) this.#opening = null;
+    else if (!isPlainRead(statement) && this.#opening !== null) {
+      const fits = this.#opening.length < openingMax && sql.length <= openingBytesMax;
+      this.#opening = fits ? [...this.#opening, sql.slice()] : null;
+    }
     return super.admit(statement, sql);
   }
 
+  /**
+   * Ends a transaction that has only read, calls `between`, and begins the same one again. SQLite then reads the file's size
+   * anew. Returns false, and changes nothing, if that is impossible.
+   */
+  beginAgain(between: () => void): boolean {
+    if (this.#opening === null || !this.context.runWithoutLimit("ROLLBACK").ok) return false;
+    between();
+    // A statement that fails here has failed before.
+    for (const sql of this.#opening) this.context.runWithoutLimit(decoder.decode(sql));
+    return true;
+  }
+
   override needsLock(statement: SqlStatement, sql: Uint8Array): boolean {
-    if (!isWrite(statement) || this.#hasLock || this.mode === "concurrent") return false;
+    if (!isWrite(statement) || (this.#hasLock && this.hasAllLocks()) || this.mode === "concurrent") return false;
     return !writesOnlyTemporary(this.connection, sql);
   }
 

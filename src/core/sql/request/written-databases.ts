@@ -9,14 +9,13 @@ const keyword = [..."attach"].map((letter) => letter.charCodeAt(0));
 /** JSON may have escaped the blanks and quotes. */
 const attachPattern = /^attach(?:\s|\\[nrt])+(?:database(?:\s|\\[nrt])+)?(?:'|\\?")?([\w-]{1,64})/i;
 const decoder = new TextDecoder();
-const none: readonly string[] = [];
 
 /**
  * Guesses the named databases to which a request may write: its own, and those that its text attaches. A database that is
  * missed costs only the COMMIT of a transaction there.
  */
 export function writtenDatabases({ database, isConfined }: DatabaseChoice, body: Uint8Array): readonly string[] {
-  if (database === undefined) return none;
+  if (database === undefined) return [];
   const names = [database];
   const end = isConfined === true ? 0 : Math.min(body.length, readBytesMax);
   for (let at = 0; at < end && names.length < namesMax; at++) {

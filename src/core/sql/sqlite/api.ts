@@ -164,6 +164,8 @@ export interface SqlConnection {
    * `PRAGMA writable_schema=RESET`, and other connections only if SQL also changes `schema_version`.
    */
   runOnSchema(sql: string): Outcome<null, SqlError>;
+  /** Names of the attached databases, by their aliases. It is another map after each ATTACH and DETACH. */
+  readonly attached: ReadonlyMap<string, string>;
   /** True inside BEGIN … COMMIT or a SAVEPOINT (`!sqlite3_get_autocommit`). */
   readonly inTransaction: boolean;
   /**
@@ -219,6 +221,8 @@ export interface SqlConnection {
 /** A row that a statement is about to insert, update or delete. */
 export interface RowChange {
   readonly operation: "insert" | "update" | "delete";
+  /** Alias of the attached database. Null: the main one. */
+  readonly alias: string | null;
   readonly tableName: string;
   /** Both are 0 in tables without row IDs. An insert has only the new one, a delete only the old one. */
   readonly oldRowId: number | bigint;

@@ -17,6 +17,10 @@ export class Attachments {
     this.#attach = attach;
   }
 
+  get names(): ReadonlyMap<string, string> {
+    return this.#names;
+  }
+
   /** Returns the pages for an ATTACH, or the reason for a refusal. Two page caches for one database would damage it. */
   open(name: string): TransactionStore | string {
     if ([...this.#names.values()].includes(name)) return `database ${name} is already attached`;

@@ -254,6 +254,10 @@ export class Connection implements SqlConnection, StatementOwner {
     return read.ok ? found : null;
   }
 
+  get attached(): ReadonlyMap<string, string> {
+    return this.#attachments.names;
+  }
+
   get inTransaction(): boolean {
     return this.heap.exports.sqlite3_get_autocommit(this.#database) === 0;
   }

@@ -5,7 +5,7 @@ import { HookedRow } from "./row-change.ts";
 import type { Statement } from "./statement.ts";
 import { type HookReceiver, savepointTable } from "./write-hooks.ts";
 
-/** First byte of `main`. SQLite's other databases are `temp` and those of VACUUM. */
+/** First byte of `main`. Without an ATTACH, SQLite's other databases are `temp` and those of VACUUM. */
 const mainInitial = 0x6d;
 const savepointInitial = savepointTable.charCodeAt(0);
 /** Changes nothing, but SQLite tells the table about all savepoints from then on. */
@@ -65,7 +65,12 @@ export class ObservedWrites implements HookReceiver {
   }
 
   rowChanges(operation: number, databaseName: number, tableName: number, oldRowId: bigint, newRowId: bigint): void {
-    if (this.isPaused || this.#heap.bytes[databaseName] !== mainInitial) return;
+    if (this.isPaused) return;
+    const { attached } = this.#connection;
+    const name = attached.size === 0 ? null : this.#heap.string(databaseName);
+    const isMain = name === null ? this.#heap.bytes[databaseName] === mainInitial : name === "main";
+    if (!isMain && (name === null || !attached.has(name))) return;
+    this.#row.alias = isMain ? null : name;
     this.#row.set(operation, tableName, oldRowId, newRowId);
     this.#observer.rowChanges(this.#row);
   }

@@ -11,6 +11,7 @@ const operations: Readonly<Record<number, RowChange["operation"]>> = {
 /** Reads the row that SQLite's pre-update hook reports. One object serves all rows of a connection. */
 export class HookedRow implements RowChange, ChangedValue {
   operation: RowChange["operation"] = "insert";
+  alias: string | null = null;
   oldRowId: number | bigint = 0;
   newRowId: number | bigint = 0;
   type = 0;

@@ -187,14 +187,14 @@ export class BackgroundProgram {
     }
   }
 
-  #keep(id: RequestId, upload: Upload, { hashes, warning, ...shape }: CheckedPages): void {
+  #keep(id: RequestId, upload: Upload, { hashes, warning, hasDatabases, ...shape }: CheckedPages): void {
     const { folder } = this.#data;
     const { files } = this.#ports;
     const file = this.#imageNames.next(files.list(folder));
     writeSums(files, folder, file, hashes);
     upload.keep(this.#path(file), folder);
     this.#uploads.delete(id);
-    this.#ports.post({ type: "upload-checked", id, image: { file, ...shape }, warning });
+    this.#ports.post({ type: "upload-checked", id, image: { file, ...shape }, hasDatabases, warning });
   }
 
   #refuse(id: RequestId, kind: "unsound" | "no-room" | "stopped", reason: string): void {

@@ -4,13 +4,15 @@ import type { RunLimit } from "../../sql/results/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { checksumOf, type ImageShape } from "../files/mod.ts";
 import { databaseHeaderBytes, readDatabaseHeader, setRollbackJournal } from "../work/mod.ts";
-import { findDamage, findMissingParts } from "./image-findings.ts";
+import { findDamage, findDatabases, findMissingParts } from "./image-findings.ts";
 import { ImagePages } from "./image-pages.ts";
 
 /** The properties of a checked database file. */
 export interface CheckedPages extends ImageShape {
   /** Hashes of its pages (`pageHash`). */
   readonly hashes: BigUint64Array<ArrayBuffer>;
+  /** Whether it has the tables of named databases. */
+  readonly hasDatabases: boolean;
   /** Text for the owner of the sound file, or null. */
   readonly warning: string | null;
 }
@@ -62,13 +64,22 @@ export function checkImage(
   const parts = findMissingParts(sqlite, pages, limit);
   // All of the database is in the `-wal` file then, or there is none. An empty one must not take the place of another.
   if (mayLackChanges && parts.isEmpty) return failed(`the file is empty, ${withoutWal}`);
+  const databases = findDatabases(sqlite, pages, limit);
+  if (!databases.ok) return databases;
   const warnings = [...found.value, ...parts.warnings];
   // SQLite itself leaves whole pages behind the end.
   const extraBytes = receivedBytes % pageSize;
   if (extraBytes > 0) warnings.push(`bytes after the end of the database were left out: ${extraBytes}`);
   if (mayLackChanges) warnings.push(`the file may lack its newest changes, ${withoutWal}`);
   const hashes = pages.hashes();
-  return done({ pageSize, pageCount, checksum: checksumOf(hashes), hashes, warning: listOf(warnings) });
+  return done({
+    pageSize,
+    pageCount,
+    checksum: checksumOf(hashes),
+    hashes,
+    hasDatabases: databases.value,
+    warning: listOf(warnings),
+  });
 }
 
 function listOf(findings: readonly string[]): string | null {

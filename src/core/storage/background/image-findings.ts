@@ -68,6 +68,22 @@ export function findMissingParts(
   });
 }
 
+/** Returns whether the file has the tables of named databases. The error means that they are not as quolite makes them. */
+export function findDatabases(sqlite: Sqlite, pages: SnapshotStore, limit: RunLimit): Outcome<boolean> {
+  return withReader(sqlite, pages, limit, {}, (connection) => {
+    const names = "'sqlite_databases', 'sqlite_pages', 'sqlite_sweeps'";
+    const types = connection.firstColumn(`SELECT type FROM sqlite_schema WHERE lower(tbl_name) IN (${names})`);
+    if (types.length === 0) return done(false);
+    const columns = "d.id, name, base, settings, p.id, data, s.id, pgno";
+    const read = eachRow(
+      connection,
+      `SELECT ${columns} FROM sqlite_databases d, sqlite_pages p, sqlite_sweeps s LIMIT 0`,
+    );
+    const isPlain = types.every((type) => type === "table" || type === "index");
+    return read.ok && isPlain ? done(true) : failed("the tables of its named databases are not those of quolite");
+  });
+}
+
 /** Prepares statements that need all collations, functions and modules of a table. */
 function missingPartOf(connection: SqlConnection, table: string, isFullText: boolean): string | null {
   for (const sql of [`SELECT DISTINCT * FROM ${table}`, `INSERT INTO ${table} DEFAULT VALUES`]) {

@@ -102,6 +102,19 @@ function create(rows: DatabaseRows, { name, from, limits = {} }: DatabaseOrder &
   return null;
 }
 
+/** Gives a database's name and limits to an entry without pages, and returns its number. The old pages need a sweep. */
+export function emptyEntry(rows: DatabaseRows, name: string, old: StoredDatabase): number {
+  removeName(rows, old);
+  markForSweep(rows, old.id);
+  const sql =
+    "INSERT INTO sqlite_databases(name, settings) SELECT ?2, settings FROM sqlite_databases WHERE id = ?1 RETURNING id";
+  return rows.number(sql, old.id, name);
+}
+
+/** Returns whether there is any named database. */
+export const hasNamedDatabases = (first: SqlConnection): boolean =>
+  first.firstColumn("SELECT 1 FROM sqlite_databases WHERE name NOT NULL LIMIT 1").length > 0;
+
 function removeName(rows: DatabaseRows, { id }: StoredDatabase): void {
   rows.run("UPDATE sqlite_databases SET name = NULL WHERE id = ?1", id);
 }

@@ -6,6 +6,12 @@ import { pageCountIn } from "./packed-page.ts";
 /** Distance of two stamps. SQLite adds 1 to the stamp with each commit, and must never arrive at a later one by that. */
 const stampStep = 16;
 
+/** Returns the pages of the database with this name, or null if there is none. */
+export function pagesOf(rows: DatabaseRows, name: string): DatabasePages | null {
+  const database = rows.find(name);
+  return database === null ? null : new DatabasePages(rows, database);
+}
+
 /** The pages of a named database, for SQLite's VFS. The transaction of the first database is open while they are used. */
 export class DatabasePages implements TransactionStore {
   readonly isNested = true;
@@ -35,6 +41,16 @@ export class DatabasePages implements TransactionStore {
     return this.#firstPage;
   }
 
+  get limits(): StoredDatabase["limits"] {
+    return this.#database.limits;
+  }
+
+  /** Number of pages that a transaction may leave. A database beyond its limit can still be changed and made smaller. */
+  get pagesMax(): number {
+    const allowed = Math.floor((this.limits.bytesMax ?? Number.POSITIVE_INFINITY) / this.pageSize);
+    return Math.min(pgnoMax, Math.max(this.pageCount, allowed));
+  }
+
   /** Shows another database, or the same after changes by others. SQLite must have no transaction. */
   show(database: StoredDatabase): void {
     this.#database = database;
@@ -47,9 +63,7 @@ export class DatabasePages implements TransactionStore {
     if (this.#isOutdated) this.stamp = (this.stamp + stampStep) >>> 0;
     this.#isOutdated = false;
     this.pageCount = pageCountIn(this.#firstPage);
-    // A database beyond its limit can still be changed and made smaller.
-    const allowed = Math.floor((this.#database.limits.bytesMax ?? Number.POSITIVE_INFINITY) / this.pageSize);
-    this.#pagesMax = Math.min(pgnoMax, Math.max(this.pageCount, allowed));
+    this.#pagesMax = this.pagesMax;
   }
 
   release(): void {}
@@ -57,6 +71,13 @@ export class DatabasePages implements TransactionStore {
   readPage(pgno: number, into: Uint8Array): void {
     if (pgno === 1) into.set(this.#firstPage);
     else this.#rows.read(this.#database, pgno, into);
+  }
+
+  /** Fills `into` with pages, beginning with `pgno`. */
+  readPages(pgno: number, into: Uint8Array): void {
+    const { pageSize } = this;
+    for (let at = 0; at < into.length; at += pageSize)
+      this.readPage(pgno + at / pageSize, into.subarray(at, at + pageSize));
   }
 
   writePage(pgno: number, bytes: Uint8Array): boolean {

@@ -3,7 +3,7 @@ import type { StatementRunner } from "../../sql/executor/mod.ts";
 import { type DatabaseLimits, noSuchDatabase } from "../../sql/request/mod.ts";
 import type { StatementOptions } from "../../sql/results/mod.ts";
 import type { ConnectionOptions, SqlConnection } from "../../sql/sqlite/mod.ts";
-import { DatabasePages } from "./database-pages.ts";
+import { DatabasePages, pagesOf } from "./database-pages.ts";
 import { type DatabaseRows, type StoredDatabase, unusable } from "./database-rows.ts";
 import { StoredSchema } from "./stored-schema.ts";
 
@@ -117,11 +117,20 @@ export class NamedConnection {
   }
 
   #attach(name: string): DatabasePages | string {
-    if (this.#isConfined) return "ATTACH is not allowed: this user may reach one database only";
-    if (name === this.#opened?.name) return `database ${name} is the main one of this request`;
-    const database = this.rows.find(name);
-    return database === null ? noSuchDatabase(name).message : new DatabasePages(this.rows, database);
+    return attachedPages(this.rows, name, this.#opened?.name ?? "", this.#isConfined);
   }
+}
+
+/** Returns the pages for an ATTACH in the database `main`, or the reason for a refusal. */
+export function attachedPages(
+  rows: DatabaseRows,
+  name: string,
+  main: string,
+  isConfined: boolean,
+): DatabasePages | string {
+  if (isConfined) return "ATTACH is not allowed: this user may reach one database only";
+  if (name === main) return `database ${name} is the main one of this request`;
+  return pagesOf(rows, name) ?? noSuchDatabase(name).message;
 }
 
 /** Time limit of a user who is bound to a database without a limit of its own. An open transaction may hold the lock as long. */

@@ -5,7 +5,9 @@ export { RecordFile } from "./checkpoint-file.ts";
 export { EntryAppender } from "./entry-appender.ts";
 export { EntryLog } from "./entry-log.ts";
 export { FilePages, openUnlessGone } from "./file-pages.ts";
+export { hasOnlyNewSizes } from "./first-page.ts";
 export { type OpenedFolder, openFolder } from "./open-folder.ts";
+export { OverlaidPages } from "./overlaid-pages.ts";
 export { PageVersions } from "./page-versions.ts";
 export {
   changesFolder,
@@ -19,7 +21,7 @@ export {
   segmentPath,
 } from "./paths.ts";
 export { PendingPages } from "./pending-pages.ts";
-export { PendingRows } from "./pending-rows.ts";
+export { PendingRows, type RowSource } from "./pending-rows.ts";
 export { RecordedPages } from "./recorded-pages.ts";
 export { makeReserve } from "./reserve.ts";
 export type {

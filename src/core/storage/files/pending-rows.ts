@@ -6,15 +6,30 @@ import { type ChangedTable, RowEncoder } from "../rows/mod.ts";
 const keptBytes = 256 * 1024;
 /** Length of optional changes after which the others are left out. Recording them takes five times as long as making them. */
 const optionalBytesMax = 64 * 1024;
+/** Limit for the changed rows of an open transaction, which stay in memory. */
+const handedBytesMax = 64 * 1024 * 1024;
+const tooManyRows = "the transaction has changed more than 64 MiB of rows: send such amounts at once, with batch()";
 
 /** A length to which changes may be taken back. */
 interface Mark {
   readonly bytes: number;
   /** Number of tables described before it. */
   readonly tables: number;
+  /** The database of the last change before it. */
+  readonly database: string | null;
 }
 
-const nothing: Mark = { bytes: 0, tables: 0 };
+const nothing: Mark = { bytes: 0, tables: 0, database: null };
+
+/** The lengths to which one connection may take changes back. */
+interface Marks {
+  /** States at the transaction's savepoints, by SQLite's numbers. */
+  readonly savepoints: Mark[];
+  committed: Mark;
+}
+
+/** A connection that reports changes. The transactions of a `nested` one, to named databases, lie within those of the `first`. */
+export type RowSource = "first" | "nested";
 
 /**
  * Changes of rows since the last entry, as bytes of `storage/rows`: in memory up to a limit, then in a scratch file.
@@ -35,9 +50,9 @@ export class PendingRows {
   #isCut = false;
   /** Described tables. Records refer to them by their place. */
   readonly #tables: ChangedTable[] = [];
-  /** States at the transaction's savepoints, by SQLite's numbers. */
-  readonly #savepoints: Mark[] = [];
-  #committed = nothing;
+  #database: string | null = null;
+  readonly #first: Marks = { savepoints: [], committed: nothing };
+  readonly #nested: Marks = { savepoints: [], committed: nothing };
 
   constructor(files: Files, path: string, memoryBytesMax: number) {
     this.#files = files;
@@ -94,6 +109,12 @@ export class PendingRows {
     else if (this.encoder.length > this.#memoryBytesMax) this.#moveToFile();
   }
 
+  /** Names the database of the next changes, if it is another one. Null: the first one. */
+  enter(database: string | null): void {
+    if (database !== this.#database) this.encoder.database(database);
+    this.#database = database;
+  }
+
   /** Returns the table's number in the records. Describes the table before its first use. */
   numberOf(table: ChangedTable): number {
     const known = this.#tables.indexOf(table);
@@ -103,26 +124,42 @@ export class PendingRows {
   }
 
   /** Notes savepoint `number` of the transaction. The outermost may have the number -1. */
-  savepoint(number: number): void {
-    this.#savepoints.length = Math.max(0, number);
-    if (number >= 0) this.#savepoints[number] = this.#mark();
+  savepoint(number: number, source: RowSource = "first"): void {
+    const { savepoints } = this.#marksOf(source);
+    savepoints.length = Math.max(0, number);
+    if (number >= 0) savepoints[number] = this.#mark();
   }
 
-  rollbackTo(number: number): void {
-    this.#cut(this.#savepoints[number] ?? this.#committed);
+  /** No savepoint is older than the last commit of the nested connection. */
+  rollbackTo(number: number, source: RowSource = "first"): void {
+    this.#cut(this.#marksOf(source).savepoints[number] ?? this.#nested.committed);
   }
 
-  commit(): void {
-    this.#savepoints.length = 0;
-    this.#committed = this.#mark();
+  commit(source: RowSource = "first"): void {
+    const marks = this.#marksOf(source);
+    marks.savepoints.length = 0;
+    marks.committed = this.#mark();
+    this.#nested.committed = marks.committed;
   }
 
-  rollback(): void {
-    this.#savepoints.length = 0;
-    this.#cut(this.#committed);
+  rollback(source: RowSource = "first"): void {
+    const { savepoints, committed } = this.#marksOf(source);
+    savepoints.length = 0;
+    this.#cut(committed);
+    this.#nested.committed = committed;
     if (this.bytes > 1) return;
     this.#fault = null;
     this.#isCut = false;
+  }
+
+  /** Returns the changes of an open transaction for the engine, or the reason why they are incomplete. Null: they were not recorded. */
+  handOver(): Uint8Array | string | null {
+    if (this.#isCut) return null;
+    if (!this.#isOn || this.#fault !== null) return this.#fault;
+    if (this.bytes > handedBytesMax) return tooManyRows;
+    const rows = new Uint8Array(this.bytes);
+    this.read(0, rows);
+    return rows;
   }
 
   /** Replaces everything by what another connection has committed. */
@@ -150,17 +187,23 @@ export class PendingRows {
     this.#fault = null;
     this.#isCut = false;
     this.#tables.length = 0;
-    this.#savepoints.length = 0;
+    this.#database = null;
+    this.#nested.savepoints.length = 0;
     this.encoder.clear(keptBytes);
     if (this.#isOn) this.encoder.begin();
-    this.#committed = this.#isOn ? this.#mark() : nothing;
+    this.commit();
+  }
+
+  #marksOf(source: RowSource): Marks {
+    return source === "first" ? this.#first : this.#nested;
   }
 
   #mark(): Mark {
-    return { bytes: this.bytes, tables: this.#tables.length };
+    return { bytes: this.bytes, tables: this.#tables.length, database: this.#database };
   }
 
-  #cut({ bytes, tables }: Mark): void {
+  #cut({ bytes, tables, database }: Mark): void {
+    this.#database = database;
     this.encoder.truncate(Math.max(0, bytes - this.#fileBytes));
     this.#fileBytes = Math.min(this.#fileBytes, bytes);
     this.#tables.length = tables;

@@ -1,5 +1,6 @@
 import { equalBytes, type LogIndex, logIndex } from "../../base/mod.ts";
 import type { TransactionStore } from "../../sql/sqlite/mod.ts";
+import { hasOnlyNewSizes } from "./first-page.ts";
 import { OverlaidPages } from "./overlaid-pages.ts";
 import type { PageVersions } from "./page-versions.ts";
 import type { PendingPages } from "./pending-pages.ts";
@@ -14,9 +15,6 @@ import { encodeChanges } from "./transaction-changes.ts";
 const stampStep = 16;
 /** Most pages that are recorded. A transaction that reads more conflicts with every change. */
 const readMax = 262_144;
-/** Limit for the changed rows, which stay in memory. */
-const rowBytesMax = 64 * 1024 * 1024;
-const tooManyRows = "the transaction has changed more than 64 MiB of rows: send such amounts at once, with batch()";
 
 /** Pages of an open transaction. Records which pages of the snapshot it reads. */
 export class TransactionPages extends OverlaidPages implements TransactionStore {
@@ -98,6 +96,19 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     return true;
   }
 
+  /** Returns whether all that it has read is the same in a newer snapshot, except for the size of the file and its free pages. */
+  hasOnlyNewSizesAt(to: LogIndex): boolean {
+    const { pinned } = this.#snapshot;
+    if (pinned === null || this.#firstPage === null || this.#read.size > readMax) return false;
+    if (!this.#versions.index.isSame([...this.#read], pinned, to)) return false;
+    const newer = new SnapshotPages(this.#versions);
+    newer.target(to);
+    newer.pin();
+    const firstPage = new Uint8Array(newer.pageSize);
+    if (newer.pageCount > 0) newer.readPage(1, firstPage);
+    return hasOnlyNewSizes(this.#firstPage, firstPage);
+  }
+
   /** Forgets what was read. SQLite must have an empty cache, and no transaction. */
   forgetReads(): void {
     this.#read.clear();
@@ -112,7 +123,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     const { pageCount } = this;
     if (pageCount === this.pagesBefore && pgnos.every((pgno) => pgno === 0)) return null;
     const read = this.#read.size > readMax ? "all" : Uint32Array.from(this.#read);
-    return encodeChanges({ since: this.#since, read, pageCount, pgnos, pages, file, rows: this.#changedRows() });
+    return encodeChanges({ since: this.#since, read, pageCount, pgnos, pages, file, rows: this.#rows.handOver() });
   }
 
   close(): void {
@@ -124,15 +135,5 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
   #isFirstPageSame(): boolean {
     if (this.#firstPage === null || !this.pending.has(1)) return false;
     return equalBytes(this.pending.view(1, new Uint8Array(this.pageSize)), this.#firstPage);
-  }
-
-  #changedRows(): Uint8Array | string | null {
-    const { isOn, isCut, fault, bytes } = this.#rows;
-    if (isCut) return null;
-    if (!isOn || fault !== null) return fault;
-    if (bytes > rowBytesMax) return tooManyRows;
-    const rows = new Uint8Array(bytes);
-    this.#rows.read(0, rows);
-    return rows;
   }
 }

@@ -2,12 +2,14 @@ import { done, failed, type Outcome } from "../../base/mod.ts";
 import { type Files, failureText, isDiskFull } from "../../ports/mod.ts";
 import { SqlDump } from "../../sql/dump/mod.ts";
 import type { RunLimit } from "../../sql/results/mod.ts";
-import type { Sqlite } from "../../sql/sqlite/mod.ts";
+import type { SnapshotStore, SqlConnection, Sqlite } from "../../sql/sqlite/mod.ts";
+import { pagesOf } from "../databases/mod.ts";
+import type { PageSource } from "../pages/mod.ts";
 import type { BackupOrder } from "../work/mod.ts";
 import { pageStream } from "./page-stream.ts";
 import type { ChunkSource } from "./read-streams.ts";
 import { ScratchPages } from "./scratch-pages.ts";
-import type { SnapshotConnection } from "./snapshot-connections.ts";
+import { type SnapshotConnection, showDatabase } from "./snapshot-connections.ts";
 
 /** The tools for a vacuumed copy. */
 export interface VacuumTools {
@@ -18,11 +20,22 @@ export interface VacuumTools {
   readonly scratchPath: string;
 }
 
-/**
- * Starts a backup of the snapshot that `snapshot` shows. The backup uses the connection until its `close`.
- */
-export function openBackup(snapshot: SnapshotConnection, order: BackupOrder, limit: RunLimit): ChunkSource {
-  const { connection, pages } = snapshot;
+/** One database in a snapshot. */
+interface BackedUp {
+  readonly connection: SqlConnection;
+  readonly pages: SnapshotStore & PageSource;
+}
+
+/** Returns the database of a backup, or null if there is none. */
+export function backedUp(snapshot: SnapshotConnection, { database }: BackupOrder): BackedUp | null {
+  if (database === undefined) return snapshot;
+  const shown = showDatabase(snapshot, { database, isConfined: true });
+  const pages = pagesOf(snapshot.named.rows, database);
+  return shown === null || pages === null ? null : { connection: shown.connection, pages };
+}
+
+/** Starts a backup. It uses the connection until its `close`. */
+export function openBackup({ connection, pages }: BackedUp, order: BackupOrder, limit: RunLimit): ChunkSource {
   if (order.format !== "sql") {
     pages.pin();
     return pageStream(pages, order.format === "binary" ? 2 : 1, () => pages.release());
@@ -42,11 +55,7 @@ export function openBackup(snapshot: SnapshotConnection, order: BackupOrder, lim
  * Creates a vacuumed copy of the snapshot and starts to send it. The error is SQLite's, or that the disk has no room
  * for the copy. Throws FileError.
  */
-export function openVacuumedBackup(
-  tools: VacuumTools,
-  pages: SnapshotConnection["pages"],
-  limit: RunLimit,
-): Outcome<ChunkSource> {
+export function openVacuumedBackup(tools: VacuumTools, pages: SnapshotStore, limit: RunLimit): Outcome<ChunkSource> {
   pages.pin();
   const scratch = new ScratchPages(tools.files, tools.scratchPath, pages);
   const release = (): void => {

@@ -20,7 +20,7 @@ import {
   scratchName,
   unpackRequests,
 } from "../work/mod.ts";
-import { openBackup, openVacuumedBackup } from "./backup-source.ts";
+import { backedUp, openBackup, openVacuumedBackup } from "./backup-source.ts";
 import type { ChunkSource } from "./read-streams.ts";
 import { ReadStreams } from "./read-streams.ts";
 import { SessionProgram } from "./session-program.ts";
@@ -113,6 +113,7 @@ export class ReaderProgram {
       if (entryFrames.image === null) continue;
       this.#connections.beginEra();
       this.#watchedConnections.beginEra();
+      this.#sessions.beginEra();
     }
   }
 
@@ -165,7 +166,7 @@ export class ReaderProgram {
     this.#recycler.check((sqlite) => {
       this.#connections.renew(sqlite);
       this.#watchedConnections.renew(sqlite);
-      this.#sessions.sqlite = sqlite;
+      this.#sessions.renew(sqlite);
     });
   }
 
@@ -229,15 +230,17 @@ export class ReaderProgram {
     const { files, clock } = this.#ports;
     const { cells, folder } = this.#data;
     const limit = new RequestLimit(cells, cancelToken, clock, 0);
-    const fail = (message: string): StatementResult => {
+    const fail = (message: string, status: 404 | 500 = 500): StatementResult => {
       this.#connections.give(snapshot);
-      return limit.stopReason() === "stopped" ? { type: "stopped", id } : { type: "text", id, status: 500, message };
+      return limit.stopReason() === "stopped" ? { type: "stopped", id } : { type: "text", id, status, message };
     };
     if (!beginCancelToken(cells, cancelToken)) return fail("stopped");
+    const database = backedUp(snapshot, order);
+    if (database === null) return fail(noSuchDatabase(order.database ?? "").message, 404);
     const opened =
       sqlite === null
-        ? done(openBackup(snapshot, order, limit))
-        : openVacuumedBackup({ sqlite, files, scratchPath: `${folder}/${scratchName(id)}` }, snapshot.pages, limit);
+        ? done(openBackup(database, order, limit))
+        : openVacuumedBackup({ sqlite, files, scratchPath: `${folder}/${scratchName(id)}` }, database.pages, limit);
     if (!opened.ok) return fail(opened.error);
     const backup = opened.value;
     const first = backup.next(pageChunkBytes);

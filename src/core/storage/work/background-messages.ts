@@ -105,6 +105,8 @@ export type FromBackground =
       readonly type: "upload-checked";
       readonly id: RequestId;
       readonly image: CheckedImage;
+      /** Whether the file has the tables of named databases. */
+      readonly hasDatabases: boolean;
       /** Text for the owner of the file, or null. */
       readonly warning: string | null;
     }

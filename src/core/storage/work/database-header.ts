@@ -89,6 +89,13 @@ export function setRollbackJournal(header: Uint8Array): void {
     view.setUint32(at.versionValidFor, view.getUint32(at.changeCounter));
 }
 
+/** Makes a header state its number of pages. Old versions of SQLite leave that to the file's size. */
+export function setPageCount(header: Uint8Array, pageCount: number): void {
+  const view = new DataView(header.buffer, header.byteOffset, databaseHeaderBytes);
+  view.setUint32(at.pageCount, pageCount);
+  view.setUint32(at.versionValidFor, view.getUint32(at.changeCounter));
+}
+
 /** Returns page 1 of an empty database, as SQLite writes it at the first change. */
 export function emptyFirstPage(pageSize: number): Uint8Array<ArrayBuffer> {
   const page = new Uint8Array(pageSize);

@@ -26,6 +26,10 @@ export interface EngineData extends ThreadData {
   readonly appendsPosted: AppendsPosted;
 }
 
+/** Reason of an `install-refused`. */
+export const losesDatabases =
+  "this file would replace all named databases, and has none: load it into one with db=NAME, load it as SQL text, or drop them first";
+
 export type ToEngine =
   | { readonly type: "save-hard-state"; readonly ticket: number; readonly term: Term; readonly votedFor: string | null }
   | { readonly type: "append-noop"; readonly term: Term }
@@ -92,6 +96,8 @@ export type ToEngine =
       readonly term: Term;
       readonly request: RequestId;
       readonly image: CheckedImage;
+      /** True if the image has the tables of named databases. Any other is refused while there are some (`losesDatabases`). */
+      readonly hasDatabases?: boolean;
     }
   /** Changes the cluster's settings. Answered by `executed` or `install-refused`. */
   | {

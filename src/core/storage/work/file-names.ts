@@ -23,12 +23,13 @@ export function openNameless(
   return file;
 }
 
-/** Name of the file with the pages of an open transaction that don't fit into memory. */
-export const transactionName = (session: number): string => `transaction-${session}.tmp`;
+/** Name of the file with the pages of an open transaction that don't fit into memory. `attached` counts from 1. */
+export const transactionName = (session: number, attached = 0): string =>
+  `transaction-${session}${attached === 0 ? "" : `-${attached}`}.tmp`;
 
 /** Returns whether a file of the data folder belongs to an ended process. */
 export const isLeftover = (name: string): boolean =>
-  /^(?:(?:upload|vacuum|transaction)-\d+|temporary-[0-9a-f]+)\.tmp$/.test(name);
+  /^(?:(?:upload|vacuum|transaction)-\d+(?:-\d+)?|temporary-[0-9a-f]+)\.tmp$/.test(name);
 
 const imagePattern = /^image-(\d+)\.(?:sqlite|sums)$/;
 

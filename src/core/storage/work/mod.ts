@@ -18,9 +18,10 @@ export {
   markBackup,
   readDatabaseHeader,
   setJournalVersion,
+  setPageCount,
   setRollbackJournal,
 } from "./database-header.ts";
-export type { EngineData, FromEngine, ToEngine } from "./engine-messages.ts";
+export { type EngineData, type FromEngine, losesDatabases, type ToEngine } from "./engine-messages.ts";
 export { failedRequest } from "./failed-request.ts";
 export {
   ImageNames,
@@ -33,6 +34,14 @@ export {
 } from "./file-names.ts";
 export { KnownSlowStatements } from "./known-slow-statements.ts";
 export { handleMessage, type MessageHandlers } from "./message-handlers.ts";
+export {
+  type DatabaseChanges,
+  decodeNamedCommit,
+  encodeNamedCommit,
+  type NamedCommit,
+  type NamedLoad,
+  type NamedTransaction,
+} from "./named-commit.ts";
 export { freeBody, type PackedRequests, packRequests, unpackRequests } from "./packed-requests.ts";
 export { buffersOf, noResults, type PackedResults, ResultPacker, resultsIn, unpackResults } from "./packed-results.ts";
 export type { BackupOrder, FromReader, ReaderData, SessionOrder, ToReader } from "./reader-messages.ts";

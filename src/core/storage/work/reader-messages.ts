@@ -23,6 +23,8 @@ export interface BackupOrder {
   readonly vacuum: boolean;
   /** Tables for an SQL dump. Empty means all. */
   readonly tables: readonly string[];
+  /** Absent: the first database. Its file has all named ones, too. */
+  readonly database?: string | undefined;
 }
 
 /** Order for one session: an open transaction on a connection of its own. */

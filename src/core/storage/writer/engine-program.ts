@@ -1,9 +1,18 @@
-import { assert, type LogIndex, type Outcome, unreachable } from "../../base/mod.ts";
+import { assert, failed, type LogIndex, type Outcome, unreachable } from "../../base/mod.ts";
 import { unlessDiskFull } from "../../ports/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
+import { hasNamedDatabases } from "../databases/mod.ts";
 import { removeBase, Storage, sumsNameOf } from "../files/mod.ts";
 import type { EngineData, FromEngine, ProgramPorts, ToEngine } from "../work/mod.ts";
-import { hasMoreAppends, isImageName, isLeftover, SlowRequests, SqliteRecycler, unpackRequests } from "../work/mod.ts";
+import {
+  hasMoreAppends,
+  isImageName,
+  isLeftover,
+  losesDatabases,
+  SlowRequests,
+  SqliteRecycler,
+  unpackRequests,
+} from "../work/mod.ts";
 import { type GroupOutcome, GroupRunner } from "./group-runner.ts";
 import { LogReports, type Written } from "./log-reports.ts";
 import { RowCapture } from "./row-capture.ts";
@@ -75,6 +84,7 @@ export class EngineProgram {
       data.bounds,
       ports.clock,
       new RowCapture(storage.pendingRows),
+      { files: ports.files, folder: data.folder, hasher: ports.hasher },
     );
     this.#recycler = new SqliteRecycler(sqlite, () => ports.loadSqlite());
     const slow = new SlowRequests(data.slowMs, ports.clock, (message) => ports.post(message));
@@ -322,9 +332,10 @@ export class EngineProgram {
     if (!waits) this.#reports.sync(this.#storage);
   }
 
-  #install({ ticket, term, image }: Extract<ToEngine, { type: "install" }>): void {
+  #install({ ticket, term, image, hasDatabases = false }: Extract<ToEngine, { type: "install" }>): void {
+    const isRefused = !hasDatabases && hasNamedDatabases(this.#writer.connection);
     this.#writer.close();
-    const appended = this.#storage.appendImage(term, image);
+    const appended = isRefused ? failed(losesDatabases) : this.#storage.appendImage(term, image);
     if (appended.ok) this.#executed({ ticket, term, frames: [appended.value] });
     else {
       removeBase(this.#ports.files, this.#data.folder, image.file);

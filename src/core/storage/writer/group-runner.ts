@@ -10,13 +10,7 @@ import {
   refusedBody,
 } from "../../sql/request/mod.ts";
 import type { TransactionScope } from "../../sql/results/mod.ts";
-import {
-  changedError,
-  type GroupRunResult,
-  type HranaError,
-  type RunResult,
-  type RunTally,
-} from "../../sql/results/mod.ts";
+import { changedError, type GroupRunResult, type RunResult, type RunTally } from "../../sql/results/mod.ts";
 import { type ChangeCounters, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import { type ShownDatabase, timeoutMsOf } from "../databases/mod.ts";
 import type { Storage } from "../files/mod.ts";
@@ -32,6 +26,7 @@ import {
   ResultPacker,
 } from "../work/mod.ts";
 import { answersOf, type FinishedRequest, packFinished, stoppedResult, withIndex } from "./finished-request.ts";
+import { commitResult, fullError } from "./named-commits.ts";
 import type { Writer } from "./writer.ts";
 
 /** The result of a group: entries that are in the log but not synced, and an answer for each request. */
@@ -77,7 +72,10 @@ interface Group {
 
 const noStatements: ParsedBody = { statements: [], disallowedPragma: false };
 const noCounters: ChangeCounters = { lastInsertRowid: 0n, changes: 0 };
-const fullError: HranaError = { code: "SQLITE_FULL", message: "SQLite error: database or disk is full" };
+
+/** Returns whether a request has the pages of an open transaction in the first database. */
+const isFirstCommit = ({ request }: Job): boolean =>
+  request.format === "commit" && request.options.database === undefined;
 
 /**
  * Runs groups of requests on the writer. Each gets the same result as if it ran alone, one after the other. A group is
@@ -205,7 +203,7 @@ export class GroupRunner {
   #runStretch(group: Group): number {
     const { jobs, from } = group;
     const first = jobs[from];
-    if (first?.request.format === "commit") {
+    if (first !== undefined && isFirstCommit(first)) {
       this.#takeTransaction(first, group);
       return from + 1;
     }
@@ -239,7 +237,7 @@ export class GroupRunner {
     }
     if (isOpen) return this.#commit(group, next) ? next : from;
     const job = jobs[next];
-    if (job?.request.format === "commit") return next;
+    if (job !== undefined && isFirstCommit(job)) return next;
     if (job !== undefined) this.#runAlone(job, group);
     return next + 1;
   }
@@ -292,6 +290,9 @@ export class GroupRunner {
       const order: DatabaseOrder = JSON.parse(new TextDecoder().decode(body));
       outcome = { type: "done", result: named.carryOut(order) };
       job.mayHaveChanged = outcome.result.type === "json";
+    } else if (format === "commit") {
+      outcome = named.takeCommit(body);
+      job.mayHaveChanged = outcome.type === "done";
     } else if (options.database === undefined) outcome = this.#runStatements(job, this.#writer, scope, limit);
     else {
       const shown = named.enter(options.database, options.isConfined === true, scope, foreignKeysOf(job.body));
@@ -343,11 +344,10 @@ export class GroupRunner {
     const refusal = this.#storage.takeTransaction(job.request.body);
     if (refusal !== null) {
       this.#storage.discardPending();
-      const body = new TextEncoder().encode(JSON.stringify(refusal === "changed" ? changedError : fullError));
-      settle(job, { type: "json", body, failed: true });
+      settle(job, commitResult(refusal === "changed" ? changedError : fullError));
       return;
     }
-    job.result = { type: "json", body: new TextEncoder().encode("{}"), failed: false };
+    job.result = commitResult(null);
     job.mayHaveChanged = true;
     this.#append([job], group);
   }

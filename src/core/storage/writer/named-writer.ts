@@ -1,7 +1,10 @@
-import { assert } from "../../base/mod.ts";
+import { assert, present } from "../../base/mod.ts";
 import type { DatabaseOrder } from "../../sql/request/mod.ts";
-import type { RunResult, TransactionScope } from "../../sql/results/mod.ts";
+import type { GroupRunResult, RunResult, TransactionScope } from "../../sql/results/mod.ts";
 import { carryOut, type NamedConnection, type ShownDatabase } from "../databases/mod.ts";
+import { decodeNamedCommit } from "../work/mod.ts";
+import { type CommitPorts, commitResult, takeLoad, takeTransaction } from "./named-commits.ts";
+import type { RowCapture } from "./row-capture.ts";
 
 /** The database of the last requests. Requests of a group that follow each other share its transaction. */
 interface Entered {
@@ -14,10 +17,15 @@ interface Entered {
 /** Writes to named databases, one after the other, within the open transaction of the first one. */
 export class NamedWriter {
   readonly #named: NamedConnection;
+  readonly #capture: RowCapture | null;
+  readonly #ports: CommitPorts | null;
   #entered: Entered | null = null;
 
-  constructor(named: NamedConnection) {
+  /** `capture` observes the connection, while changes are recorded. `ports` is null if no commits come to this writer. */
+  constructor(named: NamedConnection, capture: RowCapture | null, ports: CommitPorts | null) {
     this.#named = named;
+    this.#capture = capture;
+    this.#ports = ports;
   }
 
   /** Name of the database that needs a `commit` before anything else runs. */
@@ -36,6 +44,7 @@ export class NamedWriter {
       const shown = this.#named.show(name);
       if (shown === null) return null;
       this.#entered = { name, shown, restoreCounters };
+      this.#capture?.enter(name);
       shown.connection.setForeignKeys(foreignKeys);
       if (scope === "group") assert(shown.connection.run("BEGIN").ok, "BEGIN works");
     }
@@ -59,7 +68,32 @@ export class NamedWriter {
     const restoreCounters = this.#keepCounters();
     const result = carryOut(this.#named.rows, order);
     restoreCounters();
+    if (result.type === "json") this.#recordResets(order);
     return result;
+  }
+
+  #recordResets(order: DatabaseOrder): void {
+    const capture = this.#capture;
+    if (order.type === "create") capture?.reset(order.name, "created");
+    else if (order.type === "drop") capture?.reset(order.name, "dropped");
+    else if (order.type === "change" && order.newName !== undefined && order.newName !== order.name) {
+      capture?.reset(order.name, "dropped");
+      capture?.reset(order.newName, "created");
+    }
+  }
+
+  /** Takes pages that come past SQLite (`NamedCommit`), as the only request of the first database's transaction. */
+  takeCommit(body: Uint8Array): GroupRunResult {
+    const commit = decodeNamedCommit(body);
+    const place = {
+      ...present(this.#ports, "commits go to the engine"),
+      rows: this.#named.rows,
+      capture: this.#capture,
+    };
+    const restoreCounters = this.#keepCounters();
+    const refusal = commit.type === "load" ? takeLoad(commit, place) : takeTransaction(commit, place);
+    restoreCounters();
+    return refusal === null ? { type: "done", result: commitResult(null) } : { type: "undone", result: refusal };
   }
 
   /** Forgets what SQLite has in memory. Must come before a rollback of the first database. */

@@ -8,19 +8,31 @@ import {
   type WriteObserver,
   type WritingStatement,
 } from "../../sql/sqlite/mod.ts";
-import type { PendingRows } from "../files/mod.ts";
-import { RecordKind } from "../rows/mod.ts";
+import type { PendingRows, RowSource } from "../files/mod.ts";
+import { RecordKind, type ResetReason } from "../rows/mod.ts";
 import { type CatalogTable, TableCatalog } from "./table-catalog.ts";
 
 /** The schema's own table, as SQLite reports it. Only a load of a dump writes to it. */
 const schemaTable = "sqlite_master";
 const noBytes = new Uint8Array(0);
+const noneAttached: SqlConnection["attached"] = new Map();
+
+/** A database of the connection. */
+interface Schema {
+  /** Null: the first one. */
+  database: string | null;
+  readonly catalog: TableCatalog;
+}
 
 /** Records what the writer changes (`storage/rows`), for the next entry. */
 export class RowCapture implements WriteObserver {
   readonly #rows: PendingRows;
-  readonly #catalog: TableCatalog;
-  /** False if the schema may differ from the catalog. */
+  readonly #source: RowSource;
+  readonly #main: Schema;
+  /** The attached databases by their aliases, and the connection's list from which they were made. */
+  #attached = new Map<string, Schema>();
+  #attachedNames = noneAttached;
+  /** False if a schema may differ from its catalog. */
   #isCatalogValid = false;
   /** True if the open transaction has changed the schema. A rollback changes it again. */
   #hasNewSchema = false;
@@ -30,14 +42,43 @@ export class RowCapture implements WriteObserver {
   readonly #oldStarts: number[] = [];
 
   /** Another writer's catalog spares reading the whole schema again. */
-  constructor(rows: PendingRows, catalog = new TableCatalog()) {
+  constructor(rows: PendingRows, catalog = new TableCatalog(), source: RowSource = "first") {
     this.#rows = rows;
-    this.#catalog = catalog;
+    this.#main = { database: null, catalog };
+    this.#source = source;
+  }
+
+  /** Returns the observer for a connection to named databases, whose transactions lie within this one's. */
+  nested(): RowCapture {
+    return new RowCapture(this.#rows, new TableCatalog(), "nested");
+  }
+
+  /** Begins with a named database, outside of its transactions. */
+  enter(database: string): void {
+    this.#main.database = database;
+    this.commit();
+    this.restart();
+  }
+
+  /** Records that a named database has other content now, or none. */
+  reset(database: string, reason: ResetReason): void {
+    this.#rows.enter(database);
+    this.#rows.encoder.reset(reason);
+    this.#rows.ended();
+    this.commit();
   }
 
   /** True if changes have to be recorded. The writer's connection must be a new one then. */
   get isOn(): boolean {
     return this.#rows.isOn;
+  }
+
+  /** Adds the changes that an open transaction has recorded (`PendingRows.handOver`), as the only ones of the entry. */
+  take(changes: Uint8Array | string): void {
+    if (typeof changes === "string") this.fail(changes);
+    else this.#rows.encoder.copy(changes.subarray(1));
+    this.#rows.ended();
+    this.commit();
   }
 
   /** Begins with another connection, or on another snapshot. */
@@ -48,21 +89,36 @@ export class RowCapture implements WriteObserver {
 
   beforeStatement(connection: SqlConnection, { countsChanges }: WritingStatement): void {
     this.#isData = countsChanges;
+    if (connection.attached !== this.#attachedNames) this.#followAttached(connection.attached);
     if (this.#isCatalogValid) return;
-    this.#catalog.hasNewVersion(connection);
-    this.#refresh(connection);
+    this.#isCatalogValid = true;
+    for (const { catalog } of [this.#main, ...this.#attached.values()]) {
+      catalog.hasNewVersion(connection);
+      this.#refresh(connection, catalog);
+    }
+  }
+
+  #followAttached(names: SqlConnection["attached"]): void {
+    const { tables } = this.#main.catalog;
+    this.#attachedNames = names;
+    this.#attached = new Map(
+      Array.from(names, ([alias, database]) => [alias, { database, catalog: new TableCatalog(tables, alias) }]),
+    );
+    this.#isCatalogValid = false;
   }
 
   rowChanges(change: RowChange): void {
     if (this.#rows.isCut) return;
-    const table = this.#catalog.tables.get(change.tableName);
+    const schema = change.alias === null ? this.#main : this.#attached.get(change.alias);
+    const table = schema?.catalog.tables.get(change.tableName);
     if (table === undefined && this.#isData && change.tableName !== schemaTable)
       this.fail(`changes of table ${change.tableName} can't be recorded`);
-    if (table === undefined || !table.isRecorded) return;
+    if (schema === undefined || table === undefined || !table.isRecorded) return;
     const rows = this.#rows;
     const { encoder } = rows;
     const { hasRowIds } = table;
     const { operation, oldRowId, newRowId } = change;
+    rows.enter(schema.database);
     const number = rows.numberOf(table);
     const start = encoder.length;
     encoder.change(RecordKind[operation], number);
@@ -74,37 +130,43 @@ export class RowCapture implements WriteObserver {
     rows.ended();
   }
 
-  afterStatement(connection: SqlConnection, { countsChanges, kind, sql }: WritingStatement): void {
-    if (countsChanges || !this.#catalog.hasNewVersion(connection)) return;
+  afterStatement(connection: SqlConnection, statement: WritingStatement): void {
+    if (statement.countsChanges) return;
+    for (const schema of [this.#main, ...this.#attached.values()])
+      if (schema.catalog.hasNewVersion(connection)) this.#addSchemaChange(connection, schema, statement);
+  }
+
+  #addSchemaChange(connection: SqlConnection, { database, catalog }: Schema, { kind, sql }: WritingStatement): void {
     this.#hasNewSchema = true;
-    const before = this.#catalog.tables;
-    if (!this.#refresh(connection)) return;
-    const { tables } = this.#catalog;
+    const before = catalog.tables;
+    if (!this.#refresh(connection, catalog)) return;
+    this.#rows.enter(database);
+    const { tables } = catalog;
     const isGone = [...before.keys()].some((name) => !tables.has(name));
     const created = [...tables.values()].filter(({ name }) => !before.has(name));
     if (!isGone && created.length > 0) {
-      for (const table of created) if (!table.isInternal) this.#addCreated(connection, table);
+      for (const table of created) if (!table.isInternal) this.#addCreated(connection, catalog, table);
     }
     // Only a load of a dump sets the schema's version.
     else if (kind !== "pragma") this.#addSql(sql.trim().replace(/;$/, ""));
   }
 
   savepoint(number: number): void {
-    this.#rows.savepoint(number);
+    this.#rows.savepoint(number, this.#source);
   }
 
   rollbackTo(number: number): void {
-    this.#rows.rollbackTo(number);
+    this.#rows.rollbackTo(number, this.#source);
     if (this.#hasNewSchema) this.#isCatalogValid = false;
   }
 
   commit(): void {
-    this.#rows.commit();
+    this.#rows.commit(this.#source);
     this.#hasNewSchema = false;
   }
 
   rollback(): void {
-    this.#rows.rollback();
+    this.#rows.rollback(this.#source);
     if (this.#hasNewSchema) this.#isCatalogValid = false;
     this.#hasNewSchema = false;
   }
@@ -113,11 +175,12 @@ export class RowCapture implements WriteObserver {
     this.#rows.fail(reason);
   }
 
-  #refresh(connection: SqlConnection): boolean {
-    const problem = this.#catalog.refresh(connection);
-    this.#isCatalogValid = problem === null;
-    if (problem !== null) this.fail(`the schema can't be read: ${problem}`);
-    return this.#isCatalogValid;
+  #refresh(connection: SqlConnection, catalog: TableCatalog): boolean {
+    const problem = catalog.refresh(connection);
+    if (problem === null) return true;
+    this.#isCatalogValid = false;
+    this.fail(`the schema can't be read: ${problem}`);
+    return false;
   }
 
   #addSql(sql: string): void {
@@ -126,12 +189,12 @@ export class RowCapture implements WriteObserver {
   }
 
   /** Adds a new table with its rows: `CREATE TABLE … AS` has numbered them from 1, and SQLite has not reported them. */
-  #addCreated(connection: SqlConnection, table: CatalogTable): void {
+  #addCreated(connection: SqlConnection, { schema }: TableCatalog, table: CatalogTable): void {
     this.#addSql(table.sql);
     if (table.isVirtual) return;
     const { encoder } = this.#rows;
     let rowId = 0;
-    const read = connection.read(`SELECT * FROM ${quotedName(table.name)}`, (row) => {
+    const read = connection.read(`SELECT * FROM ${schema}.${quotedName(table.name)}`, (row) => {
       if (this.#rows.isCut) return;
       const number = this.#rows.numberOf(table);
       encoder.change(RecordKind.insert, number);

@@ -34,10 +34,13 @@ export class TableCatalog {
   #tables: ReadonlyMap<string, CatalogTable>;
   /** Value of `PRAGMA schema_version`. */
   version = -1;
+  /** The schema's name in SQL, quoted. */
+  readonly schema: string;
 
-  /** Tables of another catalog spare describing them again. */
-  constructor(known: ReadonlyMap<string, CatalogTable> = new Map()) {
+  /** Tables of another catalog spare describing them again. `alias`: that of an attached database. */
+  constructor(known: ReadonlyMap<string, CatalogTable> = new Map(), alias = "main") {
     this.#tables = known;
+    this.schema = quotedName(alias);
   }
 
   get tables(): ReadonlyMap<string, CatalogTable> {
@@ -47,8 +50,9 @@ export class TableCatalog {
   /** Reads the schema. Tables that have not changed stay the same objects. Returns SQLite's message if that fails. */
   refresh(connection: SqlConnection): string | null {
     const found: { readonly name: string; readonly sql: string; readonly isVirtual: boolean }[] = [];
-    const read = connection.read("SELECT name, sql, rootpage = 0 FROM sqlite_schema WHERE type = 'table'", (row) =>
-      found.push({ name: text(row, 0), sql: text(row, 1), isVirtual: row.columnNumber(2) === 1 }),
+    const read = connection.read(
+      `SELECT name, sql, rootpage = 0 FROM ${this.schema}.sqlite_schema WHERE type = 'table'`,
+      (row) => found.push({ name: text(row, 0), sql: text(row, 1), isVirtual: row.columnNumber(2) === 1 }),
     );
     if (!read.ok) return read.error.message;
     const virtual = found.filter(({ isVirtual }) => isVirtual);
@@ -62,7 +66,9 @@ export class TableCatalog {
         tables.set(name, known);
         continue;
       }
-      const described = isVirtual ? { hasRowIds: true, columns: [], rowIdColumn: -1 } : describe(connection, name);
+      const described = isVirtual
+        ? { hasRowIds: true, columns: [], rowIdColumn: -1 }
+        : describe(connection, this.schema, name);
       if (typeof described === "string") return described;
       const isRecorded = !isVirtual && !isWaiting && !(isInner && unrecorded.test(name));
       tables.set(name, { name, sql, isVirtual, isInternal, isRecorded, ...described });
@@ -74,7 +80,7 @@ export class TableCatalog {
   /** Returns whether the schema has another version than at the last call. */
   hasNewVersion(connection: SqlConnection): boolean {
     const before = this.version;
-    connection.read("PRAGMA schema_version", (row) => {
+    connection.read(`PRAGMA ${this.schema}.schema_version`, (row) => {
       this.version = row.columnNumber(0);
     });
     return this.version !== before;
@@ -84,10 +90,11 @@ export class TableCatalog {
 /** Returns SQLite's message if that fails. */
 function describe(
   connection: SqlConnection,
+  schema: string,
   name: string,
 ): Pick<CatalogTable, "hasRowIds" | "columns" | "rowIdColumn"> | string {
   const columns: ChangedColumn[] = [];
-  const read = connection.read(`PRAGMA table_xinfo(${quotedName(name)})`, (row) =>
+  const read = connection.read(`PRAGMA ${schema}.table_xinfo(${quotedName(name)})`, (row) =>
     columns.push({
       name: text(row, 1),
       isReal: hasRealAffinity(text(row, 2)),
@@ -98,12 +105,12 @@ function describe(
   if (!read.ok) return read.error.message;
   // No index has a table's name, and of the tables only those without row IDs are an index.
   let hasRowIds = true;
-  const index = connection.read(`PRAGMA index_info(${quotedName(name)})`, () => {
+  const index = connection.read(`PRAGMA ${schema}.index_info(${quotedName(name)})`, () => {
     hasRowIds = false;
   });
   if (!index.ok) return index.error.message;
   let hasKeyIndex = false;
-  const indexes = connection.read(`PRAGMA index_list(${quotedName(name)})`, (row) => {
+  const indexes = connection.read(`PRAGMA ${schema}.index_list(${quotedName(name)})`, (row) => {
     hasKeyIndex ||= text(row, 3) === "pk";
   });
   if (!indexes.ok) return indexes.error.message;

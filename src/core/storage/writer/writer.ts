@@ -9,6 +9,7 @@ import type {
   WritablePageStore,
 } from "../../sql/sqlite/mod.ts";
 import { DatabaseRows, NamedConnection, vacuumRefusal } from "../databases/mod.ts";
+import type { CommitPorts } from "./named-commits.ts";
 import { NamedWriter } from "./named-writer.ts";
 import type { RowCapture } from "./row-capture.ts";
 
@@ -33,6 +34,7 @@ export class Writer {
   readonly #resultBytesMax: number;
   readonly #clock: Clock;
   readonly #capture: RowCapture | null;
+  readonly #commitPorts: CommitPorts | null;
   #opened: Opened | null;
   #past: ChangeCounters | null = null;
   #isOutdated = false;
@@ -44,6 +46,7 @@ export class Writer {
     bounds: StatementLimits,
     clock: Clock,
     capture: RowCapture | null = null,
+    commitPorts: CommitPorts | null = null,
   ) {
     this.#sqlite = sqlite;
     this.#store = store;
@@ -51,6 +54,7 @@ export class Writer {
     this.#resultBytesMax = bounds.resultBytesMax;
     this.#clock = clock;
     this.#capture = capture;
+    this.#commitPorts = commitPorts;
     this.#opened = this.#open();
   }
 
@@ -126,10 +130,12 @@ export class Writer {
         vacuumRefusal: (connection) => vacuumRefusal(connection, store.pageCount * store.pageSize),
       }),
     );
+    const nested = observer?.nested() ?? null;
+    const shared = { ...this.#options, ...(nested && { observer: nested }), isShared: true };
     const named = new NamedConnection(new DatabaseRows(first.connection), (pages, own) =>
-      running(this.#sqlite.openSession(pages, { ...this.#options, ...own, isShared: true })),
+      running(this.#sqlite.openSession(pages, { ...shared, ...own })),
     );
-    return { ...first, named: new NamedWriter(named), isCaptured: observer !== null };
+    return { ...first, named: new NamedWriter(named, nested, this.#commitPorts), isCaptured: observer !== null };
   }
 
   get #observer(): RowCapture | null {

@@ -5,7 +5,7 @@ import { reasonTexts } from "../../../../src/core/peers/wire/reasons.ts";
 const nothing = new Uint8Array(0);
 
 test("the texts that older nodes compare keep every letter", () => {
-  expect(reasonTexts).toEqual({
+  expect(reasonTexts).toMatchObject({
     "has-cluster": "belongs to a cluster already, which has to be joined",
     "other-cluster": "belongs to another cluster",
     forgotten: "nobody remembers so far back",

@@ -55,6 +55,7 @@ describe("uploads", () => {
     const hasher = await createHasher();
     expect(checked).toEqual({
       type: "upload-checked",
+      hasDatabases: false,
       id,
       image: {
         file: "image-1.sqlite",

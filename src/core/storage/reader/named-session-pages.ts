@@ -1,0 +1,101 @@
+import { equalBytes, type Hasher } from "../../base/mod.ts";
+import type { TransactionStore } from "../../sql/sqlite/mod.ts";
+import type { DatabasePages } from "../databases/mod.ts";
+import { OverlaidPages, type PendingPages } from "../files/mod.ts";
+import { PageHashes, pageHash } from "../pages/mod.ts";
+import type { DatabaseChanges } from "../work/mod.ts";
+
+/** See `TransactionPages`. */
+const stampStep = 16;
+
+/**
+ * The pages of an open transaction in one named database. It keeps a hash of each page that it reads: the rows that hold them say
+ * nothing, because neighbours share their pages, and copies and sweeps move them.
+ */
+export class NamedSessionPages extends OverlaidPages implements TransactionStore {
+  readonly isNested = true;
+  readonly name: string;
+  stamp = 0;
+  /** True while SQLite has a transaction in this database. */
+  isPinned = false;
+  readonly #hasher: Hasher;
+  #below: DatabasePages;
+  #read: number[] = [];
+  readonly #hashes = new PageHashes();
+
+  constructor(name: string, below: DatabasePages, pending: PendingPages, hasher: Hasher) {
+    super(pending);
+    this.name = name;
+    this.#hasher = hasher;
+    this.#below = below;
+    this.restart(below);
+  }
+
+  /** Page 1 before the transaction. */
+  get firstPage(): Uint8Array {
+    return this.#below.firstPage;
+  }
+
+  get limits(): DatabasePages["limits"] {
+    return this.#below.limits;
+  }
+
+  /** Forgets what was read and written. SQLite must have no transaction here, and must read the schema again. */
+  restart(below: DatabasePages): void {
+    this.moveTo(below);
+    this.begin(below);
+    this.#read = [];
+    this.#hashes.clear();
+    this.stamp = (this.stamp + stampStep) >>> 0;
+  }
+
+  /** Returns whether everything that was read is the same in another snapshot. */
+  isSameIn(other: DatabasePages): boolean {
+    if (!equalBytes(other.firstPage, this.firstPage)) return false;
+    const page = new Uint8Array(other.pageSize);
+    return this.#read.every((pgno) => {
+      other.readPage(pgno, page);
+      return pageHash(this.#hasher, pgno, page) === this.#hashes.get(pgno);
+    });
+  }
+
+  /** Goes on in a snapshot for which `isSameIn` holds. */
+  moveTo(below: DatabasePages): void {
+    this.#below = below;
+  }
+
+  pin(): void {
+    this.isPinned = true;
+  }
+
+  release(): void {
+    this.isPinned = false;
+  }
+
+  override readBefore(pgno: number, into: Uint8Array): void {
+    this.#below.readPage(pgno, into);
+    if (pgno === 1 || this.#hashes.get(pgno) !== 0n) return;
+    this.#read.push(pgno);
+    this.#hashes.set(pgno, pageHash(this.#hasher, pgno, into));
+  }
+
+  override writePage(pgno: number, bytes: Uint8Array): boolean {
+    return pgno <= this.#below.pagesMax && super.writePage(pgno, bytes);
+  }
+
+  /** Returns what was read and written since `restart`. */
+  changes(): DatabaseChanges {
+    const { name, pageCount, pending, firstPage } = this;
+    const { pgnos, pages, file } = pending.layout();
+    // SQLite writes page 1 in each transaction.
+    if (pending.has(1) && equalBytes(pending.view(1, new Uint8Array(this.pageSize)), firstPage))
+      pgnos[pgnos.indexOf(1)] = 0;
+    const read = Uint32Array.from(this.#read);
+    const hashes = BigUint64Array.from(this.#read, (pgno) => this.#hashes.get(pgno));
+    return { name, firstPage, read, hashes, pageCount, pgnos, pages, file };
+  }
+
+  close(): void {
+    this.pending.close();
+  }
+}

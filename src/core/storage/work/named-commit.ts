@@ -1,0 +1,73 @@
+import { joinBytes } from "../../base/mod.ts";
+
+/** The pages of one named database that an open transaction has read and changed. */
+export interface DatabaseChanges {
+  readonly name: string;
+  /** Page 1 before the transaction. */
+  readonly firstPage: Uint8Array;
+  /** The other pages that it has read, and their hashes (`pageHash`). */
+  readonly read: Uint32Array;
+  readonly hashes: BigUint64Array;
+  readonly pageCount: number;
+  /** See `TransactionChanges`. */
+  readonly pgnos: Uint32Array;
+  readonly pages: Uint8Array;
+  readonly file: string | null;
+}
+
+/** Changes of an open transaction in named databases. */
+export interface NamedTransaction {
+  readonly type: "transaction";
+  readonly databases: readonly DatabaseChanges[];
+  /** See `TransactionChanges`. */
+  readonly rows: Uint8Array | string | null;
+}
+
+/** A checked file in the data folder that replaces a named database. */
+export interface NamedLoad {
+  readonly type: "load";
+  readonly name: string;
+  readonly file: string;
+  readonly pageSize: number;
+  readonly pageCount: number;
+}
+
+/** Pages for named databases that come past SQLite: the body of a write in the format `commit` that names a database. */
+export type NamedCommit = NamedTransaction | NamedLoad;
+
+const lengthBytes = Uint32Array.BYTES_PER_ELEMENT;
+
+/** The place of an array in the JSON. */
+interface ArrayMark {
+  readonly elementBytes: number;
+  readonly byteLength: number;
+}
+
+/** Encodes it for another thread of the same process: the length of a JSON text, that text, and the bytes of its arrays. */
+export function encodeNamedCommit(commit: NamedCommit): Uint8Array<ArrayBuffer> {
+  const arrays: Uint8Array[] = [];
+  const json = JSON.stringify(commit, (_key, value: unknown) => {
+    if (!(value instanceof Uint8Array || value instanceof Uint32Array || value instanceof BigUint64Array)) return value;
+    arrays.push(new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
+    return { elementBytes: value.BYTES_PER_ELEMENT, byteLength: value.byteLength } satisfies ArrayMark;
+  });
+  const text = new TextEncoder().encode(json);
+  return joinBytes([new Uint8Array(Uint32Array.of(text.length).buffer), text, ...arrays]);
+}
+
+const isArrayMark = (value: unknown): value is ArrayMark =>
+  typeof value === "object" && value !== null && "elementBytes" in value;
+
+/** Decodes what `encodeNamedCommit` has made. Arrays of bytes are views. */
+export function decodeNamedCommit(bytes: Uint8Array): NamedCommit {
+  const [textBytes = 0] = new Uint32Array(bytes.slice(0, lengthBytes).buffer);
+  let at = lengthBytes + textBytes;
+  return JSON.parse(new TextDecoder().decode(bytes.subarray(lengthBytes, at)), (_key, value: unknown) => {
+    if (!isArrayMark(value)) return value;
+    const array = bytes.subarray(at, at + value.byteLength);
+    at += value.byteLength;
+    if (value.elementBytes === 1) return array;
+    const { buffer } = array.slice();
+    return value.elementBytes === lengthBytes ? new Uint32Array(buffer) : new BigUint64Array(buffer);
+  });
+}
