@@ -334,6 +334,20 @@ const table: Readonly<Record<string, Room>> = {
       "server/monitoring",
     ],
   },
+  "server/serving": {
+    rooms: [
+      "base",
+      "base/streams",
+      "ports",
+      "metrics",
+      "storage/work",
+      "storage/programs",
+      "storage/threads",
+      "requests/local",
+      "api/routes",
+    ],
+    types: ["auth", "storage/pages", "storage/reader", "service", "cluster/host", "api/http"],
+  },
   server: {
     rooms: [
       "base",
@@ -360,6 +374,7 @@ const table: Readonly<Record<string, Room>> = {
       "api/routes",
       "server/monitoring",
       "server/answers",
+      "server/serving",
     ],
     types: ["metrics", "consensus/node", "service", "api/http"],
   },

@@ -46,6 +46,12 @@ function serverCommand({
   return emulator === null ? [binary] : [emulator.program, ...emulator.args, binary];
 }
 
+/** `QUOLITE_HTTP_THREADS` gives every node of this checkout so many serving threads, unless its own flags say otherwise. */
+function threadFlags({ checkout = root }: ServerOptions): readonly string[] {
+  const count = process.env.QUOLITE_HTTP_THREADS;
+  return count === undefined || checkout !== root ? [] : [`-http-threads=${count}`];
+}
+
 /** Time between two looks whether a node is ready. More of them would take processor time from its start. */
 const lookMs = 10;
 
@@ -173,6 +179,7 @@ export class ServerProcess {
       ...(options.under ?? []),
       ...serverCommand(options),
       ...addresses,
+      ...threadFlags(options),
       ...(options.flags ?? []),
       options.folder,
     ];

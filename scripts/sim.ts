@@ -8,6 +8,7 @@
  *   --voters V             number of voters in each cluster; --replicas R: number of read replicas
  *   --replace-often        replaces a member every few seconds, often with an empty disk
  *   --open-often           lets all clients keep most of their transactions open
+ *   --http-threads N       number of serving threads of every node
  *   --jobs J               number of processes (1)
  *   --trace, --trace-all   prints the timeline; `all` includes every message and every disk access
  *   --check-determinism    runs each seed twice and compares digests of all events
@@ -34,6 +35,7 @@ const { values, positionals } = parseArgs({
     voters: { type: "string" },
     replicas: { type: "string" },
     "replace-often": { type: "boolean", default: false },
+    "http-threads": { type: "string" },
     "open-often": { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
     "trace-all": { type: "boolean", default: false },
@@ -47,6 +49,7 @@ const wishes = {
   voters: numberOrNull(values.voters),
   replicas: numberOrNull(values.replicas),
   replacesOften: values["replace-often"],
+  httpThreads: values["http-threads"] === undefined ? null : Number(values["http-threads"]),
   opensOften: values["open-often"],
 };
 

@@ -136,7 +136,11 @@ class Run {
   constructor(world: World, inspector: Inspector, wishes: Wishes) {
     this.#world = world;
     const dice = world.dice("options");
-    const others = { shipping: world.dice("shipping options"), transactions: world.dice("transaction options") };
+    const others = {
+      shipping: world.dice("shipping options"),
+      transactions: world.dice("transaction options"),
+      serving: world.dice("serving options"),
+    };
     const options = drawOptions(dice, others, wishes);
     this.#options = options;
     this.#network = new SimulatedNetwork(world, options.link);

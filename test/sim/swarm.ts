@@ -86,6 +86,8 @@ export interface Wishes {
   readonly replacesOften?: boolean;
   /** Whether all clients keep most of their transactions open. */
   readonly opensOften?: boolean;
+  /** Number of serving threads of every node. */
+  readonly httpThreads?: number | null;
 }
 
 const oftenReplaced = { replaceMs: 3_000, transferMs: 1_000, wipeChance: 1 } satisfies Partial<OperatorRates>;
@@ -131,10 +133,10 @@ function drawShipping(dice: Dice): ShippingOptions & { readonly flags: readonly 
   return { isShipping, flags: isShipping ? flags : [], store, storeAwayMs, hasWebhook: dice.chance(0.3) };
 }
 
-/** Draws the options. Those of shipping and of transactions have dice of their own, so they leave the others alone. */
+/** Draws the options. Those of shipping, transactions and serving threads have dice of their own, so they leave the others alone. */
 export function drawOptions(
   dice: Dice,
-  others: { readonly shipping: Dice; readonly transactions: Dice },
+  others: { readonly shipping: Dice; readonly transactions: Dice; readonly serving: Dice },
   wishes: Wishes,
 ): SwarmOptions {
   const { flags: shippingFlags, ...shipping } = drawShipping(others.shipping);
@@ -195,9 +197,11 @@ export function drawOptions(
     },
     clockMs: dice.pick([0.0005, 0.01]),
   };
+  const hasThreads = others.serving.chance(0.3);
   const nodes = Array.from({ length: count }, (_, at): NodeOptions => {
     const name = `n${at + 1}`;
     const own = [`-node-id=${name}`, `-http-addr=${name}:4001`];
+    own.push(`-http-threads=${wishes.httpThreads ?? (hasThreads ? others.serving.within(0, 3) : 0)}`);
     // Nodes may have different settings.
     const segmentBytes = dice.chance(0.2) ? dice.pick([128, 1024]) * kibibyte : sizes.segmentBytes;
     return {

@@ -8,6 +8,7 @@ export {
   type Decision,
   type Denial,
   type FindUser,
+  type RequestOrigin,
 } from "./credential-store.ts";
 export { type CredentialsFile, parseCredentials, type User } from "./credentials-file.ts";
 export { type NodeCredentials, openCredentials } from "./node-credentials.ts";

@@ -11,6 +11,8 @@ export interface NodeCredentials {
   readonly userOf: FindUser;
   /** The `Authorization` header for this node's own calls to others (`-join-as`); null: none. */
   readonly own: string | null;
+  /** Calls `changed` after each change of the users or of the key for tokens. */
+  onChange(changed: () => void): void;
 }
 
 export type CredentialPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "workers" | "verifyEd25519"> & {
@@ -25,7 +27,7 @@ export async function openCredentials(
 ): Promise<Outcome<NodeCredentials>> {
   if (authFile === null && authTokenKeyFile !== null)
     return failed("-auth-jwt-key needs -auth, which names the users: without it everything is allowed");
-  if (authFile === null) return done({ authorizer: null, userOf: () => null, own: null });
+  if (authFile === null) return done({ authorizer: null, userOf: () => null, own: null, onChange: () => undefined });
   // Most databases within a program do without.
   const { watchCredentials } = await import("./watched-credentials.ts");
   return watchCredentials(ports, authFile, authTokenKeyFile, joinAs, log);

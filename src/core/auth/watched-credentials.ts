@@ -37,9 +37,11 @@ export function watchCredentials(
   const store = new CredentialStore(file.users, tokens, joinAs, entropy, new PasswordChecks(workers, timers));
   if (store.own === "hashed")
     return failed(`-join-as needs the password of ${joinAs} itself, and ${authFile} has only a hash of it`);
+  const listeners: (() => void)[] = [];
   watched.watch(() => {
     const renewed = readSources(ports, authFile, authTokenKeyFile);
     if (renewed.ok) store.replace(renewed.value.file.users, renewed.value.tokens);
+    for (const changed of listeners) changed();
     const end = renewed.ok ? "credentials reloaded" : "failed to reload credentials, the last ones stay in force";
     log.log("auth", renewed.ok ? `${end} from ${authFile}` : `${end}: ${renewed.error}`);
     if (renewed.ok) warn(renewed.value);
@@ -47,6 +49,7 @@ export function watchCredentials(
   return done({
     authorizer: store.authorize,
     userOf: store.userOf,
+    onChange: (changed) => void listeners.push(changed),
     get own() {
       return store.own === "hashed" ? null : store.own;
     },

@@ -56,6 +56,7 @@ const flagRanges = [
 ] as const;
 const segmentRange = [1_048_576n, 1_073_741_824n] as const;
 const readersMax = 64n;
+const httpThreadsMax = 64n;
 const shippingIntervalNsMin = 100_000_000n;
 /** With less a node does not even start. */
 const memoryLeast = 67_108_864n;
@@ -143,6 +144,8 @@ function boundFault(values: OptionValues): string | null {
   if (values["replicate-snapshot-interval"] <= 0n) return "-replicate-snapshot-interval must be greater than zero";
   if (values["replicate-retention"] < 0n) return "-replicate-retention must not be negative";
   if (values.readers > readersMax) return `-readers must be at most ${readersMax}`;
+  if (values["http-threads"] < -1n || values["http-threads"] > httpThreadsMax)
+    return `-http-threads must be between -1 and ${httpThreadsMax}`;
   const known: readonly string[] = ["", allExtensions, ...extensionPacks];
   const unknown = values.extensions.split(",").find((name) => !known.includes(name.trim()));
   if (unknown !== undefined)
@@ -178,6 +181,11 @@ function defaultReaders(cpus: number, memoryBytesMax: number): number {
   return Math.max(1, Math.min(cpus - 1, affordable));
 }
 
+/** Leaves two cores to the main thread and the engine. Each thread needs its part of the memory, and more than 8 gain nothing. */
+function defaultHttpThreads(cpus: number, processBytesMax: number): number {
+  return cpus < 4 || processBytesMax < 2 ** 30 ? 0 : Math.min(cpus - 2, 8, Math.floor(processBytesMax / 2 ** 29));
+}
+
 /** Returns the packs of `-extensions`, each once. */
 function extensions({ extensions }: OptionValues): readonly ExtensionPack[] {
   const wanted = extensions.split(",").map((name) => name.trim());
@@ -208,6 +216,8 @@ function buildConfig(
     httpBodyBytesMax: Number(values["http-body-max"]),
     httpHeaderBytesMax: Number(values["http-header-max"]),
     httpConnectionsMax: Number(values["http-conns-max"]),
+    httpThreads:
+      values["http-threads"] < 0n ? defaultHttpThreads(cpus, processBytesMax) : Number(values["http-threads"]),
     httpRequestTimeoutMs: Math.max(0, toMs(values["http-request-timeout"])),
     httpIdleTimeoutMs: Math.max(0, toMs(values["http-idle-timeout"])),
     raftAddress: Object.freeze(identity.raftAddress),

@@ -102,6 +102,8 @@ export interface Config {
   readonly httpHeaderBytesMax: number;
   /** Most open connections of clients. */
   readonly httpConnectionsMax: number;
+  /** Number of serving threads. 0: the main thread serves the clients. */
+  readonly httpThreads: number;
   /** Longest silence of a client within a request, and between requests; 0: no limit. */
   readonly httpRequestTimeoutMs: number;
   readonly httpIdleTimeoutMs: number;

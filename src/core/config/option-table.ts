@@ -62,6 +62,12 @@ const http = {
       ours: true,
     },
   ),
+  "http-threads": int(
+    0n,
+    "N",
+    "Threads that serve clients, on Linux; 0 = the main thread does. -1 = two fewer than cores, from 4 cores and 1 GiB on.",
+    { ours: true },
+  ),
   "http-request-timeout": duration(
     60n * second,
     "Longest silence of a client before its request is complete; 0 = no limit. Deno from 512 MiB on: only in bodies.",

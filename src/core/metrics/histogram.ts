@@ -23,6 +23,20 @@ export class Histogram {
     this.#sum += value;
   }
 
+  /** Returns its values, and forgets them. */
+  take(): Pick<Histogram, "counts" | "sum"> {
+    const taken = { counts: this.counts, sum: this.#sum };
+    this.#counts.fill(0);
+    this.#sum = 0;
+    return taken;
+  }
+
+  /** Adds the values of a histogram with the same bounds. */
+  add({ counts, sum }: Pick<Histogram, "counts" | "sum">): void {
+    this.#counts.set(counts.map((count, bucket) => count + (this.#counts[bucket] ?? 0)));
+    this.#sum += sum;
+  }
+
   /** Number of values in each bucket. */
   get counts(): readonly number[] {
     return [...this.#counts];

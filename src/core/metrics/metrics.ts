@@ -19,3 +19,24 @@ export function createMetrics(): Metrics {
   }
   return maps as Metrics;
 }
+
+/** Amounts by which counters have changed in another thread. */
+export type MetricChanges = readonly (readonly [map: string, counter: string, change: number])[];
+
+type Counters = Record<string, Record<string, number>>;
+
+/** Returns the counters that are not 0, and sets them to 0. */
+export function takeChanges(metrics: Metrics): MetricChanges {
+  return Object.entries(metrics as Counters).flatMap(([map, counters]) => {
+    const changed = Object.entries(counters).filter(([, change]) => change !== 0);
+    for (const [counter] of changed) counters[counter] = 0;
+    return changed.map(([counter, change]) => [map, counter, change] as const);
+  });
+}
+
+export function addChanges(metrics: Metrics, changes: MetricChanges): void {
+  for (const [map, counter, change] of changes) {
+    const counters = (metrics as Counters)[map] ?? {};
+    counters[counter] = (counters[counter] ?? 0) + change;
+  }
+}

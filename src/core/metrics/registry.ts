@@ -16,6 +16,9 @@ export interface HistogramSeries {
   readonly histogram: Histogram;
 }
 
+/** Values of one series that another thread has counted. */
+export type HistogramCounts = Pick<Histogram, "counts" | "sum"> & { readonly name: string; readonly labels: Labels };
+
 interface FamilyHeader {
   /** By Prometheus' conventions: `quolite_…`, base units, `_total` for counters. */
   readonly name: string;
@@ -56,6 +59,7 @@ export class HistogramFamily {
 /** All metrics of a node. Counters and gauges are read only when metrics are collected. */
 export class Registry {
   readonly #families = new Map<string, () => Family | null>();
+  readonly #histograms = new Map<string, HistogramFamily>();
 
   counter(name: string, help: string, read: () => Reading): void {
     assert(name.endsWith("_total"), `what only grows is a total: ${name}`);
@@ -69,6 +73,7 @@ export class Registry {
   histograms(name: string, help: string, bounds: readonly number[]): HistogramFamily {
     const family = new HistogramFamily(bounds);
     this.#add(name, () => ({ type: "histogram", name, help, series: family.series }));
+    this.#histograms.set(name, family);
     return family;
   }
 
@@ -80,6 +85,17 @@ export class Registry {
   collect(): readonly Family[] {
     const names = [...this.#families.keys()].sort();
     return names.flatMap((name) => this.#families.get(name)?.() ?? []);
+  }
+
+  /** Returns the values of all histograms, and forgets them. */
+  takeCounts(): readonly HistogramCounts[] {
+    return [...this.#histograms].flatMap(([name, { series }]) =>
+      series.map(({ labels, histogram }) => ({ name, labels, ...histogram.take() })),
+    );
+  }
+
+  addCounts(taken: readonly HistogramCounts[]): void {
+    for (const counts of taken) this.#histograms.get(counts.name)?.with(counts.labels).add(counts);
   }
 
   #add(name: string, read: () => Family | null): void {

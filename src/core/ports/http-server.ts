@@ -62,6 +62,11 @@ export interface ClientLimits {
   readonly headMsMax: number;
   /** Time after which a connection without a request is closed; 0: never. */
   readonly idleMsMax: number;
+  /**
+   * Other threads listen on the same port. Each keeps the number of its connections at its `place`, since `connectionsMax` is for
+   * all together. Only Linux can do that. Absent: the server has the port for itself.
+   */
+  readonly sharing?: { readonly connections: Int32Array<SharedArrayBuffer>; readonly place: number };
 }
 
 /** The address to listen on, and the limits. */

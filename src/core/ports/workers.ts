@@ -1,5 +1,5 @@
-/** The program that a thread runs. `storage/programs` starts it. */
-export type WorkerRole = "engine" | "reader" | "background" | "passwords" | "files" | "modules" | "scripts";
+/** The program that a thread runs. `storage/programs` starts it, and `server/serving` its own. */
+export type WorkerRole = "engine" | "reader" | "background" | "passwords" | "files" | "modules" | "scripts" | "serving";
 
 export interface WorkerHandle {
   /** Sends a structured-cloneable message. The buffers in `transfer` are moved, not copied. */

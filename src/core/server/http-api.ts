@@ -1,18 +1,20 @@
+import type { HttpConfig } from "../api/http/mod.ts";
 import { type App, createApp } from "../api/routes/mod.ts";
 import { Certificates, type NodeCredentials, readHttpTls } from "../auth/mod.ts";
-import { build, done, failed, memoryShare, type Outcome } from "../base/mod.ts";
+import { build, done, failed, memoryShare, messageOf, type Outcome } from "../base/mod.ts";
+import type { NodeHost } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
 import type { HttpServer, HttpsOptions, Logger, RuntimePorts, ServerTls } from "../ports/mod.ts";
 import { collectSoon, garbageCounter } from "../ports/mod.ts";
 import type { Service } from "../service/mod.ts";
 import { memorySizes, openNameless } from "../storage/work/mod.ts";
 import { boundAddress, isLoopback } from "./bound-address.ts";
-import { BusyPoll } from "./busy-poll.ts";
 import { connectionsMax } from "./connections-max.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import type { Monitoring } from "./monitoring/mod.ts";
 import { portOf } from "./network.ts";
 import { requestLine } from "./request-line.ts";
+import { type ApiSettings, BusyPoll, importServingThreads, type ListenSettings } from "./serving/mod.ts";
 import { listenFault } from "./way-out.ts";
 
 /** Request bodies in memory at a time, in bodies of the largest size. Small nodes have room for one. */
@@ -28,6 +30,8 @@ export interface HttpApiOptions {
   readonly service: Service;
   readonly credentials: NodeCredentials;
   readonly monitoring: Monitoring;
+  /** Returns null while the node refuses clients. */
+  host(): NodeHost | null;
   /** Lets the node's threads collect their garbage. */
   readonly collectInThreads: () => void;
   /** A request handler has thrown. */
@@ -42,11 +46,11 @@ export interface ClientListener {
 }
 
 /** Creates the HTTP API of a node. */
-export function createHttpApi(options: HttpApiOptions): App {
-  const { config, log, credentials } = options;
+export const createHttpApi = (options: HttpApiOptions): App => createApp(options.service, httpConfig(options));
+
+function apiSettings(config: Config): ApiSettings {
   const { httpAddress, httpAdvertised } = config;
-  const { clock, timers, entropy, files, collectGarbage } = options.ports;
-  return createApp(options.service, {
+  return {
     versionHeader: build.version,
     allowOrigin: config.httpAllowOrigin,
     nodeId: config.nodeId,
@@ -57,18 +61,26 @@ export function createHttpApi(options: HttpApiOptions): App {
           hasTls: config.httpTls !== null,
         }
       : null,
-    authorizer: credentials.authorizer,
-    userOf: credentials.userOf,
     takesTokens: config.authTokenKeyFile !== null,
-    entropy,
     bodyBytesMax: config.httpBodyBytesMax,
     bodiesBytesMax: memoryShare(config.memoryBytesMax, bodiesMax, 1) * config.httpBodyBytesMax,
+    readTimeoutMs: config.httpRequestTimeoutMs,
+  };
+}
+
+function httpConfig(options: HttpApiOptions): HttpConfig {
+  const { config, log, credentials } = options;
+  const { clock, timers, entropy, files, collectGarbage } = options.ports;
+  return {
+    ...apiSettings(config),
+    authorizer: credentials.authorizer,
+    userOf: credentials.userOf,
+    entropy,
     bodyReleased: garbageCounter(memorySizes(config.memoryBytesMax).garbageBytes, () => collectSoon(collectGarbage)),
     temporaryFiles: {
       open: () => openNameless(options.ports, config.dataFolder),
       freeBytes: () => files.space(config.dataFolder).freeBytes,
     },
-    readTimeoutMs: config.httpRequestTimeoutMs,
     clock,
     timers,
     metrics: options.monitoring.metrics,
@@ -78,38 +90,80 @@ export function createHttpApi(options: HttpApiOptions): App {
     failed: (error) => options.failed(error),
     // For servers of the user's own program, which pass requests without their connections.
     getConnInfo: () => ({ remote: { address: "this process" } }),
-  });
+  };
 }
 
 /** Opens the port for clients, which serves `app`. */
 export async function listenToClients(options: HttpApiOptions, app: App): Promise<Outcome<ClientListener>> {
   const { ports, config } = options;
-  const { files, serveHttp, process: system } = ports;
-  const { httpAddress, httpRequestTimeoutMs } = config;
+  const { httpAddress } = config;
   try {
     const secured = secureClients(options);
-    // On a single core, polling would take the time of the threads that do the work.
-    const isSmall = config.processBytesMax < smallNodeBytes;
-    const guard = isSmall
-      ? new MemoryGuard({ ...ports, collectInThreads: options.collectInThreads }, config.processBytesMax)
-      : null;
-    const guarded = guard?.around(app) ?? app;
-    const served = system.cpus > 1 ? new BusyPoll(ports).around(guarded) : guarded;
-    const server = await serveHttp(served, {
+    const https = secured?.https ?? null;
+    const settings = {
       host: httpAddress.host,
       port: portOf(httpAddress),
       headerBytesMax: config.httpHeaderBytesMax,
-      connectionsMax: Math.min(config.httpConnectionsMax, connectionsMax(files)),
-      headMsMax: httpRequestTimeoutMs,
+      connectionsMax: Math.min(config.httpConnectionsMax, connectionsMax(ports.files)),
+      headMsMax: config.httpRequestTimeoutMs,
       idleMsMax: config.httpIdleTimeoutMs,
-      https: secured?.https ?? null,
-      webSockets: app.webSockets,
-      hasLittleMemory: isSmall,
-    });
+      hasLittleMemory: config.processBytesMax < smallNodeBytes,
+    };
+    const server =
+      (await serveInThreads(options, app, settings, https)) ?? (await serveOnMain(options, app, settings, https));
     secured?.certificates.watch((renewed) => server.renewTls(renewed));
     return done({ server, boundAddress: boundAddress(httpAddress, server.port) });
   } catch (error) {
     return failed(`failed to start HTTP server: ${listenFault(error, "-http-addr")}`);
+  }
+}
+
+type PortSettings = Omit<ListenSettings, "tls">;
+
+function serveOnMain(
+  { ports, config, collectInThreads }: HttpApiOptions,
+  app: App,
+  settings: PortSettings,
+  https: HttpsOptions | null,
+): Promise<HttpServer> {
+  const guard = settings.hasLittleMemory
+    ? new MemoryGuard({ ...ports, collectInThreads }, config.processBytesMax)
+    : null;
+  const guarded = guard?.around(app) ?? app;
+  // On a single core, polling would take the time of the threads that do the work.
+  const served = ports.process.cpus > 1 ? new BusyPoll(ports).around(guarded) : guarded;
+  return ports.serveHttp(served, { ...settings, https, webSockets: app.webSockets });
+}
+
+/** Returns null if the main thread has to serve the clients. It then reports a port that is in use, too. */
+async function serveInThreads(
+  options: HttpApiOptions,
+  app: App,
+  settings: PortSettings,
+  https: HttpsOptions | null,
+): Promise<HttpServer | null> {
+  const { ports, config, monitoring } = options;
+  const log = (text: string): void => options.log.log("http", text);
+  if (config.httpThreads === 0) return null;
+  try {
+    if (ports.process.os !== "linux") throw new Error("only Linux lets threads share a port");
+    if (settings.hasLittleMemory) throw new Error("they need a node with 512 MiB of memory");
+    const { ServingThreads } = await importServingThreads();
+    const threads = await ServingThreads.start({
+      ...options,
+      app,
+      config: httpConfig(options),
+      count: config.httpThreads,
+      api: apiSettings(config),
+      listen: { ...settings, tls: https?.tls ?? null },
+      refusedHandshake: (...refusal) => https?.refused(...refusal),
+      log,
+    });
+    monitoring.collect = () => threads.measure();
+    return threads;
+  } catch (error) {
+    log(`-http-threads has no effect, and the main thread serves the clients: ${messageOf(error)}`);
+    return null;
   }
 }
 

@@ -294,6 +294,7 @@ export class NodeServer {
       service: this.service,
       credentials,
       monitoring: this.#monitoring,
+      host: () => this.#clientService.openHost,
       collectInThreads: () => this.#owned.collectInThreads(),
       failed: (error) => this.#handlerFailed(error),
     };

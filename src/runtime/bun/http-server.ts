@@ -35,7 +35,7 @@ export const serveHttp: ServeHttp = async (app, options) => {
       const parting = new PartingApp(app);
       const webSockets = new WebSockets(options.webSockets, timers);
       const open = (port: number): Server => listen(parting, webSockets, options, hostname, port);
-      const listeners = new Listeners(parting, webSockets, open, options.connectionsMax);
+      const listeners = new Listeners(parting, webSockets, open, options);
       return { port: listeners.port, renewTls: () => undefined, close: (times) => listeners.close(times) };
     },
   );
@@ -44,7 +44,7 @@ export const serveHttp: ServeHttp = async (app, options) => {
 function listen(
   app: HttpApp,
   webSockets: WebSockets,
-  { headMsMax, idleMsMax, port }: HttpServerOptions,
+  { headMsMax, idleMsMax, port, sharing }: HttpServerOptions,
   hostname: string,
   knownPort: number,
 ): Server {
@@ -52,6 +52,7 @@ function listen(
   const server: Server = Bun.serve({
     hostname,
     port: knownPort || port,
+    reusePort: sharing !== undefined,
     idleTimeout: toSeconds(headMsMax),
     maxRequestBodySize: Number.MAX_SAFE_INTEGER,
     websocket: socketHandler(webSockets),

@@ -1,6 +1,6 @@
 import { closeSync, openSync } from "node:fs";
 import process from "node:process";
-import type { ClosingTimes } from "../../core/ports/mod.ts";
+import type { ClientLimits, ClosingTimes } from "../../core/ports/mod.ts";
 import { ListeningSocket, type PartingApp, untilParted, type WebSockets } from "../shared/mod.ts";
 import { ArrivalSignal } from "./arrival-signal.ts";
 import { timers } from "./clock.ts";
@@ -27,7 +27,7 @@ export class Listeners {
   readonly #app: PartingApp;
   readonly #webSockets: WebSockets;
   readonly #listen: (port: number) => Server;
-  readonly #connectionsMax: number;
+  readonly #limits: ClientLimits;
   /** The last server listens, unless there are too many connections. */
   #servers: Server[];
   #isListening = true;
@@ -38,14 +38,14 @@ export class Listeners {
   #openFiles = 0;
   #equalCounts = 0;
 
-  constructor(app: PartingApp, webSockets: WebSockets, listen: (port: number) => Server, connectionsMax: number) {
+  constructor(app: PartingApp, webSockets: WebSockets, listen: (port: number) => Server, limits: ClientLimits) {
     const first = listen(0);
     this.port = first.port ?? 0;
     this.#app = app;
     this.#webSockets = webSockets;
     this.#servers = [first];
     this.#listen = listen;
-    this.#connectionsMax = connectionsMax;
+    this.#limits = limits;
     this.#findSocket();
     this.#countLater();
   }
@@ -91,7 +91,7 @@ export class Listeners {
   };
 
   #limit(): void {
-    const isFull = this.#openFiles >= this.#connectionsMax + ownFilesMax;
+    const isFull = this.#openFiles >= this.#limits.connectionsMax + ownFilesMax;
     if (isFull === !this.#isListening) return;
     if (isFull) {
       this.#isListening = false;
@@ -117,7 +117,9 @@ export class Listeners {
   #findSocket(): void {
     const port = this.#servers.at(-1)?.port ?? 0;
     this.#socket = ListeningSocket.probing(systemCalls, process.platform, port);
-    this.#arrival = this.#socket && new ArrivalSignal(this.#socket.descriptor, this.#arrived);
+    // Only the main thread receives signals.
+    if (this.#limits.sharing === undefined)
+      this.#arrival = this.#socket && new ArrivalSignal(this.#socket.descriptor, this.#arrived);
   }
 
   #endOldest(): void {

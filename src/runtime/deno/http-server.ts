@@ -26,7 +26,9 @@ const restMs = 1_000;
  */
 export const serveHttp: ServeHttp = async (app, options) => {
   if (options.https !== null) return (await import("./https-server.ts")).serveHttps(app, options, options.https);
-  if (options.hasLittleMemory) return (await import("./limited-http-server.ts")).serveLimited(app, options);
+  // `Deno.serve` shares a port only with `--unstable-net`.
+  if (options.hasLittleMemory || options.sharing !== undefined)
+    return (await import("./limited-http-server.ts")).serveLimited(app, options);
   const socketCalls = openSocketCalls();
   return listenOn(
     options,

@@ -76,11 +76,7 @@ export class ConnectionGuard {
 
   connected(socket: GuardedSocket): void {
     const { connectionsMax } = this.#limits;
-    if (
-      this.#connections.size >= connectionsMax &&
-      !this.#makeRoom() &&
-      this.#connections.size >= connectionsMax + excessMax
-    ) {
+    if (this.#count() >= connectionsMax && !this.#makeRoom() && this.#count() >= connectionsMax + excessMax) {
       socket.destroy();
       return;
     }
@@ -94,7 +90,8 @@ export class ConnectionGuard {
       bytesWritten: 0,
       isBroken: false,
     });
-    socket.once("close", () => this.#connections.delete(socket));
+    this.#count();
+    socket.once("close", () => this.#forget(socket));
     if (!this.#isLooking) this.#look();
   }
 
@@ -106,7 +103,7 @@ export class ConnectionGuard {
     connection.request = request;
     connection.response = response;
     connection.looks = 0;
-    if (this.#connections.size <= this.#limits.connectionsMax) return true;
+    if (this.#count() <= this.#limits.connectionsMax) return true;
     say(response, 503, "too many connections");
     return false;
   }
@@ -118,7 +115,7 @@ export class ConnectionGuard {
       connection.underWay++;
       connection.request = request;
     }
-    return this.#connections.size <= this.#limits.connectionsMax;
+    return this.#count() <= this.#limits.connectionsMax;
   }
 
   ended(socket: GuardedSocket): void {
@@ -149,11 +146,24 @@ export class ConnectionGuard {
     while (this.#makeRoom());
   }
 
+  /** Returns the number of connections to the port, and tells other threads that of this one. */
+  #count(): number {
+    const { sharing } = this.#limits;
+    if (sharing === undefined) return this.#connections.size;
+    sharing.connections[sharing.place] = this.#connections.size;
+    return sharing.connections.reduce((total, count) => total + count);
+  }
+
+  #forget(socket: GuardedSocket): void {
+    this.#connections.delete(socket);
+    this.#count();
+  }
+
   /** Closes the connection that has been idle for longest. Returns false if there is none. */
   #makeRoom(): boolean {
     for (const [socket, { underWay }] of this.#connections) {
       if (underWay > 0) continue;
-      this.#connections.delete(socket);
+      this.#forget(socket);
       socket.destroySoon();
       return true;
     }

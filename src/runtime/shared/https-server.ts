@@ -140,7 +140,7 @@ export class HttpsServer implements HttpServer {
   async #listen(host: string, { port, ...limits }: HttpServerOptions): Promise<void> {
     const front = this.#peers.net.createServer(tcpOptions, (socket) => this.#accept(socket));
     const connectionsMax = limits.connectionsMax + excessMax;
-    this.#port = await opened(front, host, port, { backlog, connectionsMax });
+    this.#port = await opened(front, host, port, { backlog, connectionsMax, isShared: limits.sharing !== undefined });
     this.#closeFront = () => void front.close();
   }
 

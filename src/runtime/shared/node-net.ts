@@ -58,7 +58,7 @@ export interface PeerCertificate {
 export interface NetServer {
   /** Connections above this number are closed at once. */
   maxConnections: number;
-  listen(options: { host: string; port: number; backlog: number }, opened: () => void): unknown;
+  listen(options: { host: string; port: number; backlog: number; reusePort: boolean }, opened: () => void): unknown;
   address(): { readonly port: number } | string | null;
   close(): unknown;
   on(event: "error", listener: (error: Error) => void): unknown;

@@ -61,11 +61,12 @@ export async function servePlainHttp(
     calls.refused?.(fault);
     guard.broken(socket, refusals[fault.code ?? ""] ?? "400 Bad Request");
   });
+  const isShared = options.sharing !== undefined;
   const port = await listenOn(
     options,
     async (name) => (await peers.lookup(name))[0] ?? name,
     // The guard limits connections.
-    (host) => opened(server, host, options.port, { backlog: 4096, connectionsMax: Number.POSITIVE_INFINITY }),
+    (host) => opened(server, host, options.port, { backlog: 4096, connectionsMax: Number.POSITIVE_INFINITY, isShared }),
   );
   return {
     port,

@@ -328,6 +328,7 @@ describe("the settings", () => {
       httpBodyBytesMax: 268_435_456,
       httpHeaderBytesMax: 65_536,
       httpConnectionsMax: 16_384,
+      httpThreads: 0,
       httpRequestTimeoutMs: 60_000,
       httpIdleTimeoutMs: 0,
       statementBounds: { sqlBytesMax: 268_435_456, resultBytesMax: 67_108_864, parseBytesMax: 2 ** 31 - 2 ** 24 },

@@ -40,60 +40,77 @@ interface Exchange {
   cut(): void;
 }
 
+/** One thread's server on the port. */
+interface Listener {
+  readonly thread: Thread;
+  /** Null once it has stopped listening. */
+  app: HttpApp | null;
+  readonly exchanges: Set<Exchange>;
+  closing: (() => void) | null;
+}
+
 /** The HTTP side of one process: the port `serveHttp`, and the clients' access to it. */
 export class SimulatedHttp {
   readonly #world: World;
-  readonly #main: Thread;
   readonly #host: string;
   readonly #dice: Dice;
   readonly #tempo: NetworkTempo;
-  readonly #exchanges = new Set<Exchange>();
-  #app: HttpApp | null = null;
-  #closing: (() => void) | null = null;
+  readonly #listeners = new Set<Listener>();
 
-  constructor(world: World, main: Thread, host: string, dice: Dice, tempo: NetworkTempo) {
+  constructor(world: World, host: string, dice: Dice, tempo: NetworkTempo) {
     this.#world = world;
-    this.#main = main;
     this.#host = host;
     this.#dice = dice;
     this.#tempo = tempo;
   }
 
-  readonly serve: ServeHttp = (app, options) =>
-    new Promise((resolve) => {
-      this.#main.at(this.#world.nowMs + this.#delay(), () => {
-        this.#app = app;
-        resolve({ port: options.port, renewTls: () => undefined, close: ({ graceMs }) => this.#close(graceMs) });
-      });
-    });
+  serveIn(thread: Thread): ServeHttp {
+    return async (app, { port }) => {
+      await this.#on(thread, this.#delay());
+      const listener: Listener = { thread, app, exchanges: new Set(), closing: null };
+      this.#listeners.add(listener);
+      return { port, renewTls: () => undefined, close: ({ graceMs }) => this.#close(listener, graceMs) };
+    };
+  }
 
   get isListening(): boolean {
-    return this.#app !== null && !this.#main.isDead;
+    return this.#listening.length > 0;
   }
 
-  /** Ends every connection together with the process. */
-  end(): void {
-    this.#app = null;
-    for (const exchange of [...this.#exchanges]) exchange.cut();
-    this.#exchanges.clear();
+  get #listening(): readonly Listener[] {
+    return [...this.#listeners].filter(({ app, thread }) => app !== null && !thread.isDead);
   }
 
-  /** Sends a client's request. Resolves when the client has the answer. */
+  /** Ends every connection together with its thread, or with the process. */
+  end(thread?: Thread): void {
+    for (const listener of this.#listeners) {
+      if (thread !== undefined && listener.thread !== thread) continue;
+      this.#listeners.delete(listener);
+      listener.app = null;
+      for (const exchange of [...listener.exchanges]) exchange.cut();
+    }
+  }
+
+  /** Sends a client's request to any thread that listens. Resolves when the client has the answer. */
   request(request: HttpRequest): Promise<HttpReply> {
     return new Promise((resolve) => {
       // Until the request arrives it has no effect, even if the process ends.
       const refuse = (): void => this.#atClient(() => resolve({ type: "refused" }));
+      const listening = this.#listening;
+      const listener = listening[listening.length > 1 ? this.#dice.below(listening.length) : 0];
+      if (listener === undefined) return refuse();
       const arriving = { cut: refuse };
-      this.#exchanges.add(arriving);
-      this.#main.at(this.#world.nowMs + this.#delay(), () => {
-        this.#exchanges.delete(arriving);
-        if (this.#app === null) refuse();
-        else this.#begin(this.#app, request, resolve);
+      listener.exchanges.add(arriving);
+      listener.thread.at(this.#world.nowMs + this.#delay(), () => {
+        listener.exchanges.delete(arriving);
+        if (listener.app === null) refuse();
+        else this.#begin(listener, listener.app, request, resolve);
       });
     });
   }
 
-  #begin(app: HttpApp, request: HttpRequest, resolve: (reply: HttpReply) => void): void {
+  #begin(listener: Listener, app: HttpApp, request: HttpRequest, resolve: (reply: HttpReply) => void): void {
+    const { thread, exchanges } = listener;
     const world = this.#world;
     let isOver = false;
     let heard: number | null = null;
@@ -105,18 +122,18 @@ export class SimulatedHttp {
       if (isOver) return;
       isOver = true;
       cancelPatience();
-      this.#exchanges.delete(exchange);
+      exchanges.delete(exchange);
       this.#atClient(() => resolve(reply));
-      if (this.#exchanges.size === 0) this.#closing?.();
+      if (exchanges.size === 0) listener.closing?.();
     };
     const cut = (): void => {
       const open = reader;
       finish({ type: "broken", heard, body: body() });
       // The server notices the lost connection and drops the answer.
-      if (open !== null) this.#main.at(world.nowMs, () => drop(open.cancel("gone")));
+      if (open !== null) thread.at(world.nowMs, () => drop(open.cancel("gone")));
     };
     const exchange = { cut };
-    this.#exchanges.add(exchange);
+    exchanges.add(exchange);
     const cancelPatience = world.after(request.waitMsMax, cut);
     const answered = async (response: Response): Promise<void> => {
       heard = response.status;
@@ -128,7 +145,7 @@ export class SimulatedHttp {
           chunks.push(value);
           // An event of its own, because errors here are those of the connection.
           world.after(0, () => request.received?.(value));
-          await this.#onMain(this.#delay() + (request.pauseMs ?? 0));
+          await this.#on(thread, this.#delay() + (request.pauseMs ?? 0));
         }
       } catch {
         finish({ type: "broken", heard, body: body() });
@@ -145,27 +162,28 @@ export class SimulatedHttp {
     const received = requestOf(
       this.#host,
       request,
-      () => this.#onMain(this.#delay()),
+      () => this.#on(thread, this.#delay()),
       () => isOver,
     );
     Promise.resolve(answerRequest(app, received, connection)).then(answered, failed);
   }
 
-  async #close(graceMs: number): Promise<void> {
-    this.#app = null;
-    if (this.#exchanges.size > 0) {
+  async #close(listener: Listener, graceMs: number): Promise<void> {
+    const { thread, exchanges } = listener;
+    listener.app = null;
+    if (exchanges.size > 0) {
       await new Promise<void>((resolve) => {
-        this.#closing = resolve;
-        this.#main.at(this.#world.nowMs + graceMs, resolve);
+        listener.closing = resolve;
+        thread.at(this.#world.nowMs + graceMs, resolve);
       });
     }
-    for (const exchange of [...this.#exchanges]) exchange.cut();
-    await this.#onMain(0);
+    for (const exchange of [...exchanges]) exchange.cut();
+    await this.#on(thread, 0);
   }
 
-  #onMain(delayMs: number): Promise<void> {
+  #on(thread: Thread, delayMs: number): Promise<void> {
     return new Promise((resolve) => {
-      this.#main.at(this.#world.nowMs + delayMs, resolve);
+      thread.at(this.#world.nowMs + delayMs, resolve);
     });
   }
 

@@ -79,7 +79,7 @@ export class SimulatedProcess {
     this.threads.push(main);
     this.#network = options.network;
     this.#place = { host: options.name, main };
-    this.http = new SimulatedHttp(world, main, options.name, dice, options.networkTempo);
+    this.http = new SimulatedHttp(world, options.name, dice, options.networkTempo);
     const exit = (code: number): void => {
       if (this.#isOver) return;
       this.end();
@@ -108,8 +108,16 @@ export class SimulatedProcess {
       delays: new MessageDelays(dice, options.messages),
       files,
       clock,
+      timers: (thread) => ({
+        after: (delayMs, run) => thread.at(world.nowMs + delayMs / options.clockRate, run),
+        soon: (run) => {
+          thread.at(world.nowMs + place.delays.next(), run);
+        },
+      }),
+      serveHttp: (thread) => this.http.serveIn(thread),
       entropy: { fill: (into) => dice.fill(into) },
       started: (thread) => this.threads.push(thread),
+      ended: (thread) => this.http.end(thread),
       posted: (role, message) => {
         if (role === "engine") events.engineSaid(message as FromEngine);
       },
@@ -122,15 +130,10 @@ export class SimulatedProcess {
       process: this.#process(options, events, exit),
       files: files(main),
       clock: clock(main),
-      timers: {
-        after: (delayMs, run) => main.at(world.nowMs + delayMs / options.clockRate, run),
-        soon: (run) => {
-          main.at(world.nowMs + place.delays.next(), run);
-        },
-      },
+      timers: place.timers(main),
       entropy: place.entropy,
       workers: new SimulatedWorkers(place),
-      serveHttp: this.http.serve,
+      serveHttp: place.serveHttp(main),
       httpClient: options.store.clientOf(main),
       sftp: { connect: () => Promise.reject(new SftpError("disconnected", "no other services here")) },
       peers: options.network.peersOf(this.#place),

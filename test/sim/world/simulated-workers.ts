@@ -2,11 +2,14 @@ import type {
   Clock,
   Entropy,
   Files,
+  ServeHttp,
+  Timers,
   WorkerEvents,
   WorkerHandle,
   WorkerRole,
   Workers,
 } from "../../../src/core/ports/mod.ts";
+import { runServing } from "../../../src/core/server/serving/serving-program.ts";
 import { runWorker } from "../../../src/core/storage/programs/mod.ts";
 import { copied } from "./copied.ts";
 import type { Dice } from "./dice.ts";
@@ -22,9 +25,13 @@ export interface ThreadWorld {
   readonly delays: MessageDelays;
   files(thread: Thread): Files;
   clock(thread: Thread): Clock;
+  timers(thread: Thread): Timers;
+  serveHttp(thread: Thread): ServeHttp;
   readonly entropy: Entropy;
   /** A thread has started. It ends with the process. */
   started(thread: Thread): void;
+  /** A thread has ended by itself, or was terminated. */
+  ended(thread: Thread): void;
   /** A thread has sent a message to the main thread, which has not received it yet. */
   posted(role: WorkerRole, message: unknown): void;
 }
@@ -97,6 +104,7 @@ export class SimulatedWorkers implements Workers {
       if (exited) return;
       exited = true;
       thread.end();
+      this.#place.ended(thread);
       main.at(world.nowMs, () => events.exit(error));
     };
     const thread = new Thread(world, name, (error) => {
@@ -115,6 +123,8 @@ export class SimulatedWorkers implements Workers {
     const ports = {
       files: this.#place.files(thread),
       clock: this.#place.clock(thread),
+      timers: this.#place.timers(thread),
+      serveHttp: this.#place.serveHttp(thread),
       entropy: this.#place.entropy,
       collectGarbage: () => undefined,
     };
@@ -134,7 +144,8 @@ export class SimulatedWorkers implements Workers {
         for (const message of early.splice(0)) receive(message);
       },
     };
-    thread.at(world.nowMs + this.#place.delays.next() * 10, () => runWorker(scope, ports));
+    const run = role === "serving" ? runServing : runWorker;
+    thread.at(world.nowMs + this.#place.delays.next() * 10, () => run(scope, ports));
     return {
       post: (message, transfer = []) => {
         if (!main.isDead) toThread.post(message, transfer, (copy) => deliver(copy));

@@ -17,7 +17,8 @@ export interface AnsweredExchange {
 }
 
 /** `refused`: a status from 400 to 499. */
-type Outcome = "ok" | "refused" | "error";
+const outcomes = ["ok", "refused", "error"] as const;
+type Outcome = (typeof outcomes)[number];
 type Outcomes = Readonly<Record<Outcome, Histogram>>;
 
 /** Measures the time until answers begin, by route and outcome, and logs requests. */
@@ -25,13 +26,15 @@ export class RequestRecorder {
   readonly #config: HttpConfig;
   readonly #histogramsOf: (route: string) => Outcomes;
   readonly #routes = new Map<string, Outcomes>();
-  readonly #counts: Record<Outcome, number> = { ok: 0, refused: 0, error: 0 };
 
   constructor(config: HttpConfig) {
     this.#config = config;
     // Its series exist from the start. Prometheus does not see the first increase of a series that begins with it.
     config.registry.counter("quolite_http_requests_total", "Requests answered, by outcome", () =>
-      Object.entries(this.#counts).map(([outcome, value]) => ({ labels: { outcome }, value })),
+      outcomes.map((outcome) => {
+        const series = family.series.filter(({ labels }) => labels["outcome"] === outcome);
+        return { labels: { outcome }, value: series.reduce((total, { histogram }) => total + histogram.count, 0) };
+      }),
     );
     const family = config.registry.histograms(
       "quolite_http_request_duration_seconds",
@@ -55,7 +58,6 @@ export class RequestRecorder {
     }
     const outcome = hasFailed || status >= 500 ? "error" : status >= 400 ? "refused" : "ok";
     histograms[outcome].observe(elapsedMs / 1000);
-    this.#counts[outcome]++;
     answered?.({ remoteAddress: caller.remoteAddress, method, path, status, elapsedMs });
   }
 }

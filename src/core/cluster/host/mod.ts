@@ -11,5 +11,6 @@ export {
 } from "./identity.ts";
 export { NodeHost, type NodeHostOptions, type NodeThreads } from "./node-host.ts";
 export { type NodeSizes, nodeSizes } from "./node-limits.ts";
+export type { OtherReaders } from "./open-store.ts";
 export { memberObjects } from "./peers-file.ts";
 export { type RaftSettings, raftSettings } from "./raft-settings.ts";

@@ -125,6 +125,7 @@ export class NodeHost implements RequestContext {
     this.#identity = identity;
     this.network = options.network;
     this.cluster = new ClusterState(identity.id, identity.configuration);
+    this.cluster.watch(() => this.#store?.otherReaders?.changed());
     new LeadershipLog(this.cluster, options.log, config.raftLogLevel);
     this.metrics = options.metrics;
     this.servedBy = config.httpAdvertised.text;
@@ -498,9 +499,8 @@ export class NodeHost implements RequestContext {
         break;
       case "copy-checkpoint":
         this.rowChanges.beforeCheckpoint();
-        this.toBackground({
-          type: "checkpoint",
-          order: present(this.store.checkpointOrder, "a checkpoint was planned"),
+        this.store.beginCheckpoint((order) => {
+          if (!this.#lifeCycle.isOver) this.toBackground({ type: "checkpoint", order });
         });
         break;
       case "note-checkpoint":

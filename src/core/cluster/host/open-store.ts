@@ -15,7 +15,7 @@ import {
   SettingsHistory,
   ShortReads,
 } from "../../storage/threads/mod.ts";
-import type { FromEngine } from "../../storage/work/mod.ts";
+import type { FromEngine, ThreadData } from "../../storage/work/mod.ts";
 
 export type RecoveredStore = Extract<FromEngine, { type: "recovered" }>;
 
@@ -32,6 +32,16 @@ export interface OpenStoreOptions {
 /** Reports of an open store. `dispatch` passes on the changes that affect checkpoints. */
 export interface OpenStoreEvents extends Pick<ReaderPoolEvents, "pagesRead" | "ran" | "slow" | "log" | "failed"> {
   dispatch(event: NodeEvent): void;
+}
+
+/** Threads that read the newest snapshot without asking for each read. */
+export interface OtherReaders {
+  /** Called when reads may see a newer snapshot, or are allowed at other levels. */
+  changed(): void;
+  /** Resolves once they read no older snapshot than `index`. */
+  leaveBefore(index: LogIndex): Promise<void>;
+  /** Tells them that the database file has all versions of pages up to `base`. */
+  dropVersions(base: BaseShape): void;
 }
 
 /** Number of the main thread among the readers. Reader threads have numbers from 1. */
@@ -52,6 +62,8 @@ export class OpenStore {
   checkpointOrder: CheckpointOrder | null = null;
   /** The database file as the newest checkpoint left it. */
   checkpointBase: BaseShape | null = null;
+  /** Null: there are none. */
+  otherReaders: OtherReaders | null = null;
   #lastCommitMs = 0;
 
   /** Starts the reader threads. `commitIndex`: entries up to here are committed. */
@@ -66,7 +78,7 @@ export class OpenStore {
     this.recent.logged(recovered.answers);
     this.recent.commit(commitIndex);
     this.settings = new SettingsHistory(recovered.log.settings, commitIndex);
-    const load = () => loadInlineReader({ ...readers.data, memory: readers.memory.share(), counts: metrics.db }, ports);
+    const load = () => loadInlineReader({ ...this.readerData(), counts: metrics.db }, ports);
     this.shortReads = new ShortReads(ports, {
       history: this.history,
       turnMs,
@@ -86,6 +98,12 @@ export class OpenStore {
     });
   }
 
+  /** Returns the start data for another instance of SQLite that runs short reads. */
+  readerData(): ThreadData {
+    const { data, memory } = this.#options.readers;
+    return { ...data, memory: memory.share() };
+  }
+
   /** Wall clock. 0: nothing was committed since the start. */
   get lastCommitMs(): number {
     return this.#lastCommitMs;
@@ -94,9 +112,17 @@ export class OpenStore {
   /** Makes entries up to `through` visible to reads. */
   commit(through: LogIndex): void {
     this.history.commit(through);
+    this.otherReaders?.changed();
     this.recent.commit(through);
     this.settings.commit(through);
     this.#lastCommitMs = this.#options.ports.clock.nowMs();
+  }
+
+  /** Calls `copy` with the planned checkpoint, once no reader needs the pages that it overwrites. */
+  beginCheckpoint(copy: (order: CheckpointOrder) => void): void {
+    const order = present(this.checkpointOrder, "a checkpoint was planned");
+    if (this.otherReaders === null) copy(order);
+    else this.otherReaders.leaveBefore(order.index).then(() => copy(order));
   }
 
   /** Log segments that the newest checkpoint copied pages from. */
@@ -110,6 +136,7 @@ export class OpenStore {
     this.#options.metrics.store.num_snapshots++;
     this.pool.dropVersions(base);
     this.shortReads.dropVersions(base);
+    this.otherReaders?.dropVersions(base);
     this.history.dropThrough(base);
   }
 

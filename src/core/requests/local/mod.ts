@@ -26,6 +26,7 @@ export {
   forSession,
   impatient,
   isOfStream,
+  isPlainRead,
   isRepeatable,
   isTransactional,
   mustMove,

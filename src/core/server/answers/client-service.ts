@@ -303,6 +303,11 @@ export class ClientService implements Service {
     return (this.#open?.host.cluster.own ?? null) !== null && !this.#facts.webhook.isBeginning;
   }
 
+  /** The host, while it answers clients. */
+  get openHost(): NodeHost | null {
+    return this.#open?.host ?? null;
+  }
+
   get #open(): NodeServices | null {
     const isReady = this.#services?.host.isOpen === true && !this.#facts.backups.isRestoring;
     return isReady ? this.#services : null;

@@ -13,6 +13,8 @@ import { addProcessGauges } from "./process-gauges.ts";
 export class Monitoring {
   readonly metrics: Metrics = createMetrics();
   readonly registry = new Registry();
+  /** Adds the counts of other threads to the metrics. */
+  collect: () => Promise<void> = () => Promise.resolve();
   readonly #ports: RuntimePorts;
   readonly #host: () => NodeHost | null;
   readonly #push: OtlpPush | null;
@@ -37,6 +39,7 @@ export class Monitoring {
 
   /** See `Service.measure`. */
   async measure(): Promise<void> {
+    await this.collect();
     const host = this.#host();
     if (host === null) return;
     const { accepted, refused } = host.network.stats;

@@ -30,6 +30,7 @@ import { importEngineProgram, importInlineWriter } from "../writer/mod.ts";
 import { sqliteLoaders, type WorkerPorts } from "./sqlite-loaders.ts";
 
 type FromWorker = FromEngine | FromReader | FromBackground | PasswordChecked | FileAnswer | ModuleDescription;
+type StorageRole = Exclude<WorkerRole, "serving">;
 type Post = (message: FromWorker, transfer?: readonly ArrayBuffer[]) => void;
 /** Handles one message. An error or a rejection ends the thread's work. */
 type Receive = (message: never) => Promise<void> | void;
@@ -63,10 +64,13 @@ export function runWorker(scope: WorkerScope, ports: WorkerPorts, end: (error: u
         judge(error);
       }
     });
-  programs[scope.role](scope, ports, (message, transfer) => scope.post(message, transfer)).then((started) => {
-    if (started.ok) listen(started.value);
-    else fail(started.error);
-  }, judge);
+  programs[scope.role as StorageRole](scope, ports, (message, transfer) => scope.post(message, transfer)).then(
+    (started) => {
+      if (started.ok) listen(started.value);
+      else fail(started.error);
+    },
+    judge,
+  );
 }
 
 function raise(error: unknown): never {
@@ -81,7 +85,7 @@ export function prepareWorker(): void {
 }
 
 /** Functions that start a thread. Each loads only its own program. The main thread loads none. */
-const programs: Record<WorkerRole, (scope: WorkerScope, ports: WorkerPorts, post: Post) => Promise<Outcome<Receive>>> =
+const programs: Record<StorageRole, (scope: WorkerScope, ports: WorkerPorts, post: Post) => Promise<Outcome<Receive>>> =
   {
     engine: startEngine,
     reader: startReader,

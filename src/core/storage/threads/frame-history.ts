@@ -2,6 +2,13 @@ import type { LogIndex } from "../../base/mod.ts";
 import { UncommittedItems } from "../../consensus/node/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 
+/** Returns the frames of the entries after `index`. `frames` are in order. */
+export function framesAfter(frames: readonly EntryFrames[], index: LogIndex): EntryFrames[] {
+  let start = frames.length;
+  while (start > 0 && (frames[start - 1]?.index ?? 0) > index) start--;
+  return frames.slice(start);
+}
+
 /** The frames of all entries since the last checkpoint, in order. They bring any reader up to date. */
 export class FrameHistory {
   #base: BaseShape;
@@ -83,10 +90,7 @@ export class FrameHistory {
 
   /** Returns the frames of committed entries after `index`. */
   since(index: LogIndex): readonly EntryFrames[] {
-    const frames = this.#committed;
-    let start = frames.length;
-    while (start > 0 && (frames[start - 1]?.index ?? 0) > index) start--;
-    return frames.slice(start);
+    return framesAfter(this.#committed, index);
   }
 
   /** The frames of all entries after the checkpoint, committed or not. */

@@ -2,7 +2,7 @@
 export { CancelTokenPool } from "./cancel-tokens.ts";
 export { DataFolderSizes } from "./data-folder-sizes.ts";
 export { FilePacker } from "./file-packer.ts";
-export { FrameHistory } from "./frame-history.ts";
+export { FrameHistory, framesAfter } from "./frame-history.ts";
 export type { ReaderPoolEvents, ReaderPoolOptions, ReadJob, ReadJobState } from "./read-job.ts";
 export { ReaderPool } from "./reader-pool.ts";
 export type { ReaderSession } from "./reader-thread.ts";

@@ -116,9 +116,14 @@ export class ShortReads {
     return this.#leftMs;
   }
 
-  readonly #endTurn = (): void => {
+  /** Runs the reads that wait for the end of this turn. */
+  runWaiting(): void {
     for (const { work, answered } of this.#waiting) answered(this.read(work));
     this.#waiting = [];
+  }
+
+  readonly #endTurn = (): void => {
+    this.runWaiting();
     this.#lastTurnReads = this.#turnReads;
     this.#turnReads = 0;
     this.#leftMs = null;

@@ -47,13 +47,14 @@ export { buffersOf, noResults, type PackedResults, ResultPacker, resultsIn, unpa
 export type { BackupOrder, FromReader, ReaderData, SessionOrder, ToReader } from "./reader-messages.ts";
 export { RequestLimit } from "./request-limit.ts";
 export { type MutableCounts, RunCounter, type RunCounts } from "./run-counts.ts";
+export { createCells } from "./shared-cells.ts";
 export { type SlowRequest, SlowRequests } from "./slow-requests.ts";
-export { type MemorySizes, memorySizes, SqlMemory, ThreadMemory } from "./sql-memory.ts";
+export { type MemoryShare, type MemorySizes, memorySizes, SqlMemory, ThreadMemory } from "./sql-memory.ts";
 export { SqliteRecycler } from "./sqlite-recycler.ts";
 export { DeadlineExceeded, StatementDeadline } from "./statement-deadline.ts";
 export type { StatementRequest, StatementResult } from "./statement-messages.ts";
 export { mayBeShort } from "./statement-messages.ts";
-export type { ProgramPorts, SqliteData, StartScripts, StatementSettings } from "./thread-data.ts";
+export type { ProgramPorts, SqliteData, StartScripts, StatementSettings, ThreadData } from "./thread-data.ts";
 export { CallWatch, createSlowMarks, ReportedCalls, type SharedCalls } from "./watched-calls.ts";
 export type {
   WatchedResult,

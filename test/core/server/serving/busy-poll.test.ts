@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import type { ConnectionInfo, HttpAnswer, HttpApp, HttpRequest } from "../../../src/core/ports/mod.ts";
-import { BusyPoll } from "../../../src/core/server/busy-poll.ts";
+import type { ConnectionInfo, HttpAnswer, HttpApp, HttpRequest } from "../../../../src/core/ports/mod.ts";
+import { BusyPoll } from "../../../../src/core/server/serving/busy-poll.ts";
 
 const request: HttpRequest = {
   method: "GET",

@@ -1,4 +1,4 @@
-import type { Clock, HttpApp, Timers } from "../ports/mod.ts";
+import type { Clock, HttpApp, Timers } from "../../ports/mod.ts";
 
 /** Time after a response in which a sequential client sends its next request. */
 const pollMs = 0.3;

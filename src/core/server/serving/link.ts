@@ -1,0 +1,302 @@
+import { AssertionError, joinBytes } from "../../base/mod.ts";
+import { type ConnectionInfo, failureText, type Timers } from "../../ports/mod.ts";
+
+/** The property `body` of an argument or a result. A link passes it on in its own way, and copies all other properties. */
+export type Body = Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array> | null;
+
+/** The state of a client's connection in the other thread. */
+export type Closing = Pick<ConnectionInfo, "isClosed">;
+
+/** The methods of one side. Each takes one object, and returns one or nothing. */
+type Methods<Side> = { [Name in keyof Side]: (argument: never, client: Closing) => unknown };
+
+/** An error in a form that threads can send. */
+export interface PackedError {
+  readonly text: string;
+  readonly message: string;
+  readonly isAssertion: boolean;
+}
+
+export const packError = (error: unknown): PackedError => ({
+  text: failureText(error),
+  message: error instanceof Error ? error.message : String(error),
+  isAssertion: error instanceof AssertionError,
+});
+
+export const unpackError = ({ text, message, isAssertion }: PackedError): Error =>
+  Object.assign(isAssertion ? new AssertionError(message) : new Error(message), { stack: text });
+
+/** An argument or a result. On its way, `body` is the number of its bytes in the batch, or "stream". */
+type Value = { body?: Body | number | "stream" } | undefined;
+
+type Message =
+  /** `id` 0: no result is wanted. */
+  | { readonly type: "call"; readonly id: number; readonly method: string; readonly value: Value }
+  | { readonly type: "result"; readonly id: number; readonly value: Value }
+  | { readonly type: "error"; readonly id: number; readonly error: PackedError }
+  /** Asks for the next chunk of a stream, as the result of `id`. */
+  | { readonly type: "pull"; readonly id: number; readonly stream: number }
+  | { readonly type: "cancel"; readonly stream: number }
+  /** The client of the call `id` has closed its connection, or only its sending side. */
+  | { readonly type: "gone"; readonly id: number; readonly isHalf: boolean };
+
+/** All messages of one turn of the event loop, and their bodies one after another. */
+interface Batch {
+  readonly messages: readonly Message[];
+  readonly bytes: Uint8Array<ArrayBuffer> | null;
+}
+
+/** A call of this side, until its result and that result's stream have ended. */
+interface OwnCall {
+  resolve(value: unknown): void;
+  reject(error: unknown): void;
+  /** Null: the call has no client, or that client has left. */
+  client: Closing | null;
+  /** Number of checks of the client so far. */
+  checks: number;
+  isHalfClosed: boolean;
+}
+
+class RemoteClient implements Closing {
+  state: "open" | "half" | "closed" = "open";
+
+  isClosed(evenHalf = false): boolean {
+    return this.state === "closed" || (evenHalf && this.state === "half");
+  }
+}
+
+/** Interval between checks for clients that have left. */
+const checkIntervalMs = 50;
+const ignore = (): void => undefined;
+
+/**
+ * One end of the calls between two threads. The messages of a turn travel together and in order. A stream's chunk travels when the
+ * other side reads it. The stream in the argument of call N has the number N, and that in its result -N.
+ */
+export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
+  readonly #timers: Timers;
+  readonly #post: (batch: Batch, transfer: readonly ArrayBuffer[]) => void;
+  readonly #methods: Own;
+  #messages: Message[] = [];
+  #bodies: Uint8Array[] = [];
+  readonly #calls = new Map<number, OwnCall>();
+  /** The clients of the other side's calls. */
+  readonly #clients = new Map<number, RemoteClient>();
+  /** Streams that the other side may read. */
+  readonly #streams = new Map<number, ReadableStream<Uint8Array> | ReadableStreamDefaultReader<Uint8Array>>();
+  #lastId = 0;
+  #isChecking = false;
+  #isClosed = false;
+
+  constructor(timers: Timers, post: (message: unknown, transfer: readonly ArrayBuffer[]) => void, methods: Own) {
+    this.#timers = timers;
+    this.#post = post;
+    this.#methods = methods;
+  }
+
+  /** Calls a method of the other side, which learns when `client` has left. Rejects if the method throws, or the link closes. */
+  call<Name extends keyof Other & string>(
+    method: Name,
+    argument: Parameters<Other[Name]>[0],
+    client: Closing | null = null,
+  ): Promise<Awaited<ReturnType<Other[Name]>>> {
+    const id = ++this.#lastId;
+    this.#send({ type: "call", id, method, value: this.#pack(argument, id) });
+    if (client !== null && !this.#isChecking) this.#checkLater();
+    return this.#result(id, client);
+  }
+
+  /** Calls a method of the other side, and wants no result. An error of that method comes out of the other side's `receive`. */
+  notify<Name extends keyof Other & string>(method: Name, argument: Parameters<Other[Name]>[0]): void {
+    this.#send({ type: "call", id: 0, method, value: argument });
+  }
+
+  /** Handles a message of the other side's `post`. */
+  receive(batch: unknown): void {
+    const { messages, bytes } = batch as Batch;
+    let at = 0;
+    for (const message of messages) {
+      const value = "value" in message ? message.value : undefined;
+      if (typeof value?.body === "number") {
+        const end = at + value.body;
+        // Each body has a buffer of its own, which its receiver may transfer.
+        if (bytes === null || end === at) value.body = new Uint8Array(0);
+        else value.body = value.body === bytes.length ? bytes : bytes.slice(at, end);
+        at = end;
+      }
+      this.#handle(message);
+    }
+  }
+
+  /** Ends all calls and streams, because the other thread has ended. */
+  close(): void {
+    this.#isClosed = true;
+    for (const client of this.#clients.values()) client.state = "closed";
+    for (const stream of [...this.#streams.keys()]) this.#cancel(stream);
+    for (const { reject } of this.#calls.values()) reject(new Error("the other thread has ended"));
+    this.#calls.clear();
+  }
+
+  #handle(message: Message): void {
+    switch (message.type) {
+      case "call": {
+        const { id, method, value } = message;
+        if (value?.body === "stream") value.body = this.#remoteStream(id, ignore);
+        const client = new RemoteClient();
+        const run = (): unknown => this.#methods[method as keyof Own](value as never, client);
+        if (id === 0) run();
+        else this.#answer(id, client, run);
+        break;
+      }
+      case "result": {
+        const { id, value } = message;
+        this.#calls.get(id)?.resolve(value);
+        if (value?.body === "stream") value.body = this.#remoteStream(-id, () => this.#endCall(id));
+        else this.#endCall(id);
+        break;
+      }
+      case "error":
+        this.#calls.get(message.id)?.reject(unpackError(message.error));
+        this.#endCall(message.id);
+        break;
+      case "pull":
+        this.#answer(message.id, new RemoteClient(), () => this.#read(message.stream));
+        break;
+      case "cancel":
+        this.#cancel(message.stream);
+        break;
+      case "gone": {
+        const client = this.#clients.get(message.id);
+        if (client !== undefined) client.state = message.isHalf ? "half" : "closed";
+        if (!message.isHalf) this.#cancel(-message.id);
+        break;
+      }
+    }
+  }
+
+  #answer(id: number, client: RemoteClient, run: () => unknown): void {
+    const done = (result: unknown): void => {
+      const value = this.#pack(result, -id);
+      if (value?.body !== "stream") this.#clients.delete(id);
+      else if (client.isClosed()) this.#cancel(-id);
+      this.#send({ type: "result", id, value });
+    };
+    const failed = (error: unknown): void => {
+      this.#clients.delete(id);
+      this.#send({ type: "error", id, error: packError(error) });
+    };
+    this.#clients.set(id, client);
+    try {
+      const result = run();
+      if (result instanceof Promise) result.then(done, failed);
+      else done(result);
+    } catch (error) {
+      failed(error);
+    }
+  }
+
+  #result<T>(id: number, client: Closing | null): Promise<T> {
+    return new Promise((resolve, reject) => {
+      if (this.#isClosed) reject(new Error("the other thread has ended"));
+      else this.#calls.set(id, { resolve, reject, client, checks: 0, isHalfClosed: false });
+    });
+  }
+
+  #endCall(id: number): void {
+    this.#calls.delete(id);
+    // The server decides what becomes of a body that was not read.
+    if (this.#streams.size > 0) this.#streams.delete(id);
+  }
+
+  #checkLater(): void {
+    this.#isChecking = true;
+    this.#timers.after(checkIntervalMs, () => {
+      this.#isChecking = false;
+      for (const [id, call] of this.#calls) {
+        if (call.client === null) continue;
+        if (!this.#isChecking) this.#checkLater();
+        // On Deno the first check costs as much as a request, and most calls end before their second one.
+        if (call.checks++ === 0 || !call.client.isClosed(true)) continue;
+        const isHalf = !call.client.isClosed();
+        if (!isHalf || !call.isHalfClosed) this.#send({ type: "gone", id, isHalf });
+        call.isHalfClosed = true;
+        if (!isHalf) call.client = null;
+      }
+    });
+  }
+
+  /** Returns the stream that the other side has under this number. */
+  #remoteStream(stream: number, ended: () => void): ReadableStream<Uint8Array> {
+    const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+      const id = ++this.#lastId;
+      this.#send({ type: "pull", id, stream });
+      const { body } = await this.#result<{ readonly body: Uint8Array | null }>(id, null);
+      if (body !== null) return controller.enqueue(body);
+      ended();
+      controller.close();
+    };
+    return new ReadableStream<Uint8Array>(
+      {
+        pull: (controller) =>
+          pull(controller).catch((error) => {
+            ended();
+            throw error;
+          }),
+        cancel: () => {
+          ended();
+          this.#send({ type: "cancel", stream });
+        },
+      },
+      { highWaterMark: 0 },
+    );
+  }
+
+  async #read(stream: number): Promise<{ readonly body: Uint8Array | null }> {
+    const source = this.#streams.get(stream);
+    const reader = source !== undefined && "getReader" in source ? source.getReader() : source;
+    if (reader !== undefined) this.#streams.set(stream, reader);
+    const next = await reader?.read().catch((error) => {
+      this.#forget(stream);
+      throw error;
+    });
+    // A cancelled stream must not look complete.
+    if (next === undefined || !this.#streams.has(stream)) throw new Error("the stream was cancelled");
+    if (next.done) this.#forget(stream);
+    return { body: next.value ?? null };
+  }
+
+  #cancel(stream: number): void {
+    const source = this.#streams.get(stream);
+    if (source === undefined) return;
+    const client = this.#clients.get(-stream);
+    if (client !== undefined) client.state = "closed";
+    this.#forget(stream);
+    source.cancel().catch(ignore);
+  }
+
+  #forget(stream: number): void {
+    this.#streams.delete(stream);
+    this.#clients.delete(-stream);
+  }
+
+  #pack(given: unknown, stream: number): Value {
+    const value = given as Value;
+    const body = value?.body;
+    if (typeof body !== "object" || body === null) return value;
+    if (body instanceof Uint8Array) this.#bodies.push(body);
+    else this.#streams.set(stream, body);
+    return { ...value, body: body instanceof Uint8Array ? body.length : "stream" };
+  }
+
+  #send(message: Message): void {
+    if (this.#messages.push(message) === 1) this.#timers.soon(this.#flush);
+  }
+
+  readonly #flush = (): void => {
+    const messages = this.#messages;
+    const bytes = this.#bodies.length === 0 ? null : joinBytes(this.#bodies);
+    this.#messages = [];
+    this.#bodies = [];
+    if (!this.#isClosed) this.#post({ messages, bytes }, bytes === null ? [] : [bytes.buffer]);
+  };
+}

@@ -1,0 +1,110 @@
+import type { AnsweredRequest, HttpConfig } from "../../api/http/mod.ts";
+import type { Decision, Permission, RequestOrigin } from "../../auth/mod.ts";
+import type { LogIndex } from "../../base/mod.ts";
+import type { HistogramCounts, MetricChanges } from "../../metrics/mod.ts";
+import type { ClosingTimes, HttpServerOptions, ServerTls } from "../../ports/mod.ts";
+import type { ReadLevel, StatementCall, StatementReply, StatementTerms } from "../../service/mod.ts";
+import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
+import type { SqliteData, StatementSettings } from "../../storage/work/mod.ts";
+import type { Body, Closing, Link, PackedError } from "./link.ts";
+
+/** The settings of the HTTP API that are plain values. */
+export type ApiSettings = Pick<
+  HttpConfig,
+  | "versionHeader"
+  | "allowOrigin"
+  | "nodeId"
+  | "loopback"
+  | "takesTokens"
+  | "bodyBytesMax"
+  | "bodiesBytesMax"
+  | "readTimeoutMs"
+>;
+
+/** The same for the port. `tls` null: plain HTTP. */
+export type ListenSettings = Omit<HttpServerOptions, "https" | "webSockets"> & { readonly tls: ServerTls | null };
+
+/** Places of the cells that the main thread increments: when reads may see something else, and when the users have changed. */
+export const [readsCell, usersCell] = [0, 1];
+
+/** Start data of a serving thread. */
+export interface ServingData {
+  readonly api: ApiSettings;
+  readonly hasUsers: boolean;
+  readonly logsRequests: boolean;
+  /** Whether the thread may use `BusyPoll`. */
+  readonly polls: boolean;
+  readonly versions: Int32Array<SharedArrayBuffer>;
+  readonly wasm: unknown;
+}
+
+/** The settings and the database file with which a thread begins to read. */
+export interface ReadingStart {
+  readonly data: Omit<SqliteData, "wasm"> & StatementSettings;
+  readonly base: BaseShape;
+  readonly servedBy: string;
+}
+
+/** The node's state for reads, at one moment. */
+export interface ReadView {
+  /** Value of `readsCell`. */
+  readonly version: number;
+  /** Levels at which a read without `freshness` may run at once. */
+  readonly levels: readonly ReadLevel[];
+  /** Null in all views but the first one of an open store. */
+  readonly start: ReadingStart | null;
+  /** Frames of the commits that the thread lacks, up to `newest`. */
+  readonly frames: readonly EntryFrames[];
+  readonly newest: LogIndex;
+}
+
+/** A request or a response on its way between the threads. */
+export interface Relayed {
+  readonly headers: [name: string, value: string][];
+  readonly body: Body;
+}
+
+/** A call of `Service.submit`. `terms` null: they are the same as in the last call with this `slot`. */
+export type Submission = Pick<StatementCall, "endpoint" | "format" | "body"> &
+  RequestOrigin & { readonly slot: number; readonly terms: StatementTerms | null };
+
+/** The methods of the main thread for a serving thread. */
+export interface MainSide {
+  submit(call: Submission, client: Closing): StatementReply | Promise<StatementReply>;
+  /** Calls another method of `Service` that takes a call and its caller. */
+  serve(call: { readonly method: string; readonly origin: RequestOrigin }, client: Closing): Promise<object>;
+  /** Answers a whole request. */
+  fetch(
+    request: Relayed & { readonly method: string; readonly url: string; readonly remoteAddress: string },
+    client: Closing,
+  ): Promise<Relayed & { readonly status: number }>;
+  authorize(call: RequestOrigin & { readonly permissions: readonly Permission[] }): Promise<{ decision: Decision }>;
+  userOf(origin: RequestOrigin): Promise<{ readonly user: string | null }>;
+  /** Asks for a `view`. */
+  look(nothing: undefined): void;
+  answered(request: AnsweredRequest): void;
+  notice(line: { readonly text: string }): void;
+  refusedHandshake(about: { readonly remoteAddress: string; readonly reason: string }): void;
+  /** A route has thrown, or the reader has found wrong data. */
+  failed(error: PackedError): void;
+}
+
+/** The methods of a serving thread. */
+export interface ServingSide {
+  /** Returns once the thread has loaded its program. */
+  ready(nothing: undefined): void;
+  listen(settings: ListenSettings): Promise<void>;
+  renewTls(tls: ServerTls): void;
+  close(times: ClosingTimes): Promise<void>;
+  /** Returns the thread's counts since the last call. */
+  count(nothing: undefined): { readonly metrics: MetricChanges; readonly histograms: readonly HistogramCounts[] };
+  members(known: { readonly urls: readonly string[] }): void;
+  view(view: ReadView): void;
+  /** Ends all reads of older snapshots than `index`, whose pages a checkpoint will overwrite. */
+  leaveBefore(checkpoint: { readonly index: LogIndex }): void;
+  /** Forgets the versions of pages that `base` has. */
+  dropVersions(base: BaseShape): void;
+}
+
+export type LinkToMain = Link<ServingSide, MainSide>;
+export type LinkToThread = Link<MainSide, ServingSide>;

@@ -1,0 +1,89 @@
+import type { Authorizer, Decision, FindUser, RequestOrigin } from "../../auth/mod.ts";
+import { Deferred } from "../../base/streams/mod.ts";
+import type { Clock } from "../../ports/mod.ts";
+import { isPlainRead, outlineOfWork } from "../../requests/local/mod.ts";
+import type { Caller, Service, StatementCall, StatementReply, StatementTerms } from "../../service/mod.ts";
+import { type LinkToMain, usersCell } from "./messages.ts";
+import type { ThreadReads } from "./thread-reads.ts";
+
+/** Number of terms that both threads remember. */
+const termsMax = 256;
+/** Limits for remembered decisions. The time matters only for tokens, whose times have a minute of leeway. */
+const decisionsMax = 1_024;
+const decisionMsMax = 1_000;
+
+const originOf = ({ authorization, remoteAddress }: RequestOrigin): RequestOrigin => ({ authorization, remoteAddress });
+
+/**
+ * Returns the `Service` of a serving thread. It answers short reads itself. Every other method is called on the main thread, and
+ * has to take a call and its caller.
+ */
+export function remoteService(link: LinkToMain, reads: ThreadReads, memberUrls: Service["memberUrls"]): Service {
+  const slots = new Map<StatementTerms, number>();
+
+  function submitOnMain({ endpoint, format, body, terms }: StatementCall, caller: Caller): Promise<StatementReply> {
+    const known = slots.get(terms);
+    if (known === undefined && slots.size === termsMax) slots.clear();
+    const slot = known ?? slots.size;
+    if (known === undefined) slots.set(terms, slot);
+    const { authorization, remoteAddress } = caller;
+    const sent = known === undefined ? terms : null;
+    return link.call("submit", { endpoint, format, body, slot, terms: sent, authorization, remoteAddress }, caller);
+  }
+
+  const own: Pick<Service, "submit" | "memberUrls"> = {
+    memberUrls,
+    submit(call, caller) {
+      if (call.endpoint === "execute" || !isPlainRead(call, outlineOfWork(call))) return submitOnMain(call, caller);
+      const answer = new Deferred<StatementReply | Promise<StatementReply>>();
+      reads.add(call, (reply) => answer.resolve(reply ?? submitOnMain(call, caller)));
+      return answer.result() as StatementReply | Promise<StatementReply>;
+    },
+  };
+  const onMain = (method: string) => (call: object, caller: Caller) =>
+    link.call("serve", { ...call, method, origin: originOf(caller) }, caller);
+  // As the prototype, the proxy costs the own methods nothing.
+  return Object.setPrototypeOf(own, new Proxy({}, { get: (_, method: string) => onMain(method) }));
+}
+
+/** The users of a serving thread. The main thread decides, and this one remembers that for a second, or until the users change. */
+export class RemoteUsers {
+  readonly #link: LinkToMain;
+  readonly #clock: Clock;
+  readonly #versions: Int32Array;
+  #decisions = new Map<string, Decision>();
+  #version = 0;
+  #untilMs = 0;
+
+  constructor(link: LinkToMain, clock: Clock, versions: Int32Array) {
+    this.#link = link;
+    this.#clock = clock;
+    this.#versions = versions;
+  }
+
+  readonly authorize: Authorizer = (origin, permissions) => {
+    const decisions = this.#current();
+    const key = `${permissions} ${origin.authorization ?? ""}`;
+    return (
+      decisions.get(key) ??
+      this.#link.call("authorize", { ...originOf(origin), permissions }).then(({ decision }) => {
+        if (decision !== "busy" && decisions.size < decisionsMax) decisions.set(key, decision);
+        return decision;
+      })
+    );
+  };
+
+  readonly userOf: FindUser = async (origin) => (await this.#link.call("userOf", originOf(origin))).user;
+
+  /** Returns a new map after each change, so that late decisions by the old users go into the old one. */
+  #current(): Map<string, Decision> {
+    const version = Atomics.load(this.#versions, usersCell);
+    const nowMs = this.#clock.monotonicMs();
+    if (version !== this.#version || nowMs >= this.#untilMs) {
+      this.#decisions = new Map();
+      this.#version = version;
+      this.#untilMs = nowMs + decisionMsMax;
+    }
+    return this.#decisions;
+  }
+}

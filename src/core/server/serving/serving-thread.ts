@@ -1,0 +1,150 @@
+import type { HttpConfig } from "../../api/http/mod.ts";
+import type { RequestOrigin } from "../../auth/mod.ts";
+import { type LogIndex, logIndex, present } from "../../base/mod.ts";
+import type { NodeHost } from "../../cluster/host/mod.ts";
+import { addChanges } from "../../metrics/mod.ts";
+import type { HttpApp, HttpsOptions, RuntimePorts, WorkerHandle } from "../../ports/mod.ts";
+import type { Caller, ReadLevel, Service, StatementTerms } from "../../service/mod.ts";
+import type { BaseShape } from "../../storage/pages/mod.ts";
+import type { MemoryShare } from "../../storage/work/mod.ts";
+import { type Closing, Link, unpackError } from "./link.ts";
+import {
+  type LinkToThread,
+  type MainSide,
+  type ReadingStart,
+  type ReadView,
+  readsCell,
+  type ServingData,
+  type ServingSide,
+} from "./messages.ts";
+import { answerRelayed } from "./relay.ts";
+
+/** The parts of the node that answer serving threads. */
+export interface ServedNode {
+  readonly ports: Pick<RuntimePorts, "timers" | "workers">;
+  readonly service: Service;
+  /** The whole HTTP API, and its settings. */
+  readonly app: HttpApp;
+  readonly config: HttpConfig;
+  readonly refusedHandshake: HttpsOptions["refused"];
+  /** Returns null while the node refuses reads. */
+  host(): NodeHost | null;
+}
+
+const levels: readonly ReadLevel[] = ["none", "weak", "auto", "linearizable"];
+const ignore = (): void => undefined;
+
+const callerOf = ({ authorization, remoteAddress }: RequestOrigin, client: Closing): Caller => ({
+  authorization,
+  remoteAddress,
+  isClosed: (evenHalf) => client.isClosed(evenHalf),
+});
+
+/** The main thread's side of one serving thread. */
+export class ServingThread {
+  readonly link: LinkToThread;
+  readonly #node: ServedNode;
+  readonly #versions: Int32Array;
+  /** Its number among the readers of the log. */
+  readonly #reader: number;
+  readonly #handle: WorkerHandle;
+  readonly #terms: StatementTerms[] = [];
+  /** Null until the thread has had a view of an open store. It has the frames up to `through`. */
+  #reading: { readonly host: NodeHost; readonly memory: MemoryShare; through: LogIndex } | null = null;
+  #memberUrls = "";
+
+  /** `exited` gets null after `terminate`. */
+  constructor(node: ServedNode, data: ServingData, reader: number, exited: (error: string | null) => void) {
+    const { timers, workers } = node.ports;
+    this.#node = node;
+    this.#versions = data.versions;
+    this.#reader = reader;
+    this.link = new Link<MainSide, ServingSide>(timers, (...sent) => this.#handle.post(...sent), this.#methods());
+    this.#handle = workers.start("serving", data, {
+      message: (batch) => this.link.receive(batch),
+      exit: (error) => {
+        this.link.close();
+        this.#reading?.host.pool.memory.end(this.#reading.memory);
+        this.#reading?.host.dispatch({ type: "reader-left", reader });
+        exited(error);
+      },
+    });
+  }
+
+  terminate(): void {
+    this.#handle.terminate();
+  }
+
+  /** Adds the thread's counts to those of the node. */
+  async count(): Promise<void> {
+    const counts = await this.link.call("count", undefined).catch(() => null);
+    if (counts === null) return;
+    addChanges(this.#node.config.metrics, counts.metrics);
+    this.#node.config.registry.addCounts(counts.histograms);
+  }
+
+  /** Resolves once the thread reads no older snapshot than `index`. */
+  async leaveBefore(index: LogIndex): Promise<void> {
+    if (this.#reading !== null) await this.link.call("leaveBefore", { index }).catch(ignore);
+  }
+
+  dropVersions(base: BaseShape): void {
+    const reading = this.#reading;
+    if (reading === null) return;
+    if (reading.through < base.index) reading.through = base.index;
+    const released = (): void =>
+      reading.host.dispatch({ type: "reader-released", reader: this.#reader, through: base.index });
+    this.link.call("dropVersions", base).then(released, ignore);
+  }
+
+  #methods(): MainSide {
+    const { service, app, config, ports } = this.#node;
+    return {
+      submit: (call, client) => {
+        const { endpoint, format, body, slot } = call;
+        if (call.terms !== null) this.#terms[slot] = call.terms;
+        const terms = present(this.#terms[slot], "terms are sent with their first call");
+        return service.submit({ endpoint, format, body, terms }, callerOf(call, client));
+      },
+      serve: ({ method, origin, ...call }, client) =>
+        Reflect.apply(Reflect.get(service, method), service, [call, callerOf(origin, client)]),
+      fetch: (request, client) => answerRelayed(app, ports.timers, request, client).finally(() => this.#tellMembers()),
+      authorize: async (call) => ({ decision: (await config.authorizer?.(call, call.permissions)) ?? "allow" }),
+      userOf: async (origin) => ({ user: await config.userOf(origin) }),
+      look: () => this.link.notify("view", this.#view()),
+      answered: (request) => config.answered?.(request),
+      notice: ({ text }) => config.notice(text),
+      refusedHandshake: ({ remoteAddress, reason }) => this.#node.refusedHandshake(remoteAddress, reason),
+      failed: (error) => config.failed(unpackError(error)),
+    };
+  }
+
+  /** Sends the URLs of the members, whose pages may open WebSockets. */
+  #tellMembers(): void {
+    const urls = this.#node.service.memberUrls();
+    if (`${urls}` !== this.#memberUrls) this.link.notify("members", { urls });
+    this.#memberUrls = `${urls}`;
+  }
+
+  #view(): ReadView {
+    const version = Atomics.load(this.#versions, readsCell);
+    const host = this.#node.host();
+    if (host === null)
+      return { version, levels: [], start: null, frames: [], newest: this.#reading?.through ?? logIndex(0) };
+    const { history } = host.store;
+    let start: ReadingStart | null = null;
+    if (this.#reading === null) {
+      const { wasm: _, ...data } = host.store.readerData();
+      start = { data, base: history.base, servedBy: host.servedBy };
+      this.#reading = { host, memory: data.memory, through: history.base.index };
+      host.dispatch({ type: "reader-joined", reader: this.#reader, through: history.base.index });
+    }
+    const frames = history.since(this.#reading.through);
+    this.#reading.through = history.newest;
+    const nowMs = host.nowMs();
+    const now = levels.filter((level) =>
+      host.node.mayReadNow({ level, freshnessMs: 0, freshnessStrict: false }, nowMs),
+    );
+    return { version, levels: now, start, frames, newest: history.newest };
+  }
+}

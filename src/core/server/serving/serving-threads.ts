@@ -1,0 +1,190 @@
+import type { NodeCredentials } from "../../auth/mod.ts";
+import { type LogIndex, messageOf } from "../../base/mod.ts";
+import type { NodeHost, OtherReaders } from "../../cluster/host/mod.ts";
+import type { ClosingTimes, HttpServer, RuntimePorts, ServerTls } from "../../ports/mod.ts";
+import type { BaseShape } from "../../storage/pages/mod.ts";
+import { createCells } from "../../storage/work/mod.ts";
+import { type ApiSettings, type ListenSettings, readsCell, type ServingData, usersCell } from "./messages.ts";
+import { type ServedNode, ServingThread } from "./serving-thread.ts";
+
+/** The node, and the settings of its serving threads. */
+export interface ServingThreadsParts extends ServedNode {
+  readonly ports: Pick<RuntimePorts, "timers" | "workers" | "peers" | "process">;
+  readonly credentials: NodeCredentials;
+  readonly count: number;
+  readonly api: ApiSettings;
+  readonly listen: ListenSettings;
+  log(text: string): void;
+}
+
+/** Number of the first thread among the readers of the log. The numbers fall from here on. */
+const firstReader = -100;
+/** Pause after a thread could not take the place of another one. */
+const retryMs = 1_000;
+/** Longest wait for a thread that does not answer, when metrics are read and after the time for the stop. */
+const answerMsMax = 1_000;
+/** Number of lines of the API that are remembered. Each thread writes such a line once, and the log needs only the first. */
+const noticesMax = 1_024;
+
+/** Threads that all listen on the port for clients. The system spreads the connections over them. */
+export class ServingThreads implements HttpServer, OtherReaders {
+  readonly #parts: ServingThreadsParts;
+  readonly #node: ServedNode;
+  readonly #data: ServingData;
+  /** Open connections, by the place of their thread. */
+  readonly #connections: Int32Array<SharedArrayBuffer>;
+  readonly #threads = new Map<number, ServingThread>();
+  /** Threads that have listened. */
+  readonly #opened = new WeakSet<ServingThread>();
+  #listen: ListenSettings;
+  /** Settles once the last thread listens. Bun finds a thread's socket only if no other one opens at the same time. */
+  #listening: Promise<unknown> = Promise.resolve();
+  #nextReader = firstReader;
+  #isRunning = false;
+
+  private constructor(parts: ServingThreadsParts, wasm: unknown) {
+    const { api, config, count, ports } = parts;
+    const versions = createCells(2);
+    const notices = new Set<string>();
+    const notice = (text: string): void => {
+      if (!notices.has(text)) config.notice(text);
+      if (notices.size < noticesMax) notices.add(text);
+    };
+    this.#parts = parts;
+    this.#node = { ...parts, config: { ...config, notice }, host: () => this.#host() };
+    this.#listen = parts.listen;
+    this.#connections = createCells(count);
+    this.#data = {
+      api: { ...api, bodiesBytesMax: Math.max(api.bodyBytesMax, Math.floor(api.bodiesBytesMax / count)) },
+      hasUsers: config.authorizer !== null,
+      logsRequests: config.answered !== null,
+      polls: ports.process.cpus > count,
+      versions,
+      wasm,
+    };
+    parts.credentials.onChange(() => Atomics.add(versions, usersCell, 1));
+  }
+
+  /** Resolves once all threads listen. Rejects, and leaves no thread, if the port is in use or can't be shared. */
+  static async start(parts: ServingThreadsParts): Promise<ServingThreads> {
+    const threads = new ServingThreads(parts, await parts.ports.process.loadWasm());
+    try {
+      const started = Array.from({ length: parts.count }, (_, place) => threads.#startThread(place));
+      await Promise.all(started.map(({ link }) => link.call("ready", undefined)));
+      await threads.#claimPort();
+      await Promise.all(started.map((thread, place) => threads.#open(thread, place)));
+      threads.#isRunning = true;
+      return threads;
+    } catch (error) {
+      await threads.close({ graceMs: 0, noticeMs: 0 });
+      throw error;
+    }
+  }
+
+  get port(): number {
+    return this.#listen.port;
+  }
+
+  /** Unlike other servers, logs a certificate that does not match its key, because only the threads can tell. */
+  renewTls(tls: ServerTls): void {
+    const renew = async (): Promise<void> => {
+      await Promise.all([...this.#threads.values()].map(({ link }) => link.call("renewTls", tls)));
+      this.#listen = { ...this.#listen, tls };
+    };
+    this.#listening = this.#listening
+      .then(renew)
+      .catch((error) => this.#parts.log(`failed to reload certificates: ${messageOf(error)}`));
+  }
+
+  async close(times: ClosingTimes): Promise<void> {
+    this.#isRunning = false;
+    await this.#askAll(times.graceMs + answerMsMax, async (thread) => {
+      await thread.link.call("close", times).catch(() => undefined);
+      await thread.count();
+    });
+    for (const thread of this.#threads.values()) thread.terminate();
+  }
+
+  /** Adds the counts of all threads to the node's metrics. */
+  measure(): Promise<void> {
+    return this.#askAll(answerMsMax, (thread) => thread.count());
+  }
+
+  changed(): void {
+    Atomics.add(this.#data.versions, readsCell, 1);
+  }
+
+  async leaveBefore(index: LogIndex): Promise<void> {
+    await Promise.all([...this.#threads.values()].map((thread) => thread.leaveBefore(index)));
+  }
+
+  dropVersions(base: BaseShape): void {
+    for (const thread of this.#threads.values()) thread.dropVersions(base);
+  }
+
+  /** Returns the open host, which tells these threads of its commits and checkpoints from now on. */
+  #host(): NodeHost | null {
+    const host = this.#parts.host();
+    if (host !== null) host.store.otherReaders = this;
+    return host;
+  }
+
+  /** Opens the port alone for a moment. Otherwise a second node would share it, and get half of the clients. */
+  async #claimPort(): Promise<void> {
+    const { host, port } = this.#listen;
+    const ignore = (): void => undefined;
+    const listener = await this.#parts.ports.peers.listen(
+      { host, port, tls: null },
+      (socket) => {
+        socket.close();
+        return { received: ignore, drained: ignore, closed: ignore };
+      },
+      ignore,
+    );
+    this.#listen = { ...this.#listen, port: listener.port };
+    listener.close();
+  }
+
+  #startThread(place: number): ServingThread {
+    const thread = new ServingThread(this.#node, this.#data, this.#nextReader--, (error) => {
+      this.#threads.delete(place);
+      Atomics.store(this.#connections, place, 0);
+      if (!this.#isRunning) return;
+      this.#parts.log(`serving thread ended, and its connections with it: ${error ?? "terminated"}`);
+      if (this.#opened.has(thread)) this.#replace(place);
+      else this.#parts.ports.timers.after(retryMs, () => this.#replace(place));
+    });
+    this.#threads.set(place, thread);
+    return thread;
+  }
+
+  #open(thread: ServingThread, place: number): Promise<void> {
+    const sharing = { connections: this.#connections, place };
+    const opening = this.#listening.then(async () => {
+      await thread.link.call("listen", { ...this.#listen, sharing });
+      this.#opened.add(thread);
+    });
+    this.#listening = opening.catch(() => undefined);
+    return opening;
+  }
+
+  #replace(place: number): void {
+    if (!this.#isRunning) return;
+    const thread = this.#startThread(place);
+    this.#open(thread, place).catch((error) => {
+      if (this.#isRunning) this.#parts.log(`failed to start a serving thread: ${messageOf(error)}`);
+      thread.terminate();
+    });
+  }
+
+  /** Resolves once all threads have answered, or after `limitMs`. */
+  #askAll(limitMs: number, ask: (thread: ServingThread) => Promise<void>): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#parts.ports.timers.after(limitMs, resolve);
+      Promise.all([...this.#threads.values()].map(ask)).then(() => {
+        cancel();
+        resolve();
+      });
+    });
+  }
+}
