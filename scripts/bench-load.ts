@@ -1,7 +1,7 @@
 /** Sends load to one URL from a separate process: `wrk` if it is installed, else `bench-client.ts`. */
 import { spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 
 export interface Load {
@@ -12,6 +12,8 @@ export interface Load {
   readonly randomMax?: number;
   readonly clients: number;
   readonly seconds: number;
+  /** Prefix of the command that makes the load. */
+  readonly under?: readonly string[];
 }
 
 export interface LoadResult {
@@ -24,6 +26,9 @@ export interface LoadResult {
 }
 
 export const randomMark = "#######";
+
+/** One thread makes about 70,000 requests a second, less than a node with many cores answers. */
+const wrkThreads = Math.ceil(availableParallelism() / 4);
 
 export const hasWrk: boolean = spawnSync("wrk", ["--version"], { stdio: "ignore" }).error === undefined;
 
@@ -55,7 +60,7 @@ end
 `;
 }
 
-function output(program: string, args: readonly string[]): Promise<string> {
+function output([program = "", ...args]: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] });
     let text = "";
@@ -79,16 +84,24 @@ function readResult(text: string): LoadResult {
 /** Sends load for `load.seconds`. Throws if the load could not be made at all. */
 export async function drive(url: string, load: Load): Promise<LoadResult> {
   const { host } = new URL(url);
+  const { under = [] } = load;
   if (!hasWrk) {
     const client = join(import.meta.dirname, "bench-client.ts");
-    return readResult(await output(process.execPath, [client, url, JSON.stringify(load)]));
+    return readResult(await output([...under, process.execPath, client, url, JSON.stringify(load)]));
   }
   const folder = mkdtempSync(join(tmpdir(), "quolite-load-"));
   try {
     const script = join(folder, "load.lua");
     writeFileSync(script, wrkScript(host, load));
-    const counts = ["--threads", "1", "--connections", String(load.clients), "--duration", `${load.seconds}s`];
-    return readResult(await output("wrk", [...counts, "--timeout", "30s", "--script", script, url]));
+    const counts = [
+      "--threads",
+      `${Math.min(wrkThreads, load.clients)}`,
+      "--connections",
+      String(load.clients),
+      "--duration",
+      `${load.seconds}s`,
+    ];
+    return readResult(await output([...under, "wrk", ...counts, "--timeout", "30s", "--script", script, url]));
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

@@ -17,6 +17,12 @@ export interface Result {
   readonly p99Ms?: number;
   /** CPU time per request, for all threads of all nodes together. */
   readonly cpuMicros?: number;
+  /** The same for the main thread alone. */
+  readonly mainMicros?: number;
+  /** Rate at which the busiest thread would take a whole core. Computed, not measured. */
+  readonly computedLimit?: number;
+  /** Rate of a server with one thread that does nothing, in the same run. */
+  readonly doNothing?: number;
   /** Bytes written to the disk for each unit that `value` counts, by all processes of the machine. */
   readonly diskBytes?: number;
   /** Bytes sent between nodes for each unit that `value` counts. */
@@ -40,6 +46,8 @@ export interface BenchContext {
   readonly binary?: string;
   /** Prefix of each server's command. See `ServerOptions`. */
   readonly under: readonly string[];
+  /** The same for the program that makes the load. */
+  readonly loadUnder?: readonly string[];
 }
 
 /** A target for load: a node, or a cluster through one of its nodes. */

@@ -14,15 +14,17 @@ export interface Row<Target> {
   run(target: Target): Promise<readonly Result[]>;
 }
 
-async function doNothing({ runtime, folder, seconds }: BenchContext, clients: number): Promise<Result> {
+export async function doNothing(context: BenchContext, clients: number): Promise<Result> {
+  const { runtime, folder, seconds, loadUnder } = context;
   const stack = runtime === "compiled" ? "bun" : runtime;
   const command = (port: number): readonly string[] => [
+    ...(loadUnder === undefined ? [] : context.under),
     ...commandFor(stack, "scripts/do-nothing-server.ts"),
     ...["--runtime", stack, "--port", String(port)],
   ];
   const server = await ServerProcess.start({ runtime, folder: "", command });
   try {
-    const load = { path: "/db/execute", body: JSON.stringify([insertSql]), clients };
+    const load = { path: "/db/execute", body: JSON.stringify([insertSql]), clients, under: loadUnder ?? [] };
     await drive(server.url, { ...load, seconds: 1 });
     const subject = { url: server.url, servers: [server], folder, sentBytes: async () => 0 };
     const { diskBytes, ...result } = await measure(subject, `do-nothing-${clients}`, { ...load, seconds }, 1);

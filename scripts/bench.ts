@@ -14,6 +14,7 @@ import { Bench, type Result } from "./bench-node.ts";
 import { judge, short, table, verdictLines } from "./bench-report.ts";
 import { rows } from "./bench-rows.ts";
 import { rqliteWith } from "./bench-targets.ts";
+import { ThreadsBench, threadRows } from "./bench-threads.ts";
 import type { Row } from "./bench-yardsticks.ts";
 import { memoryFolder, withSyncsOf } from "./own-disk.ts";
 import { runtimeNamed } from "./server-process.ts";
@@ -24,6 +25,8 @@ const usage = `npm run bench -- [OPTIONS]
   --only ROWS       rows of the table, or how their names begin: insert,read-weak
   --seconds N       for each row (5)
   --beside PROGRAM  as many nodes of another server with the same API, such as rqlited, in turns
+  --threads 0,1,3   one node for each number of serving threads, in turns
+  --pin             with --threads: the load has the last core, and the nodes the others; needs taskset
   --sync-ms N       each node has a disk of its own, whose sync takes so long; needs strace
   --folder FOLDER   on the disk to measure
   --flags "-a -b=c" for every node of ours
@@ -46,6 +49,8 @@ const { values } = parseArgs({
     json: { type: "string" },
     folder: { type: "string" },
     flags: { type: "string", default: "" },
+    threads: { type: "string" },
+    pin: { type: "boolean", default: false },
     beside: { type: "string" },
     "sync-ms": { type: "string" },
     help: { type: "boolean", default: false },
@@ -72,10 +77,18 @@ if (syncMs > 0 && values.url !== undefined)
   throw new Error("--sync-ms is for nodes that are started here: leave --url away");
 const under = syncMs > 0 ? withSyncsOf(syncMs) : [];
 
+const threads = values.threads?.split(",").map((count) => (/^\d+$/.test(count) ? Number(count) : Number.NaN));
+if (threads?.some(Number.isNaN)) throw new Error("--threads must be whole numbers with commas between them");
+if (threads !== undefined && (nodes > 1 || values.url !== undefined))
+  throw new Error("--threads starts single nodes: leave --nodes and --url away");
+if (values.pin && (threads === undefined || syncMs > 0 || cpus().length < 2))
+  throw new Error("--pin needs --threads and two cores, and does not go with --sync-ms");
+
 const wanted = values.only?.split(",");
 const isPart = (name: string, part: string): boolean => name === part || name.startsWith(`${part}-`);
 const isWanted = (name: string): boolean => wanted === undefined || wanted.some((part) => isPart(name, part));
-const names = (beside !== undefined ? clusterLoadRows : nodes === 1 ? rows : clusterRows).map(({ name }) => name);
+const singleRows = threads === undefined ? rows : threadRows;
+const names = (beside !== undefined ? clusterLoadRows : nodes === 1 ? singleRows : clusterRows).map(({ name }) => name);
 const unknown = wanted?.filter((part) => !names.some((name) => isPart(name, part))) ?? [];
 if (unknown.length > 0) throw new Error(`--only: there is no ${unknown.join(", ")} among ${names.join(", ")}`);
 
@@ -104,9 +117,11 @@ const context = { runtime, url: values.url?.replace(/\/$/, "") ?? null, folder, 
 const bench =
   beside !== undefined
     ? plan<BesideBench>(new BesideBench(context, nodes, beside), clusterLoadRows)
-    : nodes === 1
-      ? plan(new Bench(context), rows)
-      : plan(new ClusterBench(context, nodes), clusterRows);
+    : threads !== undefined
+      ? plan(new ThreadsBench(context, threads, values.pin), threadRows)
+      : nodes === 1
+        ? plan(new Bench(context), rows)
+        : plan(new ClusterBench(context, nodes), clusterRows);
 const results: Result[] = [];
 const failures: string[] = [];
 

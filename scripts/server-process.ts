@@ -1,6 +1,6 @@
 /** A real node as a child process. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { freePort } from "./free-port.ts";
@@ -47,7 +47,7 @@ function serverCommand({
 }
 
 /** `QUOLITE_HTTP_THREADS` gives every node of this checkout so many serving threads, unless its own flags say otherwise. */
-function threadFlags({ checkout = root }: ServerOptions): readonly string[] {
+export function threadFlags(checkout = root): readonly string[] {
   const count = process.env.QUOLITE_HTTP_THREADS;
   return count === undefined || checkout !== root ? [] : [`-http-threads=${count}`];
 }
@@ -179,7 +179,7 @@ export class ServerProcess {
       ...(options.under ?? []),
       ...serverCommand(options),
       ...addresses,
-      ...threadFlags(options),
+      ...threadFlags(options.checkout),
       ...(options.flags ?? []),
       options.folder,
     ];
@@ -233,17 +233,28 @@ export class ServerProcess {
     this.#child.kill(signal);
   }
 
-  usage(): Usage {
-    const read = (name: string): string => {
-      const path = `/proc/${this.#child.pid ?? 0}/${name}`;
-      return existsSync(path) ? readFileSync(path, "utf8") : "";
-    };
-    const fields = read("stat")
+  /** Returns the processor time of each thread by its ID. The main thread comes first. Empty on systems other than Linux. */
+  threadTimesMs(): ReadonlyMap<number, number> {
+    const folder = `/proc/${this.#child.pid ?? 0}/task`;
+    const threads = existsSync(folder) ? readdirSync(folder).map(Number) : [];
+    return new Map(threads.map((thread) => [thread, this.#cpuMs(`task/${thread}/stat`)]));
+  }
+
+  #read(name: string): string {
+    const path = `/proc/${this.#child.pid ?? 0}/${name}`;
+    return existsSync(path) ? readFileSync(path, "utf8") : "";
+  }
+
+  #cpuMs(file: string): number {
+    const fields = this.#read(file)
       .replace(/^.*\) /s, "")
       .split(" ");
-    const ticks = Number(fields[11] ?? 0) + Number(fields[12] ?? 0);
-    const residentKiB = Number(read("status").match(/VmRSS:\s+(\d+)/)?.[1] ?? 0);
-    const writtenBytes = Number(read("io").match(/^write_bytes: (\d+)/m)?.[1] ?? 0);
-    return { cpuMs: ticks * 10, residentBytes: residentKiB * 1024, writtenBytes };
+    return (Number(fields[11] ?? 0) + Number(fields[12] ?? 0)) * 10;
+  }
+
+  usage(): Usage {
+    const residentKiB = Number(this.#read("status").match(/VmRSS:\s+(\d+)/)?.[1] ?? 0);
+    const writtenBytes = Number(this.#read("io").match(/^write_bytes: (\d+)/m)?.[1] ?? 0);
+    return { cpuMs: this.#cpuMs("stat"), residentBytes: residentKiB * 1024, writtenBytes };
   }
 }

@@ -3,16 +3,21 @@
  * `node|bun|deno http-fixture.ts RUNTIME HOST [http|https|limited [IDLE_MS [HEAD_MS]]]`. `limited`: as with little memory.
  */
 import { writeSync } from "node:fs";
+import process from "node:process";
 import {
   type ClosingTimes,
   type ConnectionInfo,
   type HttpAnswer,
+  type HttpApp,
   type HttpRequest,
   responseOf,
   type ServeHttp,
   type ServerTls,
   type WebSocketApp,
 } from "../../src/core/ports/mod.ts";
+import type { MainSide } from "../../src/core/server/serving/messages.ts";
+import { answerRelayed, relayingApp } from "../../src/core/server/serving/relay.ts";
+import { linkPair, timers } from "../core/server/serving/link-pair.ts";
 import { pem } from "./pem.ts";
 
 const [runtime = "", host = "", scheme = "http", idleMs = "0", headMs = idleMs] = process.argv.slice(2);
@@ -221,17 +226,25 @@ const options = {
   hasLittleMemory: scheme === "limited",
   https: scheme === "https" ? { tls: shownBy("node"), refused: (_: string, reason: string) => say(reason) } : null,
 };
-const server = await serveHttp(
-  {
-    // Adapters have a faster path for answers without a promise.
-    shortcut(request, connection) {
-      if (request.url.endsWith("?standard")) return null;
-      return request.url.endsWith("/none") ? { status: 404, headers, body: null } : answer(request, connection);
-    },
-    fetch: async (request, connection) => responseOf(await answer(request, connection)),
+const app: HttpApp = {
+  // Adapters have a faster path for answers without a promise.
+  shortcut(request, connection) {
+    if (request.url.endsWith("?standard")) return null;
+    return request.url.endsWith("/none") ? { status: 404, headers, body: null } : answer(request, connection);
   },
-  { ...options, port: 0 },
-);
+  fetch: async (request, connection) => responseOf(await answer(request, connection)),
+};
+
+/** Returns the app as a serving thread has it, which passes every request on. */
+function relayed(): HttpApp {
+  const { caller } = linkPair<Pick<MainSide, "fetch">>({ fetch: (...given) => answerRelayed(app, timers, ...given) });
+  return relayingApp(() => null, caller);
+}
+
+const server = await serveHttp(Number(process.env["QUOLITE_HTTP_THREADS"]) > 0 ? relayed() : app, {
+  ...options,
+  port: 0,
+});
 say(String(server.port));
 await serveHttp({ shortcut: () => text(""), fetch: () => new Response() }, { ...options, port: server.port }).catch(
   (error) => say(error.message),

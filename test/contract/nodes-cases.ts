@@ -1,9 +1,11 @@
 import { strict as assert } from "node:assert";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { get } from "node:http";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { freePort } from "../../scripts/free-port.ts";
-import type { RuntimePorts, Workers } from "../../src/core/ports/mod.ts";
+import { threadFlags } from "../../scripts/server-process.ts";
+import type { RuntimePorts, WorkerHandle, Workers } from "../../src/core/ports/mod.ts";
 import { type NodeOutcome, NodeServer } from "../../src/core/server/mod.ts";
 import type { Caller, ReadLevel, Service, StatementReply } from "../../src/core/service/mod.ts";
 import { plainOptions, type StatementEndpoint } from "../../src/core/sql/results/mod.ts";
@@ -60,9 +62,9 @@ class Member {
     this.#flags = ["-join", addresses, "-bootstrap-expect", `${others.length}`];
   }
 
-  create(ports = this.#ports): NodeServer {
+  create(ports = this.#ports, more = threadFlags()): NodeServer {
     const addresses = ["-http-addr", `127.0.0.1:${this.http}`, "-raft-addr", `127.0.0.1:${this.raft}`];
-    const flags = [...addresses, ...raftTimeouts("3s"), ...this.#flags];
+    const flags = [...addresses, ...raftTimeouts("3s"), ...this.#flags, ...more];
     const log = { log: (module: string, text: string): void => void this.log.push(`[${module}] ${text}`) };
     return new NodeServer({ ports, config: configOf(flags, this.folder), log });
   }
@@ -94,6 +96,69 @@ async function expectFree(port: number): Promise<void> {
   await new Promise((resolve) => server.close(resolve));
 }
 
+/** Sends a GET on a new connection, which may reach any serving thread. Resolves to the status and the body. */
+const ask = (port: number, path: string, auth: string): Promise<string> =>
+  new Promise((resolve, reject) => {
+    get({ host: "127.0.0.1", port, path: encodeURI(path), auth, agent: false }, async (response) =>
+      resolve(`${response.statusCode} ${(await response.toArray()).join("")}`),
+    ).on("error", reject);
+  });
+
+async function until(isDone: () => boolean): Promise<void> {
+  while (!isDone()) await new Promise((resolve) => setTimeout(resolve, 20));
+}
+
+/** Checks what only real serving threads can show. The simulator checks their reads. */
+async function serveInThreads(ports: RuntimePorts, home: string): Promise<void> {
+  const member = await Member.create(ports, join(home, "threads"));
+  const users = join(home, "users.json");
+  const setPassword = (password: string): void =>
+    writeFileSync(users, JSON.stringify([{ username: "ann", password, perms: ["all"] }]));
+  setPassword("old");
+  const threads: WorkerHandle[] = [];
+  const workers: Workers = {
+    start(role, data, events) {
+      const thread = ports.workers.start(role, data, events);
+      if (role === "serving") threads.push(thread);
+      return thread;
+    },
+  };
+  const flags = ["-http-threads=2", "-auth", users];
+  const node = member.create({ ...ports, workers }, flags);
+  assert.ok((await node.start()).ok, member.log.join("\n"));
+  await submit(node.service, "execute", "CREATE TABLE foo(x)", "weak");
+  let rows = 0;
+  const writeAndRead = async (auth: string): Promise<void> => {
+    for (let round = 0; round < 30; round++) {
+      await submit(node.service, "execute", `INSERT INTO foo VALUES(${++rows})`, "weak");
+      if (round === 20) await node.service.snapshot();
+      assert.match(await ask(member.http, "/db/query?q=SELECT max(x) FROM foo", auth), RegExp(`\\[\\[${rows}]]`));
+    }
+  };
+  await writeAndRead("ann:old");
+  assert.match(await ask(member.http, "/debug/vars?key=db", "ann:old"), /"queries": 30,/);
+
+  const rival = await Member.create(ports, join(home, "threads-rival"), member.http);
+  assert.equal(failureOf(await rival.create(ports, flags).start()), "address");
+
+  setPassword("newer");
+  while (!member.log.some((line) => line.includes("credentials reloaded")))
+    await ask(member.http, "/db/query?q=SELECT 1", "ann:old");
+  for (let round = 0; round < 10; round++)
+    assert.match(await ask(member.http, "/db/query?q=SELECT 1", "ann:old"), /^401/);
+
+  threads[0]?.terminate();
+  await until(() => threads.length === 3);
+  await writeAndRead("ann:newer");
+  // After that only successors are left.
+  threads[1]?.terminate();
+  await until(() => threads.length === 4);
+  while ((await ask(member.http, "/readyz", "ann:newer").catch(() => null)) === null);
+  await writeAndRead("ann:newer");
+  assert.deepEqual(await node.stop(), stopped);
+  await member.expectPortsFree();
+}
+
 const stopped: NodeOutcome = { ok: true, value: null };
 const failureOf = (outcome: NodeOutcome): string => (outcome.ok ? "none" : outcome.error.type);
 
@@ -120,6 +185,9 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
     for (const end of await Promise.all([first, second, again].map((node) => node.stop())))
       assert.deepEqual(end, stopped);
     for (const member of members) await member.expectPortsFree();
+  },
+  "serving threads share a port with no other node, see writes and passwords, and come back": async () => {
+    if (ports.process.os === "linux") await serveInThreads(ports, home);
   },
   "a start that fails leaves nothing behind": async () => {
     const owner = await Member.create(ports, join(home, "owner"));
@@ -199,7 +267,7 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
     member.joining([member, await Member.create(ports, "")]);
     const searching = member.create();
     const search = searching.start();
-    while (!member.log.some((line) => line.includes("notify"))) await new Promise((resolve) => setTimeout(resolve, 20));
+    await until(() => member.log.some((line) => line.includes("notify")));
     const { service } = searching;
     const calls = [
       submit(service, "execute", "CREATE TABLE foo(x)", "weak"),

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../scripts/free-port.ts";
-import { commandFor, type RuntimeName } from "../../scripts/server-process.ts";
+import { commandFor, type RuntimeName, threadFlags } from "../../scripts/server-process.ts";
 import type { HistoryFile } from "./history.ts";
 
 /** The reason why a process may end, or null. */
@@ -100,6 +100,7 @@ export class Member {
       ...["-node-id", this.id, "-http-addr", `localhost:${this.httpPort}`],
       ...["-raft-addr", `localhost:${this.raftPort}`, "-raft-adv-addr", this.address],
       ...standardFlags,
+      ...threadFlags(),
       ...flags,
       this.folder,
     ];

@@ -76,6 +76,11 @@ export class Faults {
       const thread = threads[dice.below(threads.length)];
       thread?.pause(this.#pauseOf([5, 200, 3_000]));
       this.#hit("thread paused");
+      if (thread?.name.includes("serving") !== true || thread.isDead || dice.chance(0.5)) return;
+      thread.at(this.#world.nowMs, () => {
+        throw new Error("a crash");
+      });
+      this.#hit("serving thread crashed");
     });
   }
 

@@ -18,6 +18,8 @@ export interface NodeOptions {
   readonly httpHeaderMax?: number | undefined;
   /** `-http-conns-max`: Most client connections at a time; fewer by default below 2 GiB of memory. Deno from 512 MiB on: no limit. */
   readonly httpConnsMax?: number | undefined;
+  /** `-http-threads`: Threads that serve clients, on Linux; 0 = the main thread does; -1 = cores minus 2, from 4 cores and 1 GiB on. */
+  readonly httpThreads?: number | undefined;
   /** `-http-request-timeout`: Longest silence of a client before its request is complete; 0 = no limit. Deno from 512 MiB on: only in bodies. */
   readonly httpRequestTimeout?: string | undefined;
   /** `-http-idle-timeout`: How long an idle connection is kept; 0 = no limit. Bun: 4m15s at most; Deno from 512 MiB on: no limit. */

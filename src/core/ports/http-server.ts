@@ -52,6 +52,15 @@ export function answerRequest(
   return answer === null ? app.fetch(request, connection) : andThen(answer, toResponse);
 }
 
+/** Cells of servers in several threads that listen on one port, which only Linux allows. Each server writes those at its `place`. */
+export interface PortSharing {
+  readonly place: number;
+  /** Numbers of open connections. `connectionsMax` is for all together. */
+  readonly connections: Int32Array<SharedArrayBuffer>;
+  /** Numbers of the steps of `close` that are done. The servers take each step together. */
+  readonly closingSteps: Int32Array<SharedArrayBuffer>;
+}
+
 /** Limits for clients. If a runtime cannot enforce one, its adapter says so. */
 export interface ClientLimits {
   /** Largest size of the request line and the headers together. */
@@ -62,11 +71,8 @@ export interface ClientLimits {
   readonly headMsMax: number;
   /** Time after which a connection without a request is closed; 0: never. */
   readonly idleMsMax: number;
-  /**
-   * Other threads listen on the same port. Each keeps the number of its connections at its `place`, since `connectionsMax` is for
-   * all together. Only Linux can do that. Absent: the server has the port for itself.
-   */
-  readonly sharing?: { readonly connections: Int32Array<SharedArrayBuffer>; readonly place: number };
+  /** Absent: the server has the port for itself. */
+  readonly sharing?: PortSharing | undefined;
 }
 
 /** The address to listen on, and the limits. */

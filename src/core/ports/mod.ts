@@ -28,6 +28,7 @@ export {
   type HttpServerOptions,
   type HttpsOptions,
   listenOn,
+  type PortSharing,
   responseOf,
   type ServeHttp,
 } from "./http-server.ts";

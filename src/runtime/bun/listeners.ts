@@ -54,6 +54,7 @@ export class Listeners {
   async close(times: ClosingTimes): Promise<void> {
     const parting = {
       app: this.#app,
+      sharing: this.#limits.sharing,
       underWay: () =>
         this.#servers.reduce((sum, { pendingRequests }) => sum + pendingRequests, this.#webSockets.underWay()),
       hasArrivals: () => this.#isListening && this.#socket?.hasArrivals === true,

@@ -49,6 +49,7 @@ export class HttpsServer implements HttpServer {
   readonly #sockets = new Set<NetSocket>();
   /** Connections over HTTP/2. */
   readonly #sessions = new Set<HttpSession>();
+  readonly #sharing: HttpServerOptions["sharing"];
   readonly #h1App: PartingApp;
   readonly #webSockets: WebSockets;
   readonly #servers: { readonly h1: HandedServer; readonly h2: HandedServer };
@@ -65,6 +66,7 @@ export class HttpsServer implements HttpServer {
   ) {
     const { headerBytesMax, headMsMax, idleMsMax } = options;
     this.#peers = peers;
+    this.#sharing = options.sharing;
     this.#h1App = new PartingApp(app);
     this.#guard = new ConnectionGuard(options, peers.timers);
     this.#webSockets = new WebSockets(options.webSockets, peers.timers);
@@ -129,6 +131,7 @@ export class HttpsServer implements HttpServer {
     this.#webSockets.leave();
     const parting = {
       app: this.#h1App,
+      sharing: this.#sharing,
       underWay: () => this.#underWay + this.#webSockets.underWay(),
       stopListening: () => this.#closeFront(),
       closeIdle: () => this.#guard.closeIdle(),

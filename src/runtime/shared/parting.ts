@@ -1,5 +1,12 @@
 import { andThen } from "../../core/base/mod.ts";
-import { type ClosingTimes, delay, type HttpAnswer, type HttpApp, type Timers } from "../../core/ports/mod.ts";
+import {
+  type ClosingTimes,
+  delay,
+  type HttpAnswer,
+  type HttpApp,
+  type PortSharing,
+  type Timers,
+} from "../../core/ports/mod.ts";
 
 const lookMs = 10;
 /** A client that sends one request after another sends the next one within this time. */
@@ -65,6 +72,7 @@ function lastResponse(response: Response): Response {
 /** A server that is about to close. */
 export interface PartingServer {
   readonly app: PartingApp;
+  readonly sharing?: PortSharing | undefined;
   /** Returns the number of requests that are being answered. */
   underWay(): number;
   /** Returns whether a client has connected that the server has not accepted yet. Absent: the runtime can't detect that. */
@@ -79,7 +87,7 @@ export interface PartingServer {
  * The remaining connections can be closed then.
  */
 export async function untilParted(
-  { app, underWay, hasArrivals, stopListening, closeIdle }: PartingServer,
+  { app, sharing, underWay, hasArrivals, stopListening, closeIdle }: PartingServer,
   timers: Timers,
   { noticeMs, graceMs }: ClosingTimes,
 ): Promise<void> {
@@ -97,11 +105,20 @@ export async function untilParted(
   const watchUntilSilent = async (limitMs: number): Promise<void> => {
     for (let atMs = 0; atMs <= limitMs && silentMs < pauseMsMax && !isLate; atMs += lookMs) await watch();
   };
+  // An answer of one thread would send its client to another one, which may be about to stop listening.
+  const awaitOthers = async (step: number): Promise<void> => {
+    if (sharing === undefined) return;
+    sharing.closingSteps[sharing.place] = step;
+    while (!isLate && sharing.closingSteps.some((done) => done < step)) await watch();
+  };
   await watchUntilSilent(noticeMs);
+  await awaitOthers(1);
   await app.hold(async () => {
     await watchUntilSilent(heldMsMax);
+    await awaitOthers(2);
     for (let atMs = 0; atMs <= heldMsMax && hasArrivals?.() === true; atMs += lookMs) await watch();
     stopListening();
+    await awaitOthers(3);
   });
   while (!isLate && (silentMs < pauseMsMax || underWay() > 0)) {
     await watch();

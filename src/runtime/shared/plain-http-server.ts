@@ -76,6 +76,7 @@ export async function servePlainHttp(
       webSockets.leave();
       const leaving = {
         app: parting,
+        sharing: options.sharing,
         underWay: () => underWay + webSockets.underWay(),
         stopListening: () => calls.stopListening(server),
         closeIdle: () => server.closeIdleConnections(),

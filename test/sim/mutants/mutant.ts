@@ -16,5 +16,5 @@ export interface Mutant {
 }
 
 /** A single node. */
-export const alone: Wishes = { voters: 1, replicas: 0 };
-export const three: Wishes = { voters: 3, replicas: 0 };
+export const alone: Wishes = { voters: 1, replicas: 0, httpThreads: 0 };
+export const three: Wishes = { voters: 3, replicas: 0, httpThreads: 0 };

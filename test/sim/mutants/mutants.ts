@@ -4,6 +4,7 @@ import { differenceMutants } from "./difference-mutants.ts";
 import { logMutants } from "./log-mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { raftMutants } from "./raft-mutants.ts";
+import { servingMutants } from "./serving-mutants.ts";
 import { shippingMutants } from "./shipping-mutants.ts";
 import { storageMutants } from "./storage-mutants.ts";
 import { streamMutants } from "./stream-mutants.ts";
@@ -21,4 +22,5 @@ export const mutants: readonly Mutant[] = [
   ...streamMutants,
   ...watchMutants,
   ...transactionMutants,
+  ...servingMutants,
 ];

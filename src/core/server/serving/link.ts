@@ -8,7 +8,7 @@ export type Body = Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array> | null;
 export type Closing = Pick<ConnectionInfo, "isClosed">;
 
 /** The methods of one side. Each takes one object, and returns one or nothing. */
-type Methods<Side> = { [Name in keyof Side]: (argument: never, client: Closing) => unknown };
+export type Methods<Side> = { [Name in keyof Side]: (argument: never, client: Closing) => unknown };
 
 /** An error in a form that threads can send. */
 export interface PackedError {

@@ -1,7 +1,7 @@
 import { joinBytes } from "../../base/mod.ts";
 import { answerRequest, type HttpApp, type HttpRequest, type Timers } from "../../ports/mod.ts";
-import type { Body, Closing } from "./link.ts";
-import type { LinkToMain, MainSide } from "./messages.ts";
+import type { Body, Closing, Link } from "./link.ts";
+import type { MainSide } from "./messages.ts";
 
 /** Longer bodies count against the memory for all bodies, which the main thread keeps. */
 const ownBodyBytesMax = 64 * 1024;
@@ -16,7 +16,10 @@ function isForThread({ method, headers }: HttpRequest): boolean {
 }
 
 /** Returns the app of a serving thread. It has a shortcut of its own, and passes all other requests to the main thread. */
-export const relayingApp = (shortcut: HttpApp["shortcut"], link: LinkToMain): HttpApp => ({
+export const relayingApp = (
+  shortcut: HttpApp["shortcut"],
+  link: Pick<Link<object, Pick<MainSide, "fetch">>, "call">,
+): HttpApp => ({
   shortcut: (request, connection) => (isForThread(request) ? shortcut(request, connection) : null),
   async fetch(request, connection) {
     const { method, url } = request;
@@ -35,9 +38,9 @@ export async function answerRelayed(
   { method, url, headers, body, remoteAddress }: Parameters<MainSide["fetch"]>[0],
   client: Closing,
 ): ReturnType<MainSide["fetch"]> {
-  const init = { method: body === null ? "GET" : "POST", headers, body: body as BodyInit | null, duplex: "half" };
+  const init = { method: body === null ? "GET" : "POST", headers, body, duplex: "half" };
   // A `Request` refuses some methods, and resolves `..` in its URL.
-  const request = Object.defineProperties(new Request("http://localhost/", init), {
+  const request = Object.defineProperties(new Request("http://localhost/", init as RequestInit), {
     method: { value: method },
     url: { value: url },
   });

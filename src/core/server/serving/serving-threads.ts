@@ -1,7 +1,7 @@
 import type { NodeCredentials } from "../../auth/mod.ts";
 import { type LogIndex, messageOf } from "../../base/mod.ts";
 import type { NodeHost, OtherReaders } from "../../cluster/host/mod.ts";
-import type { ClosingTimes, HttpServer, RuntimePorts, ServerTls } from "../../ports/mod.ts";
+import type { ClosingTimes, HttpServer, PortSharing, RuntimePorts, ServerTls } from "../../ports/mod.ts";
 import type { BaseShape } from "../../storage/pages/mod.ts";
 import { createCells } from "../../storage/work/mod.ts";
 import { type ApiSettings, type ListenSettings, readsCell, type ServingData, usersCell } from "./messages.ts";
@@ -19,6 +19,8 @@ export interface ServingThreadsParts extends ServedNode {
 
 /** Number of the first thread among the readers of the log. The numbers fall from here on. */
 const firstReader = -100;
+/** Closing steps of a place without a server, for which nobody waits. */
+const allSteps = 2 ** 30;
 /** Pause after a thread could not take the place of another one. */
 const retryMs = 1_000;
 /** Longest wait for a thread that does not answer, when metrics are read and after the time for the stop. */
@@ -31,8 +33,7 @@ export class ServingThreads implements HttpServer, OtherReaders {
   readonly #parts: ServingThreadsParts;
   readonly #node: ServedNode;
   readonly #data: ServingData;
-  /** Open connections, by the place of their thread. */
-  readonly #connections: Int32Array<SharedArrayBuffer>;
+  readonly #sharing: Omit<PortSharing, "place">;
   readonly #threads = new Map<number, ServingThread>();
   /** Threads that have listened. */
   readonly #opened = new WeakSet<ServingThread>();
@@ -53,7 +54,7 @@ export class ServingThreads implements HttpServer, OtherReaders {
     this.#parts = parts;
     this.#node = { ...parts, config: { ...config, notice }, host: () => this.#host() };
     this.#listen = parts.listen;
-    this.#connections = createCells(count);
+    this.#sharing = { connections: createCells(count), closingSteps: createCells(count).fill(allSteps) };
     this.#data = {
       api: { ...api, bodiesBytesMax: Math.max(api.bodyBytesMax, Math.floor(api.bodiesBytesMax / count)) },
       hasUsers: config.authorizer !== null,
@@ -98,6 +99,7 @@ export class ServingThreads implements HttpServer, OtherReaders {
 
   async close(times: ClosingTimes): Promise<void> {
     this.#isRunning = false;
+    for (const [place, thread] of this.#threads) if (this.#opened.has(thread)) this.#sharing.closingSteps[place] = 0;
     await this.#askAll(times.graceMs + answerMsMax, async (thread) => {
       await thread.link.call("close", times).catch(() => undefined);
       await thread.count();
@@ -148,7 +150,8 @@ export class ServingThreads implements HttpServer, OtherReaders {
   #startThread(place: number): ServingThread {
     const thread = new ServingThread(this.#node, this.#data, this.#nextReader--, (error) => {
       this.#threads.delete(place);
-      Atomics.store(this.#connections, place, 0);
+      this.#sharing.connections[place] = 0;
+      this.#sharing.closingSteps[place] = allSteps;
       if (!this.#isRunning) return;
       this.#parts.log(`serving thread ended, and its connections with it: ${error ?? "terminated"}`);
       if (this.#opened.has(thread)) this.#replace(place);
@@ -159,9 +162,8 @@ export class ServingThreads implements HttpServer, OtherReaders {
   }
 
   #open(thread: ServingThread, place: number): Promise<void> {
-    const sharing = { connections: this.#connections, place };
     const opening = this.#listening.then(async () => {
-      await thread.link.call("listen", { ...this.#listen, sharing });
+      await thread.link.call("listen", { ...this.#listen, sharing: { ...this.#sharing, place } });
       this.#opened.add(thread);
     });
     this.#listening = opening.catch(() => undefined);
