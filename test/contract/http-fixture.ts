@@ -237,7 +237,7 @@ const app: HttpApp = {
 
 /** Returns the app as a serving thread has it, which passes every request on. */
 function relayed(): HttpApp {
-  const { caller } = linkPair<Pick<MainSide, "fetch">>({ fetch: (...given) => answerRelayed(app, timers, ...given) });
+  const { caller } = linkPair<Pick<MainSide, "relay">>({ relay: (...given) => answerRelayed(app, timers, ...given) });
   return relayingApp(() => null, caller);
 }
 

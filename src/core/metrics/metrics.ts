@@ -34,6 +34,7 @@ export function takeChanges(metrics: Metrics): MetricChanges {
   });
 }
 
+/** Adds what `takeChanges` has returned in another thread. */
 export function addChanges(metrics: Metrics, changes: MetricChanges): void {
   for (const [map, counter, change] of changes) {
     const counters = (metrics as Counters)[map] ?? {};

@@ -57,6 +57,8 @@ export interface PortSharing {
   readonly place: number;
   /** Numbers of open connections. `connectionsMax` is for all together. */
   readonly connections: Int32Array<SharedArrayBuffer>;
+  /** Numbers of those that have a request. */
+  readonly busyConnections: Int32Array<SharedArrayBuffer>;
   /** Numbers of the steps of `close` that are done. The servers take each step together. */
   readonly closingSteps: Int32Array<SharedArrayBuffer>;
 }

@@ -129,9 +129,10 @@ function serveOnMain(
   const guard = settings.hasLittleMemory
     ? new MemoryGuard({ ...ports, collectInThreads }, config.processBytesMax)
     : null;
+  const { process: system } = ports;
   const guarded = guard?.around(app) ?? app;
   // On a single core, polling would take the time of the threads that do the work.
-  const served = ports.process.cpus > 1 ? new BusyPoll(ports).around(guarded) : guarded;
+  const served = system.cpus > 1 ? new BusyPoll(ports).around(guarded) : guarded;
   return ports.serveHttp(served, { ...settings, https, webSockets: app.webSockets });
 }
 
@@ -144,9 +145,10 @@ async function serveInThreads(
 ): Promise<HttpServer | null> {
   const { ports, config, monitoring } = options;
   const log = (text: string): void => options.log.log("http", text);
+  const { process: system } = ports;
   if (config.httpThreads === 0) return null;
   try {
-    if (ports.process.os !== "linux") throw new Error("only Linux lets threads share a port");
+    if (system.os !== "linux") throw new Error("only Linux lets threads share a port");
     if (settings.hasLittleMemory) throw new Error("they need a node with 512 MiB of memory");
     const { ServingThreads } = await importServingThreads();
     const threads = await ServingThreads.start({
@@ -155,6 +157,9 @@ async function serveInThreads(
       config: httpConfig(options),
       count: config.httpThreads,
       api: apiSettings(config),
+      // On fewer cores, polling would take the time of the threads that do the work.
+      polls: system.cpus > config.httpThreads,
+      wasm: await system.loadWasm(),
       listen: { ...settings, tls: https?.tls ?? null },
       refusedHandshake: (...refusal) => https?.refused(...refusal),
       log,

@@ -67,6 +67,8 @@ export class ConnectionGuard {
   readonly #timers: Timers;
   /** Oldest first. */
   readonly #connections = new Map<GuardedSocket, Guarded>();
+  /** Number of connections with a request. */
+  #busy = 0;
   #isLooking = false;
 
   constructor(limits: ClientLimits, timers: Timers) {
@@ -99,11 +101,11 @@ export class ConnectionGuard {
   begins(socket: GuardedSocket, request: GuardedRequest, response: GuardedResponse): boolean {
     const connection = this.#connections.get(socket);
     if (connection === undefined) return true;
-    connection.underWay++;
+    if (connection.underWay++ === 0) this.#countBusy(1);
     connection.request = request;
     connection.response = response;
     connection.looks = 0;
-    if (this.#count() <= this.#limits.connectionsMax) return true;
+    if (this.#hasRoom()) return true;
     say(response, 503, "too many connections");
     return false;
   }
@@ -112,10 +114,10 @@ export class ConnectionGuard {
   upgraded(socket: GuardedSocket, request: GuardedRequest): boolean {
     const connection = this.#connections.get(socket);
     if (connection !== undefined) {
-      connection.underWay++;
+      if (connection.underWay++ === 0) this.#countBusy(1);
       connection.request = request;
     }
-    return this.#count() <= this.#limits.connectionsMax;
+    return this.#hasRoom();
   }
 
   ended(socket: GuardedSocket): void {
@@ -124,6 +126,7 @@ export class ConnectionGuard {
     connection.underWay--;
     connection.looks = 0;
     if (connection.underWay > 0) return;
+    this.#countBusy(-1);
     connection.request = null;
     connection.response = null;
     if (connection.isBroken) socket.destroySoon();
@@ -151,10 +154,23 @@ export class ConnectionGuard {
     const { sharing } = this.#limits;
     if (sharing === undefined) return this.#connections.size;
     sharing.connections[sharing.place] = this.#connections.size;
-    return sharing.connections.reduce((total, count) => total + count);
+    return sum(sharing.connections);
+  }
+
+  #countBusy(change: number): void {
+    const { sharing } = this.#limits;
+    this.#busy += change;
+    if (sharing !== undefined) sharing.busyConnections[sharing.place] = this.#busy;
+  }
+
+  /** Returns whether a request may begin. Other threads close their idle connections for it at their next check. */
+  #hasRoom(): boolean {
+    const { sharing, connectionsMax } = this.#limits;
+    return (sharing === undefined ? this.#connections.size : sum(sharing.busyConnections)) <= connectionsMax;
   }
 
   #forget(socket: GuardedSocket): void {
+    if ((this.#connections.get(socket)?.underWay ?? 0) > 0) this.#countBusy(-1);
     this.#connections.delete(socket);
     this.#count();
   }
@@ -182,6 +198,7 @@ export class ConnectionGuard {
         connection.bytesWritten = sentBytes;
         this.#judge(socket, connection);
       }
+      while (this.#limits.sharing !== undefined && this.#count() > this.#limits.connectionsMax && this.#makeRoom());
       if (untakenBytes > untakenBytesMax) this.#cutStuck(untakenBytes);
       this.#look();
     });
@@ -225,6 +242,8 @@ export function refuseSlow({ complete, headers }: GuardedRequest, response: Guar
   say(response, 408, "request timeout");
   return true;
 }
+
+const sum = (counts: Int32Array): number => counts.reduce((total, count) => total + count);
 
 const isReceiving = ({ request }: Guarded): boolean => request !== null && !request.complete;
 

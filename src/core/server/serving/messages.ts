@@ -74,7 +74,7 @@ export interface MainSide {
   /** Calls another method of `Service` that takes a call and its caller. */
   serve(call: { readonly method: string; readonly origin: RequestOrigin }, client: Closing): Promise<object>;
   /** Answers a whole request. */
-  fetch(
+  relay(
     request: Relayed & { readonly method: string; readonly url: string; readonly remoteAddress: string },
     client: Closing,
   ): Promise<Relayed & { readonly status: number }>;

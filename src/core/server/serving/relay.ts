@@ -18,15 +18,15 @@ function isForThread({ method, headers }: HttpRequest): boolean {
 /** Returns the app of a serving thread. It has a shortcut of its own, and passes all other requests to the main thread. */
 export const relayingApp = (
   shortcut: HttpApp["shortcut"],
-  link: Pick<Link<object, Pick<MainSide, "fetch">>, "call">,
+  link: Pick<Link<object, Pick<MainSide, "relay">>, "call">,
 ): HttpApp => ({
   shortcut: (request, connection) => (isForThread(request) ? shortcut(request, connection) : null),
-  async fetch(request, connection) {
+  fetch: async (request, connection) => {
     const { method, url } = request;
     const { remoteAddress } = connection;
     const body = method === "GET" || method === "HEAD" ? null : request.body;
     const headers = [...request.headers];
-    const answer = await link.call("fetch", { method, url, headers, body, remoteAddress }, connection);
+    const answer = await link.call("relay", { method, url, headers, body, remoteAddress }, connection);
     return new Response(answer.body, answer);
   },
 });
@@ -35,9 +35,9 @@ export const relayingApp = (
 export async function answerRelayed(
   app: HttpApp,
   timers: Timers,
-  { method, url, headers, body, remoteAddress }: Parameters<MainSide["fetch"]>[0],
+  { method, url, headers, body, remoteAddress }: Parameters<MainSide["relay"]>[0],
   client: Closing,
-): ReturnType<MainSide["fetch"]> {
+): ReturnType<MainSide["relay"]> {
   const init = { method: body === null ? "GET" : "POST", headers, body, duplex: "half" };
   // A `Request` refuses some methods, and resolves `..` in its URL.
   const request = Object.defineProperties(new Request("http://localhost/", init as RequestInit), {

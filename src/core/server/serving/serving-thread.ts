@@ -108,7 +108,7 @@ export class ServingThread {
       },
       serve: ({ method, origin, ...call }, client) =>
         Reflect.apply(Reflect.get(service, method), service, [call, callerOf(origin, client)]),
-      fetch: (request, client) => answerRelayed(app, ports.timers, request, client).finally(() => this.#tellMembers()),
+      relay: (request, client) => answerRelayed(app, ports.timers, request, client).finally(() => this.#tellMembers()),
       authorize: async (call) => ({ decision: (await config.authorizer?.(call, call.permissions)) ?? "allow" }),
       userOf: async (origin) => ({ user: await config.userOf(origin) }),
       look: () => this.link.notify("view", this.#view()),

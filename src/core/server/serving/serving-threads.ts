@@ -8,8 +8,8 @@ import { type ApiSettings, type ListenSettings, readsCell, type ServingData, use
 import { type ServedNode, ServingThread } from "./serving-thread.ts";
 
 /** The node, and the settings of its serving threads. */
-export interface ServingThreadsParts extends ServedNode {
-  readonly ports: Pick<RuntimePorts, "timers" | "workers" | "peers" | "process">;
+export interface ServingThreadsParts extends ServedNode, Pick<ServingData, "polls" | "wasm"> {
+  readonly ports: Pick<RuntimePorts, "timers" | "workers" | "peers">;
   readonly credentials: NodeCredentials;
   readonly count: number;
   readonly api: ApiSettings;
@@ -43,8 +43,8 @@ export class ServingThreads implements HttpServer, OtherReaders {
   #nextReader = firstReader;
   #isRunning = false;
 
-  private constructor(parts: ServingThreadsParts, wasm: unknown) {
-    const { api, config, count, ports } = parts;
+  private constructor(parts: ServingThreadsParts) {
+    const { api, config, count, polls, wasm } = parts;
     const versions = createCells(2);
     const notices = new Set<string>();
     const notice = (text: string): void => {
@@ -54,12 +54,16 @@ export class ServingThreads implements HttpServer, OtherReaders {
     this.#parts = parts;
     this.#node = { ...parts, config: { ...config, notice }, host: () => this.#host() };
     this.#listen = parts.listen;
-    this.#sharing = { connections: createCells(count), closingSteps: createCells(count).fill(allSteps) };
+    this.#sharing = {
+      connections: createCells(count),
+      busyConnections: createCells(count),
+      closingSteps: createCells(count).fill(allSteps),
+    };
     this.#data = {
       api: { ...api, bodiesBytesMax: Math.max(api.bodyBytesMax, Math.floor(api.bodiesBytesMax / count)) },
       hasUsers: config.authorizer !== null,
       logsRequests: config.answered !== null,
-      polls: ports.process.cpus > count,
+      polls,
       versions,
       wasm,
     };
@@ -68,7 +72,7 @@ export class ServingThreads implements HttpServer, OtherReaders {
 
   /** Resolves once all threads listen. Rejects, and leaves no thread, if the port is in use or can't be shared. */
   static async start(parts: ServingThreadsParts): Promise<ServingThreads> {
-    const threads = new ServingThreads(parts, await parts.ports.process.loadWasm());
+    const threads = new ServingThreads(parts);
     try {
       const started = Array.from({ length: parts.count }, (_, place) => threads.#startThread(place));
       await Promise.all(started.map(({ link }) => link.call("ready", undefined)));
@@ -151,6 +155,7 @@ export class ServingThreads implements HttpServer, OtherReaders {
     const thread = new ServingThread(this.#node, this.#data, this.#nextReader--, (error) => {
       this.#threads.delete(place);
       this.#sharing.connections[place] = 0;
+      this.#sharing.busyConnections[place] = 0;
       this.#sharing.closingSteps[place] = allSteps;
       if (!this.#isRunning) return;
       this.#parts.log(`serving thread ended, and its connections with it: ${error ?? "terminated"}`);
