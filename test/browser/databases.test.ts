@@ -1,0 +1,34 @@
+import { describe, expect, test } from "vitest";
+import { open as connect } from "../../src/runtime/web/client.ts";
+import { startCluster } from "../cluster/cluster-fixture.ts";
+import { post } from "../process/node-fixture.ts";
+import { hasChromium } from "./chromium.ts";
+import { music } from "./database.ts";
+import { sharedBrowser } from "./tab.ts";
+
+describe.skipIf(!hasChromium)("the console", () => {
+  const open = sharedBrowser();
+
+  test("lists named databases, and reads and writes in the chosen one", async () => {
+    const { url } = (await startCluster(["bun"])).node(1);
+    const db = await connect({ url, schema: "CREATE TABLE artist(name); INSERT INTO artist VALUES('first')" });
+    await db.databases.create("template");
+    await post(url, "/db/execute?db=template", music);
+    for (let nth = 10; nth < 22; nth++) await db.databases.create(`customer-${nth}`, { from: "template" });
+
+    const tab = await open(`${url}/console/`);
+    await tab.button("Switch the database: First database").click();
+    await tab.shows(".palette", /^First database.*customer-10 \d+ kB.*customer-19 \d+ kBThere are more/);
+    expect(await tab.violations()).toEqual([]);
+    await tab.press(..."customer-21");
+    await tab.shows(".palette", /^customer-21 \d+ kB$/);
+    await tab.press("Enter");
+    await tab.shows(".side", /^customer-21.*track 4/);
+    await tab.link("Query").click();
+    await tab.run("INSERT INTO artist(name) VALUES('new')");
+    const added = "SELECT name FROM artist WHERE name = 'new'";
+    await expect.poll(() => db.database("customer-21").query(added)).toHaveLength(1);
+    expect([await db.query(added), await db.database("template").query(added)]).toEqual([[], []]);
+    await db.close();
+  });
+});

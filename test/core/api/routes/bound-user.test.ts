@@ -1,0 +1,87 @@
+/** Goes through the whole table of routes as a user who is bound to one database. */
+import { describe, expect, test } from "vitest";
+import type { Api } from "../../../../src/core/api/http/mod.ts";
+import { routeTable } from "../../../../src/core/api/routes/route-table.ts";
+import type { Authorizer } from "../../../../src/core/auth/mod.ts";
+import type { FileHandle } from "../../../../src/core/ports/mod.ts";
+import { type Call, FakeNode } from "./fake-node.ts";
+
+/** The user has every permission. */
+const bound: Authorizer = () => ({ database: "acme" });
+
+const requests = Object.entries(routeTable({} as Api)).flatMap(([path, methods]) =>
+  Object.entries(methods).map(([method, { permissions }]) => ({
+    method: method === "*" ? "GET" : method,
+    path: path.replace("*", "x"),
+    isInDatabase: /^\/(?:db\/|v\d.*\/)/.test(path),
+    isOpen: permissions === null,
+  })),
+);
+
+const transaction = `${"a".repeat(32)}.7`;
+
+async function statusOf(node: FakeNode, method: string, path: string, more = ""): Promise<number> {
+  const ending = /commit|rollback/.test(path) ? `&tx=${transaction}&seq=1` : "";
+  const body = path === "/db/import" ? "a\n1\n" : path.includes("protobuf") ? new Uint8Array(0) : '["SELECT 1"]';
+  const init = method === "GET" || method === "HEAD" ? {} : { body };
+  const { status } = await node.send(method, `${path}?q=SELECT+1&table=t${ending}${more}`, init);
+  return status;
+}
+
+/** Returns the part of a call that chooses its database. */
+function choiceIn({ argument }: Call): unknown {
+  const call = Object(argument);
+  const { database, isConfined = true } = call.terms?.options ?? call.options ?? call;
+  return { database, isConfined };
+}
+
+/** An import keeps its file on a disk first. */
+function nodeWith(authorizer: Authorizer | null): FakeNode {
+  let kept = new Uint8Array(0);
+  const file = {
+    writeAt(bytes: Uint8Array) {
+      kept = bytes.slice();
+    },
+    readAt(into: Uint8Array, position: number) {
+      const part = kept.subarray(position, position + into.length);
+      into.set(part);
+      return part.length;
+    },
+    close: () => undefined,
+  } as unknown as FileHandle;
+  const timers = { after: () => () => undefined, soon: queueMicrotask };
+  return new FakeNode({}, { authorizer, timers, temporaryFiles: { open: () => file, freeBytes: () => 2 ** 40 } });
+}
+
+describe.each(requests.filter(({ isInDatabase }) => isInDatabase))("$method $path", ({ method, path }) => {
+  test("runs in the user's database, and in no other", async () => {
+    for (const more of ["", "&db=acme", "&queue"]) {
+      const node = nodeWith(bound);
+      await statusOf(node, method, path, more);
+      if (more !== "&queue") expect(node.calls).not.toEqual([]);
+      for (const call of node.calls) expect(choiceIn(call)).toEqual({ database: "acme", isConfined: true });
+    }
+    const node = nodeWith(bound);
+    expect([await statusOf(node, method, path, "&db=zeta"), node.calls]).toEqual([401, []]);
+  });
+
+  test("passes a name on for other users", async () => {
+    const node = nodeWith(null);
+    await statusOf(node, method, path, "&db=zeta");
+    expect(node.calls).not.toEqual([]);
+    for (const call of node.calls) expect(choiceIn(call)).toEqual({ database: "zeta", isConfined: false });
+  });
+});
+
+test.each(requests.filter(({ isInDatabase }) => !isInDatabase))("$method $path is out of reach", async (route) => {
+  const node = nodeWith(bound);
+  const status = await statusOf(node, route.method, route.path, "&db=acme");
+  // The session tells the console whether it may follow changes for free.
+  expect(node.calls.filter(({ name }) => name !== "isRecordingChanges")).toEqual([]);
+  if (!route.isOpen) expect(status).toBe(401);
+});
+
+test("/boot replaces everything, so it takes no name", async () => {
+  const node = nodeWith(null);
+  expect([await statusOf(node, "POST", "/boot", "&db=acme"), node.calls]).toEqual([400, []]);
+});
