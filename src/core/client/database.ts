@@ -110,6 +110,8 @@ export type TransactionMode = "immediate" | "deferred" | "concurrent" | "readonl
 /** A change of a row, or of the schema. */
 export interface Change {
   readonly op: "INSERT" | "UPDATE" | "DELETE" | "SCHEMA";
+  /** Missing in the first database. */
+  readonly database?: string;
   /** Missing for `SCHEMA`. */
   readonly table?: string;
   readonly before?: Row;
@@ -125,7 +127,11 @@ export interface Change {
 export type ChangeEvent =
   | { readonly type: "position"; readonly index: number }
   | { readonly type: "commit"; readonly index: number; readonly events: readonly Change[]; readonly more?: true }
-  | { readonly type: "reset"; readonly index: number; readonly reason: "load" | "gap" | "cluster" };
+  | {
+      readonly type: "reset";
+      readonly index: number;
+      readonly reason: "load" | "gap" | "cluster" | "created" | "dropped";
+    };
 
 /** Options of `changes`. */
 export interface ChangesOptions {

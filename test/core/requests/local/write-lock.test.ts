@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { WriteLock, type WriteTurn } from "../../../../src/core/requests/local/write-lock.ts";
+import { writtenDatabases } from "../../../../src/core/sql/request/mod.ts";
 
 /** A line of writes and transactions, and the order in which they began. */
 function line() {
@@ -66,4 +67,40 @@ test("a write that ends at once lets the next one begin", () => {
   lock.acquire(() => began.push("T"));
   unlock();
   expect(began).toEqual(["a", "b", "T"]);
+});
+
+test("a transaction in a named database holds up only writes to it, and one in the first database holds up all", () => {
+  const { lock, began, write, transaction } = line();
+  const writeTo = (...names: string[]): WriteTurn => lock.enter(() => began.push(names.join("+")), names);
+  const unlockA = lock.acquire(() => began.push("A"), ["a"]);
+  const [toA, toBoth] = [writeTo("a"), writeTo("b", "a")];
+  for (const turn of [writeTo("b"), write("first")]) turn.leave();
+  const unlockFirst = transaction("FIRST");
+  const toB = writeTo("b");
+  expect(began.splice(0)).toEqual(["A", "b", "first", "FIRST"]);
+  expect([lock.isWantedIn(["a"]), lock.isWantedIn(["b"]), toA.isWaiting]).toEqual([true, false, true]);
+  unlockFirst();
+  unlockA();
+  expect(began).toEqual(["b", "a", "b+a"]);
+  for (const turn of [toA, toB, toBoth]) turn.leave();
+  expect([lock.isTaken, lock.isWantedIn(["a", "b"])]).toEqual([false, false]);
+});
+
+test("a stop waits for the transactions of all databases, and lets them commit", () => {
+  const { lock, began, write } = line();
+  const unlocks = ["b", "a"].map((name) => lock.acquire(() => undefined, [name]));
+  lock.acquire(() => began.push("later"), ["a"]);
+  lock.acquireTaken(() => began.push("stop"));
+  for (const unlock of unlocks.reverse()) {
+    write("commit").leave();
+    unlock();
+  }
+  expect(began).toEqual(["commit", "commit", "stop"]);
+});
+
+test("a write waits for the databases that its text attaches", () => {
+  const namesIn = (sql: string, isConfined = false) =>
+    writtenDatabases({ database: "own", isConfined }, new TextEncoder().encode(JSON.stringify([sql])));
+  const sql = `attach 'a' AS x; ATTACH DATABASE\n"b-2" AS y; Attach c AS z; SELECT attachment, 'a'`;
+  expect([namesIn(sql), namesIn(sql, true)]).toEqual([["own", "a", "b-2", "c"], ["own"]]);
 });

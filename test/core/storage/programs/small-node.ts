@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { type LogIndex, logIndex, type RequestId, requestId, term } from "../../../../src/core/base/mod.ts";
 import type { Files } from "../../../../src/core/ports/mod.ts";
 import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
-import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import type { DatabaseOrder } from "../../../../src/core/sql/request/mod.ts";
+import { type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { BaseShape, EntryFrames } from "../../../../src/core/storage/pages/mod.ts";
 import type { EntryRows } from "../../../../src/core/storage/rows/mod.ts";
 import {
@@ -157,11 +158,18 @@ export class SmallNode {
     return this.#write(asks.map((ask) => this.request(ask)));
   }
 
+  /** Changes the list of named databases. */
+  order(...orders: DatabaseOrder[]): Promise<StatementResult[]> {
+    return this.#write(
+      orders.map((order) => ({ ...this.request({ sql: JSON.stringify(order) }), format: "databases" })),
+    );
+  }
+
   /** Commits the changes of an open transaction, in one group with a request whose client is gone. */
-  async commit(changes: Uint8Array<ArrayBuffer>): Promise<StatementResult | undefined> {
+  async commit(changes: Uint8Array<ArrayBuffer>, options: DatabaseChoice = {}): Promise<StatementResult | undefined> {
     const gone = this.request({ sql: ["DROP TABLE everything"] });
     this.stopRequest(gone);
-    const commit = { ...this.request({ sql: [] }), format: "commit" as const, body: changes };
+    const commit = { ...this.request({ sql: [], options }), format: "commit" as const, body: changes };
     const results = await this.#write([gone, commit]);
     return results[1];
   }

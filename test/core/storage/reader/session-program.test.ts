@@ -1,86 +1,18 @@
 import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import type { LogIndex } from "../../../../src/core/base/mod.ts";
-import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
-import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
-import type { SessionOrder } from "../../../../src/core/storage/work/mod.ts";
 import { makeImage } from "../background/image-fixture.ts";
-import { type Reader, SmallNode } from "../programs/small-node.ts";
+import { SmallNode } from "../programs/small-node.ts";
 import { resultText, sqlite } from "../writer/group-fixture.ts";
+import { SessionClient } from "./session-client.ts";
 
 const node = await SmallNode.startInMemory(16 * 1024 * 1024);
 const reader = await node.reader();
 afterAll(() => node.stop());
-const decoder = new TextDecoder();
-let sessions = 0;
 
-/** An open transaction. The test grants the lock at once. */
-class Client {
-  readonly #id = ++sessions;
-  readonly #reader: Reader;
-  /** Snapshot for statements outside of the transaction. Null: the newest. */
-  #at: LogIndex | null = null;
-  isCapturing = false;
-  isResting = false;
-  /** Whether it has asked for the lock. */
-  hasLock = false;
-  /** Runs while it waits for the lock. */
-  meanwhile = async (): Promise<unknown> => undefined;
-
-  /** Runs while it has no snapshot. */
-  betweenTransactions = async (): Promise<unknown> => undefined;
-
+class Client extends SessionClient {
   constructor(at = reader) {
-    this.#reader = at;
-  }
-
-  async send(...statements: readonly string[]): Promise<string> {
-    const steps = statements.map((sql) => ({ stmt: { sql } }));
-    const body = new TextEncoder().encode(JSON.stringify({ requests: [{ type: "batch", batch: { steps } }] }));
-    const batons = { baton: "next", nextBaton: "another", restingBaton: "rest" };
-    const request = { endpoint: "request", format: "pipeline", body, options: plainOptions, ...batons } as const;
-    const { cancelToken } = node.request({ sql: [] });
-    const { hasLock, isCapturing } = this;
-    let step = await this.#order({ type: "run", request, cancelToken, hasLock, isCapturing });
-    for (;;) {
-      if (step.type === "done") {
-        this.isResting = step.isResting === true;
-        if (!step.isOpen) this.#at = null;
-        return decoder.decode(step.body);
-      }
-      const next = await this.#next(step);
-      this.#at = null;
-      step = await this.#order(next);
-    }
-  }
-
-  async #next(step: SessionStep): Promise<SessionOrder> {
-    this.hasLock = step.type === "lock";
-    if (step.type === "lock") {
-      await this.meanwhile();
-      return { type: "locked", isCapturing: this.isCapturing };
-    }
-    const busy = { code: "SQLITE_BUSY", message: "changed" };
-    if (step.type === "outdated") return { type: "resume", error: busy };
-    if (step.type === "snapshot") {
-      await this.betweenTransactions();
-      return { type: "resume", error: null };
-    }
-    if (step.type !== "commit") throw new Error(step.type);
-    const result = step.body === null ? undefined : await node.commit(step.body);
-    if (result !== undefined && result.type !== "json") throw new Error(result.type);
-    return { type: "resume", error: result?.failed === true ? JSON.parse(resultText(result)) : null };
-  }
-
-  #order(order: SessionOrder): Promise<SessionStep> {
-    this.#at ??= node.committed;
-    return node.orderSession(this.#reader, this.#id, order, this.#at);
-  }
-
-  /** Ends it as the pool does. */
-  async end(): Promise<void> {
-    this.#reader.post({ type: "session", frames: [], at: node.committed, id: this.#id, order: { type: "end" } });
-    await this.#reader.next("session-ended");
+    super(node, at);
   }
 }
 

@@ -17,11 +17,12 @@ export class ChangedCopy {
     this.#connection = connection;
   }
 
-  /** Applies the changes of one entry in their order. Throws if one of them is impossible. */
-  apply(section: Uint8Array): void {
+  /** Applies one database's changes of an entry in their order. Throws if one of them is impossible. */
+  apply(section: Uint8Array, database: string | null = null): void {
     const changes = new RowDecoder(section);
     this.#settable.clear();
     for (let change = changes.next(); change !== null; change = changes.next()) {
+      if (changes.database !== database) continue;
       if ("table" in change) this.#applyRow(change);
       else if (change.type === "sql") this.#applySql(decoder.decode(change.text));
     }
