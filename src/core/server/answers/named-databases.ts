@@ -86,7 +86,7 @@ export class NamedDatabases {
     if (needsSweep(reply) === true) this.sweep();
   }
 
-  /** Takes note of the reply to a request in a named database. A loaded or restored file brings databases without any order. */
+  /** Takes note of the reply to a request in a named database. An older node may have loaded a file with such databases. */
   answered(reply: StatementReply): void {
     const { settings } = this.#context;
     if (settings.current.databases || (reply.type !== "json" && reply.type !== "stream")) return;
