@@ -13,6 +13,7 @@ import {
   type Task,
   UploadTask,
   WriteLock,
+  WriterShares,
 } from "../../requests/local/mod.ts";
 import type { ExtensionFile } from "../../sql/loader/mod.ts";
 import {
@@ -94,6 +95,7 @@ const idleMsMax = 60_000;
 export class NodeHost implements RequestContext {
   readonly cancelTokens = new CancelTokenPool();
   readonly writeLock = new WriteLock();
+  readonly writerShares: WriterShares;
   readonly metrics: Metrics;
   readonly servedBy: string;
   readonly apiUrl: string;
@@ -194,7 +196,8 @@ export class NodeHost implements RequestContext {
         exited: (thread, error) => this.#lifeCycle.fail(`${thread} thread ended: ${error ?? "terminated"}`),
       },
     );
-    this.#logged = new PendingCommits(this.#requests, this.#threads);
+    this.writerShares = new WriterShares(ports);
+    this.#logged = new PendingCommits(this.#requests, this.#threads, this.writerShares);
     this.#lifeCycle = new LifeCycle(
       {
         node: this.node,

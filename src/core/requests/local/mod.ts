@@ -41,3 +41,4 @@ export type { ClusterEnd } from "./task-ends.ts";
 export { Transactions } from "./transactions.ts";
 export { type UploadEnd, UploadTask } from "./upload-task.ts";
 export { WriteLock } from "./write-lock.ts";
+export { WriterShares } from "./writer-shares.ts";

@@ -6,6 +6,7 @@ import { EventTask } from "./event-task.ts";
 import type { RequestTable } from "./request-table.ts";
 import { StatementTask } from "./statement-task.ts";
 import { UploadTask } from "./upload-task.ts";
+import type { WriterShares } from "./writer-shares.ts";
 
 /** A write in the log, with its requests and their results. */
 interface Logged {
@@ -19,9 +20,11 @@ type Of<Type extends NodeEffect["type"]> = Extract<NodeEffect, { type: Type }>;
 export class PendingCommits {
   readonly #tasks: Pick<RequestTable, "get">;
   readonly #threads: StorageThreads;
+  readonly #shares: WriterShares;
   readonly #logged = new Map<number, Logged>();
 
-  constructor(tasks: Pick<RequestTable, "get">, threads: StorageThreads) {
+  constructor(tasks: Pick<RequestTable, "get">, threads: StorageThreads, shares: WriterShares) {
+    this.#shares = shares;
     this.#tasks = tasks;
     this.#threads = threads;
   }
@@ -65,6 +68,12 @@ export class PendingCommits {
   executed(ticket: number, results: PackedResults): void {
     const logged = this.#logged.get(ticket);
     if (logged !== undefined) logged.results = results;
+    if (results.uses === undefined) return;
+    this.#shares.used(results.uses);
+    for (const id of logged?.requests ?? []) {
+      const task = this.#tasks.get(id);
+      if (task instanceof StatementTask) task.executed();
+    }
   }
 
   /** Handles a write that never entered the log or has left it. */

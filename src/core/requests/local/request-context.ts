@@ -8,6 +8,7 @@ import type { CancelToken, ToBackground } from "../../storage/work/mod.ts";
 import type { RecentWrites } from "./recent-writes.ts";
 import type { Task } from "./task.ts";
 import type { WriteLock } from "./write-lock.ts";
+import type { WriterShares } from "./writer-shares.ts";
 
 /** The parts of the node that requests in progress use. */
 export interface RequestContext {
@@ -29,6 +30,7 @@ export interface RequestContext {
     mayReadNow(terms: ReadTerms, nowMs: number): boolean;
   };
   readonly writeLock: WriteLock;
+  readonly writerShares: WriterShares;
   /** Whether entries need the changes of rows, according to the newest committed settings. */
   readonly isCapturing: boolean;
   /** Writes with an idempotency token that the log still holds. */

@@ -72,6 +72,7 @@ export class StatementTask extends ReadTask {
   #strongIndex: LogIndex | 0 = 0;
   #isWrite = false;
   #turn: WriteTurn | null = null;
+  #share: WriteTurn | null = null;
   /** Monotonic time until which a write waits for the next leader's decision. */
   #deadlineMs = Number.POSITIVE_INFINITY;
   /** The error for a request that has waited too long, or null. */
@@ -135,18 +136,39 @@ export class StatementTask extends ReadTask {
 
   #write(): void {
     this.#isWrite = true;
+    const { format, terms } = this.#call;
+    const { database } = terms.options;
+    const { writerShares } = this.host;
     // An open transaction has the lock when it commits.
-    if (this.#call.format === "commit") this.#beginWrite();
-    else {
-      const turn = this.host.writeLock.enter((begun) => {
-        this.#turn = begun;
-        this.#beginWrite();
-      }, this.#writtenDatabases);
-      if (turn.isWaiting) {
-        this.#turn = turn;
-        this.host.metrics.transactions.writes_delayed++;
-      }
+    if (format === "commit") {
+      writerShares.note(database);
+      this.#beginWrite();
+    } else if (database === undefined) {
+      writerShares.note(database);
+      this.#lock();
+    } else {
+      const share = writerShares.enter(database, (begun) => {
+        this.#share = begun;
+        this.#lock();
+      });
+      if (share === null) this.refused("full");
+      else if (share.isWaiting) this.#share = share;
     }
+  }
+
+  #lock(): void {
+    const turn = this.host.writeLock.enter((begun) => {
+      this.#turn = begun;
+      this.#beginWrite();
+    }, this.#writtenDatabases);
+    if (!turn.isWaiting) return;
+    this.#turn = turn;
+    this.host.metrics.transactions.writes_delayed++;
+  }
+
+  /** Called when the writer is done with the request. It need not be committed. */
+  executed(): void {
+    this.#share?.leave();
   }
 
   /** The body of a write in the first database stays unread, because a getter may have to make it. */
@@ -269,7 +291,8 @@ export class StatementTask extends ReadTask {
   override cancel(): void {
     if (!this.host.isUnderWay(this)) return;
     if (this.isReading) this.host.pool.stop(this);
-    else if (this.#turn?.isWaiting === true || this.indexWait !== null) this.#finish(canceled, "stopped");
+    else if ((this.#turn ?? this.#share)?.isWaiting === true || this.indexWait !== null)
+      this.#finish(canceled, "stopped");
     else {
       this.host.cancelTokens.stop(this.cancelToken);
       this.host.dispatch({ type: "gone", request: this.id });
@@ -309,6 +332,7 @@ export class StatementTask extends ReadTask {
     this.host.end(this);
     this.#turn?.leave();
     this.#turn = null;
+    this.executed();
   }
 }
 

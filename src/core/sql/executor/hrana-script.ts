@@ -225,7 +225,7 @@ export class HranaScript implements ResultSink {
       this.#sink.description(null);
       return null;
     }
-    const settings = connection.changedSettings();
+    const settings = connection.settings.changed();
     const prepared = this.#scope.prepare(sql, 0);
     if (!prepared.ok) return prepared.error;
     const { statement } = prepared.value;
@@ -233,7 +233,7 @@ export class HranaScript implements ResultSink {
     this.#sink.description(statement);
     statement.release();
     // A PRAGMA may have taken effect already.
-    if (statement.outsideTransaction) connection.restoreSettings(settings);
+    if (statement.outsideTransaction) connection.settings.restore(settings);
     return null;
   }
 

@@ -116,7 +116,7 @@ export class HranaSession {
       const { stream, texts, isClosed } = parsed.value;
       if (this.#stream === null) {
         restoreCounters(scope.connection, stream);
-        scope.connection.changeSettings(stream.settings);
+        scope.connection.settings.change(stream.settings);
       }
       this.#texts = texts;
       this.#mayRest = !isClosed;
@@ -145,7 +145,7 @@ export class HranaSession {
     assert(pause !== "output", "a session does not pause for its output");
     this.#pause = pause;
     if (pause === "commit") return { type: pause, body: this.#takeChanges() };
-    const timeout = pause === "lock" ? this.#context.connection.changedSettings()["busy_timeout"] : undefined;
+    const timeout = pause === "lock" ? this.#context.connection.settings.changed()["busy_timeout"] : undefined;
     return timeout === undefined ? { type: pause } : { type: "lock", waitMsMax: Number(timeout) };
   }
 

@@ -116,7 +116,7 @@ class Run implements ReadRun {
     if (hrana !== undefined) {
       this.#before = stateOf(connection);
       restoreCounters(connection, hrana.stream);
-      if (scope.kind !== "group") connection.changeSettings(hrana.stream.settings);
+      if (scope.kind !== "group") connection.settings.change(hrana.stream.settings);
     }
     context.setLimit(limit);
     context.rows.isStreamed = scope.kind === "read";

@@ -27,7 +27,7 @@ export const newStream: HranaStream = {
 export const stateOf = (connection: SqlConnection): ConnectionState => ({
   counters: connection.counters(),
   totalChanges: connection.totalChanges,
-  settings: connection.changedSettings(),
+  settings: connection.settings.changed(),
 });
 
 /** Restores the counters. It leaves out the settings, because other requests may share the connection. */

@@ -129,6 +129,16 @@ export interface ChangeCounters {
 /** Values of settings, by the names of their PRAGMAs. */
 export type ConnectionSettings = Readonly<Record<string, string>>;
 
+/** The settings of a connection that clients can change. */
+export interface ChangeableSettings {
+  /** Returns the settings that SQL has changed and `resetState` would restore. */
+  changed(): ConnectionSettings;
+  /** Changes settings as SQL can, until `resetState`. Only outside of transactions. Ignores names that are no settings. */
+  change(settings: ConnectionSettings): void;
+  /** Undoes changes of settings since `changed` has returned `before`. */
+  restore(before: ConnectionSettings): void;
+}
+
 /**
  * A connection, synchronous and used by one thread. An exception of the store leaves the method that led to it
  * unchanged. Any other exception is final: the instance writes nothing more, and every later call throws the same. After
@@ -178,12 +188,7 @@ export interface SqlConnection {
   restoreCounters(counters: ChangeCounters): void;
   /** Result of SQL's `total_changes()`. It can be set to where a client's stream has left off. */
   totalChanges: number;
-  /** Returns the settings that SQL has changed and `resetState` would restore. */
-  changedSettings(): ConnectionSettings;
-  /** Changes settings as SQL can, until `resetState`. Only outside of transactions. Ignores names that are no settings. */
-  changeSettings(settings: ConnectionSettings): void;
-  /** Undoes changes of settings since `changedSettings` has returned `before`. */
-  restoreSettings(before: ConnectionSettings): void;
+  readonly settings: ChangeableSettings;
   /**
    * Returns whether virtual tables of an extension's module keep their content in tables with this ending after `_`. False for unknown
    * modules and SQLite's own. Null stands for any module.

@@ -1,5 +1,5 @@
 import { assert } from "../../base/mod.ts";
-import type { ConnectionSettings, SqlConnection } from "./api.ts";
+import type { ChangeableSettings, ConnectionSettings, SqlConnection } from "./api.ts";
 import { autoVacuumPragma, foreignKeysPragma, pragmaRules } from "./pragma-rules.ts";
 
 /** PRAGMAs that don't return what was set. */
@@ -8,10 +8,10 @@ const settingPattern = /^-?\w{1,20}$/;
 
 type Owner = Pick<SqlConnection, "run" | "firstColumn"> & { mustRun(sql: string): void };
 
-/** The settings of a connection that clients can change by PRAGMAs. `SqlConnection` describes the methods. */
-export class Settings {
+/** The settings of a connection that clients can change by PRAGMAs. */
+export class Settings implements ChangeableSettings {
   /** PRAGMAs that SQL has set since the last `reset`, with their arguments. */
-  readonly set = new Map<string, string>();
+  readonly arguments = new Map<string, string>();
   readonly #owner: Owner;
   #foreignKeys: boolean;
 
@@ -22,7 +22,7 @@ export class Settings {
 
   changed(): ConnectionSettings {
     const settings: Record<string, string> = {};
-    for (const [pragma, argument] of this.set) {
+    for (const [pragma, argument] of this.arguments) {
       const value = (argumentPragmas.has(pragma) ? null : this.#owner.firstColumn(`PRAGMA ${pragma}`)[0]) ?? argument;
       if (value !== this.#initial(pragma)) settings[pragma] = value;
     }
@@ -32,18 +32,18 @@ export class Settings {
   change(settings: ConnectionSettings): void {
     for (const [pragma, value] of Object.entries(settings)) {
       if (pragmaRules[pragma]?.kind !== "setting" || !settingPattern.test(value)) continue;
-      this.set.set(pragma, value);
+      this.arguments.set(pragma, value);
       this.#setPragma(pragma, value);
     }
   }
 
   restore(before: ConnectionSettings): void {
-    for (const pragma of this.set.keys()) this.#setPragma(pragma, before[pragma] ?? this.#initial(pragma));
+    for (const pragma of this.arguments.keys()) this.#setPragma(pragma, before[pragma] ?? this.#initial(pragma));
   }
 
   reset(): void {
     this.restore({});
-    this.set.clear();
+    this.arguments.clear();
   }
 
   setForeignKeys(isOn: boolean): void {

@@ -2,7 +2,6 @@ import { assert, done, failed, type Outcome, present } from "../../base/mod.ts";
 import {
   type ChangeCounters,
   type ConnectionOptions,
-  type ConnectionSettings,
   NoMemoryError,
   type PreparedText,
   type SharedMemory,
@@ -66,6 +65,7 @@ export class Connection implements SqlConnection, StatementOwner {
   readonly bindScratch: ScratchBuffer;
   readonly freeFunction: number;
   readonly memory: SharedMemory | null;
+  readonly settings: Settings;
   readonly #shared: InstanceState;
   readonly #database: number;
   readonly #number: number;
@@ -79,7 +79,6 @@ export class Connection implements SqlConnection, StatementOwner {
   readonly #nested = new Map<string, Statement>();
   /** Pointers of all statements that are not yet finalized. */
   readonly #statements = new Set<number>();
-  readonly #settings: Settings;
   readonly #attachments: Attachments;
   #closed = false;
   /** True while SQL of quolite itself is running: the authorizer allows everything. */
@@ -113,7 +112,7 @@ export class Connection implements SqlConnection, StatementOwner {
     this.#database = database;
     this.#number = number;
     this.#options = options;
-    this.#settings = new Settings(this, options.foreignKeys);
+    this.settings = new Settings(this, options.foreignKeys);
     this.#attachments = new Attachments(this, options.attach);
     this.#isWriter = isWriter;
     this.#window = new SqlWindow(shared.heap);
@@ -287,18 +286,6 @@ export class Connection implements SqlConnection, StatementOwner {
     this.#totalChangesBefore += total - this.totalChanges;
   }
 
-  changedSettings(): ConnectionSettings {
-    return this.#settings.changed();
-  }
-
-  changeSettings(settings: ConnectionSettings): void {
-    this.#settings.change(settings);
-  }
-
-  restoreSettings(before: ConnectionSettings): void {
-    this.#settings.restore(before);
-  }
-
   isShadowName(module: string | null, ending: string): boolean {
     return this.#shared.isShadowName(module, ending);
   }
@@ -317,7 +304,7 @@ export class Connection implements SqlConnection, StatementOwner {
   }
 
   setForeignKeys(isOn: boolean | null): void {
-    this.#settings.setForeignKeys(isOn ?? this.#options.foreignKeys);
+    this.settings.setForeignKeys(isOn ?? this.#options.foreignKeys);
   }
 
   setInterrupt(due: (() => boolean) | null): void {
@@ -333,7 +320,7 @@ export class Connection implements SqlConnection, StatementOwner {
   resetState(): boolean {
     const open = this.inTransaction;
     if (open) this.mustRun("ROLLBACK");
-    this.#settings.reset();
+    this.settings.reset();
     if (!this.#attachments.detachAll()) throw new SqliteCrash("a database can't be detached");
     return open;
   }
@@ -438,7 +425,7 @@ export class Connection implements SqlConnection, StatementOwner {
       case "allowed":
         return Verdict.ok;
       case "sets":
-        this.#settings.set.set(decision.pragma, decision.argument);
+        this.settings.arguments.set(decision.pragma, decision.argument);
         this.#setsPragma = true;
         return Verdict.ok;
       case "answered":

@@ -43,7 +43,15 @@ export {
   type NamedTransaction,
 } from "./named-commit.ts";
 export { freeBody, type PackedRequests, packRequests, unpackRequests } from "./packed-requests.ts";
-export { buffersOf, noResults, type PackedResults, ResultPacker, resultsIn, unpackResults } from "./packed-results.ts";
+export {
+  buffersOf,
+  noResults,
+  type PackedResults,
+  ResultPacker,
+  resultsIn,
+  unpackResults,
+  type WriterUse,
+} from "./packed-results.ts";
 export type { BackupOrder, FromReader, ReaderData, SessionOrder, ToReader } from "./reader-messages.ts";
 export { RequestLimit } from "./request-limit.ts";
 export { type MutableCounts, RunCounter, type RunCounts } from "./run-counts.ts";

@@ -12,6 +12,17 @@ export interface PackedResults {
   readonly others: readonly StatementResult[];
   /** Counters of the thread since its last message. */
   readonly counts: RunCounts;
+  /** Absent unless a group of writes has run in named databases. */
+  readonly uses?: readonly WriterUse[];
+}
+
+/** The writer's time for one named database in one group. */
+export interface WriterUse {
+  readonly name: string;
+  ms: number;
+  requests: number;
+  /** See `DatabaseLimits.writerShare`. */
+  readonly share: number | undefined;
 }
 
 const kinds = { json: 0, failed: 1, stream: 2, other: 3 } as const;

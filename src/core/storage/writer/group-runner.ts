@@ -1,18 +1,9 @@
 import { assert, done, present, type Term } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
-import {
-  type DatabaseOrder,
-  foreignKeysOf,
-  noSuchDatabase,
-  type ParsedBody,
-  type ParseMemory,
-  parseBody,
-  refusedBody,
-} from "../../sql/request/mod.ts";
+import { foreignKeysOf, type ParsedBody, type ParseMemory, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import type { TransactionScope } from "../../sql/results/mod.ts";
-import { changedError, type GroupRunResult, type RunResult, type RunTally } from "../../sql/results/mod.ts";
+import { changedError, type GroupRunResult, type RunResult } from "../../sql/results/mod.ts";
 import { type ChangeCounters, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
-import { type ShownDatabase, timeoutMsOf } from "../databases/mod.ts";
 import type { Storage } from "../files/mod.ts";
 import type { EntryAnswers } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
@@ -25,7 +16,8 @@ import {
   RequestLimit,
   ResultPacker,
 } from "../work/mod.ts";
-import { answersOf, type FinishedRequest, packFinished, stoppedResult, withIndex } from "./finished-request.ts";
+import { answersOf, packFinished, stoppedResult, withIndex } from "./finished-request.ts";
+import { type Job, JobRunner } from "./job-runner.ts";
 import { commitResult, fullError } from "./named-commits.ts";
 import type { Writer } from "./writer.ts";
 
@@ -41,21 +33,6 @@ export interface GroupOutcome {
 export type GroupStorage = Pick<Storage, "lastIndex" | "takeTransaction" | "appendPending" | "discardPending"> & {
   readonly writerStore: Pick<Storage["writerStore"], "isTouched">;
 };
-
-/** A request of the group. A second run replaces its answer unless that is `final`. */
-interface Job extends FinishedRequest {
-  body: ParsedBody;
-  /** Null until the request begins. */
-  limit: RequestLimit | null;
-  /** Whether it needs a transaction of its own. */
-  alone: boolean;
-  mayHaveChanged: boolean;
-  tally: RunTally | null;
-  result: RunResult;
-  final: boolean;
-  /** Time that it has used of its database's limit before it had to run alone. */
-  spentMs: number;
-}
 
 /** A group in progress. */
 interface Group {
@@ -90,7 +67,7 @@ export class GroupRunner {
   readonly #storage: GroupStorage;
   readonly #cells: Int32Array;
   readonly #clock: Clock;
-  readonly #slow: SlowRequests | null;
+  readonly #jobs: JobRunner;
   readonly #memory: ParseMemory;
   readonly #packer = new ResultPacker();
   /** Null between two groups. */
@@ -109,7 +86,7 @@ export class GroupRunner {
     this.#storage = storage;
     this.#cells = cells;
     this.#clock = clock;
-    this.#slow = slow;
+    this.#jobs = new JobRunner(writer, cells, clock, slow);
   }
 
   /**
@@ -143,7 +120,7 @@ export class GroupRunner {
       packFinished(this.#packer, job);
       if (job.request.format !== "commit") freeBody(job.request);
     }
-    return { frames, answers, results: this.#packer.take() };
+    return { frames, answers, results: this.#jobs.withUses(this.#packer.take()) };
   }
 
   /** Undoes the stretch in which SQLite has crashed. Throws the error if no request can be the cause. */
@@ -271,9 +248,8 @@ export class GroupRunner {
    * stretch is undone then, and that database's requests have to run alone.
    */
   #leaveFor(database: string | undefined, group: Group, next: number): boolean {
-    const { named } = this.#writer;
-    const { current } = named;
-    if (current === database || named.commit()) return true;
+    const { current } = this.#writer.named;
+    if (current === database || this.#jobs.commitNamed()) return true;
     for (const job of group.jobs.slice(group.from, next)) job.alone ||= job.request.options.database === current;
     this.#undo(group.before);
     return false;
@@ -281,56 +257,10 @@ export class GroupRunner {
 
   /** Runs a request, and notes its result unless it has to move. */
   #runJob(job: Job, group: Group, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
-    const { format, body, options } = job.request;
-    const { named } = this.#writer;
-    job.mayHaveChanged = false;
     group.running = job;
-    let outcome: GroupRunResult;
-    if (format === "databases") {
-      const order: DatabaseOrder = JSON.parse(new TextDecoder().decode(body));
-      outcome = { type: "done", result: named.carryOut(order) };
-      job.mayHaveChanged = outcome.result.type === "json";
-    } else if (format === "commit") {
-      outcome = named.takeCommit(body);
-      job.mayHaveChanged = outcome.type === "done";
-    } else if (options.database === undefined) outcome = this.#runStatements(job, this.#writer, scope, limit);
-    else {
-      const shown = named.enter(options.database, options.isConfined === true, scope, foreignKeysOf(job.body));
-      outcome =
-        shown === null
-          ? { type: "done", result: noSuchDatabase(options.database) }
-          : this.#runNamed(job, shown, scope, limit);
-    }
-    if (scope === "alone" && outcome.type === "done") named.commit();
+    const outcome = this.#jobs.run(job, scope, limit);
     group.running = null;
     if (outcome.type !== "move") job.result = outcome.type === "stopped" ? stoppedResult : outcome.result;
-    return outcome;
-  }
-
-  /** Runs a request within its database's time limit. Time that it loses when a neighbour's stretch is undone does not count. */
-  #runNamed(job: Job, shown: ShownDatabase, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
-    const { options, cancelToken } = job.request;
-    const timeoutMs = timeoutMsOf(options, shown.limits, true);
-    if (timeoutMs === 0) return this.#runStatements(job, shown, scope, limit);
-    const leftMs = Math.max(Number.MIN_VALUE, timeoutMs - job.spentMs);
-    const own = new RequestLimit(this.#cells, cancelToken, this.#clock, leftMs);
-    const outcome = this.#runStatements(job, shown, scope, own);
-    if (outcome.type === "move") job.spentMs += own.elapsedMs;
-    return outcome;
-  }
-
-  #runStatements(
-    job: Job,
-    { runner }: Pick<ShownDatabase, "runner">,
-    scope: TransactionScope,
-    limit: RequestLimit,
-  ): GroupRunResult {
-    const outcome = runner.runWrite(job.endpoint, job.body, job.request.options, scope, limit);
-    this.#slow?.ran(job.body, limit);
-    if (outcome.type === "done") {
-      job.mayHaveChanged = runner.mayHaveChanged;
-      job.tally = runner.tally;
-    }
     return outcome;
   }
 

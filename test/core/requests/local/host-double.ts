@@ -5,8 +5,10 @@ import { RecentWrites } from "../../../../src/core/requests/local/recent-writes.
 import type { RequestContext } from "../../../../src/core/requests/local/request-context.ts";
 import type { Task } from "../../../../src/core/requests/local/task.ts";
 import { WriteLock } from "../../../../src/core/requests/local/write-lock.ts";
+import { WriterShares } from "../../../../src/core/requests/local/writer-shares.ts";
 import { CancelTokenPool } from "../../../../src/core/storage/threads/cancel-tokens.ts";
 import type { CancelToken } from "../../../../src/core/storage/work/mod.ts";
+import { VirtualTime } from "../../cdc/virtual-time.ts";
 
 export const transactionLimits = {
   openMax: 256,
@@ -29,6 +31,7 @@ export class HostDouble implements RequestContext {
     watch: () => () => undefined,
   };
   readonly writeLock = new WriteLock();
+  readonly writerShares = new WriterShares({ clock: new VirtualTime(), timers: new VirtualTime() });
   readonly isCapturing = false;
   readonly recent = new RecentWrites(logIndex(10));
   readonly node = {

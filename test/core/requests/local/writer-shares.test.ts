@@ -1,0 +1,84 @@
+import { expect, test } from "vitest";
+import { WriterShares } from "../../../../src/core/requests/local/writer-shares.ts";
+import { VirtualTime } from "../../cdc/virtual-time.ts";
+
+/** A writer that runs one request at a time, and clients that send their next request at once. */
+class Writer {
+  readonly time = new VirtualTime();
+  readonly shares = new WriterShares({ clock: this.time, timers: this.time });
+  /** Times from the sending of each request to its end, by database. */
+  readonly latenciesMs = new Map<string, number[]>();
+  #freeMs = 0;
+
+  write(name: string, ms: number, share?: number, ended?: () => void): void {
+    const { time, shares } = this;
+    const sentMs = time.nowMs();
+    shares.enter(name, (turn) => {
+      this.#freeMs = Math.max(this.#freeMs, time.nowMs()) + ms;
+      time.after(this.#freeMs - time.nowMs(), () => {
+        this.latenciesMs.set(name, [...(this.latenciesMs.get(name) ?? []), time.nowMs() - sentMs]);
+        shares.used([{ name, ms, requests: 1, share }]);
+        turn.leave();
+        ended?.();
+      });
+    });
+  }
+
+  /** Starts 64 clients, once the cost of their requests is known. */
+  beLoud(name: string, ms: number, share?: number): void {
+    const next = (): void => this.write(name, ms, share, next);
+    this.write(name, ms, share, () => Array.from({ length: 64 }, next));
+  }
+
+  beQuiet(name: string, everyMs: number): void {
+    this.write(name, 0.01);
+    this.time.after(everyMs, () => this.beQuiet(name, everyMs));
+  }
+
+  count(name: string): number {
+    return this.latenciesMs.get(name)?.length ?? 0;
+  }
+}
+
+test("a database alone gets all of the writer's time, whatever its share", async () => {
+  const writer = new Writer();
+  writer.beLoud("loud", 10, 0.1);
+  await writer.time.pass(1_000);
+  expect(writer.count("loud")).toBe(100);
+});
+
+test.for([
+  [undefined, 50],
+  [0.1, 10],
+] as const)(
+  "beside others, a database with the share %s gets %i % of the time, and holds each up for one request at most",
+  async ([share, percent]) => {
+    const writer = new Writer();
+    writer.beQuiet("quiet", 7);
+    writer.beLoud("loud", 10, share);
+    await writer.time.pass(1_000);
+    expect(Math.abs(writer.count("loud") - percent)).toBeLessThanOrEqual(1);
+    expect(Math.max(...(writer.latenciesMs.get("quiet") ?? []))).toBeLessThan(10.1);
+  },
+);
+
+test("writes of the first database count as others, and a rest ends a second after the last of them", async () => {
+  const writer = new Writer();
+  writer.beLoud("loud", 10, 0.0001);
+  writer.shares.note(undefined);
+  await writer.time.pass(900);
+  expect(writer.count("loud")).toBe(1);
+  await writer.time.pass(600);
+  expect(writer.count("loud")).toBeGreaterThan(40);
+});
+
+test("the waiting writes of a database have a bound of their own, and may leave", () => {
+  const { shares } = new Writer();
+  let begun = 0;
+  const turns = Array.from({ length: 13_000 }, () => shares.enter("loud", () => begun++));
+  expect(turns.filter((turn) => turn?.isWaiting).length).toBe(12_288);
+  expect([turns.at(-1), shares.enter("quiet", () => {})?.isWaiting]).toEqual([null, false]);
+  const before = begun;
+  for (const turn of turns.toReversed()) turn?.leave();
+  expect([begun, shares.enter("loud", () => {})?.isWaiting]).toEqual([before, false]);
+});
