@@ -27,6 +27,7 @@ import { Lists } from "./workload/lists.ts";
 import { Marks } from "./workload/marks.ts";
 import { Queue } from "./workload/queue.ts";
 import { Registers } from "./workload/registers.ts";
+import { Tenants } from "./workload/tenants.ts";
 import type { Coverage } from "./world/coverage.ts";
 import { watchNodes } from "./world/node-watch.ts";
 import { watchServers } from "./world/server-watch.ts";
@@ -117,6 +118,7 @@ class Run {
   readonly #registers: Registers;
   readonly #marks: Marks;
   readonly #images: Images;
+  readonly #tenants: Tenants;
   readonly #workloads: readonly Workload[];
   readonly #streamClients: StreamClients;
   readonly #watchClients: WatchClients;
@@ -209,7 +211,8 @@ class Run {
       audits: this.#audits,
       loaded: (epoch, span, by) => this.#registers.loaded(epoch, span, by),
     });
-    this.#workloads = [...content, this.#images];
+    this.#tenants = new Tenants(lab, inspector);
+    this.#workloads = [...content, this.#images, this.#tenants];
     this.#actions = this.#workloads.flatMap(({ actions }) => actions);
     this.#weights = drawWeights(dice, this.#actions);
   }
@@ -224,6 +227,7 @@ class Run {
     this.#weather.disturbForming(this.#options.formingFaults);
     await this.#until("the cluster is formed", setupMsMax, () => this.#operator.isFormed());
     await this.#do("the database is set up", setupMsMax, null, (client) => this.#setUp(client));
+    await this.#do("named databases are set up", setupMsMax, null, (client) => this.#tenants.create(client));
     await this.#disasters();
     await this.#until("the operator is done", setupMsMax, () => this.#operator.isIdle);
     await this.#do("marks are written in a row", setupMsMax, null, (client) => this.#writeInARow(client));
@@ -511,6 +515,7 @@ class Run {
       () => this.#marks.scan(client),
       () => this.#images.audit(client),
       () => this.#images.integrity(client),
+      () => this.#tenants.look(client),
     ])
       if (!(await look())) return false;
     return true;

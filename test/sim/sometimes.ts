@@ -32,6 +32,10 @@ export const sometimes: readonly string[] = [
   "stream reset: gap",
   "result watched",
   "result watched after a load",
+  // Named databases.
+  "transfer between attached databases",
+  "database copied",
+  "database dropped",
   // The network, and several machines at once.
   "network split",
   "node isolated",

@@ -1,5 +1,6 @@
 import { archiveMutants } from "./archive-mutants.ts";
 import { captureMutants } from "./capture-mutants.ts";
+import { databaseMutants } from "./database-mutants.ts";
 import { differenceMutants } from "./difference-mutants.ts";
 import { logMutants } from "./log-mutants.ts";
 import type { Mutant } from "./mutant.ts";
@@ -23,4 +24,5 @@ export const mutants: readonly Mutant[] = [
   ...watchMutants,
   ...transactionMutants,
   ...servingMutants,
+  ...databaseMutants,
 ];

@@ -127,6 +127,7 @@ const refusals = [
   "context canceled",
   "too many long answers are under way",
   "queue is closed",
+  "no such database",
   "the write queue is full",
   "database is locked",
   "The stream has expired due to inactivity",
@@ -158,6 +159,8 @@ export class Client {
   readonly #speaksHrana: boolean;
   /** The node that it prefers, or null. */
   home: string | null = null;
+  /** The named database of its statements, or null. */
+  #database: string | null = null;
 
   constructor(lab: Lab, number: number) {
     this.lab = lab;
@@ -168,6 +171,19 @@ export class Client {
 
   get name(): string {
     return `client${this.number}`;
+  }
+
+  /** Does work in a named database. */
+  async within<T>(database: string, work: () => Promise<T>): Promise<T> {
+    this.#database = database;
+    const result = await work();
+    this.#database = null;
+    return result;
+  }
+
+  /** Target of libSQL's requests. */
+  get pipeline(): string {
+    return `${this.#database === null ? "" : `/dev/${this.#database}`}/v3/pipeline`;
   }
 
   async send(
@@ -204,6 +220,8 @@ export class Client {
     const source = isLocal ? processBefore : null;
     const isNewest = this.#isNewest(level, sent.servedBy, calledMs);
     const { reply } = sent;
+    const isMissing = reply.outcome === "refused" && reply.reason.startsWith("no such database");
+    lab.check(!isMissing || !isNewest, "a database stays until its drop", `${this.#database} at ${to}`);
     // A new node without data shows the beginning of the history.
     const isEmpty = reply.outcome === "done" && reply.results.some(({ error }) => error?.startsWith("no such table"));
     if (isEmpty && !isNewest) return { outcome: "refused", reason: "nothing there yet", source, isNewest };
@@ -274,7 +292,7 @@ export class Client {
       return new OpenTransaction(this, to, statements).run();
     const headers = { "content-type": "application/json" };
     const body = transactionBody(statements);
-    const reply = await this.send({ method: "POST", target: "/v3/pipeline", headers, body, ...how }, to);
+    const reply = await this.send({ method: "POST", target: this.pipeline, headers, body, ...how }, to);
     if (reply.type !== "answer" || reply.status !== 200) return this.#judge(reply);
     const results = transactionResults(decoder.decode(reply.body));
     this.lab.world.coverage.hit(typeof results === "string" ? "Hrana commit failed" : "Hrana transaction");
@@ -288,7 +306,8 @@ export class Client {
     query: string,
     how: Pick<HttpRequest, "pauseMs">,
   ): Promise<{ readonly reply: Reply; readonly servedBy: string | null }> {
-    const reply = await this.#post(to, `/db/${endpoint}${query === "" ? "" : `?${query}`}`, statements, how);
+    const all = [query, this.#database === null ? "" : `db=${this.#database}`].filter((part) => part !== "").join("&");
+    const reply = await this.#post(to, `/db/${endpoint}${all === "" ? "" : `?${all}`}`, statements, how);
     const servedBy = reply.type === "answer" ? (reply.servedBy?.replace(/:\d+$/, "") ?? null) : null;
     if (servedBy !== null && servedBy !== to) this.lab.world.coverage.hit(`${endpoint} answered by another node`);
     return { reply: this.#judge(reply), servedBy };

@@ -173,7 +173,7 @@ export class OpenTransaction {
   async #useOldBaton(): Promise<void> {
     const body = this.#sent.at(-2);
     if (body === undefined) return;
-    const reply = await this.#client.send({ method: "POST", target: "/v3/pipeline", headers, body }, this.#to);
+    const reply = await this.#client.send({ method: "POST", target: this.#client.pipeline, headers, body }, this.#to);
     if (reply.type !== "answer") return;
     this.#client.lab.world.coverage.hit("used baton refused");
     this.#client.lab.check(reply.status !== 200, "a baton works once", decoder.decode(reply.body));
@@ -183,7 +183,7 @@ export class OpenTransaction {
   #send(baton: string | null, statements: readonly Statement[], to: string | null = this.#to): Promise<HttpReply> {
     const body = requestBody(baton, statements);
     if (baton !== null) this.#sent.push(body);
-    const request = { method: "POST", target: "/v3/pipeline", headers, body } as const;
+    const request = { method: "POST", target: this.#client.pipeline, headers, body } as const;
     return to === null ? this.#client.send(request) : this.#client.send(request, to);
   }
 }

@@ -1,0 +1,43 @@
+import { alone, type Mutant } from "./mutant.ts";
+
+const room = "src/core/storage/databases";
+
+/** Bugs in named databases. */
+export const databaseMutants: readonly Mutant[] = [
+  {
+    name: "switch-keeps-stamp",
+    about: "a database is read from the page cache of its neighbour",
+    file: `${room}/database-pages.ts`,
+    from: "if (this.#isOutdated) this.stamp = (this.stamp + stampStep) >>> 0;",
+    to: "",
+    where: alone,
+    seedsMax: 20,
+  },
+  {
+    name: "switch-keeps-schema",
+    about: "a database is used with the schema of its neighbour, which has the same version",
+    file: `${room}/named-connection.ts`,
+    from: "const isSame = schema.isIn(pages);",
+    to: "const isSame = true;",
+    where: alone,
+    seedsMax: 20,
+  },
+  {
+    name: "undo-keeps-named-connection",
+    about: "the changes of an undone group stay in the open transaction of a named database",
+    file: "src/core/storage/writer/group-runner.ts",
+    from: "this.#writer.named.close();",
+    to: "",
+    where: alone,
+    seedsMax: 60,
+  },
+  {
+    name: "sweep-frees-base",
+    about: "the pages that a database shares go with its dropped copy",
+    file: `${room}/sweep.ts`,
+    from: "if (child === 0) return free(rows, marked, limit);",
+    to: "if (rows.number(above, id, 1) === 0) return free(rows, marked, limit);",
+    where: alone,
+    seedsMax: 30,
+  },
+];

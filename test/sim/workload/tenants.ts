@@ -1,0 +1,191 @@
+import type { Inspector } from "../checks/inspector.ts";
+import {
+  type Action,
+  type Client,
+  type Lab,
+  numberOf,
+  type Reply,
+  rowsOf,
+  type Statement,
+  type Workload,
+} from "./lab.ts";
+import { Lists } from "./lists.ts";
+import { Registers } from "./registers.ts";
+
+const initialCoins = 50;
+/** Most copies at a time. */
+const copiesMax = 4;
+const decoder = new TextDecoder();
+const isMissing = (reply: Reply): boolean => reply.outcome === "refused" && reply.reason.startsWith("no such database");
+
+/** A named database with registers and lists of its own. */
+interface Tenant {
+  readonly name: string;
+  readonly workloads: readonly Workload[];
+}
+
+/** A copy whose creation was acknowledged. */
+interface Copy {
+  readonly name: string;
+  isBeingDropped: boolean;
+}
+
+/** Named databases. Each has the same checks as the first one, and a purse. Copies come and go. */
+export class Tenants implements Workload {
+  readonly #lab: Lab;
+  readonly #inspector: Inspector;
+  readonly #tenants: readonly Tenant[];
+  readonly #copies: Copy[] = [];
+  readonly audits = [];
+  readonly actions: readonly Action[];
+
+  constructor(lab: Lab, inspector: Inspector) {
+    this.#lab = lab;
+    this.#inspector = inspector;
+    const length = lab.world.dice("named databases").pick([0, 0, 0, 2, 3, 5]);
+    this.#tenants = Array.from({ length }, (_, at) => ({
+      name: `d${at}`,
+      workloads: [new Registers(lab), new Lists(lab)],
+    }));
+    this.actions =
+      length === 0
+        ? []
+        : [
+            { name: "work in a named database", weight: 50, run: (client) => this.#work(client) },
+            { name: "attached transfer", weight: 5, run: (client) => this.#transfer(client) },
+            { name: "attached sum", weight: 3, run: (client) => this.#sum(client) },
+            { name: "copy or drop", weight: 4, run: (client) => this.#copyOrDrop(client) },
+            { name: "use of a copy", weight: 3, run: (client) => this.#useCopy(client) },
+            { name: "named backup", weight: 1, run: (client) => this.#backup(client, this.#pick(client).name) },
+          ];
+  }
+
+  setup(): readonly string[] {
+    return [];
+  }
+
+  /** Creates the databases. Returns false if it has to be called again. */
+  async create(client: Client): Promise<boolean> {
+    for (const [at, { name, workloads }] of this.#tenants.entries()) {
+      if ((await this.#order(client, "POST", `${name}${at === 2 ? "?from=d0" : ""}`)) === "unknown") return false;
+      // Every other one has the same tables and the same version of the schema, but on other pages.
+      const sql = [
+        ...(at % 2 === 0 ? workloads : workloads.toReversed()).flatMap((workload) => workload.setup(0)),
+        "CREATE TABLE epoch AS SELECT 0 AS id",
+        `CREATE TABLE purse AS SELECT ${initialCoins} AS coins, x'' AS pad`,
+      ];
+      const statements = sql.map((text): Statement => [text]);
+      const reply = await client.within(name, () => client.statements("execute", statements, "transaction"));
+      if (reply.outcome !== "done") return false;
+    }
+    return true;
+  }
+
+  /** Checks that all databases are sound. Returns false if there was no answer. */
+  async look(client: Client): Promise<boolean> {
+    for (const { name } of [...this.#tenants, ...this.#copies.filter(({ isBeingDropped }) => !isBeingDropped)])
+      if (!(await this.#backup(client, name, "&noleader"))) return false;
+    return this.#tenants.length === 0 || this.#sum(client);
+  }
+
+  judge(): void {
+    for (const { workloads } of this.#tenants) for (const workload of workloads) workload.judge();
+  }
+
+  #pick({ dice }: Client): Tenant {
+    return dice.pick(this.#tenants as [Tenant]);
+  }
+
+  #work(client: Client): Promise<unknown> {
+    const { name, workloads } = this.#pick(client);
+    const action = client.dice.pick(workloads.flatMap(({ actions }) => actions) as [Action]);
+    return client.within(name, () => action.run(client));
+  }
+
+  async #transfer(client: Client): Promise<void> {
+    const [from, to] = [this.#pick(client).name, this.#pick(client).name];
+    if (from === to) return;
+    const { dice } = client;
+    const amount = dice.within(1, 9);
+    const statements: Statement[] = [
+      [`ATTACH '${to}' AS other`],
+      ["UPDATE other.purse SET coins = coins + ?, pad = zeroblob(?)", amount, dice.pick([0, 100, 30_000])],
+      ...(dice.chance(0.2) ? [["INSERT INTO nowhere VALUES(1)"] as const] : []),
+      ["UPDATE main.purse SET coins = coins - ?", amount],
+    ];
+    const reply = await client.within(from, () => client.statements("execute", statements, "transaction"));
+    if (reply.outcome === "done" && reply.results.every(({ error }) => error === undefined))
+      this.#lab.world.coverage.hit("transfer between attached databases");
+  }
+
+  async #sum(client: Client): Promise<boolean> {
+    const others = this.#tenants.slice(1).map(({ name }) => name);
+    const sum = ["main", ...others].map((name) => `(SELECT coins FROM ${name}.purse)`).join(" + ");
+    const statements = [...others.map((name): Statement => [`ATTACH ${name} AS ${name}`]), [`SELECT ${sum}`] as const];
+    const reply = await client.within("d0", () => client.query(statements));
+    // A node may be so far behind that it has only some of them.
+    if (reply.outcome !== "done" || (!reply.isNewest && reply.results.some(({ error }) => error !== undefined)))
+      return false;
+    const coins = numberOf(rowsOf(reply.results.at(-1), "a sum of purses")[0]?.[0]);
+    this.#lab.check(
+      coins === this.#tenants.length * initialCoins,
+      "money neither comes nor goes",
+      `purses have ${coins}`,
+    );
+    return true;
+  }
+
+  async #copyOrDrop(client: Client): Promise<void> {
+    const { dice, lab } = client;
+    const copies = this.#copies;
+    const old = copies[dice.below(copiesMax)];
+    lab.leaderFaults().tempt();
+    if (old === undefined) {
+      const name = `c${lab.fresh()}`;
+      const from = copies[dice.below(2 * copiesMax)] ?? this.#pick(client);
+      if ((await this.#order(client, "POST", `${name}?from=${from.name}`)) !== "done") return;
+      copies.push({ name, isBeingDropped: false });
+      lab.world.coverage.hit("database copied");
+      return;
+    }
+    old.isBeingDropped = true;
+    if ((await this.#order(client, "DELETE", old.name)) === "unknown") return;
+    if (copies.includes(old)) copies.splice(copies.indexOf(old), 1);
+    const reply = await client.within(old.name, () => client.statements("execute", [["DELETE FROM purse"]]));
+    lab.check(reply.outcome !== "done", "a dropped database is gone", old.name);
+    lab.world.coverage.hit("database dropped");
+  }
+
+  /** Writes what must never show in the original. Some copies grow so much that their drop takes several sweeps. */
+  async #useCopy(client: Client): Promise<void> {
+    const copy = this.#copies[client.dice.below(this.#copies.length)];
+    if (copy === undefined) return;
+    const statements: Statement[] = [
+      ["UPDATE reg SET v = v - 1e9"],
+      ["UPDATE purse SET coins = 0, pad = randomblob(?)", client.dice.pick([10, 20_000, 20_000, 1_200_000])],
+      ["SELECT * FROM pragma_integrity_check"],
+    ];
+    const reply = await client.within(copy.name, () => client.statements("request", statements));
+    this.#lab.check(!isMissing(reply) || copy.isBeingDropped, "a database stays until its drop", copy.name);
+    if (reply.outcome !== "done") return;
+    const said = rowsOf(reply.results[2], "an integrity check")[0]?.[0];
+    this.#lab.check(said === "ok", "databases are sound", `${copy.name}: ${said}`);
+  }
+
+  async #backup(client: Client, name: string, more = ""): Promise<boolean> {
+    const target = `/db/backup?db=${name}${more}`;
+    const reply = await client.send({ method: "GET", target, waitMsMax: 20_000 });
+    if (reply.type !== "answer" || reply.status !== 200) return false;
+    this.#inspector.checkFile(reply.body, this.#tenants[0]?.workloads.flatMap(({ audits }) => audits) ?? [], target);
+    return true;
+  }
+
+  /** `needless`: the name exists already, or not at all. */
+  async #order(client: Client, method: "POST" | "DELETE", rest: string): Promise<"done" | "needless" | "unknown"> {
+    const reply = await client.send({ method, target: `/databases/${rest}` });
+    if (reply.type !== "answer") return "unknown";
+    if (reply.status < 300) return "done";
+    const isNeedless = reply.status === 404 || decoder.decode(reply.body).includes("exists");
+    return isNeedless ? "needless" : "unknown";
+  }
+}
