@@ -1,6 +1,7 @@
 /** The rows of a single node's table, in the order in which they run. */
 import { join } from "node:path";
 import { countBytes, execute, queryNumber } from "./bench-api.ts";
+import { databaseRows } from "./bench-databases.ts";
 import { bigRows } from "./bench-disk.ts";
 import { filterByPattern, searchVectors } from "./bench-extensions.ts";
 import { idleResults, idleUse } from "./bench-idle.ts";
@@ -77,6 +78,7 @@ export const rows: readonly Row<Bench>[] = [
   { name: "changes", needs: "process", run: changes },
   { name: "vectors", needs: "process", run: searchVectors },
   { name: "regexp", needs: "process", run: filterByPattern },
+  ...databaseRows,
   {
     name: "boot",
     needs: "process",
