@@ -5,7 +5,7 @@ import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import { loadInlineReader } from "../../storage/programs/mod.ts";
 import type { InlineAnswer } from "../../storage/reader/mod.ts";
 import { framesAfter, ShortReads } from "../../storage/threads/mod.ts";
-import { type MutableCounts, mayBeShort } from "../../storage/work/mod.ts";
+import { type MutableCounts, mayBeShortRead } from "../../storage/work/mod.ts";
 import { packError } from "./link.ts";
 import { type LinkToMain, type ReadingStart, type ReadView, readsCell, type ServingData } from "./messages.ts";
 
@@ -78,7 +78,7 @@ export class ThreadReads {
   /** Answers a request that only reads. Null: the main thread has to. */
   add(call: StatementCall, answered: ArrivedRead["answered"]): void {
     const { format, body, terms } = call;
-    if (terms.freshnessMs !== 0 || !mayBeShort({ format, body, options: terms.options })) {
+    if (terms.freshnessMs !== 0 || !mayBeShortRead({ format, body, options: terms.options })) {
       answered(null);
       return;
     }

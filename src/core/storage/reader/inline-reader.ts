@@ -1,9 +1,9 @@
 import type { Hasher, LogIndex } from "../../base/mod.ts";
 import type { Clock, Files } from "../../ports/mod.ts";
-import { DirectRunner, StatementRunner } from "../../sql/executor/mod.ts";
+import { DirectRunner } from "../../sql/executor/mod.ts";
 import { parseBody } from "../../sql/request/mod.ts";
 import { type DirectRow, type Move, move } from "../../sql/results/mod.ts";
-import type { Sqlite } from "../../sql/sqlite/mod.ts";
+import { type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import { PageVersions } from "../files/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 import type { StatementRequest, StatementResult, StatementSettings } from "../work/mod.ts";
@@ -15,7 +15,7 @@ import {
   StatementDeadline,
 } from "../work/mod.ts";
 import { DeadlinePages } from "./deadline-pages.ts";
-import type { SnapshotConnection } from "./snapshot-connections.ts";
+import { type SnapshotConnection, SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
 const cacheBytes = 4 * 1024 * 1024;
 const resultBytesMax = 64 * 1024;
@@ -39,10 +39,8 @@ export type InlineAnswer = Omit<Extract<StatementResult, { type: "json" }>, "id"
 
 export type InlineResult = InlineAnswer | Move<"thread">;
 
-type OpenSnapshot = Pick<SnapshotConnection, "pages" | "connection" | "runner">;
-
 /**
- * Runs short reads on the main thread. It tries only reads that are surely short, stops them at their deadline, and
+ * Runs short reads in the thread that has their requests. It tries only reads that are surely short, stops them at their deadline, and
  * returns only successful results. A reader thread repeats everything else.
  */
 export class InlineReader {
@@ -55,8 +53,9 @@ export class InlineReader {
   readonly #refused = new KnownSlowStatements();
   readonly #counter: RunCounter;
   readonly #direct: DirectRunner;
-  /** Connections that are open. That for direct reads is not limited to short statements. */
-  readonly #open: { short: OpenSnapshot | null; direct: OpenSnapshot | null } = { short: null, direct: null };
+  readonly #connections: SnapshotConnections;
+  /** The connection for direct reads, which is not limited to short statements. Null until the next one. */
+  #directOpen: Pick<SnapshotConnection, "pages" | "connection"> | null = null;
 
   constructor(
     sqlite: Sqlite,
@@ -72,6 +71,10 @@ export class InlineReader {
     this.#versions = this.#openVersions(base);
     this.#limit = new StatementDeadline(ports.clock);
     this.#direct = new DirectRunner(ports.clock);
+    const bounds = { ...options.bounds, resultBytesMax: Math.min(resultBytesMax, options.bounds.resultBytesMax) };
+    const openPages = (): DeadlinePages => new DeadlinePages(this.#versions, this.#limit);
+    const short = { cacheBytes, isShort: true };
+    this.#connections = new SnapshotConnections(sqlite, ports.clock, { ...options, bounds }, 1, openPages, short);
   }
 
   /** Adds the frames of committed entries, in order. */
@@ -79,13 +82,13 @@ export class InlineReader {
     for (const entryFrames of frames) {
       this.#versions.index.add(entryFrames);
       // The new database may have a schema of the same version.
-      if (entryFrames.image !== null) this.#close("short", "direct");
+      if (entryFrames.image !== null) this.#closeAll();
     }
   }
 
   /** Starts again with `base` and without frames. */
   restart(base: BaseShape): void {
-    this.#close("short", "direct");
+    this.#closeAll();
     this.#versions.close();
     this.#versions = this.#openVersions(base);
   }
@@ -105,12 +108,14 @@ export class InlineReader {
     const beganMs = this.#clock.monotonicMs();
     if (this.#refused.has(parsed.value, beganMs)) return move("thread");
     this.#limit.begin(beganMs + openingMs);
+    let snapshot: SnapshotConnection | null = null;
     try {
-      const { pages, runner } = this.#opened("short", at);
+      snapshot = this.#connections.take(at);
+      const shown = snapshot && showDatabase(snapshot, options);
+      if (shown === null) return move("thread");
       // Opening the connection has taken time of its own.
       this.#limit.begin(this.#clock.monotonicMs() - beganMs + dueMs);
-      pages.target(at);
-      const run = runner.startRead(endpoint, parsed.value, options, this.#limit);
+      const run = shown.runner.startRead(endpoint, parsed.value, options, this.#limit);
       if (!("to" in run)) {
         const first = run.next(resultBytesMax);
         const { faults } = run.tally;
@@ -122,14 +127,16 @@ export class InlineReader {
         }
       }
     } catch (error) {
-      if (!(error instanceof DeadlineExceeded)) throw error;
-    }
-    const { hasStopped, questions } = this.#limit;
-    if (hasStopped) {
+      // A named database may have pages that are too long for this connection, and that must not end the reader for all.
+      const isUnusable = error instanceof SqliteCrash && options.database !== undefined;
+      if (!(error instanceof DeadlineExceeded || isUnusable)) throw error;
+      this.#connections.beginEra();
+    } finally {
       // SQLite may have read only a part of the schema or of its statistics.
-      this.#close("short");
-      if (questions < questionsMin) return move("thread", true);
+      if (this.#limit.hasStopped) this.#connections.beginEra();
+      if (snapshot !== null) this.#connections.give(snapshot);
     }
+    if (this.#limit.hasStopped && this.#limit.questions < questionsMin) return move("thread", true);
     this.#refused.add(parsed.value, beganMs);
     return move("thread", true);
   }
@@ -141,7 +148,7 @@ export class InlineReader {
     this.#limit.begin(beganMs + Math.min(limitMs, this.#options.slowMs), directQuestionsMin);
     let rows: DirectRow[] | null = null;
     try {
-      const { pages, connection } = this.#opened("direct", at);
+      const { pages, connection } = this.#openDirect(at);
       pages.target(at);
       rows = this.#direct.read(connection, sql, values);
     } catch (error) {
@@ -150,7 +157,7 @@ export class InlineReader {
     if (this.#limit.hasStopped) {
       this.#direct.refuse(sql);
       // SQLite may have read only a part of the schema.
-      this.#close("direct");
+      this.#closeDirect();
     }
     if (rows !== null) this.#counter.add("query", false, 1);
     return rows;
@@ -161,25 +168,25 @@ export class InlineReader {
     this.#versions.close();
   }
 
-  #opened(use: "short" | "direct", at: LogIndex): OpenSnapshot {
-    const known = this.#open[use];
-    if (known !== null) return known;
-    const { foreignKeys, bounds } = this.#options;
+  #openDirect(at: LogIndex): Pick<SnapshotConnection, "pages" | "connection"> {
+    if (this.#directOpen !== null) return this.#directOpen;
     const pages = new DeadlinePages(this.#versions, this.#limit);
     pages.target(at);
+    const { sqlBytesMax } = this.#options.bounds;
     // Direct reads keep foreign keys (`foreignKeysOf`), which `PRAGMA foreign_keys` shows.
-    const options = use === "short" ? { foreignKeys, cacheBytes, isShort: true } : { foreignKeys: true };
-    const connection = this.#sqlite.openReader(pages, { ...options, sqlBytesMax: bounds.sqlBytesMax });
-    if (use === "direct") connection.setInterrupt(() => this.#limit.stopReason() !== null);
-    const runner = new StatementRunner(connection, this.#clock, Math.min(resultBytesMax, bounds.resultBytesMax));
-    this.#open[use] = { pages, connection, runner };
-    return this.#open[use];
+    const connection = this.#sqlite.openReader(pages, { foreignKeys: true, sqlBytesMax });
+    connection.setInterrupt(() => this.#limit.stopReason() !== null);
+    this.#directOpen = { pages, connection };
+    return this.#directOpen;
   }
 
-  #close(...uses: readonly ("short" | "direct")[]): void {
-    for (const use of uses) {
-      this.#open[use]?.connection.close();
-      this.#open[use] = null;
-    }
+  #closeDirect(): void {
+    this.#directOpen?.connection.close();
+    this.#directOpen = null;
+  }
+
+  #closeAll(): void {
+    this.#connections.beginEra();
+    this.#closeDirect();
   }
 }

@@ -50,6 +50,7 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
   readonly #settings: StatementSettings;
   readonly #connectionsMax: number;
   readonly #openPages: () => Pages;
+  readonly #options: Pick<ConnectionOptions, "cacheBytes" | "isShort">;
   readonly #idle: SnapshotConnection<Pages>[] = [];
   #taken = 0;
   #era = 0;
@@ -61,12 +62,14 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     settings: StatementSettings,
     connectionsMax: number,
     openPages: () => Pages,
+    options: Pick<ConnectionOptions, "cacheBytes" | "isShort"> = {},
   ) {
     this.#sqlite = sqlite;
     this.#clock = clock;
     this.#settings = settings;
     this.#connectionsMax = connectionsMax;
     this.#openPages = openPages;
+    this.#options = options;
   }
 
   /** Returns a connection that shows the snapshot `at`. Null if all are in use or there is no memory. */
@@ -108,7 +111,8 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     const { foreignKeys, bounds } = this.#settings;
     const sqlite = this.#sqlite;
     const open = (store: SnapshotStore, own: Partial<ConnectionOptions>): Omit<ShownDatabase, "limits"> => {
-      const connection = sqlite.openReader(store, { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, ...own });
+      const options = { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, ...this.#options, ...own };
+      const connection = sqlite.openReader(store, options);
       return { connection, runner: new StatementRunner(connection, this.#clock, bounds.resultBytesMax) };
     };
     try {

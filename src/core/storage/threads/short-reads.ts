@@ -2,7 +2,7 @@ import { AssertionError, type LogIndex } from "../../base/mod.ts";
 import { failureText, type RuntimePorts } from "../../ports/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
 import type { DirectRow, InlineAnswer, InlineReader, InlineRequest } from "../reader/mod.ts";
-import { mayBeShort } from "../work/mod.ts";
+import { mayBeShortRead } from "../work/mod.ts";
 import type { FrameHistory } from "./frame-history.ts";
 import { InlineBudget } from "./inline-budget.ts";
 
@@ -83,7 +83,7 @@ export class ShortReads {
 
   /** Runs a read at once. Null: a reader thread has to run it. */
   read(work: InlineRequest): InlineAnswer | null {
-    if (!mayBeShort(work) || work.options.transaction) return null;
+    if (!mayBeShortRead(work) || work.options.transaction) return null;
     const reader = this.#reader;
     if (reader === null) {
       if (this.#state === "unused" && ++this.#readsBefore >= this.#readsNeeded) this.#start();

@@ -61,7 +61,7 @@ export { type MemoryShare, type MemorySizes, memorySizes, SqlMemory, ThreadMemor
 export { SqliteRecycler } from "./sqlite-recycler.ts";
 export { DeadlineExceeded, StatementDeadline } from "./statement-deadline.ts";
 export type { StatementRequest, StatementResult } from "./statement-messages.ts";
-export { mayBeShort } from "./statement-messages.ts";
+export { mayBeShort, mayBeShortRead } from "./statement-messages.ts";
 export type { ProgramPorts, SqliteData, StartScripts, StatementSettings, ThreadData } from "./thread-data.ts";
 export { CallWatch, createSlowMarks, ReportedCalls, type SharedCalls } from "./watched-calls.ts";
 export type {

@@ -39,11 +39,16 @@ export type StatementResult = { readonly id: RequestId } & (
 
 const shortBytesMax = 4 * 1024;
 
-/** Returns whether the main thread may try to run the request. The parsed statements decide the rest. */
-export const mayBeShort = ({ format, body, options }: Pick<StatementRequest, "format" | "body" | "options">): boolean =>
+type ShortRequest = Pick<StatementRequest, "format" | "body" | "options">;
+
+/** Returns whether a read may be tried in the thread that has its request. The parsed statements decide the rest. */
+export const mayBeShortRead = ({ format, body, options }: ShortRequest): boolean =>
   body.length <= shortBytesMax &&
   format !== "batch" &&
   format !== "commit" &&
   format !== "databases" &&
-  options.dbTimeoutMs === 0 &&
-  options.database === undefined;
+  options.dbTimeoutMs === 0;
+
+/** Returns the same for a write on the main thread. */
+export const mayBeShort = (request: ShortRequest): boolean =>
+  mayBeShortRead(request) && request.options.database === undefined;

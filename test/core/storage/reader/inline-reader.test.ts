@@ -245,4 +245,30 @@ describe("a quick reader", () => {
     expect(quickly("SELECT name FROM t WHERE id = 300")).toContain("name 300");
     expect(quickly("SELECT count(*) FROM t")).toBe(await slowly("SELECT count(*) FROM t"));
   });
+
+  test("shows each named database as it is, wherever an earlier read was stopped", async () => {
+    const named = (database: string, sql: string): string => text(read({ sql: [sql], options: { database } }));
+    for (const database of ["a", "b"]) {
+      await node.order({ type: "create", name: database });
+      const rows = `WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 200)
+        INSERT INTO t SELECT n, '${database}' || n, zeroblob(500) FROM c`;
+      const sql = [`CREATE TABLE t(id INTEGER PRIMARY KEY, name, of_${database})`, rows];
+      await node.execute({ sql, options: { database } });
+    }
+    expect(named("none", "SELECT 1")).toBe("passed");
+    expect(named("a", "ATTACH 'b' AS b")).toBe("wasted");
+    const ends = new Set<string>();
+    for (let lookMs = 30; lookMs > 0.001; lookMs /= 1.5) {
+      clock.passedMs += 100_000;
+      clock.lookMs = lookMs;
+      ends.add(named("a", "SELECT max(name) FROM t").replace(/.*values/, ""));
+      clock.lookMs = 0;
+      for (const database of ["b", "a"])
+        expect(named(database, "SELECT name FROM t WHERE id = 7")).toContain(`[["${database}7"]]`);
+      expect(quickly("SELECT name FROM t WHERE id = 3")).toContain('[["name 3"]]');
+    }
+    expect([...ends]).toEqual(["wasted", '":[["a99"]]}]}']);
+    await node.execute({ sql: ["UPDATE t SET name = 'new'"], options: { database: "a" } });
+    expect(named("a", "SELECT name FROM t WHERE id = 7")).toContain('[["new"]]');
+  });
 });
