@@ -22,7 +22,7 @@ const askMsMax = 30_000;
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
 interface NamedContext {
-  readonly host: Pick<NodeHost, "cluster" | "isOpen" | "store">;
+  readonly host: Pick<NodeHost, "cluster" | "store">;
   readonly local: Pick<LocalOperations, "statements">;
   readonly settings: Pick<SharedSettings, "current" | "useDatabases">;
   readonly closing: AbortSignal;

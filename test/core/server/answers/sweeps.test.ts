@@ -1,0 +1,46 @@
+import { expect, test } from "vitest";
+import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
+import { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
+import { noConfiguration } from "../../../../src/core/consensus/raft/mod.ts";
+import type { Reply } from "../../../../src/core/requests/local/mod.ts";
+import { NamedDatabases } from "../../../../src/core/server/answers/mod.ts";
+import { encodeSettings, firstSettings } from "../../../../src/core/storage/log/mod.ts";
+import { SettingsHistory } from "../../../../src/core/storage/threads/mod.ts";
+import { VirtualTime } from "../../backup/log/virtual-time.ts";
+
+const self = nodeId("n1");
+const answer = (needsSweep: boolean): Reply => ({
+  type: "json",
+  body: new TextEncoder().encode(JSON.stringify({ needsSweep })),
+  servedBy: "here",
+  statements: 0,
+});
+
+test("a leader sweeps until nothing is left: when it is elected, after an order, and again after a failure", async () => {
+  const [time, cluster] = [new VirtualTime(), new ClusterState(self, noConfiguration)];
+  const history = new SettingsHistory([], logIndex(0));
+  const replies: Reply[] = [answer(true), { type: "error", message: "the disk is full" }, answer(false)];
+  let sweeps = 0;
+  const context = {
+    host: { cluster, store: { settings: history } },
+    local: { statements: () => replies[sweeps++] ?? answer(true) },
+    settings: history,
+    closing: new AbortController().signal,
+  };
+  const databases = new NamedDatabases(context as never, { submit: () => ({ type: "not-open" }) }, time);
+  const sweepsAfter = (ms: number): Promise<number> => time.pass(ms).then(() => sweeps);
+
+  cluster.setRole({ type: "tell-role", role: "leader", term: term(2), leader: self, ticking: true });
+  expect(await sweepsAfter(60_000)).toBe(0);
+  // The settings of a former leader are committed only now.
+  history.logged([{ index: logIndex(1), term: term(1), body: encodeSettings(firstSettings, { databases: true }) }]);
+  history.commit(logIndex(1));
+  expect([await sweepsAfter(1_000), await sweepsAfter(60_000)]).toEqual([2, 3]);
+  databases.ordered(answer(false));
+  expect(await sweepsAfter(1_000)).toBe(3);
+  databases.ordered(answer(true));
+  const paced = await sweepsAfter(100);
+  expect([paced > 3, paced <= 13]).toEqual([true, true]);
+  cluster.setRole({ type: "tell-role", role: "follower", term: term(3), leader: null, ticking: true });
+  expect(await sweepsAfter(60_000)).toBe(paced);
+});
