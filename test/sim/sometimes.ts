@@ -12,6 +12,7 @@ export const sometimes: readonly string[] = [
   "disk full",
   "disk slow",
   "thread paused",
+  "serving thread crashed",
   "thread overtaken in a call",
   "bit rot",
   "stopped in a checkpoint",
