@@ -149,6 +149,7 @@ export function drawOptions(
     segmentBytes: dice.pick([128, 160, 256, 1024]) * kibibyte,
     logBytesMax: dice.pick([16, 128, 1024, 16 * 1024]) * kibibyte,
     groupsInFlightMax: dice.within(1, 3),
+    earlyGroupRequestsMin: 2,
     groupRequestsMax: dice.pick([1, 3, 512]),
     groupBytesMax: dice.pick([256, 64 * kibibyte, 4 * 1024 * kibibyte]),
     keptBytesMax: dice.pick([1, 64 * kibibyte, 4 * 1024 * kibibyte]),

@@ -14,6 +14,8 @@ export interface NodeSizes {
   readonly logBytesMax: number;
   /** One group runs while the previous one is synced. More would only wait in the engine's queue. */
   readonly groupsInFlightMax: number;
+  /** See `WriteOptions`. Smaller groups may run on the main thread, where nothing runs beside them. */
+  readonly earlyGroupRequestsMin: number;
   readonly groupRequestsMax: number;
   readonly groupBytesMax: number;
   /** Memory for committed entries that one slow follower of the log has not taken. */
@@ -41,6 +43,7 @@ export function nodeSizes({ logSegmentBytes }: Pick<Config, "logSegmentBytes">, 
     keptBytesMax: 4 * segmentBytes,
     logBytesMax: 8 * segmentBytes,
     groupsInFlightMax: 2,
+    earlyGroupRequestsMin: 20,
     groupRequestsMax: 512,
     groupBytesMax: 4 * 1024 * 1024,
     followerBytesMax: 16 * 1024 * 1024,
@@ -67,12 +70,13 @@ const fateElections = 4;
 export function nodeOptions(
   config: Config,
   raft: RaftOptions,
-  { groupsInFlightMax, groupRequestsMax, groupBytesMax, logBytesMax }: NodeSizes,
+  { groupsInFlightMax, earlyGroupRequestsMin, groupRequestsMax, groupBytesMax, logBytesMax }: NodeSizes,
 ): NodeOptions {
   return {
     raft,
     writes: {
       groupsInFlightMax,
+      earlyGroupRequestsMin,
       groupRequestsMax,
       groupBytesMax,
       queueRequestsMax: cancelTokensMax,

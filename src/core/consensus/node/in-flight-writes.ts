@@ -55,6 +55,13 @@ export class InFlightWrites {
     return this.#groupsRunning;
   }
 
+  /** Number of requests in all groups. */
+  get requests(): number {
+    let count = 0;
+    for (const { kind, requests } of this.#writes) if (kind === "group") count += requests.length;
+    return count;
+  }
+
   /** True if a group of the current leadership is waiting for its commit. */
   get hasGroups(): boolean {
     return this.#writes.some(({ kind, state }) => kind === "group" && state === "own");

@@ -36,6 +36,8 @@ export interface Recovered {
 export interface WriteEvent {
   readonly type: "write";
   readonly request: RequestId;
+  /** True if the program that contains the node makes the write. Its group may run on the main thread. */
+  readonly isDirect?: boolean;
   readonly bodyBytes: number;
   /** Monotonic time. */
   readonly nowMs: number;

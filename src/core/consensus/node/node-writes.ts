@@ -1,6 +1,7 @@
 import type { RequestId } from "../../base/mod.ts";
 import type { Admission } from "../raft/mod.ts";
 import { GroupCommitDelay } from "./group-commit-delay.ts";
+import { GroupHalves } from "./group-halves.ts";
 import type { InFlightWrites } from "./in-flight-writes.ts";
 import type { NodeEffect, RefusalReason } from "./node-effect.ts";
 import type { WriteEvent } from "./node-event.ts";
@@ -13,6 +14,8 @@ import { type WriteLimits, WriteQueue } from "./write-queue.ts";
 export interface WriteOptions extends WriteLimits {
   /** Maximum number of groups that the engine has at once. While it syncs one, the next must already be there. */
   readonly groupsInFlightMax: number;
+  /** Size from which a node without followers may send a group before the turn of the event loop has ended. */
+  readonly earlyGroupRequestsMin: number;
   /** Time after a loss of leadership in which a write waits for the next leader's decision. */
   readonly outcomeWaitMsMax: number;
 }
@@ -44,6 +47,7 @@ export class NodeWrites {
   #strongReads: RequestId[] = [];
   #admission: Admission = "closed";
   #delay = new GroupCommitDelay();
+  readonly #halves = new GroupHalves();
   /** True if writes have arrived in this turn of the event loop. */
   #isTurnBusy = false;
   /** Monotonic time of the latest event. */
@@ -71,6 +75,10 @@ export class NodeWrites {
     this.#delay.requestAdded();
     this.#nowMs = event.nowMs;
     if (!this.#queue.add(event)) this.#refuse(event.request, "full");
+    this.#halves.counted(this.#queue.length + this.#context.inFlight.requests);
+    // Nothing runs beside a direct group, so two halves would only take two syncs.
+    const isEarly = event.isDirect !== true && this.#queue.length >= this.#options.earlyGroupRequestsMin;
+    if (isEarly) this.pump();
   }
 
   setTime(nowMs: number): void {
@@ -85,7 +93,7 @@ export class NodeWrites {
     this.pump();
   }
 
-  /** Closes a turn of the event loop. Its requests form one group. */
+  /** Closes a turn of the event loop. Its requests form one group, unless `GroupHalves` divides them. */
   endTurn(): void {
     this.#isTurnBusy = false;
     this.pump();
@@ -93,7 +101,8 @@ export class NodeWrites {
 
   /** True if the open group is being delayed. `delayPassed` must follow. */
   get isDelayingGroup(): boolean {
-    return this.#queue.length > 0 && !this.#context.inFlight.hasGroups && this.#waitsForMore;
+    const { inFlight, role } = this.#context;
+    return role.isSharing && this.#queue.length > 0 && !inFlight.hasGroups && this.#waitsForMore;
   }
 
   delayPassed(): void {
@@ -101,10 +110,13 @@ export class NodeWrites {
     this.pump();
   }
 
-  /** True if the open group should wait for more requests. A node without followers keeps its engine busy instead. */
+  /** True if the open group should wait for more requests. Without followers it never waits for a timer. */
   get #waitsForMore(): boolean {
     const { inFlight, role } = this.#context;
-    if (!role.isSharing) return false;
+    if (!role.isSharing) {
+      const isWorthSending = this.#halves.isHalf(this.#queue.length) || this.#queue.hasFullGroup;
+      return !isWorthSending && (this.#isTurnBusy || inFlight.groupsRunning > 0);
+    }
     return this.#isTurnBusy || this.#delay.shouldDelay(this.#queue.length, inFlight.hasGroups);
   }
 
@@ -140,6 +152,7 @@ export class NodeWrites {
       } else if (this.#queue.length > 0 && !this.#waitsForMore) {
         const requests = this.#queue.takeGroup();
         const ticket = log.launch("group", requests, term);
+        this.#halves.groupSent();
         this.#delay.groupSent(requests.length, this.#nowMs);
         effects.push({ type: "run-group", ticket, term, requests });
       } else break;

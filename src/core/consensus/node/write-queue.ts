@@ -33,6 +33,11 @@ export class WriteQueue {
     return this.#bodyBytes;
   }
 
+  /** True if the next group has no room for more requests. */
+  get hasFullGroup(): boolean {
+    return this.length >= this.#limits.groupRequestsMax || this.#bodyBytes >= this.#limits.groupBytesMax;
+  }
+
   /** Returns false if a limit is reached. An empty queue accepts a request of any size. */
   add(write: WriteEvent): boolean {
     if (this.length >= this.#limits.queueRequestsMax) return false;

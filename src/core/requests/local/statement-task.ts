@@ -185,7 +185,8 @@ export class StatementTask extends ReadTask {
     }
     const nowMs = this.host.nowMs();
     if (terms.timeoutMs !== undefined) this.#deadlineMs = nowMs + terms.timeoutMs;
-    this.host.dispatch({ type: "write", request: this.id, bodyBytes: direct?.bytes ?? this.#call.body.length, nowMs });
+    const bodyBytes = direct?.bytes ?? this.#call.body.length;
+    this.host.dispatch({ type: "write", request: this.id, bodyBytes, isDirect: direct !== undefined, nowMs });
   }
 
   /** A leader that still has its majority carries the write out, however long that takes. */

@@ -132,6 +132,7 @@ describe("writes", () => {
     const early = world.write();
     world.nowMs = 500;
     const late = world.write();
+    world.endTurn();
     world.give({ type: "time-passed", nowMs: 1100 });
     expect(world.all("refuse")).toEqual([{ type: "refuse", request: early, reason: "enqueue-timeout" }]);
     world.settle();

@@ -79,6 +79,7 @@ export class NodeWorld {
       raft: { ...defaultRaftOptions, id: self },
       writes: {
         groupsInFlightMax: 2,
+        earlyGroupRequestsMin: 20,
         groupRequestsMax: options.groupRequestsMax ?? 4,
         groupBytesMax: 1000,
         queueRequestsMax: options.queueRequestsMax ?? 20,

@@ -349,6 +349,7 @@ export class RandomNodes {
       raft: drawOptions(dice, id, this.#weather.electionTimeoutTicks),
       writes: {
         groupsInFlightMax: 1 + dice.below(3),
+        earlyGroupRequestsMin: 2,
         groupRequestsMax: 1 + dice.below(4),
         groupBytesMax: 500,
         queueRequestsMax: 6,
