@@ -7,6 +7,7 @@ import {
   FullLeader,
   GracefulLeave,
   JoinGuard,
+  LogFormat,
   MemberReaper,
   Membership,
 } from "../cluster/membership/mod.ts";
@@ -102,6 +103,7 @@ export class NodeServices {
     this.clusterWatch = new ClusterWatch(host, { clock, process: ports.process, isOnLoopback });
     this.subscriptions = new Subscriptions(this, options.service, { clock, timers, log }, config);
     const fullLeader = new FullLeader(this, { clock, timers, log, signal: stopping });
+    new LogFormat(host, { timers, log, signal: stopping });
     this.probes = new NodeProbes(host, fullLeader, clock, timers, closing);
     const node = {
       cluster: host.cluster,

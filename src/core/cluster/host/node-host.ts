@@ -321,6 +321,12 @@ export class NodeHost implements RequestContext {
     });
   }
 
+  /** Lets the log keep differences of pages, or only whole ones. */
+  keepDifferences(isOn: boolean): void {
+    if (!this.#lifeCycle.isOver)
+      this.#lifeCycle.guard(() => this.#threads.toEngine({ type: "keep-differences", isOn }));
+  }
+
   toBackground(message: ToBackground, transfer?: readonly ArrayBuffer[]): void {
     this.#threads.toBackground(message, transfer);
   }

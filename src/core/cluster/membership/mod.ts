@@ -3,6 +3,7 @@ export { Formation, type FormationEnd } from "./formation.ts";
 export { FullLeader } from "./full-leader.ts";
 export { JoinGuard } from "./join-guard.ts";
 export { GracefulLeave } from "./leave.ts";
+export { LogFormat } from "./log-format.ts";
 export { Membership } from "./membership.ts";
 export { MemberReaper } from "./reaper.ts";
 export { removeFromOutside, setAside } from "./repair.ts";

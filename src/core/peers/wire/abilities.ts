@@ -6,8 +6,9 @@ import type { NodeAddress } from "./calls.ts";
  * - `row-changes`: reads settings entries, and entries with row changes.
  * - `disk-room`: answers the call of that name.
  * - `databases`: knows named databases, and the settings entry that says so.
+ * - `log-differences`: starts on a log with differences of pages.
  */
-const known = ["row-changes", "disk-room", "databases"] as const;
+const known = ["row-changes", "disk-room", "databases", "log-differences"] as const;
 export type Ability = (typeof known)[number];
 
 /** The abilities of this node. */

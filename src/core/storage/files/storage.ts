@@ -278,7 +278,9 @@ export class Storage {
     if (this.room.isTight) return null;
     const last = this.#log.leasablePoint;
     const { isOn: isCapturing } = this.pendingRows;
-    return last && { last, currentTerm: this.#hardState.term, isShared: this.isShared, isCapturing, counters };
+    const { keepsDifferences } = this.writerStore;
+    const { isShared } = this;
+    return last && { last, currentTerm: this.#hardState.term, isShared, isCapturing, keepsDifferences, counters };
   }
 
   /** Ends the lease and adds what that thread has written. The writer must forget the pages that it has in memory. */

@@ -17,6 +17,8 @@ export interface WriteLease {
   readonly isShared: boolean;
   /** True if entries have the changes of rows. */
   readonly isCapturing: boolean;
+  /** True if entries may have differences of pages. */
+  readonly keepsDifferences: boolean;
   /** Counters of the writer's connection; null if it has none. */
   readonly counters: ChangeCounters | null;
 }

@@ -17,6 +17,8 @@ export class WriterStore extends OverlaidPages implements DifferenceBases {
   readonly #versions: PageVersions;
   readonly #log: LogWriter;
   readonly #rows: PendingRows;
+  /** False: all new pages stay whole in the log, as earlier releases need them. */
+  keepsDifferences = false;
 
   constructor(versions: PageVersions, log: LogWriter, pending: PendingPages, rows: PendingRows) {
     super(pending);
@@ -40,7 +42,7 @@ export class WriterStore extends OverlaidPages implements DifferenceBases {
 
   /** See `DifferenceBases`. A page that every entry changes stays whole, because it is read after each of them. */
   takesDifference(pgno: number): boolean {
-    if (pgno > this.pagesBefore) return false;
+    if (!this.keepsDifferences || pgno > this.pagesBefore) return false;
     const { index } = this.#versions;
     const location = index.find(pgno, index.newest);
     return location === -1 || (!index.isHot(location) && index.chainOf(location).length < chainVersionsMax);

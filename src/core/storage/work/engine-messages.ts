@@ -47,6 +47,8 @@ export type ToEngine =
   | { readonly type: "truncate-from"; readonly ticket: number; readonly from: LogIndex }
   /** If on, `logged` reports this node's own entries before they are synced. Off at the start. No answer. */
   | { readonly type: "share-entries"; readonly isOn: boolean }
+  /** If on, new entries may have differences of pages. Off at the start. No answer. */
+  | { readonly type: "keep-differences"; readonly isOn: boolean }
   /**
    * Reads entries for a slow follower: as many as fit into `bytesMax`, but at least one if there is one. Answered by
    * `entries`.

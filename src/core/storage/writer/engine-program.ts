@@ -171,6 +171,9 @@ export class EngineProgram {
       case "share-entries":
         storage.shareEntries(message.isOn);
         break;
+      case "keep-differences":
+        storage.writerStore.keepsDifferences = message.isOn;
+        break;
       case "read-entries":
         this.#readEntries(message);
         break;

@@ -145,6 +145,7 @@ export class InlineWriter {
     const options = { files, hasher, clock, segmentBytes, transactionBytes, pendingPath };
     const appender = new EntryAppender(options, log, versions, lease.currentTerm);
     appender.shareEntries(lease.isShared);
+    appender.writerStore.keepsDifferences = lease.keepsDifferences;
     appender.pendingRows.capture(lease.isCapturing);
     this.#state = { lease, log, versions, appender, writer: null, counters: lease.counters };
   }

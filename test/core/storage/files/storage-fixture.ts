@@ -39,7 +39,7 @@ export function openStorage(
 ): Outcome<Storage> {
   const dice = new Prng(seed);
   let nowMs = 1_700_000_000_000;
-  return Storage.open({
+  const opened = Storage.open({
     files,
     folder,
     hasher,
@@ -51,6 +51,8 @@ export function openStorage(
     wantSpare: (path, sizeBytes) => wanted.push({ path, sizeBytes }),
     wantCheckpoint: () => undefined,
   });
+  if (opened.ok) opened.value.writerStore.keepsDifferences = true;
+  return opened;
 }
 
 /** Returns the storage, or throws the refusal. */

@@ -18,7 +18,14 @@ const last = {
   segment: segmentId(1),
   position: 64,
 };
-const lease: WriteLease = { last, currentTerm: term(1), isShared: true, isCapturing: false, counters: null };
+const lease: WriteLease = {
+  last,
+  currentTerm: term(1),
+  isShared: true,
+  isCapturing: false,
+  keepsDifferences: true,
+  counters: null,
+};
 const append = (bytes: number): ToEngine => ({
   type: "append-entries",
   ticket: 1,

@@ -1,0 +1,81 @@
+import type { ClusterState } from "../../consensus/node/mod.ts";
+import type { Member } from "../../consensus/raft/mod.ts";
+import type { PeerNetwork } from "../../peers/transport/mod.ts";
+import type { Ability } from "../../peers/wire/mod.ts";
+import { delay, type Logger, type Timers } from "../../ports/mod.ts";
+
+/** Interval at which members are asked again, until all have the ability. */
+const askIntervalMs = 5_000;
+const askMsMax = 2_000;
+const needed: Ability = "log-differences";
+
+/** The node whose log it is. */
+interface LoggingNode {
+  readonly cluster: ClusterState;
+  readonly network: Pick<PeerNetwork, "call">;
+  keepDifferences(isOn: boolean): void;
+}
+
+interface LogFormatPorts {
+  readonly timers: Timers;
+  readonly log: Logger;
+  /** Aborted when the node begins to stop. */
+  readonly signal: AbortSignal;
+}
+
+const keyOf = ({ id, address }: Member): string => `${id} ${address}`;
+
+/**
+ * Lets this node keep differences of pages in its log while all members know that format. Other nodes never receive it.
+ * But an upgraded node must be able to go back to the release that other members still run, also after a crash.
+ */
+export class LogFormat {
+  readonly #node: LoggingNode;
+  readonly #ports: LogFormatPorts;
+  /** Other members that have the ability. */
+  #able = new Set<string>();
+  #isOn = false;
+  #isAsking = false;
+
+  constructor(node: LoggingNode, ports: LogFormatPorts) {
+    this.#node = node;
+    this.#ports = ports;
+    node.cluster.watch(() => void this.#run());
+  }
+
+  async #run(): Promise<void> {
+    const { timers, signal } = this.#ports;
+    let unknown = this.#decide();
+    if (this.#isAsking) return;
+    this.#isAsking = true;
+    while (unknown.length > 0) {
+      await Promise.all(unknown.map((member) => this.#ask(member)));
+      if (this.#decide().length > 0) await delay(timers, askIntervalMs, signal);
+      unknown = this.#decide();
+    }
+    this.#isAsking = false;
+  }
+
+  /** Switches the format if need be. Returns the members that have to be asked now. */
+  #decide(): readonly Member[] {
+    const { cluster } = this.#node;
+    // Without a leader the members may be outdated, and nothing is written.
+    if (cluster.leader === null || this.#ports.signal.aborted) return [];
+    const { others } = cluster;
+    this.#able = new Set(others.map(keyOf).filter((key) => this.#able.has(key)));
+    const unknown = others.filter((member) => !this.#able.has(keyOf(member)));
+    const isOn = unknown.length === 0 && cluster.own !== null;
+    if (isOn === this.#isOn) return unknown;
+    this.#isOn = isOn;
+    this.#node.keepDifferences(isOn);
+    if (isOn && others.length > 0)
+      this.#ports.log.log("store", "the log keeps differences of pages: all members know that format");
+    return unknown;
+  }
+
+  async #ask(member: Member): Promise<void> {
+    const options = { timeoutMs: askMsMax, signal: this.#ports.signal };
+    const result = await this.#node.network.call(member.address, "abilities", {}, options);
+    if (result.type === "answered" && result.value.names.includes(needed)) this.#able.add(keyOf(member));
+  }
+}

@@ -1,0 +1,45 @@
+import { expect, test } from "vitest";
+import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
+import { LogFormat } from "../../../../src/core/cluster/membership/mod.ts";
+import { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
+import type { PeerNetwork } from "../../../../src/core/peers/transport/mod.ts";
+import { abilities } from "../../../../src/core/peers/wire/mod.ts";
+import { Loopback } from "../../peers/transport/loopback.ts";
+
+const membersOf = (ids: string) => ({
+  members: [...ids].map((id) => ({ id: nodeId(id), address: id, voter: true })),
+});
+
+test("the log has differences only while all members have said that they know them", async () => {
+  const world = new Loopback();
+  const cluster = new ClusterState(nodeId("a"), membersOf("a"));
+  const old = new Set(["c"]);
+  const asked: string[] = [];
+  const call = async (address: string) => {
+    asked.push(address);
+    return { type: "answered", value: { names: old.has(address) ? ["row-changes"] : abilities }, body: null };
+  };
+  const switches: boolean[] = [];
+  const network = { call: call as PeerNetwork["call"] };
+  const ports = { timers: world.timers, log: { log: () => undefined }, signal: new AbortController().signal };
+  new LogFormat({ cluster, network, keepDifferences: (isOn) => switches.push(isOn) }, ports);
+  const change = async (ids: string): Promise<boolean[]> => {
+    const latest = { index: logIndex(1), configuration: membersOf(ids) };
+    cluster.setConfiguration({ type: "tell-configuration", latest, joining: null } as Parameters<
+      ClusterState["setConfiguration"]
+    >[0]);
+    await world.run(6_000);
+    return switches.splice(0);
+  };
+  expect(await change("a")).toEqual([]);
+  cluster.setRole({ type: "tell-role", role: "leader", term: term(1), leader: nodeId("a"), ticking: true });
+  expect(await change("a")).toEqual([true]);
+  expect(await change("abc")).toEqual([false]);
+  expect(asked).toEqual(["b", "c", "c"]);
+  old.clear();
+  expect(await change("abc")).toEqual([true]);
+  // A node that joins anew may run another release.
+  expect(await change("ab")).toEqual([]);
+  old.add("c");
+  expect(await change("abc")).toEqual([false]);
+});
