@@ -74,7 +74,10 @@ export const table: Readonly<Record<string, Room>> = {
       "storage/archive",
     ],
   },
-  "storage/databases": { rooms: ["base", "sql/sqlite", "sql/request"], types: ["sql/results", "sql/executor"] },
+  "storage/databases": {
+    rooms: ["base", "sql/sqlite", "sql/request", "storage/files"],
+    types: ["sql/results", "sql/executor"],
+  },
   "storage/writer": {
     rooms: [
       "storage/databases",

@@ -24,7 +24,7 @@ const lockShared = 1;
 abstract class PageFile implements VfsFile {
   protected readonly heap: Heap;
   readonly #store: PageStore;
-  /** Buffer for reads of less than a page, and for a nested store. */
+  /** Buffer for pages that can't be used in WASM memory. */
   #page: Uint8Array<ArrayBuffer> = new Uint8Array(0);
   /** The change counter as the store has it. Null: page 1 was never read. */
   #counter: Uint8Array | null = null;
@@ -52,12 +52,12 @@ abstract class PageFile implements VfsFile {
       }
     }
     const readable = Math.max(0, Math.min(length, pageCount * pageSize - offset));
-    if (this.#page.length !== pageSize) this.#page = new Uint8Array(pageSize);
+    const page = this.#buffer();
     for (let done = 0; done < readable; ) {
       const at = (offset + done) % pageSize;
       const part = Math.min(readable - done, pageSize - at);
-      this.#readPage((offset + done - at) / pageSize + 1, this.#page);
-      this.heap.bytes.set(this.#page.subarray(at, at + part), into + done);
+      this.#readPage((offset + done - at) / pageSize + 1, page);
+      this.heap.bytes.set(part === pageSize ? page : page.subarray(at, at + part), into + done);
       done += part;
     }
     if (readable === length) return ResultCode.ok;
@@ -78,7 +78,8 @@ abstract class PageFile implements VfsFile {
     assert(length === pageSize && offset % pageSize === 0, "SQLite writes whole pages");
     let page = this.heap.view(from, length);
     if (offset === 0 && this.#counter !== null) {
-      page = page.slice();
+      this.#buffer().set(page);
+      page = this.#page;
       page.set(this.#counter, changeCounterAt);
       page.set(this.#counter, versionValidForAt);
     }
@@ -89,6 +90,11 @@ abstract class PageFile implements VfsFile {
     assert(sizeBytes % store.pageSize === 0, `SQLite truncates to whole pages, not to ${sizeBytes}`);
     store.truncate(sizeBytes / store.pageSize);
     return ResultCode.ok;
+  }
+
+  #buffer(): Uint8Array {
+    if (this.#page.length !== this.#store.pageSize) this.#page = new Uint8Array(this.#store.pageSize);
+    return this.#page;
   }
 
   #readPage(pgno: number, into: Uint8Array): void {

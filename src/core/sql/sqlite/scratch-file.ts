@@ -21,6 +21,8 @@ export class ScratchBudget {
   readonly #limits: ScratchLimits;
   #bytes = 0;
   #memoryBytes = 0;
+  /** A zeroed chunk of a closed file. Each write to a named database opens a journal, and a new chunk takes a quarter of its time. */
+  spare: Uint8Array | null = null;
 
   constructor(limits: ScratchLimits) {
     this.#limits = limits;
@@ -38,7 +40,9 @@ export class ScratchBudget {
     this.#bytes += chunkBytes;
     if (!isInMemory) return "disk";
     this.#memoryBytes += chunkBytes;
-    return new Uint8Array(chunkBytes);
+    const { spare } = this;
+    this.spare = null;
+    return spare ?? new Uint8Array(chunkBytes);
   }
 
   free(chunks: readonly Chunk[]): void {
@@ -136,6 +140,8 @@ export class ScratchFile implements VfsFile {
   unlock(): void {}
 
   close(): void {
+    const [first] = this.#chunks;
+    if (first instanceof Uint8Array) this.#budget.spare = first.fill(0, 0, this.#sizeBytes);
     this.#sizeBytes = 0;
     this.#budget.free(this.#chunks.splice(0));
     this.#closeDisk();

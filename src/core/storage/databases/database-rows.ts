@@ -22,6 +22,7 @@ const writeSql = `INSERT OR REPLACE INTO sqlite_pages VALUES(${rowOf("?1", "?2")
 const truncateSql = `DELETE FROM sqlite_pages WHERE ${rowsOf("?1", "?2 + 1")}`;
 
 const encoder = new TextEncoder();
+const textBuffer = new Uint8Array(128);
 const decoder = new TextDecoder();
 const noLimits: DatabaseLimits = {};
 
@@ -122,11 +123,17 @@ export class DatabaseRows {
 
 export const unusable = (reason: string): SqliteCrash => new SqliteCrash(`a named database can't be used: ${reason}`);
 
+/** Returns bytes that are valid until the next call. A new buffer for each name would take as long as the search for it. */
+function utf8Of(text: string): Uint8Array {
+  const { read, written } = encoder.encodeInto(text, textBuffer);
+  return read === text.length ? textBuffer.subarray(0, written) : encoder.encode(text);
+}
+
 function bind(statement: SqlStatement, values: readonly Value[]): void {
   let index = 1;
   for (const value of values) {
     if (typeof value === "number") statement.bindInteger(index, value);
-    else if (typeof value === "string") statement.bindText(index, encoder.encode(value));
+    else if (typeof value === "string") statement.bindText(index, utf8Of(value));
     else if (value === null) statement.bindNull(index);
     else statement.bindBlob(index, value);
     index++;

@@ -1,21 +1,13 @@
 import { equalBytes } from "../../base/mod.ts";
+import { sizeFieldOffsets } from "../files/mod.ts";
 import type { DatabasePages } from "./database-pages.ts";
 import { fileHeaderBytes, uint16At, uint32At } from "./packed-page.ts";
 
 /** A longer schema is equal to no other. It may also be a damaged one with a ring of pages. */
 const schemaBytesMax = 4 * 1024 * 1024;
 const interiorPage = 0x05;
-/** Parts of the file's header that change with the content: the change counter, sizes, and the version of the last writer. */
-const contentFields = [
-  [24, 40],
-  [92, 100],
-] as const;
 /** Parts of the header that SQLite keeps in an open connection: page size, reserved bytes, and automatic vacuum. */
-const layoutFields = [
-  [16, 24],
-  [52, 56],
-  [64, 68],
-] as const;
+const layoutBytes = [16, 17, 20, 52, 53, 54, 55, 67];
 const virtualTable = new TextEncoder().encode("CREATE VIRTUAL TABLE");
 
 /**
@@ -42,7 +34,7 @@ export class StoredSchema {
   isIn(store: DatabasePages): boolean {
     const { firstPage } = store;
     if (!this.#isWhole || firstPage.length !== this.#firstPage.length) return false;
-    for (const [from, to] of contentFields) this.#firstPage.set(firstPage.subarray(from, to), from);
+    for (const at of sizeFieldOffsets) this.#firstPage[at] = firstPage[at] ?? 0;
     if (!equalBytes(firstPage, this.#firstPage)) return false;
     // Equal pages point to the same further ones.
     return this.#pages.every((page, at) => {
@@ -53,9 +45,7 @@ export class StoredSchema {
 
   /** Returns whether a connection to this database can show the store's. */
   hasLayoutOf({ firstPage }: DatabasePages): boolean {
-    return layoutFields.every(([from, to]) =>
-      equalBytes(firstPage.subarray(from, to), this.#firstPage.subarray(from, to)),
-    );
+    return layoutBytes.every((at) => firstPage[at] === this.#firstPage[at]);
   }
 
   /** Reads the B-tree and its overflow pages (sqlite.org/fileformat2.html §1.6). Returns false if there are too many. */

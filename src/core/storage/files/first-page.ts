@@ -1,13 +1,12 @@
 /**
- * Fields of page 1 that a transaction reads only to add or free pages (sqlite.org/fileformat2.html §1.3): change
+ * Bytes of page 1 that a transaction reads only to add or free pages (sqlite.org/fileformat2.html §1.3): change
  * counter, number of pages, free pages; and the version of SQLite that has written them.
  */
-const sizeFields = [
-  { from: 24, to: 40 },
-  { from: 92, to: 100 },
-];
+export const sizeFieldOffsets: readonly number[] = Array.from({ length: 100 }, (_, at) => at).filter(
+  (at) => (at >= 24 && at < 40) || at >= 92,
+);
 
 /** Returns whether two versions of page 1 have the same content for a transaction that neither adds nor frees pages. */
 export function hasOnlyNewSizes(before: Uint8Array, now: Uint8Array): boolean {
-  return before.every((byte, at) => byte === now[at] || sizeFields.some(({ from, to }) => at >= from && at < to));
+  return before.every((byte, at) => byte === now[at] || sizeFieldOffsets.includes(at));
 }

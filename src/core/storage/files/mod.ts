@@ -5,7 +5,7 @@ export { RecordFile } from "./checkpoint-file.ts";
 export { EntryAppender } from "./entry-appender.ts";
 export { EntryLog } from "./entry-log.ts";
 export { FilePages, openUnlessGone } from "./file-pages.ts";
-export { hasOnlyNewSizes } from "./first-page.ts";
+export { hasOnlyNewSizes, sizeFieldOffsets } from "./first-page.ts";
 export { type OpenedFolder, openFolder } from "./open-folder.ts";
 export { OverlaidPages } from "./overlaid-pages.ts";
 export { PageVersions } from "./page-versions.ts";

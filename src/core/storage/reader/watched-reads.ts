@@ -3,7 +3,7 @@ import type { Clock } from "../../ports/mod.ts";
 import { noSuchDatabase, parseBody } from "../../sql/request/mod.ts";
 import { errorBody, type RunLimit } from "../../sql/results/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
-import type { RecordedPages } from "../files/mod.ts";
+import { type RecordedPages, sizeFieldOffsets } from "../files/mod.ts";
 import type { StatementRequest, StatementResult, WatchedResult } from "../work/mod.ts";
 import { type SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
@@ -12,12 +12,6 @@ const resultBytesMax = 1024 * 1024;
 /** Queries that read more pages than this, and more than this part of the database, depend on all pages. */
 const pagesMin = 1024;
 const pagesShareMax = 0.25;
-
-/** Parts of page 1 that change whenever the file grows or shrinks (sqlite.org/fileformat2.html §1.3), in bytes. */
-const growthFields = [
-  [24, 40],
-  [92, 100],
-] as const;
 
 const encoder = new TextEncoder();
 const tooLong = (): Uint8Array<ArrayBuffer> => encoder.encode(`{"error":"the result is longer than 1 MiB"}`);
@@ -79,13 +73,13 @@ export function runWatched(
     : { type: "watched", id, index: at, firstPage, results };
 }
 
-/** Returns page 1 with zeros for `growthFields`. */
+/** Returns page 1 with zeros where it changes whenever the file grows or shrinks. */
 function steadyFirstPage(pages: RecordedPages): Uint8Array {
   pages.pin();
   const page = new Uint8Array(pages.pageSize);
   if (pages.pageCount > 0) pages.readPage(1, page);
   pages.release();
-  for (const [from, to] of growthFields) page.fill(0, from, to);
+  for (const at of sizeFieldOffsets) page[at] = 0;
   return page;
 }
 
