@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../../scripts/free-port.ts";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { open } from "../../../src/runtime/node/library.ts";
 
+const url = "http://localhost:4001";
 const schema = "CREATE TABLE notes(text); INSERT INTO notes VALUES('first')";
 const texts = async (db: Database): Promise<unknown[]> =>
   (await db.query("SELECT text FROM notes")).map(({ text }) => text);
@@ -18,15 +18,16 @@ async function listOf<T>(items: AsyncIterable<T>): Promise<T[]> {
   return list;
 }
 
-async function opened(way: "here" | "over HTTP"): Promise<{ db: Database; url: string }> {
-  const url = `http://localhost:${await freePort()}`;
-  const node = await open({ memory: true, schema, ...(way === "over HTTP" && { httpAddr: new URL(url).host }) });
-  const db = way === "here" ? node : await open({ url });
+async function opened(way: "here" | "over HTTP"): Promise<{ db: Database; fetch: Database["fetch"] }> {
+  const node = await open({ memory: true, schema });
+  // No request leaves the process.
+  const { fetch } = node;
+  const db = way === "here" ? node : await open({ url, fetch });
   onTestFinished(async () => {
     await db.close();
     await node.close();
   });
-  return { db, url };
+  return { db, fetch };
 }
 
 test.each(["here", "over HTTP"] as const)("every call of a named database runs in it, %s", async (way) => {
@@ -93,11 +94,11 @@ test("a transaction in one database does not wait for those in another", async (
 });
 
 test("open takes the name of a database that exists, and refuses nodes that would ignore it", async () => {
-  const { db, url } = await opened("over HTTP");
-  expect(await codeOf(open({ url, database: "acme" }))).toBe("NO_SUCH_DATABASE");
+  const { db, fetch } = await opened("over HTTP");
+  expect(await codeOf(open({ url, fetch, database: "acme" }))).toBe("NO_SUCH_DATABASE");
   expect(await codeOf(open({ memory: true, database: "acme" }))).toBe("NO_SUCH_DATABASE");
   await db.databases.create("acme");
-  const acme = await open({ url, database: "acme", schema: "CREATE TABLE notes(text)" });
+  const acme = await open({ url, fetch, database: "acme", schema: "CREATE TABLE notes(text)" });
   expect(await texts(acme)).toEqual([]);
   await acme.close();
   const older = async (address: string, init: RequestInit): Promise<Response> =>
