@@ -249,7 +249,7 @@ test("a backup of one database is an ordinary file, and a load leaves the others
   }
   const plain = fileOf(`${table}; ${fill(300)}`);
   await order("PATCH", "shelf", { limits: { bytes_max: 100_000 } });
-  expect(await load("db=shelf", plain)).toMatch(/^409 the file has \d+ bytes, and database shelf may have 100000/);
+  expect(await load("db=shelf", plain)).toMatch(/^409 the file is larger than the 100000 bytes/);
   expect(await load("db=dumped", Buffer.from(plain).fill(7, 8192, 9000))).toMatch(/^400 invalid SQLite data/);
   expect(await load("db=dumped", await download(""))).toMatch(/^400 .*holds named databases/);
   expect(await load("db=nobody", plain)).toBe("404 no such database: nobody");

@@ -46,11 +46,11 @@ export class ChangeStreams {
 
   /** Resolves once row changes are recorded. */
   async open(call: ChangesCall, caller: Caller): Promise<EventsReply> {
-    const early = this.#streams.refusal;
+    const early = this.#streams.refusal(call.database);
     if (early !== null) return this.#streams.refuse(call.format, early);
     const capture = await this.#node.settings.keepCapturing();
     // The last free place may be taken by now.
-    const { refusal } = this.#streams;
+    const refusal = this.#streams.refusal(call.database);
     if (refusal !== null) return this.#streams.refuse(call.format, refusal);
     if (typeof capture === "string") return this.#streams.refuse(call.format, "unavailable", capture);
     this.#follow();
@@ -71,7 +71,7 @@ export class ChangeStreams {
       },
     );
     this.#clients.add(client);
-    stream = this.#streams.open(call.format, client);
+    stream = this.#streams.open(call.format, client, call.database);
     if (client.isAhead) void this.#checkFuture(client, caller);
     return { type: "stream", body: stream.body };
   }

@@ -24,7 +24,7 @@ export class ClusterStreams {
 
   async open({ format, isAllowed }: EventsCall, connection: ConnectionInfo): Promise<EventsReply> {
     await this.#reports.refresh();
-    const { refusal } = this.#streams;
+    const refusal = this.#streams.refusal();
     if (refusal !== null) return this.#streams.refuse(format, refusal);
     let isDue = true;
     const send = (): void => {

@@ -24,6 +24,8 @@ export class EventStreams {
   readonly #streamsMax: number;
   readonly #timers: Timers;
   readonly #streams = new Set<EventStream>();
+  /** Numbers of streams of the named databases that have some. */
+  readonly #counts = new Map<string, number>();
   readonly #stopping = new AbortController();
 
   constructor(streamsMax: number, timers: Timers) {
@@ -31,10 +33,11 @@ export class EventStreams {
     this.#timers = timers;
   }
 
-  /** Reason why no stream can begin now. Null: there is none. */
-  get refusal(): EndReason | null {
+  /** Returns the reason why no stream can begin now, or null. A named database may have as many as it leaves to the others. */
+  refusal(database?: string): EndReason | null {
     if (this.stopping.aborted) return "stopping";
-    return this.#streams.size >= this.#streamsMax ? "busy" : null;
+    const own = database === undefined ? 0 : (this.#counts.get(database) ?? 0);
+    return this.#streams.size + own >= this.#streamsMax ? "busy" : null;
   }
 
   /** Aborted when the node begins to stop. */
@@ -42,10 +45,20 @@ export class EventStreams {
     return this.#stopping.signal;
   }
 
-  open(format: EventFormat, source: EventSource): EventStream {
-    const stream = new EventStream(format, source, this.#timers, () => this.#streams.delete(stream));
+  open(format: EventFormat, source: EventSource, database?: string): EventStream {
+    const stream = new EventStream(format, source, this.#timers, () => {
+      if (this.#streams.delete(stream)) this.#count(database, -1);
+    });
     this.#streams.add(stream);
+    this.#count(database, 1);
     return stream;
+  }
+
+  #count(database: string | undefined, change: number): void {
+    if (database === undefined) return;
+    const count = (this.#counts.get(database) ?? 0) + change;
+    if (count === 0) this.#counts.delete(database);
+    else this.#counts.set(database, count);
   }
 
   /** Browsers never come back after an error status, so they get a stream that ends at once. */

@@ -69,7 +69,8 @@ export class LiveQueries {
 
   /** Resolves once all queries have a result. Refuses texts that are no queries. */
   async watch(call: WatchCall, connection: ConnectionInfo): Promise<EventsReply> {
-    const refusal = this.#streams.refusal ?? (this.#isFull ? "busy" : null);
+    const { database } = call.options;
+    const refusal = this.#streams.refusal(database) ?? (this.#isFull ? "busy" : null);
     if (refusal !== null) return this.#streams.refuse(call.format, refusal);
     this.#follow();
     const queries = call.queries.map((sql) => this.#query(sql, call.options));
@@ -79,7 +80,7 @@ export class LiveQueries {
       changed: () => stream?.wake(),
       closed: () => this.#leave(queries),
     });
-    stream = this.#streams.open(call.format, client);
+    stream = this.#streams.open(call.format, client, database);
     this.#plan(0);
     await unlessAborted(this.#streams.stopping, client.ready).catch(() => undefined);
     const refused = queries.find((query) => query.isRefused);

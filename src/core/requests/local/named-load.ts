@@ -1,4 +1,5 @@
 import type { ConnectionInfo } from "../../ports/mod.ts";
+import { fileTooLarge, listedDatabase, listQuery, noSuchDatabase } from "../../sql/request/mod.ts";
 import { plainOptions } from "../../sql/results/mod.ts";
 import { encodeNamedCommit } from "../../storage/work/mod.ts";
 import type { LocalOperations } from "./local-operations.ts";
@@ -17,12 +18,33 @@ export async function loadNamed(
   file: ReadableStream<Uint8Array>,
   caller: ConnectionInfo,
 ): Promise<UploadEnd> {
-  const terms = ownTerms("weak", { ...plainOptions, database });
-  const body = new TextEncoder().encode("SELECT 1");
-  // Otherwise the node would receive the whole file for a misspelt name.
-  const found = await local.statements({ endpoint: "query", format: "text", body, terms }, ownCaller);
+  // The engine decides. But a misspelt name or a huge file must not fill the disk before.
+  const body = new TextEncoder().encode(listQuery({ name: database }));
+  const found = await local.statements({ endpoint: "query", format: "text", body, terms: ownTerms("weak") }, ownCaller);
   if (found.type !== "json") return endOf(found, null);
-  const held = await local.check(file, caller);
+  const row = JSON.parse(new TextDecoder().decode(found.body)).results[0]?.values?.[0];
+  if (row === undefined) return noSuchDatabase(database);
+  const { bytesMax = Number.POSITIVE_INFINITY } = listedDatabase(row).limits;
+  let receivedBytes = 0;
+  const reader = file.getReader();
+  const bounded = new ReadableStream<Uint8Array>(
+    {
+      async pull(controller) {
+        const { done, value } = await reader.read();
+        receivedBytes += value?.length ?? 0;
+        if (done) controller.close();
+        else if (receivedBytes <= bytesMax) controller.enqueue(value);
+        else {
+          controller.error(new Error("the file is too large"));
+          await reader.cancel();
+        }
+      },
+      cancel: (reason) => reader.cancel(reason),
+    },
+    { highWaterMark: 0 },
+  );
+  const held = await local.check(bounded, caller);
+  if (receivedBytes > bytesMax) return fileTooLarge(database, bytesMax);
   if (held.type !== "held") return held;
   if (held.hasDatabases) {
     held.drop();
@@ -31,6 +53,7 @@ export async function loadNamed(
   const turn = await writeLock.turn([database]);
   const { file: name, pageSize, pageCount } = held.image;
   const commit = encodeNamedCommit({ type: "load", name: database, file: name, pageSize, pageCount });
+  const terms = ownTerms("weak", { ...plainOptions, database });
   const reply = await local.statements({ endpoint: "request", format: "commit", body: commit, terms }, ownCaller);
   turn.leave();
   held.drop();

@@ -31,3 +31,11 @@ export interface DatabaseOrderAnswer {
 /** Returns the refusal of a request for an unknown database. */
 export const noSuchDatabase = (name: string) =>
   ({ type: "text", status: 404, message: `no such database: ${name}` }) as const;
+
+/** Returns the refusal of a load that exceeds a database's limit. */
+export const fileTooLarge = (name: string, bytesMax: number) =>
+  ({
+    type: "text",
+    status: 409,
+    message: `the file is larger than the ${bytesMax} bytes that database ${name} may have`,
+  }) as const;

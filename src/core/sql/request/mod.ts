@@ -16,6 +16,7 @@ export {
   type DatabaseLimits,
   type DatabaseOrder,
   type DatabaseOrderAnswer,
+  fileTooLarge,
   type LimitChanges,
   noSuchDatabase,
 } from "./database-order.ts";

@@ -1,6 +1,6 @@
 import { equalBytes, type Hasher } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
-import { noSuchDatabase } from "../../sql/request/mod.ts";
+import { fileTooLarge, noSuchDatabase } from "../../sql/request/mod.ts";
 import { changedError, type HranaError, type RunResult } from "../../sql/results/mod.ts";
 import { type DatabasePages, type DatabaseRows, emptyEntry, pagesOf, pgnoMax } from "../databases/mod.ts";
 import { hasOnlyNewSizes, openUnlessGone } from "../files/mod.ts";
@@ -92,10 +92,7 @@ export function takeLoad({ name, file, pageSize, pageCount }: NamedLoad, place: 
   const old = rows.find(name);
   if (old === null) return noSuchDatabase(name);
   const bytesMax = Math.min(old.limits.bytesMax ?? Number.POSITIVE_INFINITY, pgnoMax * pageSize);
-  if (pageCount * pageSize > bytesMax) {
-    const message = `the file has ${pageCount * pageSize} bytes, and database ${name} may have ${bytesMax}`;
-    return { type: "text", status: 409, message };
-  }
+  if (pageCount * pageSize > bytesMax) return fileTooLarge(name, bytesMax);
   const handle = openUnlessGone(files, `${folder}/${file}`);
   if (handle === null) return abandoned;
   try {
