@@ -422,6 +422,13 @@ describe("clients", () => {
     expect(await open()).toBe("the node is stopping");
   });
 
+  test("of one named database take half of the places at most", async () => {
+    start(4);
+    const answers = [];
+    for (const database of ["a", "a", "a", "b"]) answers.push(await open({ database }));
+    expect(answers.map((answer) => typeof answer === "string")).toEqual([false, false, true, false]);
+  });
+
   test("are told if the changes can't be read", async () => {
     const client = await follow();
     await client.read();

@@ -23,7 +23,7 @@ import {
 } from "./cluster-change.ts";
 import { askNode, type EventTask, type TaskEvent } from "./event-task.ts";
 import { IdlePragmas } from "./idle-pragmas.ts";
-import { loadNamed } from "./named-load.ts";
+import { NamedLoads } from "./named-loads.ts";
 import type { Reply } from "./refusal-reply.ts";
 import { type NotLeader, refusalReply } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
@@ -54,6 +54,7 @@ export class LocalOperations {
   readonly userOf: FindUser;
   readonly #backedUp: () => void;
   readonly #idlePragmas: IdlePragmas;
+  readonly namedLoads: NamedLoads;
   /** Set once the node has all its parts. */
   databases: DatabaseDuties | null = null;
 
@@ -70,6 +71,7 @@ export class LocalOperations {
     this.#host = host;
     this.#timers = ports.timers;
     this.#transactions = new Transactions(host, this, ports, limits);
+    this.namedLoads = new NamedLoads(this, host.writeLock, ports.entropy);
     this.userOf = userOf;
     this.#backedUp = backedUp;
   }
@@ -203,13 +205,13 @@ export class LocalOperations {
 
   /** Replaces a named database, or else all, if this node leads. */
   async load(body: ReadableStream<Uint8Array>, caller: ConnectionInfo, database?: string): Promise<UploadEnd> {
-    const { cluster, metrics, writeLock } = this.#host;
+    const { cluster, metrics } = this.#host;
     // Otherwise the node would receive and check the whole file first.
     if (cluster.role !== "leader") return { type: "refused", reason: "no-leader" };
-    const isNamed = database !== undefined;
-    const end = await (isNamed ? loadNamed(this, writeLock, database, body, caller) : this.upload(body, caller));
+    const end = await (database === undefined
+      ? this.upload(body, caller)
+      : this.namedLoads.load(database, body, caller));
     if (end.type === "installed") metrics.store.num_loads++;
-    if (end.type === "installed" && isNamed) this.databases?.sweep();
     return end;
   }
 

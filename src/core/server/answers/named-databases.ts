@@ -23,7 +23,7 @@ const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
 interface NamedContext {
   readonly host: Pick<NodeHost, "cluster" | "store">;
-  readonly local: Pick<LocalOperations, "statements">;
+  readonly local: Pick<LocalOperations, "statements"> & { readonly namedLoads: { readonly keys: readonly number[] } };
   readonly settings: Pick<SharedSettings, "current" | "useDatabases">;
   readonly closing: AbortSignal;
 }
@@ -153,7 +153,9 @@ export class NamedDatabases {
     while (this.#needsSweep && host.cluster.role === "leader" && !closing.aborted) {
       this.#needsSweep = false;
       const startedMs = clock.monotonicMs();
-      const body = encoder.encode(JSON.stringify({ type: "sweep" } satisfies DatabaseOrder));
+      const body = encoder.encode(
+        JSON.stringify({ type: "sweep", loads: local.namedLoads.keys } satisfies DatabaseOrder),
+      );
       const work = { endpoint: "execute", format: "databases", body, terms: ownTerms("weak") } as const;
       const hasMore = needsSweep(await local.statements(work, ownCaller));
       this.#needsSweep ||= hasMore ?? true;

@@ -21,7 +21,11 @@ export type DatabaseOrder =
   | { readonly type: "change"; readonly name: string; readonly newName?: string; readonly limits?: LimitChanges }
   | { readonly type: "drop"; readonly name: string }
   /** Frees or joins a piece of the pages that drops and copies have left. */
-  | { readonly type: "sweep" };
+  | {
+      readonly type: "sweep";
+      /** Keys of the loads in progress. The pages of all other unfinished loads are freed. */
+      readonly loads?: readonly number[];
+    };
 
 export interface DatabaseOrderAnswer {
   /** True while another `sweep` has work to do. */

@@ -4,7 +4,7 @@ import { type DatabaseOrder, type DatabaseOrderAnswer, noSuchDatabase } from "..
 import type { RunResult } from "../../sql/results/mod.ts";
 import type { SqlConnection } from "../../sql/sqlite/mod.ts";
 import { type DatabaseRows, rowOf, rowsOf, type StoredDatabase, unusable } from "./database-rows.ts";
-import { layersMax, markForSweep, sweep } from "./sweep.ts";
+import { abandonLoads, layersMax, markForSweep, sweep } from "./sweep.ts";
 
 /**
  * These tables never change: SQLite refuses ALTER for names with `sqlite_`, and `settings` (JSON) takes what comes later. That
@@ -41,8 +41,11 @@ export function carryOut(rows: DatabaseRows, order: DatabaseOrder): RunResult {
   if (refusal !== null) return refusal;
   const sweeps = order.type === "drop" || order.type === "sweep";
   const hasTables = order.type !== "sweep" || rows.number(hasTablesSql) > 0;
+  if (order.type === "sweep" && hasTables) abandonLoads(rows, order.loads ?? []);
   if (sweeps && hasTables) sweep(rows);
-  const answer: DatabaseOrderAnswer = { needsSweep: hasTables && rows.number("SELECT 1 FROM sqlite_sweeps") === 1 };
+  const answer: DatabaseOrderAnswer = {
+    needsSweep: hasTables && rows.number("SELECT 1 FROM sqlite_sweeps WHERE id > 0") === 1,
+  };
   return { type: "json", body: encoder.encode(JSON.stringify(answer)), failed: false };
 }
 
@@ -102,13 +105,25 @@ function create(rows: DatabaseRows, { name, from, limits = {} }: DatabaseOrder &
   return null;
 }
 
-/** Gives a database's name and limits to an entry without pages, and returns its number. The old pages need a sweep. */
-export function emptyEntry(rows: DatabaseRows, name: string, old: StoredDatabase): number {
+/** Returns the number of the entry that takes a load's pages from `pgno` on. 0: the pages before are gone. */
+export function loadEntry(rows: DatabaseRows, key: number, pgno: number): number {
+  if (pgno > 1) {
+    const id = rows.number("SELECT -id FROM sqlite_sweeps WHERE id < 0 AND pgno = ?1", key);
+    // A backup from the middle of this load may have been restored.
+    return rows.number(`SELECT ?1 FROM sqlite_pages WHERE id = ${rowOf("?1", "?2 - 1")}`, id, pgno);
+  }
+  const id = rows.number("INSERT INTO sqlite_databases DEFAULT VALUES RETURNING id");
+  rows.run("INSERT INTO sqlite_sweeps VALUES(-?1, ?2)", id, key);
+  return id;
+}
+
+/** Gives a database's name and limits to the entry of a load. The old pages need a sweep. */
+export function finishLoad(rows: DatabaseRows, id: number, name: string, old: StoredDatabase): void {
   removeName(rows, old);
   markForSweep(rows, old.id);
-  const sql =
-    "INSERT INTO sqlite_databases(name, settings) SELECT ?2, settings FROM sqlite_databases WHERE id = ?1 RETURNING id";
-  return rows.number(sql, old.id, name);
+  const settings = "(SELECT settings FROM sqlite_databases WHERE id = ?3)";
+  rows.run(`UPDATE sqlite_databases SET name = ?2, settings = ${settings} WHERE id = ?1`, id, name, old.id);
+  rows.run("DELETE FROM sqlite_sweeps WHERE id = -?1", id);
 }
 
 /** Returns whether there is any named database. */

@@ -1,6 +1,9 @@
 /**
  * Tidies up after drops and copies. `sqlite_sweeps` lists the entries that may need it. Each step leaves the content of all
  * databases as it was, so writes, orders and the loss of power may come between any two.
+ *
+ * A file is loaded in pieces, into an entry without a name. Meanwhile that entry is listed with its negative number, and `pgno` has
+ * the load's key. So its pages can be found and freed if the load never ends.
  */
 import { type DatabaseRows, pgnoMax, rowOf, rowsOf } from "./database-rows.ts";
 import { pageCountIn } from "./packed-page.ts";
@@ -32,10 +35,17 @@ export function markForSweep(rows: DatabaseRows, id: number): void {
 
 const unmark = (rows: DatabaseRows, id: number): void => rows.run("DELETE FROM sqlite_sweeps WHERE id = ?1", id);
 
+/** Lists the entries of all loads but these for a sweep. */
+export function abandonLoads(rows: DatabaseRows, running: readonly number[]): void {
+  const sql =
+    "UPDATE OR REPLACE sqlite_sweeps SET id = -id, pgno = 0 WHERE id < 0 AND pgno NOT IN (SELECT value FROM json_each(?1))";
+  rows.run(sql, JSON.stringify(running));
+}
+
 /** Does a piece of the work, in the open transaction. The newest entries come first, so a small database goes with its drop. */
 export function sweep(rows: DatabaseRows): void {
   const next = `SELECT id, pgno, name IS NOT NULL, base FROM sqlite_sweeps LEFT JOIN sqlite_databases USING (id)
-    ORDER BY id DESC LIMIT 1`;
+    WHERE id > 0 ORDER BY id DESC LIMIT 1`;
   for (let left = rowsPerSweep; left > 0; ) {
     const marked = rows.first(next, [], (row) => ({
       id: row.columnNumber(0),

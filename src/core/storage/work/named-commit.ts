@@ -23,13 +23,18 @@ export interface NamedTransaction {
   readonly rows: Uint8Array | string | null;
 }
 
-/** A checked file in the data folder that replaces a named database. */
+/** A piece of a checked file in the data folder. With its last piece the file replaces a named database. */
 export interface NamedLoad {
   readonly type: "load";
   readonly name: string;
   readonly file: string;
   readonly pageSize: number;
   readonly pageCount: number;
+  /** A random number that all pieces share. */
+  readonly key: number;
+  /** The first and the last page of the piece. */
+  readonly from: number;
+  readonly through: number;
 }
 
 /** Pages for named databases that come past SQLite: the body of a write in the format `commit` that names a database. */

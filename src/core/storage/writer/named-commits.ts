@@ -2,7 +2,7 @@ import { equalBytes, type Hasher } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import { fileTooLarge, noSuchDatabase } from "../../sql/request/mod.ts";
 import { changedError, type HranaError, type RunResult } from "../../sql/results/mod.ts";
-import { type DatabasePages, type DatabaseRows, emptyEntry, pagesOf, pgnoMax } from "../databases/mod.ts";
+import { type DatabasePages, type DatabaseRows, finishLoad, loadEntry, pagesOf, pgnoMax } from "../databases/mod.ts";
 import { hasOnlyNewSizes, openUnlessGone } from "../files/mod.ts";
 import { pageHash } from "../pages/mod.ts";
 import { type DatabaseChanges, type NamedLoad, type NamedTransaction, setPageCount } from "../work/mod.ts";
@@ -25,8 +25,11 @@ export interface CommitPlace extends CommitPorts {
 export const fullError: HranaError = { code: "SQLITE_FULL", message: "SQLite error: database or disk is full" };
 /** The main thread has given the request up, and has removed its file. */
 const abandoned: RunResult = { type: "stopped" };
-/** Bytes of a loaded file that are read at once. */
-const chunkBytes = 256 * 1024;
+const brokenOff: RunResult = {
+  type: "text",
+  status: 409,
+  message: "another leader or the load of all databases has broken this load off: nothing has changed",
+};
 
 /** Returns the answer to a commit. */
 export const commitResult = (error: HranaError | null): RunResult => ({
@@ -86,28 +89,25 @@ function write(
   }
 }
 
-/** Replaces a database by a checked file. Its copies keep the old pages. Returns the refusal, or null. */
-export function takeLoad({ name, file, pageSize, pageCount }: NamedLoad, place: CommitPlace): RunResult | null {
-  const { rows, files, folder } = place;
+/** Writes a piece of a load. The last one replaces the database, whose copies keep the old pages. Returns the refusal, or null. */
+export function takeLoad(load: NamedLoad, { rows, files, folder, capture }: CommitPlace): RunResult | null {
+  const { name, file, pageSize, pageCount, key, from, through } = load;
   const old = rows.find(name);
   if (old === null) return noSuchDatabase(name);
   const bytesMax = Math.min(old.limits.bytesMax ?? Number.POSITIVE_INFINITY, pgnoMax * pageSize);
   if (pageCount * pageSize > bytesMax) return fileTooLarge(name, bytesMax);
+  const id = loadEntry(rows, key, from);
+  if (id === 0) return brokenOff;
   const handle = openUnlessGone(files, `${folder}/${file}`);
   if (handle === null) return abandoned;
-  try {
-    const id = emptyEntry(rows, name, old);
-    const chunk = new Uint8Array(chunkBytes);
-    for (let pgno = 1; pgno <= pageCount; pgno++) {
-      const position = (pgno - 1) * pageSize;
-      const at = position % chunkBytes;
-      if (at === 0) handle.readAt(chunk, position);
-      if (pgno === 1) setPageCount(chunk, pageCount);
-      rows.write({ id }, pgno, chunk.subarray(at, at + pageSize));
-    }
-  } finally {
-    handle.close();
-  }
-  place.capture?.reset(name, "load");
+  const pages = new Uint8Array((through - from + 1) * pageSize);
+  handle.readAt(pages, (from - 1) * pageSize);
+  handle.close();
+  if (from === 1) setPageCount(pages, pageCount);
+  for (let at = 0; at < pages.length; at += pageSize)
+    rows.write({ id }, from + at / pageSize, pages.subarray(at, at + pageSize));
+  if (through < pageCount) return null;
+  finishLoad(rows, id, name, old);
+  capture?.reset(name, "load");
   return null;
 }

@@ -23,7 +23,7 @@ test("a leader sweeps until nothing is left: when it is elected, after an order,
   let sweeps = 0;
   const context = {
     host: { cluster, store: { settings: history } },
-    local: { statements: () => replies[sweeps++] ?? answer(true) },
+    local: { statements: () => replies[sweeps++] ?? answer(true), namedLoads: { keys: [] } },
     settings: history,
     closing: new AbortController().signal,
   };

@@ -1,0 +1,122 @@
+import type { ConnectionInfo, Entropy } from "../../ports/mod.ts";
+import { fileTooLarge, listedDatabase, listQuery, noSuchDatabase } from "../../sql/request/mod.ts";
+import { plainOptions } from "../../sql/results/mod.ts";
+import { encodeNamedCommit } from "../../storage/work/mod.ts";
+import type { LocalOperations } from "./local-operations.ts";
+import type { Reply } from "./refusal-reply.ts";
+import { ownCaller, ownTerms } from "./request-way.ts";
+import type { HeldUpload, UploadEnd } from "./upload-task.ts";
+import type { WriteLock } from "./write-lock.ts";
+
+/** Bytes of the file in one write, which takes a few ms of the writer. */
+const pieceBytes = 1024 * 1024;
+const wholeBackup = "the file holds named databases, so it can only replace all databases: load it without db";
+
+type Operations = Pick<LocalOperations, "statements" | "check" | "databases">;
+
+/** Loads of files into named databases. A file is checked like any other, and goes into the log in pieces, between other writes. */
+export class NamedLoads {
+  readonly #local: Operations;
+  readonly #writeLock: WriteLock;
+  readonly #entropy: Entropy;
+  readonly #keys = new Set<number>();
+
+  constructor(local: Operations, writeLock: WriteLock, entropy: Entropy) {
+    this.#local = local;
+    this.#writeLock = writeLock;
+    this.#entropy = entropy;
+  }
+
+  /** Keys of the loads whose pieces a sweep must leave alone. */
+  get keys(): readonly number[] {
+    return [...this.#keys];
+  }
+
+  /** Replaces a database by a file, if this node leads. */
+  async load(database: string, file: ReadableStream<Uint8Array>, caller: ConnectionInfo): Promise<UploadEnd> {
+    const bytes = new Uint8Array(6);
+    this.#entropy.fill(bytes);
+    const key = bytes.reduce((sum, byte) => sum * 256 + byte, 0);
+    // A sweep that lacks the key comes before the first piece.
+    this.#keys.add(key);
+    const held = await this.#receive(database, file, caller);
+    const end = held.type === "held" ? await this.#write(database, held, key) : held;
+    this.#keys.delete(key);
+    if (held.type !== "held") return end;
+    held.drop();
+    this.#local.databases?.sweep();
+    return end;
+  }
+
+  /** The engine has the last word on name and size. But a misspelt name or a huge file must not fill the disk before. */
+  async #receive(
+    name: string,
+    file: ReadableStream<Uint8Array>,
+    caller: ConnectionInfo,
+  ): Promise<HeldUpload | UploadEnd> {
+    const body = new TextEncoder().encode(listQuery({ name }));
+    const query = { endpoint: "query", format: "text", body, terms: ownTerms("weak") } as const;
+    const found = await this.#local.statements(query, ownCaller);
+    if (found.type !== "json") return endOf(found, null);
+    const row = JSON.parse(new TextDecoder().decode(found.body)).results[0]?.values?.[0];
+    if (row === undefined) return noSuchDatabase(name);
+    const { bytesMax = Number.POSITIVE_INFINITY } = listedDatabase(row).limits;
+    let receivedBytes = 0;
+    const fits = (bytes: number): boolean => {
+      receivedBytes += bytes;
+      return receivedBytes <= bytesMax;
+    };
+    const held = await this.#local.check(bounded(file, fits), caller);
+    return receivedBytes > bytesMax ? fileTooLarge(name, bytesMax) : held;
+  }
+
+  async #write(name: string, { image, hasDatabases, warning }: HeldUpload, key: number): Promise<UploadEnd> {
+    if (hasDatabases) return { type: "unsound", reason: wholeBackup };
+    const { file, pageSize, pageCount } = image;
+    const terms = ownTerms("weak", { ...plainOptions, database: name });
+    for (let from = 1; ; from += pieceBytes / pageSize) {
+      const through = Math.min(pageCount, from + pieceBytes / pageSize - 1);
+      const isLast = through === pageCount;
+      const body = encodeNamedCommit({ type: "load", name, file, pageSize, pageCount, key, from, through });
+      const turn = await this.#writeLock.turn(isLast ? [name] : []);
+      const reply = await this.#local.statements({ endpoint: "request", format: "commit", body, terms }, ownCaller);
+      turn.leave();
+      const end = endOf(reply, warning);
+      if (isLast || end.type !== "installed") return end;
+    }
+  }
+}
+
+/** Returns the same bytes, or fails at the first chunk that does not fit. */
+function bounded(file: ReadableStream<Uint8Array>, fits: (bytes: number) => boolean): ReadableStream<Uint8Array> {
+  const reader = file.getReader();
+  return new ReadableStream<Uint8Array>(
+    {
+      async pull(controller) {
+        const { done, value } = await reader.read();
+        if (done) controller.close();
+        else if (fits(value.length)) controller.enqueue(value);
+        else {
+          controller.error(new Error("the file is too large"));
+          await reader.cancel();
+        }
+      },
+      cancel: (reason) => reader.cancel(reason),
+    },
+    { highWaterMark: 0 },
+  );
+}
+
+function endOf(reply: Reply, warning: string | null): UploadEnd {
+  switch (reply.type) {
+    case "json":
+      if (reply.servedBy !== null) return { type: "installed", warning };
+      return { type: "failed", reason: JSON.parse(new TextDecoder().decode(reply.body)).message };
+    case "text":
+      return reply;
+    case "error":
+      return { type: "failed", reason: reply.message };
+    default:
+      return { type: "refused", reason: "no-leader" };
+  }
+}

@@ -1,0 +1,51 @@
+import { afterAll, expect, test } from "vitest";
+import { encodeNamedCommit } from "../../../../src/core/storage/work/mod.ts";
+import { fill } from "../databases/databases-fixture.ts";
+import { SmallNode } from "../programs/small-node.ts";
+import { resultText } from "./group-fixture.ts";
+
+const node = await SmallNode.startInMemory(16 * 1024 * 1024);
+const reader = await node.reader();
+afterAll(() => node.stop());
+
+async function values(database: string | null, sql: string): Promise<unknown> {
+  const [result] = await node.execute({
+    endpoint: "request",
+    sql: [sql],
+    options: database === null ? {} : { database },
+  });
+  return JSON.parse(result === undefined ? "" : resultText(result)).results[0].values;
+}
+
+test("a load shows nothing before its last piece, and a sweep frees only loads that were given up", async () => {
+  await node.order({ type: "create", name: "source" }, { type: "create", name: "target" });
+  await node.execute({ sql: ["CREATE TABLE t(v)", fill(100)], options: { database: "source" } });
+  const bytes = await node.backup(reader, { database: "source", format: "delete" });
+  if (typeof bytes === "string") throw new Error(bytes);
+  const handle = node.files.open(`${node.folder}/file`, "create");
+  handle.writeAt(bytes, 0);
+  handle.close();
+  await node.order({ type: "drop", name: "source" });
+  const pageCount = bytes.length / 4096;
+  const piece = async (key: number, from: number, through: number): Promise<string> => {
+    const load = { type: "load", name: "target", file: "file", pageSize: 4096, pageCount, key, from, through } as const;
+    const result = await node.commit(encodeNamedCommit(load), { database: "target" });
+    return result === undefined ? "" : resultText(result);
+  };
+  expect([await piece(7, 1, 10), await piece(8, 1, 10)]).toEqual(["{}", "{}"]);
+  const swept = await node.order({ type: "sweep", loads: [7] });
+  expect(swept.map(resultText)).toEqual([`{"needsSweep":false}`]);
+  expect(await values(null, "SELECT count(*) FROM sqlite_pages")).toEqual([[11]]);
+  expect(await piece(8, 11, pageCount)).toContain("broken this load off");
+  expect(await piece(7, 12, pageCount)).toContain("broken this load off");
+  expect(await values("target", "SELECT count(*) FROM sqlite_schema")).toEqual([[0]]);
+  await node.order({ type: "create", name: "copy", from: "target" });
+  expect(await piece(7, 11, pageCount)).toBe("{}");
+  await node.order({ type: "drop", name: "copy" }, { type: "sweep" });
+  expect(await values("target", "SELECT count(*), (SELECT * FROM pragma_integrity_check) FROM t")).toEqual([
+    [100, "ok"],
+  ]);
+  const left =
+    "SELECT count(*), (SELECT count(*) FROM sqlite_databases), (SELECT count(*) FROM sqlite_sweeps) FROM sqlite_pages";
+  expect(await values(null, left)).toEqual([[pageCount, 1, 0]]);
+});
