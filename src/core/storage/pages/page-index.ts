@@ -184,15 +184,17 @@ export class PageIndex {
   plan(upTo: LogIndex): CheckpointPages {
     const { pageCount } = this.shape(upTo);
     const versions = this.#versions;
-    const rows: number[] = [];
+    const found = new Uint32Array(versions.length);
+    let count = 0;
     for (const pgno of this.#newestOf.keys()) {
       const location = pgno <= pageCount ? this.find(pgno, upTo) : -1;
-      if (location !== -1) rows.push(...this.chainOf(location));
+      if (location !== -1) for (const version of this.chainOf(location)) found[count++] = version;
     }
+    const rows = found.subarray(0, count);
     return {
-      pgnos: Uint32Array.from(rows, (row) => versions.pgno(row)),
-      segments: Uint32Array.from(rows, (row) => versions.segment(row)),
-      positions: Float64Array.from(rows, (row) => versions.position(row)),
+      pgnos: rows.map((row) => versions.pgno(row)),
+      segments: rows.map((row) => versions.segment(row)),
+      positions: new Float64Array(rows).map((row) => versions.position(row)),
     };
   }
 
