@@ -14,7 +14,7 @@ import { commandFor, ServerProcess } from "./server-process.ts";
 const root = join(import.meta.dirname, "..");
 const out = join(root, "dist/quolite-deno");
 const entry = "src/runtime/deno/main.ts";
-const worker = "src/runtime/deno/worker.ts";
+const workers = ["worker", "serving"].map((name) => `src/runtime/deno/${name}.ts`);
 const wasm = "node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm";
 const [deno = "deno"] = commandFor("deno", entry);
 /** Exactly the permissions that the server needs. */
@@ -64,12 +64,13 @@ async function tryOut(command: (folder: string) => readonly string[]): Promise<n
 
 await bundleConsole();
 console.log(`${entry}: ${checkGraph(entry)} modules, all there`);
-console.log(`${worker}: ${checkGraph(worker)} modules, all there`);
+for (const worker of workers) console.log(`${worker}: ${checkGraph(worker)} modules, all there`);
 const tookMs = await tryOut(() => [deno, "run", "--no-prompt", ...permissions, join(root, entry)]);
 console.log(`${permissions.join(" ")} suffice: served ${tookMs} ms after its start, stopped cleanly`);
 
 rmSync(out, { force: true });
-const compiled = runDeno(["compile", ...permissions, "--include", worker, "--include", wasm, "--output", out, entry]);
+const included = [...workers, wasm].flatMap((file) => ["--include", file]);
+const compiled = runDeno(["compile", ...permissions, ...included, "--output", out, entry]);
 if (compiled.ok) {
   const readyMs = await tryOut(() => [out]);
   console.log(`dist/quolite-deno: ${(statSync(out).size / 1e6).toFixed(1)} MB, ready ${readyMs} ms after its start`);

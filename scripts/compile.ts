@@ -93,7 +93,7 @@ try {
   await bundleConsole();
   const foreign =
     target === null ? [] : [`--target=bun-${values.target}`, `--compile-executable-path=${fetchBun(target, scratch)}`];
-  const entries = ["src/runtime/bun/main.ts", "src/runtime/bun/worker.ts"];
+  const entries = ["main", "worker", "serving"].map((name) => `src/runtime/bun/${name}.ts`);
   run(bun, ["build", "--compile", ...options, ...foreign, ...entries, "--outfile", out], root);
   if (process.platform === "darwin") {
     // macOS kills a program whose signature is wrong, and Bun leaves an old one in programs for Intel.

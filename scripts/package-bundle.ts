@@ -251,11 +251,11 @@ export async function bundlePackage(folder: string): Promise<readonly [programs:
   const bundled = await build({
     ...options,
     entryPoints: [
-      ...["main", "worker", "library"].map((name) => ({
+      ...["main", "worker", "serving", "library"].map((name) => ({
         in: `src/runtime/node/${name}.ts`,
         out: name,
       })),
-      ...["bun/worker", "bun/library", "deno/worker", "deno/library"].map((name) => ({
+      ...["bun/worker", "bun/serving", "bun/library", "deno/worker", "deno/serving", "deno/library"].map((name) => ({
         in: `src/runtime/${name}.ts`,
         out: name,
       })),

@@ -8,7 +8,7 @@ import { compiledProgram, compileIfOld } from "./process/compiled-program.ts";
 /** Bundles the program for Deno. Returns its path. */
 async function bundleForDeno(folder: string): Promise<string> {
   await build({
-    entryPoints: ["main", "worker"].map((name) => `src/runtime/deno/${name}.ts`),
+    entryPoints: ["main", "worker", "serving"].map((name) => `src/runtime/deno/${name}.ts`),
     outdir: join(folder, "deno"),
     bundle: true,
     splitting: true,

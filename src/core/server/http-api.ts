@@ -109,8 +109,11 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
       idleMsMax: config.httpIdleTimeoutMs,
       hasLittleMemory: config.processBytesMax < smallNodeBytes,
     };
-    const server =
-      (await serveInThreads(options, app, settings, https)) ?? (await serveOnMain(options, app, settings, https));
+    const threads = config.httpThreads === 0 ? null : await serveInThreads(options, app, settings, https);
+    // The main thread reports a port that is in use, and wrong certificates.
+    const server = threads?.ok === true ? threads.value : await serveOnMain(options, app, settings, https);
+    if (threads?.ok === false)
+      options.log.log("http", `-http-threads has no effect, and the main thread serves the clients: ${threads.error}`);
     secured?.certificates.watch((renewed) => server.renewTls(renewed));
     return done({ server, boundAddress: boundAddress(httpAddress, server.port) });
   } catch (error) {
@@ -136,20 +139,17 @@ function serveOnMain(
   return ports.serveHttp(served, { ...settings, https, webSockets: app.webSockets });
 }
 
-/** Returns null if the main thread has to serve the clients. It then reports a port that is in use, too. */
 async function serveInThreads(
   options: HttpApiOptions,
   app: App,
   settings: PortSettings,
   https: HttpsOptions | null,
-): Promise<HttpServer | null> {
+): Promise<Outcome<HttpServer>> {
   const { ports, config, monitoring } = options;
-  const log = (text: string): void => options.log.log("http", text);
   const { process: system } = ports;
-  if (config.httpThreads === 0) return null;
+  if (system.os !== "linux") return failed("only Linux lets threads share a port");
+  if (settings.hasLittleMemory) return failed("they need a node with 512 MiB of memory");
   try {
-    if (system.os !== "linux") throw new Error("only Linux lets threads share a port");
-    if (settings.hasLittleMemory) throw new Error("they need a node with 512 MiB of memory");
     const { ServingThreads } = await importServingThreads();
     const threads = await ServingThreads.start({
       ...options,
@@ -162,13 +162,12 @@ async function serveInThreads(
       wasm: await system.loadWasm(),
       listen: { ...settings, tls: https?.tls ?? null },
       refusedHandshake: (...refusal) => https?.refused(...refusal),
-      log,
+      log: (text) => options.log.log("http", text),
     });
     monitoring.collect = () => threads.measure();
-    return threads;
+    return done(threads);
   } catch (error) {
-    log(`-http-threads has no effect, and the main thread serves the clients: ${messageOf(error)}`);
-    return null;
+    return failed(messageOf(error));
   }
 }
 

@@ -30,5 +30,8 @@ export function threadsOf(program: URL): StartThread {
 export const threadsOfText = (program: string): StartThread =>
   threadsOf(new URL(URL.createObjectURL(new Blob([program], { type: "text/javascript" }))));
 
-/** The program is next to this file, in a checkout and in a compiled program. */
-export const workers = createWorkers(threadsOf(new URL(`./worker${extname(import.meta.url)}`, import.meta.url)));
+/** The programs are next to this file, in a checkout and in a compiled program. */
+export const workers = createWorkers(
+  threadsOf(new URL(`./worker${extname(import.meta.url)}`, import.meta.url)),
+  threadsOf(new URL(`./serving${extname(import.meta.url)}`, import.meta.url)),
+);

@@ -52,5 +52,8 @@ export function threadsOf(program: URL | string): StartThread {
   };
 }
 
-/** The program is next to this file, in a checkout and in a bundle. */
-export const workers = createWorkers(threadsOf(new URL(`./worker${extname(import.meta.url)}`, import.meta.url)));
+/** The programs are next to this file, in a checkout and in a bundle. */
+export const workers = createWorkers(
+  threadsOf(new URL(`./worker${extname(import.meta.url)}`, import.meta.url)),
+  threadsOf(new URL(`./serving${extname(import.meta.url)}`, import.meta.url)),
+);

@@ -30,8 +30,12 @@ export interface RuntimeWorkers extends Workers {
   prepare(): void;
 }
 
-/** The port `Workers` over a runtime's threads. */
-export function createWorkers(startThread: StartThread): RuntimeWorkers {
+const withoutProgram: StartThread = () => {
+  throw new Error("a program that is bundled into one file has no serving threads");
+};
+
+/** The port `Workers` over a runtime's threads. Serving threads have a program of their own. */
+export function createWorkers(startThread: StartThread, startServing = withoutProgram): RuntimeWorkers {
   let ahead: WorkerThread | null = null;
   return {
     prepare() {
@@ -39,8 +43,8 @@ export function createWorkers(startThread: StartThread): RuntimeWorkers {
       ahead.post(prepareMessage);
     },
     start(role, data, events) {
-      const thread = ahead ?? new WorkerThread(startThread);
-      ahead = null;
+      const thread = role === "serving" ? new WorkerThread(startServing) : (ahead ?? new WorkerThread(startThread));
+      if (thread === ahead) ahead = null;
       thread.begin(role, data, events);
       return thread;
     },

@@ -94,6 +94,11 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
     this.#methods = methods;
   }
 
+  /** Number of this side's calls that have not ended. */
+  get callsUnderWay(): number {
+    return this.#calls.size;
+  }
+
   /** Calls a method of the other side, which learns when `client` has left. Rejects if the method throws, or the link closes. */
   call<Name extends keyof Other & string>(
     method: Name,

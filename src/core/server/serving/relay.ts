@@ -1,5 +1,5 @@
 import { joinBytes } from "../../base/mod.ts";
-import { answerRequest, type HttpApp, type HttpRequest, type Timers } from "../../ports/mod.ts";
+import { answerRequest, type HttpAnswer, type HttpApp, type HttpRequest, type Timers } from "../../ports/mod.ts";
 import type { Body, Closing, Link } from "./link.ts";
 import type { MainSide } from "./messages.ts";
 
@@ -7,6 +7,14 @@ import type { MainSide } from "./messages.ts";
 const ownBodyBytesMax = 64 * 1024;
 /** Size up to which a response that is complete at once travels in one piece. */
 const wholeBytesMax = 1024 * 1024;
+
+/** Limit for requests that wait for the main thread. It refuses half as many itself, unless it stands still. */
+const callsMax = 32_768;
+const tooMany: HttpAnswer = {
+  status: 503,
+  headers: { "Content-Type": "text/plain; charset=utf-8", "Retry-After": "1" },
+  body: "too many requests under way\n",
+};
 
 /** Returns whether a request needs nothing that only the main thread has: logins, members' pages, memory for bodies. */
 function isForThread({ method, headers }: HttpRequest): boolean {
@@ -18,9 +26,12 @@ function isForThread({ method, headers }: HttpRequest): boolean {
 /** Returns the app of a serving thread. It has a shortcut of its own, and passes all other requests to the main thread. */
 export const relayingApp = (
   shortcut: HttpApp["shortcut"],
-  link: Pick<Link<object, Pick<MainSide, "relay">>, "call">,
+  link: Pick<Link<object, Pick<MainSide, "relay">>, "call" | "callsUnderWay">,
 ): HttpApp => ({
-  shortcut: (request, connection) => (isForThread(request) ? shortcut(request, connection) : null),
+  shortcut: (request, connection) => {
+    if (link.callsUnderWay >= callsMax) return tooMany;
+    return isForThread(request) ? shortcut(request, connection) : null;
+  },
   fetch: async (request, connection) => {
     const { method, url } = request;
     const { remoteAddress } = connection;

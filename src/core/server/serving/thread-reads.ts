@@ -11,6 +11,8 @@ import { type LinkToMain, type ReadingStart, type ReadView, readsCell, type Serv
 
 /** Longest use of a view. A main thread that stands still can't tell that its node leads no more. */
 const viewMsMax = 50;
+/** Number of reads that may wait for a view. Others go to the main thread. */
+const waitingMax = 1_024;
 /** Time for the reads of one turn. Only this thread's clients wait meanwhile. */
 const turnMs = 10;
 
@@ -105,7 +107,8 @@ export class ThreadReads {
       store.reads.add({ endpoint, format, body, options: terms.options }, (found) =>
         read.answered(found && reply(found)),
       );
-    } else {
+    } else if (this.#waiting.length === waitingMax) read.answered(null);
+    else {
       this.#waiting.push(read);
       this.#ask();
     }
