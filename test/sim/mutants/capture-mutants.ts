@@ -30,6 +30,15 @@ export const captureMutants: readonly Mutant[] = [
     seedsMax: 40,
   },
   {
+    name: "changes-name-no-database",
+    about: "the changes of named databases count as those of the first one",
+    file: "src/core/storage/files/pending-rows.ts",
+    from: "if (database !== this.#database) this.encoder.database(database);",
+    to: "",
+    where: alone,
+    seedsMax: 20,
+  },
+  {
     name: "inline-writer-captures-nothing",
     about: "only the engine thread records row changes",
     file: "src/core/storage/writer/inline-writer.ts",

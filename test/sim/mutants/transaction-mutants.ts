@@ -12,6 +12,15 @@ export const transactionMutants: readonly Mutant[] = [
     seedsMax: 10,
   },
   {
+    name: "named-commit-ignores-pages-read",
+    about: "a transaction in a named database commits although others have changed what it has read",
+    file: "src/core/storage/writer/named-commits.ts",
+    from: "return pageHash(hasher, pgno, page) === hashes[place];",
+    to: "return true;",
+    where: { ...alone, opensOften: true },
+    seedsMax: 20,
+  },
+  {
     name: "stamps-in-steps-of-one",
     about: "SQLite keeps the changes of a COMMIT that was refused",
     file: "src/core/storage/files/transaction-pages.ts",
