@@ -32,7 +32,9 @@ function heedReader(incoming: http.IncomingMessage): void {
   const read = incoming._read.bind(incoming);
   incoming.push = (chunk, encoding) => {
     const hasRoom = push(chunk, encoding);
-    if (!hasRoom && chunk !== null) socket.pause();
+    // Nothing reads a body after its end, and the connection has to receive the next request.
+    if (chunk === null) socket.resume();
+    else if (!hasRoom) socket.pause();
     return hasRoom;
   };
   incoming._read = (size) => {

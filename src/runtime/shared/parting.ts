@@ -96,10 +96,13 @@ export async function untilParted(
     isLate = true;
   });
   let silentMs = 0;
+  let isNoticing = true;
   const watch = async (): Promise<void> => {
     const seen = app.lastRequests;
     await delay(timers, lookMs);
-    silentMs = app.lastRequests === seen ? silentMs + lookMs : 0;
+    // Clients of a serving thread may be silent because the main thread is late.
+    const isWaiting = isNoticing && sharing !== undefined && underWay() > 0;
+    silentMs = app.lastRequests === seen && !isWaiting ? silentMs + lookMs : 0;
   };
   app.part();
   const watchUntilSilent = async (limitMs: number): Promise<void> => {
@@ -113,6 +116,7 @@ export async function untilParted(
   };
   await watchUntilSilent(noticeMs);
   await awaitOthers(1);
+  isNoticing = false;
   await app.hold(async () => {
     await watchUntilSilent(heldMsMax);
     await awaitOthers(2);
