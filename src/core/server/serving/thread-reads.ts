@@ -16,6 +16,7 @@ const waitingMax = 1_024;
 /** Time for the reads of one turn. Only this thread's clients wait meanwhile. */
 const turnMs = 10;
 
+type ReadData = Pick<ServingData, "versions" | "wasm">;
 type ReadPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files">;
 
 /** A read, and the value of `readsCell` and the time at which it came. */
@@ -59,8 +60,8 @@ class History {
  */
 export class ThreadReads {
   readonly #ports: ReadPorts;
-  readonly #data: ServingData;
-  readonly #link: LinkToMain;
+  readonly #data: ReadData;
+  readonly #link: Pick<LinkToMain, "notify">;
   readonly #counts: MutableCounts;
   /** Null until the store is open. */
   #store: { readonly history: History; readonly reads: ShortReads; readonly servedBy: string } | null = null;
@@ -70,7 +71,7 @@ export class ThreadReads {
   #askedMs: number | null = null;
   #waiting: ArrivedRead[] = [];
 
-  constructor(ports: ReadPorts, data: ServingData, link: LinkToMain, counts: MutableCounts) {
+  constructor(ports: ReadPorts, data: ReadData, link: Pick<LinkToMain, "notify">, counts: MutableCounts) {
     this.#ports = ports;
     this.#data = data;
     this.#link = link;

@@ -1,0 +1,120 @@
+import { beforeAll, expect, test } from "vitest";
+import { readsCell } from "../../../../src/core/server/serving/messages.ts";
+import { ThreadReads } from "../../../../src/core/server/serving/thread-reads.ts";
+import type { ReadLevel } from "../../../../src/core/service/mod.ts";
+import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { createCells, noResults, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
+import { SmallNode } from "../../storage/programs/small-node.ts";
+import { entropy, wasm } from "../../storage/programs/worker-double.ts";
+import { WatchedClock } from "../../storage/work/watched-clock.ts";
+
+const clock = new WatchedClock();
+const versions = createCells(2);
+const soon: (() => void)[] = [];
+let node: SmallNode;
+let reads: ThreadReads;
+/** The main thread's side: whether a view was asked for, the levels that it allows, and the last frames that it has sent. */
+const main = { isAsked: false, levels: ["none", "weak"] as ReadLevel[], through: -1 };
+
+function sendView(): void {
+  const { folder, base, committed: newest } = node;
+  const bounds = { sqlBytesMax: 1e6, resultBytesMax: 1e6 };
+  const memory = new SqlMemory(1 << 29).share();
+  const data = { folder, extensions: { packs: [], files: [] }, memory, foreignKeys: false, bounds, slowMs: 1e9 };
+  const start = main.through < 0 ? { data, base, servedBy: "here" } : null;
+  const frames = node.frames.filter(({ index }) => index > main.through);
+  expect(main.isAsked).toBe(true);
+  Object.assign(main, { isAsked: false, through: newest });
+  reads.view({ version: versions[readsCell] ?? 0, levels: main.levels, start, frames, newest });
+}
+
+/** Begins a read. `value` is "waits", then the value in the table, or "to main". */
+function begin(level: ReadLevel = "weak", freshnessMs = 0): { value: unknown } {
+  const read: { value: unknown } = { value: "waits" };
+  const limits = { timeoutMs: 1_000, linearizableTimeoutMs: 1_000, redirect: false };
+  const terms = { options: plainOptions, level, freshnessMs, freshnessStrict: false, ...limits };
+  reads.add(
+    { endpoint: "query", format: "text", body: new TextEncoder().encode("SELECT x FROM t"), terms },
+    (reply) => {
+      read.value =
+        reply?.type === "json" ? JSON.parse(new TextDecoder().decode(reply.body)).results[0].values[0][0] : "to main";
+    },
+  );
+  return read;
+}
+
+function endTurn(): void {
+  for (const run of soon.splice(0)) run();
+}
+
+/** Returns the end of a read, and whether it has asked for a view. */
+function read(level?: ReadLevel, freshnessMs?: number): unknown[] {
+  const begun = begin(level, freshnessMs);
+  const { isAsked } = main;
+  if (isAsked) sendView();
+  endTurn();
+  return [begun.value, isAsked];
+}
+
+async function write(value: number): Promise<void> {
+  await node.execute({ sql: [`UPDATE t SET x = ${value}`] });
+  Atomics.add(versions, readsCell, 1);
+}
+
+beforeAll(async () => {
+  node = await SmallNode.startInMemory();
+  await node.execute({ sql: ["CREATE TABLE t(x)", "INSERT INTO t VALUES(0)"] });
+  const timers = { after: () => () => undefined, soon: (run: () => void) => void soon.push(run) };
+  const link = { notify: () => void Object.assign(main, { isAsked: true }) };
+  reads = new ThreadReads({ clock, timers, entropy, files: node.files }, { versions, wasm }, link, {
+    ...noResults.counts,
+  });
+  // The reader loads after some reads.
+  while (read()[0] !== 0) await new Promise((resolve) => setTimeout(resolve, 10));
+}, 60_000);
+
+test("a read sees every write before it, and needs the main thread only after one", async () => {
+  await write(1);
+  expect([read(), read()]).toEqual([
+    [1, true],
+    [1, false],
+  ]);
+  expect([read("strong"), read("none", 1_000)]).toEqual([
+    ["to main", false],
+    ["to main", false],
+  ]);
+});
+
+test("no read is answered while the main thread stands still", () => {
+  clock.passedMs += 50;
+  const waiting = begin();
+  endTurn();
+  expect(waiting.value).toBe("waits");
+  sendView();
+  endTurn();
+  expect(waiting.value).toBe(1);
+});
+
+test("weak reads go to the main thread as soon as the node leads no more", () => {
+  main.levels = ["none"];
+  Atomics.add(versions, readsCell, 1);
+  expect([read("weak"), read("none")]).toEqual([
+    ["to main", true],
+    [1, false],
+  ]);
+  main.levels = ["none", "weak"];
+  clock.passedMs += 50;
+  expect([read()[0], read()[0]]).toEqual(["to main", 1]);
+});
+
+test("reads of an old snapshot end before a checkpoint, whose commits the thread never needs", async () => {
+  const early = [begin(), begin()];
+  await write(2);
+  expect(early[1]?.value).toBe("waits");
+  reads.leaveBefore(node.committed);
+  expect(early.map(({ value }) => value)).toEqual([1, 1]);
+  await node.checkpoint([]);
+  reads.dropVersions(node.base);
+  endTurn();
+  expect(read()).toEqual([2, true]);
+});
