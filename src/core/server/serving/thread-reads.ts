@@ -14,7 +14,7 @@ const viewMsMax = 50;
 /** Number of reads that may wait for a view. Others go to the main thread. */
 const waitingMax = 1_024;
 /** Time for the reads of one turn. Only this thread's clients wait meanwhile. */
-const turnMs = 10;
+const turnMs = 100;
 
 type ReadData = Pick<ServingData, "versions" | "wasm">;
 type ReadPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files">;
@@ -152,7 +152,8 @@ export class ThreadReads {
     const reads = new ShortReads(this.#ports, {
       history,
       turnMs,
-      load: () => loadInlineReader({ ...data, wasm: this.#data.wasm, counts: this.#counts }, this.#ports),
+      load: () =>
+        loadInlineReader({ ...data, wasm: this.#data.wasm, counts: this.#counts, isPatient: true }, this.#ports),
       joined: unreported,
       left: unreported,
       released: unreported,

@@ -29,6 +29,8 @@ const directQuestionsMin = 200;
 export interface InlineReaderOptions extends StatementSettings {
   /** Counters for the requests that it answers. */
   readonly counts: MutableCounts;
+  /** Lets a read that does little work finish, even if the disk or other processes have taken its time. */
+  readonly isPatient?: boolean;
 }
 
 /** The parts of a request that affect its result. */
@@ -107,14 +109,15 @@ export class InlineReader {
     const { statements } = parsed.value;
     const beganMs = this.#clock.monotonicMs();
     if (this.#refused.has(parsed.value, beganMs)) return move("thread");
-    this.#limit.begin(beganMs + openingMs);
+    const unstopped = this.#options.isPatient === true ? questionsMin : 0;
+    this.#limit.begin(beganMs + openingMs, unstopped);
     let snapshot: SnapshotConnection | null = null;
     try {
       snapshot = this.#connections.take(at);
       const shown = snapshot && showDatabase(snapshot, options);
       if (shown === null) return move("thread");
       // Opening the connection has taken time of its own.
-      this.#limit.begin(this.#clock.monotonicMs() - beganMs + dueMs);
+      this.#limit.begin(this.#clock.monotonicMs() - beganMs + dueMs, unstopped);
       const run = shown.runner.startRead(endpoint, parsed.value, options, this.#limit);
       if (!("to" in run)) {
         const first = run.next(resultBytesMax);

@@ -85,6 +85,12 @@ test("a read sees every write before it, and needs the main thread only after on
   ]);
 });
 
+test("a small read is answered although other processes take the thread's time", () => {
+  clock.lookMs = 2;
+  expect(read()[0]).toBe(1);
+  clock.lookMs = 0;
+});
+
 test("no read is answered while the main thread stands still", () => {
   clock.passedMs += 50;
   const waiting = begin();
