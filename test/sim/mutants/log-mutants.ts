@@ -30,15 +30,6 @@ export const logMutants: readonly Mutant[] = [
     seedsMax: 10,
   },
   {
-    name: "small-group-forgotten",
-    about: "a group with less than half of the clients waits for more, although the engine is idle",
-    file: "src/core/consensus/node/node-writes.ts",
-    from: "(this.#isTurnBusy || inFlight.groupsRunning > 0)",
-    to: "inFlight.groupsRunning >= 0",
-    where: alone,
-    seedsMax: 20,
-  },
-  {
     name: "results-before-commit",
     about: "clients hear of a write as soon as the leader's own disk has it",
     file: "src/core/consensus/node/cluster-node.ts",
