@@ -40,6 +40,8 @@ export class RowsReader {
   /** Null: row changes were not recorded the last time. */
   #place: RowPosition | null = null;
   #node: RowsNode | null = null;
+  /** True once the run waits for this reader. With long pauses it could miss its time on a sound cluster. */
+  #isAwaited = false;
 
   constructor(world: World, safety: RaftSafety, nodes: ReadonlyMap<string, RowsNode>) {
     this.#world = world;
@@ -52,12 +54,13 @@ export class RowsReader {
 
   /** Returns whether all changes up to this entry were read, as far as they were recorded. */
   hasRead(index: number): boolean {
+    this.#isAwaited = true;
     return this.#place === null || this.#place.index >= index;
   }
 
   #goOn(): void {
     this.#node = null;
-    const meanMs = this.#dice.chance(longChance) ? longMs : pauseMs;
+    const meanMs = this.#dice.chance(longChance) && !this.#isAwaited ? longMs : pauseMs;
     this.#world.at(this.#world.nowMs + this.#dice.wait(meanMs), () => this.#ask());
   }
 
