@@ -74,15 +74,20 @@ export class DatabaseRows {
 
   /** Returns a copy of page 1. Its length is the database's page size. */
   firstPage({ id }: Pick<StoredDatabase, "id">, buffer?: Uint8Array): Uint8Array {
-    const page = this.first(readSql, [id, 1], (row) => {
+    const page = this.soundFirstPage(id, buffer);
+    if (page === null) throw unusable("page 1 is damaged");
+    return page;
+  }
+
+  /** Does the same, but returns null for a damaged page. */
+  soundFirstPage(id: number, buffer?: Uint8Array): Uint8Array | null {
+    return this.first(readSql, [id, 1], (row) => {
       const packed = row.columnBytes(0);
       const size = pageSizeIn(packed);
       if (size === null) return null;
       const into = buffer?.length === size ? buffer : new Uint8Array(size);
       return unpackPage(packed, into) ? into : null;
     });
-    if (page === null) throw unusable("page 1 is damaged");
-    return page;
   }
 
   /** Copies a page to memory that is not SQLite's. A page that was never written is blank. */

@@ -100,7 +100,7 @@ export class NamedConnection {
     const isOther = name !== opened.name || database.id !== opened.id;
     const isSame = schema.isIn(pages);
     if (!isSame) opened.schema = new StoredSchema(pages);
-    if (!isSame || (isOther && schema.hasVirtualTables)) connection.forgetSchema();
+    if (!isSame || (isOther && schema.hasOwnState)) connection.forgetSchema();
     opened.name = name;
     opened.id = database.id;
   }

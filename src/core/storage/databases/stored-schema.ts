@@ -8,7 +8,7 @@ const schemaBytesMax = 4 * 1024 * 1024;
 const interiorPage = 0x05;
 /** Parts of the header that SQLite keeps in an open connection: page size, reserved bytes, and automatic vacuum. */
 const layoutBytes = [16, 17, 20, 52, 53, 54, 55, 67];
-const virtualTable = new TextEncoder().encode("CREATE VIRTUAL TABLE");
+const ownStateTexts = ["CREATE VIRTUAL TABLE", "sqlite_stat1"].map((text) => new TextEncoder().encode(text));
 
 /**
  * The bytes of a database's schema: page 1 and all other pages of `sqlite_schema`. SQLite itself compares only the schema's version,
@@ -20,14 +20,15 @@ export class StoredSchema {
   readonly #firstPage: Uint8Array;
   readonly #pgnos: number[] = [];
   readonly #page: Uint8Array;
-  /** Whether it may have virtual tables. Those keep parts of their content in memory. */
-  readonly hasVirtualTables: boolean;
+  /** Whether it may have virtual tables or statistics. SQLite keeps parts of their content with the parsed schema. */
+  readonly hasOwnState: boolean;
 
   constructor(store: DatabasePages) {
     this.#firstPage = store.firstPage.slice();
     this.#page = new Uint8Array(store.pageSize);
     this.#isWhole = this.#walk(store);
-    this.hasVirtualTables = [this.#firstPage, ...this.#pages].some((page) => contains(page, virtualTable));
+    const pages = [this.#firstPage, ...this.#pages];
+    this.hasOwnState = ownStateTexts.some((text) => pages.some((page) => contains(page, text)));
   }
 
   /** Returns whether the store has the same schema. */

@@ -110,7 +110,7 @@ function join(rows: DatabaseRows, base: number, child: number, limit: number): n
   let count = 0;
   if (hasPages) {
     count = move(2, limit);
-    if (count < limit) count += remove(rows, base, pageCountOf(rows, child) + 1, limit - count);
+    if (count < limit) count += remove(rows, base, (pageCountOf(rows, child) ?? pgnoMax) + 1, limit - count);
     if (count === limit) return count;
     move(1, 1);
   }
@@ -132,6 +132,10 @@ function join(rows: DatabaseRows, base: number, child: number, limit: number): n
 /** Gives a database its own copy of all pages, and then takes its base away. */
 function separate(rows: DatabaseRows, { id, pgno, base }: Marked, limit: number): number {
   const pageCount = pageCountOf(rows, id);
+  if (pageCount === null) {
+    unmark(rows, id);
+    return 0;
+  }
   const last = Math.min(pageCount, pgno + limit);
   const some = `SELECT ${rowOf("?1", `(id & ${pgnoMax})`)}, data FROM sqlite_pages
     WHERE id > ${rowOf("?2", "?3")} AND id <= ${rowOf("?2", "?4")}`;
@@ -146,4 +150,8 @@ function separate(rows: DatabaseRows, { id, pgno, base }: Marked, limit: number)
   return Math.max(0, last - pgno);
 }
 
-const pageCountOf = (rows: DatabaseRows, id: number): number => pageCountIn(rows.firstPage({ id }));
+/** Returns null if page 1 is damaged. The sweeps of all other databases must go on then. */
+function pageCountOf(rows: DatabaseRows, id: number): number | null {
+  const page = rows.soundFirstPage(id);
+  return page === null || pageCountIn(page) > pgnoMax ? null : pageCountIn(page);
+}

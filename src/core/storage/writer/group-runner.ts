@@ -1,6 +1,13 @@
 import { assert, done, present, type Term } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
-import { foreignKeysOf, type ParsedBody, type ParseMemory, parseBody, refusedBody } from "../../sql/request/mod.ts";
+import {
+  encodeFaults,
+  foreignKeysOf,
+  type ParsedBody,
+  type ParseMemory,
+  parseBody,
+  refusedBody,
+} from "../../sql/request/mod.ts";
 import type { TransactionScope } from "../../sql/results/mod.ts";
 import { changedError, type GroupRunResult, type RunResult } from "../../sql/results/mod.ts";
 import { type ChangeCounters, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
@@ -53,6 +60,10 @@ const noCounters: ChangeCounters = { lastInsertRowid: 0n, changes: 0 };
 /** Returns whether a request has the pages of an open transaction in the first database. */
 const isFirstCommit = ({ request }: Job): boolean =>
   request.format === "commit" && request.options.database === undefined;
+
+/** Returns whether the first database enforces foreign keys for a request. Users' keys must not act on the list of databases. */
+const foreignKeysFor = ({ request, body }: Job): boolean | null =>
+  request.format === "databases" || request.format === "commit" ? false : foreignKeysOf(body);
 
 /**
  * Runs groups of requests on the writer. Each gets the same result as if it ran alone, one after the other. A group is
@@ -130,12 +141,14 @@ export class GroupRunner {
     if (running !== null) {
       const message = `${crash.message}; nothing of this request was written`;
       const { parts } = running.body;
+      const { batchPlace: place } = this.#writer.named.runner ?? this.#writer.runner;
       if (parts === undefined) fail(running, "SQLITE_ERROR", message);
       // Queued writes of many clients. The others run again.
-      else {
-        const { batchPlace: place } = this.#writer.named.runner ?? this.#writer.runner;
+      else if ((parts[place]?.statements.length ?? 0) > 0)
         running.body = { ...running.body, parts: parts.with(place, { statements: [], fault: message }) };
-      }
+      // No statement is the cause, but their named database. The queue would repeat a batch that fails as a whole.
+      else
+        settle(running, { type: "json", body: encodeFaults(new Map([[message, [...parts.keys()]]])), failed: false });
       group.running = null;
       return;
     }
@@ -193,11 +206,11 @@ export class GroupRunner {
     for (; next < jobs.length; next++) {
       const job = jobs[next];
       if (job === undefined || job.final) continue;
-      if (job.alone || (isOpen && foreignKeysOf(job.body) !== foreignKeys)) break;
+      if (job.alone || (isOpen && foreignKeysFor(job) !== foreignKeys)) break;
       const limit = this.#begin(job);
       if (limit === null) continue;
       if (!isOpen) {
-        foreignKeys = foreignKeysOf(job.body);
+        foreignKeys = foreignKeysFor(job);
         connection.setForeignKeys(foreignKeys);
         this.#beginTransaction();
         isOpen = true;
@@ -223,7 +236,7 @@ export class GroupRunner {
   #runAlone(job: Job, group: Group): void {
     const limit = this.#begin(job);
     if (limit === null) return;
-    this.#writer.connection.setForeignKeys(foreignKeysOf(job.body));
+    this.#writer.connection.setForeignKeys(foreignKeysFor(job));
     // Rows of pages are written only within a transaction of the first database.
     const isNested = job.request.options.database !== undefined || job.request.format === "databases";
     if (isNested) this.#beginTransaction();

@@ -1,4 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
+import { decodeFaults, joinBatch } from "../../../../src/core/sql/request/mod.ts";
 import { loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { vacuumRefusal } from "../../../../src/core/storage/databases/mod.ts";
 import { entropy, wasm } from "../programs/worker-double.ts";
@@ -148,6 +149,29 @@ test("a virtual table does not keep the settings of its neighbour", () => {
   expect(ranks).toEqual([[[1]], [[0]]]);
 });
 
+test("a query is planned with the statistics of its own database", () => {
+  engine.create("a", "b");
+  for (const [name, values] of [
+    ["a", "rowid, 0"],
+    ["b", "0, rowid"],
+  ] as const) {
+    engine.in(name, "CREATE TABLE t(v, x, y)", "CREATE INDEX x ON t(x)", "CREATE INDEX y ON t(y)", fill(50));
+    engine.in(name, `UPDATE t SET (x, y) = (${values})`, "ANALYZE");
+  }
+  const plans = ["a", "b"].map((name) => engine.in(name, "EXPLAIN QUERY PLAN SELECT v FROM t WHERE x = 1 AND y = 1"));
+  expect(plans).toEqual([expect.stringContaining("INDEX x"), expect.stringContaining("INDEX y")]);
+});
+
+test("a foreign key to the list of databases does not disturb copies and drops", () => {
+  engine.close();
+  engine = new DatabasesEngine(instance, true);
+  filled("a", 2);
+  const table = "CREATE TABLE customers(db REFERENCES sqlite_databases(name) ON UPDATE CASCADE)";
+  engine.run({ sql: [table, "INSERT INTO customers VALUES('a')"] });
+  copy("a", "b");
+  expect(engine.values(undefined, "SELECT db FROM customers")).toEqual([["a"]]);
+});
+
 test("no database sees the counters of another", () => {
   filled("a", 5);
   engine.create("b");
@@ -171,9 +195,7 @@ test.for([
   "UPDATE sqlite_pages SET data = zeroblob(9000) WHERE id = (1 << 28) + 1",
   "DELETE FROM sqlite_pages WHERE id = (1 << 28) + 1",
 ])("a damaged database fails its own requests, and can be dropped: %s", async (damage) => {
-  engine.close();
-  engine = new DatabasesEngine(await loadSqlite(wasm, { clock, entropy }));
-  engine.spares.push(await loadSqlite(wasm, { clock, entropy }));
+  await mayCrash(1);
   filled("a", 2);
   filled("b", 2);
   engine.connection.run(damage);
@@ -183,6 +205,45 @@ test.for([
   expect(`${before}${after}`).not.toContain("error");
   expect(letters("b")).toEqual([["x", 4]]);
   expect(drop("a")).toBe(`{"needsSweep":false}`);
+});
+
+/** Makes an engine whose SQLite may crash so often. */
+async function mayCrash(times: number): Promise<void> {
+  engine.close();
+  engine = new DatabasesEngine(await loadSqlite(wasm, { clock, entropy }));
+  while (engine.spares.length < times) engine.spares.push(await loadSqlite(wasm, { clock, entropy }));
+}
+
+const damageFirstPage = (name: string): void => {
+  const id = `(SELECT id << 28 FROM sqlite_databases WHERE name = '${name}') + 1`;
+  engine.connection.run(`UPDATE sqlite_pages SET data = x'00' WHERE id = ${id}`);
+  // An order makes an entry of that change.
+  engine.order({ type: "change", name });
+};
+
+test("a damaged page 1 does not stop the sweeps", async () => {
+  await mayCrash(0);
+  filled("a", 2);
+  copy("a", "b");
+  for (let day = 0; day < 32; day++) {
+    engine.in("a", fill(1));
+    copy("a", `day${day}`);
+  }
+  for (const name of ["a", "day0"]) damageFirstPage(name);
+  engine.sweepAll();
+  for (const name of [...Array.from({ length: 31 }, (_, day) => `day${day + 1}`), "a", "b", "day0"]) drop(name);
+  engine.sweepAll();
+  expect(engine.count("sqlite_pages")).toBe(0);
+});
+
+test("queued writes to a damaged database fail, and are not repeated", async () => {
+  await mayCrash(2);
+  filled("a", 2);
+  damageFirstPage("a");
+  const body = joinBatch([1, 2].map((rows) => new TextEncoder().encode(JSON.stringify([fill(rows)]))));
+  const [result] = engine.runRequests([{ ...engine.request(ask("a")), endpoint: "execute", format: "batch", body }]);
+  const faults = result?.type === "json" && !result.failed ? decodeFaults(result.body) : null;
+  expect([...(faults ?? [])]).toEqual([[expect.stringContaining("page 1 is damaged"), [0, 1]]]);
 });
 
 test("a database with a damaged entry can be used and dropped", () => {
