@@ -1,4 +1,4 @@
-import { databaseNameFault } from "../base/mod.ts";
+import { databaseNameFault, isJsonObject } from "../base/mod.ts";
 import {
   type ClientOrder,
   isListMissing,
@@ -31,8 +31,11 @@ export class DatabaseList implements Databases {
     this.#send = send;
   }
 
-  async create(name: string, { from, limits }: Parameters<Databases["create"]>[1] = {}): Promise<Database> {
-    await this.#order(this.create, { type: "create", name, from, limits });
+  async create(name: string, options: Parameters<Databases["create"]>[1] = {}): Promise<Database> {
+    // A misplaced option would give an empty database, or one without limits.
+    if (!isJsonObject(options) || Object.keys(options).some((key) => key !== "from" && key !== "limits"))
+      throw failure("ARGS_INVALID", "the options must be an object with nothing but from and limits");
+    await this.#order(this.create, { type: "create", name, ...options });
     return this.#first.database(name);
   }
 

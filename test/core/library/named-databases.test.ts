@@ -83,6 +83,17 @@ test.each(["here", "over HTTP"] as const)("every call of a named database runs i
   expect(await codeOf(texts(last))).toBe("CLOSED");
 });
 
+test.each([
+  ["template", "the options must be an object with nothing but from and limits"],
+  [{ form: "template" }, "nothing but from and limits"],
+  [{ bytesMax: 1e6 }, "nothing but from and limits"],
+  [{ limits: { bytes_max: 1e6 } }, "no limit bytes_max, only bytesMax, timeoutMs, writerShare"],
+])("create refuses the options %j", async (options, text) => {
+  const { db } = await opened("here");
+  await expect(db.databases.create("acme", options as never)).rejects.toThrow(text);
+  expect(await db.databases.get("acme")).toBeNull();
+});
+
 test("a transaction in one database does not wait for those in another", async () => {
   const { db } = await opened("here");
   const [acme, zeta] = [await db.databases.create("acme"), await db.databases.create("zeta")];

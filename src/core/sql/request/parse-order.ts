@@ -65,7 +65,7 @@ function limitsFault(limits: unknown): string | null {
   const rules = new Map(Object.entries(limitRules));
   for (const [name, value] of Object.entries(limits)) {
     const rule = rules.get(name);
-    if (rule === undefined) return `there is no limit ${name}`;
+    if (rule === undefined) return `there is no limit ${name}, only ${[...rules.keys()].join(", ")}`;
     if (value !== null && !(typeof value === "number" && rule.fits(value)))
       return `${rule.name} must be ${rule.range}, or null`;
   }
