@@ -354,7 +354,7 @@ export async function runLine(session: Session, line: string): Promise<void> {
   try {
     if (name === "open" && !session.manner.isRqlite)
       throw new CommandError(
-        "this shell talks to a node, and opens no file. .restore FILE replaces the node's database",
+        "this shell talks to a node, and opens no file. .restore FILE replaces the node's database, and .use NAME goes to a named one",
       );
     if (command === undefined && name !== "") {
       const similar = nearest(name.toLowerCase(), Object.keys(commands));

@@ -106,7 +106,8 @@ export class Script {
       this.#settings = new Map([...this.#settings, [name, text]]);
       this.#session.printResult({});
     } else if (ownTable.test(code)) await this.#runText([text], "load");
-    else await this.#run([text]);
+    else if ((await this.#run([text])) && /^attach\b/i.test(code))
+      this.#session.note("The node has detached it again. Write ATTACH and its statements between BEGIN and COMMIT.");
   }
 
   async #addWrite(sql: string): Promise<void> {

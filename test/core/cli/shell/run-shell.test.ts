@@ -194,3 +194,14 @@ test("a typed DELETE without WHERE waits for its semicolon, as in sqlite3", asyn
   await run([], { size, input: ["DELETE FROM typed", "", "WHERE a = 1", "UPDATE typed SET a = -a", "", ";"] });
   expect(await printed("SELECT a FROM typed", "DROP TABLE typed")).toBe("-2\n-3\n");
 });
+
+test("an ATTACH holds within a transaction, and the shell says so after one outside", async () => {
+  await db.databases.create("acme");
+  await (await db.databases.create("zeta")).exec("CREATE TABLE notes AS SELECT 'of zeta'");
+  const attach = "ATTACH 'zeta' AS zeta";
+  const within = await run([".use acme;", `BEGIN; ${attach}; SELECT * FROM zeta.notes; COMMIT`]);
+  expect([within.out, within.error.includes("BEGIN")]).toEqual(["of zeta\n", false]);
+  expect((await run(["-d", "acme", attach])).error).toContain("between BEGIN and COMMIT");
+  expect((await run([attach])).error).toMatch(/^Error: ATTACH is not supported in the first database.*\n$/);
+  expect((await run([".open acme"])).error).toContain(".use NAME");
+});
