@@ -117,7 +117,7 @@ test("a transaction holds up only its own database, and outlives copies and the 
   expect([await first.run(fill(9), "ROLLBACK TO early", fill(50)), await first.commit()]).toEqual([[], []]);
   for (const other of ["db=bob&", ""]) {
     const misled = await ask(node, `/db/execute?${other}tx=${ada.tx}&seq=2`, postOf(["DELETE FROM t"]));
-    expect(valuesOf(misled)).toBe("401 this transaction belongs to another database");
+    expect(valuesOf(misled)).toMatch(/^401 this transaction belongs to another database/);
   }
   expect([await ada.commit(), await waiting]).toEqual([[], []]);
   const state = "SELECT (SELECT v FROM t WHERE id = 1), count(*), (SELECT * FROM pragma_integrity_check) FROM t";

@@ -50,7 +50,8 @@ export const boundText = ({ database }: Binding): string =>
 
 /** Messages for tokens that don't count. */
 export const tokenFaults: Readonly<Record<TokenFault, string>> = {
-  invalid: "unauthorized: the token is damaged, or not signed with the key of -auth-jwt-key",
+  invalid:
+    "unauthorized: the token is damaged, or not signed with the key of -auth-jwt-key, or its claim db, sub, a, exp or nbf has an impossible value",
   expired: "unauthorized: the token has expired",
   immature: "unauthorized: the token is not valid yet",
 };

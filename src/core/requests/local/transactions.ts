@@ -29,7 +29,10 @@ const leaderChanged = failure(lostStream("1."), "SQLITE_BUSY");
 const objectsLost = failure(lostStream("2."), "SQLITE_BUSY");
 const partlyLost = failure("the request was carried out, at least in part, but its answer is lost", "ANSWER_LOST");
 const notYours = failure("another user has begun this transaction", "SQLITE_AUTH");
-const elsewhere = failure("this transaction belongs to another database", "SQLITE_AUTH");
+const elsewhere = failure(
+  "this transaction belongs to another database: name the same one in each of its requests",
+  "SQLITE_AUTH",
+);
 const unknownOutcome = failure("nobody knows whether this transaction was committed", "OUTCOME_UNKNOWN");
 
 /** Returns the key that the log keeps with the transaction's entry. A request may have several, one after the other. */
