@@ -1,7 +1,7 @@
 import type { Metrics } from "../../metrics/mod.ts";
 import type { Logger } from "../../ports/mod.ts";
 import type { StatementCall, StatementReply } from "../../service/mod.ts";
-import { type BatchFaults, decodeFaults } from "../../sql/request/mod.ts";
+import { type BatchFaults, decodeFaults, joinBatch, notBegun, splitBatch } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
 import type { LeaderOutcome, LeaderWatch, StatementForwarder } from "../forwarding/mod.ts";
 import { ownTerms } from "../local/mod.ts";
@@ -29,6 +29,8 @@ export type BatchEnd =
 const pauseMsMin = 50;
 const pauseMsMax = 1_000;
 const attemptsMsMax = 30_000;
+/** Most turns of a batch whose database has a time limit. The queue's writes to all other databases wait meanwhile. */
+const turnsMax = 8;
 const faultsLost = "what failed in its batch is not remembered";
 
 /** Writes batches through the leader. Repeats each until it is written, and writes it once even if the leader changes. */
@@ -51,6 +53,24 @@ export class BatchWriter {
   }
 
   async write(batch: Batch, signal: AbortSignal): Promise<BatchEnd> {
+    let end = await this.#writeTurn(batch, signal);
+    for (let turn = 1; turn < turnsMax && end.type === "written"; turn++) {
+      const left = end.faults.get(notBegun);
+      if (left === undefined) break;
+      // Empty bodies keep the positions.
+      const bodies = splitBatch(batch.body)?.map((body, place) => (left.includes(place) ? body : new Uint8Array(0)));
+      const next = await this.#writeTurn({ ...batch, body: joinBatch(bodies ?? []) }, signal);
+      if (next.type === "lost") return next;
+      const faults: Map<string, readonly number[]> = new Map(end.faults);
+      faults.delete(notBegun);
+      for (const [message, places] of next.type === "written" ? next.faults : new Map([[next.reason, left]]))
+        faults.set(message, [...(faults.get(message) ?? []), ...places]);
+      end = { type: "written", faults };
+    }
+    return end;
+  }
+
+  async #writeTurn(batch: Batch, signal: AbortSignal): Promise<BatchEnd> {
     const call = callOf(batch);
     let write = this.#forwarder.newWrite();
     let loggedReason = "";

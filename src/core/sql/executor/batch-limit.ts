@@ -13,21 +13,29 @@ const requestMsMin = 1_000;
 export class BatchLimit implements RunLimit {
   readonly #batch: RunLimit;
   readonly #clock: Clock;
+  readonly #partMsMax: number;
+  /** Time from which no further request begins. Null before the first one. */
+  #endMs: number | null = null;
   #requestMs: number;
   #dueMs = 0;
   #isOver = false;
 
-  constructor(batch: RunLimit, clock: Clock, scope: TransactionScope) {
+  /** `partMsMax`: see `ParsedBody`. */
+  constructor(batch: RunLimit, clock: Clock, scope: TransactionScope, partMsMax = Number.POSITIVE_INFINITY) {
     this.#batch = batch;
     this.#clock = clock;
+    this.#partMsMax = partMsMax;
     this.#requestMs = requestMsMax[scope];
   }
 
-  /** Restarts the time for the next request. */
-  startRequest(): void {
+  /** Restarts the time for the next request. Returns false if the batch has no time left. */
+  startRequest(): boolean {
     if (this.#isOver) this.#requestMs = Math.max(requestMsMin, this.#requestMs / 2);
     this.#isOver = false;
-    this.#dueMs = this.#clock.monotonicMs() + this.#requestMs;
+    const nowMs = this.#clock.monotonicMs();
+    this.#dueMs = nowMs + Math.min(this.#requestMs, this.#partMsMax);
+    this.#endMs ??= nowMs + this.#partMsMax;
+    return nowMs <= this.#endMs;
   }
 
   stopReason(): StopReason | null {

@@ -3,6 +3,7 @@ import {
   bindParameters,
   disallowedPragma,
   encodeFaults,
+  notBegun,
   notEnough,
   type ParsedBody,
   type ParsedStatement,
@@ -67,22 +68,26 @@ export class RqliteScript {
 
   /** Runs all texts. Returns the part of the response that no pause has taken. */
   run(body: ParsedBody, limit: RunLimit): Steps<JsonResult> {
-    if (body.parts !== undefined) return this.#batch(body.parts, limit);
+    if (body.parts !== undefined) return this.#batch(body.parts, limit, body.partMsMax);
     return this.#request(body.statements, body.disallowedPragma ? disallowedPragma : null);
   }
 
   /** Runs each request of a batch as if it were alone. The result contains only the errors. */
-  *#batch(parts: readonly BatchPart[], limit: RunLimit): Steps<JsonResult> {
+  *#batch(parts: readonly BatchPart[], limit: RunLimit, partMsMax?: number): Steps<JsonResult> {
     const context = this.#context;
     const { connection, response } = context;
     const isGrouped = this.#scope.kind === "group";
-    const each = new BatchLimit(limit, context.clock, isGrouped ? "group" : "alone");
+    const each = new BatchLimit(limit, context.clock, isGrouped ? "group" : "alone", partMsMax);
     context.setLimit(each);
     this.#isBatch = true;
     const faults = new Map<string, number[]>();
+    const first = parts.findIndex(({ statements }) => statements.length > 0);
     for (const [place, part] of parts.entries()) {
       context.batchPlace = place;
-      each.startRequest();
+      if (!each.startRequest() && place > first) {
+        faults.set(notBegun, [...parts.keys()].slice(place));
+        break;
+      }
       yield* this.#request(part.statements, part.fault);
       const fault = response.firstFault;
       if (fault !== null && faults.get(fault)?.push(place) === undefined) faults.set(fault, [place]);

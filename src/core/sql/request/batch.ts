@@ -14,6 +14,9 @@ export interface BatchPart {
 /** Error messages, each with the positions of the requests that failed with it. */
 export type BatchFaults = ReadonlyMap<string, readonly number[]>;
 
+/** The error of the last requests of a batch that has used up its database's time limit. The queue sends them again. */
+export const notBegun = "queued writes before this one have used up the time limit of the database";
+
 const encoder = new TextEncoder();
 const lengthBytes = 4;
 /** Size limit for errors sent to clients that wait for a batch: SQL can produce messages of any length. */

@@ -7,7 +7,9 @@ export {
   encodeFaults,
   joinBatch,
   lostFaults,
+  notBegun,
   shortenFaults,
+  splitBatch,
 } from "./batch.ts";
 export { bindParameters, notEnough } from "./binder.ts";
 export { type ParseMemory, parseBody, parseRequests, refusedBody } from "./body-parser.ts";

@@ -32,6 +32,8 @@ export interface ParsedBody {
   readonly disallowedPragma: boolean;
   /** The requests of a batch, with their statements. */
   readonly parts?: readonly BatchPart[];
+  /** Time limit of each of those. After that time the batch also begins no further one (`notBegun`). */
+  readonly partMsMax?: number;
   /** The requests of a libSQL client, with the same statements. */
   readonly hrana?: HranaBody;
 }

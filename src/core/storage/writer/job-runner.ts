@@ -82,7 +82,9 @@ export class JobRunner {
     const timeoutMs = timeoutMsOf(options, shown.limits, true);
     // Time that it loses when a neighbour's stretch is undone does not count.
     const leftMs = Math.max(Number.MIN_VALUE, timeoutMs - job.spentMs);
-    const own = timeoutMs === 0 ? limit : new RequestLimit(this.#cells, cancelToken, this.#clock, leftMs);
+    const isBatch = job.body.parts !== undefined;
+    if (isBatch && timeoutMs > 0) job.body = { ...job.body, partMsMax: timeoutMs };
+    const own = timeoutMs === 0 || isBatch ? limit : new RequestLimit(this.#cells, cancelToken, this.#clock, leftMs);
     const outcome = this.#runStatements(job, shown, scope, own);
     const tookMs = this.#clock.monotonicMs() - beganMs;
     if (outcome.type === "move") job.spentMs += tookMs;

@@ -4,8 +4,9 @@ import { createMetrics } from "../../../../src/core/metrics/mod.ts";
 import { ForwardedWrite, WriteKeys } from "../../../../src/core/requests/forwarding/forwarded-write.ts";
 import type { LeaderOutcome } from "../../../../src/core/requests/forwarding/leader-retry.ts";
 import { BatchWriter } from "../../../../src/core/requests/queue/batch-writer.ts";
-import type { StatementReply } from "../../../../src/core/service/mod.ts";
-import { bytesOf } from "../../peers/transport/network-world.ts";
+import type { StatementCall, StatementReply } from "../../../../src/core/service/mod.ts";
+import { joinBatch, notBegun, splitBatch } from "../../../../src/core/sql/request/mod.ts";
+import { bytesOf, textOf } from "../../peers/transport/network-world.ts";
 
 const json = (text: string, servedBy: string | null): LeaderOutcome<StatementReply> => ({
   type: "done",
@@ -20,10 +21,12 @@ async function write(...ends: readonly LeaderOutcome<StatementReply>[]) {
   const log: string[] = [];
   const keys: bigint[] = [];
   const used: bigint[] = [];
+  const bodies: unknown[] = [];
   const given = new WriteKeys({ fill: (into) => into.fill(1) });
   const forwarder = {
     newWrite: () => new ForwardedWrite(given, logIndex(1)),
-    write: async (_call: unknown, one: ForwardedWrite): Promise<LeaderOutcome<StatementReply>> => {
+    write: async (call: StatementCall, one: ForwardedWrite): Promise<LeaderOutcome<StatementReply>> => {
+      bodies.push(splitBatch(call.body)?.map(textOf).join());
       const { key } = one.token(0);
       if (!used.includes(key)) used.push(key);
       keys.push(BigInt(used.indexOf(key)));
@@ -33,10 +36,10 @@ async function write(...ends: readonly LeaderOutcome<StatementReply>[]) {
   const watch = { change: async () => (keys.length === ends.length ? stop.abort() : undefined) };
   const writer = new BatchWriter(forwarder, watch, metrics.http, { log: (_module, line) => log.push(line) });
   const end = await writer.write(
-    { body: bytesOf(""), transaction: false, authorization: null, sequenceNumber: 7n },
+    { body: joinBatch(["a", "b", "c"].map(bytesOf)), transaction: false, authorization: null, sequenceNumber: 7n },
     stop.signal,
   );
-  return { end, keys: keys.map(Number), log, http: metrics.http };
+  return { end, keys: keys.map(Number), bodies, log, http: metrics.http };
 }
 
 test("what may have been written is asked for again under the same key; what surely wasn't, under another", async () => {
@@ -60,6 +63,22 @@ test("what may have been written is asked for again under the same key; what sur
     queued_executions_leadership_lost: 1,
     queued_executions_unknown_error: 3,
   });
+});
+
+test("writes for which their database had no time are sent again, a few times", async () => {
+  const left = (...places: number[]) => json(JSON.stringify([[notBegun, places]]), "n1:4001");
+  const { end, keys, bodies } = await write(
+    json(`[["x",[0]],["${notBegun}",[1,2]]]`, "n1:4001"),
+    left(2),
+    json('[["x",[2]]]', "n1:4001"),
+  );
+  expect(end).toEqual({ type: "written", faults: new Map([["x", [0, 2]]]) });
+  expect([keys, bodies]).toEqual([
+    [0, 1, 2],
+    ["a,b,c", ",b,c", ",,c"],
+  ]);
+  const slow = await write(...Array.from({ length: 100 }, () => left(2)));
+  expect([slow.end, slow.keys.length]).toEqual([{ type: "written", faults: new Map([[notBegun, [2]]]) }, 8]);
 });
 
 test("where nobody can know any more, the queue goes on", async () => {

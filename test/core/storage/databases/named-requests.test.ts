@@ -1,4 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
+import { decodeFaults, joinBatch, notBegun } from "../../../../src/core/sql/request/mod.ts";
 import { sqlite } from "../writer/group-fixture.ts";
 import { ask, DatabasesEngine, fill } from "./databases-fixture.ts";
 
@@ -73,6 +74,16 @@ test("a request beyond its database's time fails alone", () => {
   const answers = engine.run(ask("a", fill(1)), ask("b", endless), ask("c", fill(1)));
   expect(answers[1]).toMatch(/timeout|deadline exceeded/);
   expect(counts()).toEqual([1, 0, 1]);
+});
+
+test("a database's time holds for each queued write, and those that a batch has no time for are left to the next", () => {
+  engine.order({ type: "change", name: "a", limits: { timeoutMs: 0.05 } });
+  const writes = Array.from({ length: 100 }, (_, at) => new TextEncoder().encode(`["INSERT INTO t VALUES(${at})"]`));
+  const request = { ...engine.request({ sql: [], options: { database: "a" } }), body: joinBatch(writes) };
+  const [result] = engine.runRequests([{ ...request, format: "batch" }]);
+  const faults = result?.type === "json" ? decodeFaults(result.body) : null;
+  expect([...(faults?.keys() ?? [])]).toEqual([notBegun]);
+  expect(counts()).toEqual([faults?.get(notBegun)?.[0], 0, 0]);
 });
 
 test("a full disk undoes all databases of a group, and their schemas", () => {
