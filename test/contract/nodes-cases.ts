@@ -147,7 +147,7 @@ async function serveInThreads(ports: RuntimePorts, home: string): Promise<void> 
   for (let round = 0; round < 10; round++)
     assert.match(await ask(member.http, "/db/query?q=SELECT 1", "ann:old"), /^401/);
 
-  threads[0]?.terminate();
+  threads[0]?.post("a message that makes it throw");
   await until(() => threads.length === 3);
   await writeAndRead("ann:newer");
   // After that only successors are left.
