@@ -149,16 +149,19 @@ export class NamedDatabases {
     const { host, local, closing } = this.#context;
     const { clock, timers } = this.#ports;
     this.#isSweeping = true;
+    // A sweep may have failed for lack of room. Dropped databases then go first.
+    let onlyFrees = false;
     await delay(timers, restMsMin, closing);
     while (this.#needsSweep && host.cluster.role === "leader" && !closing.aborted) {
       this.#needsSweep = false;
       const startedMs = clock.monotonicMs();
       const body = encoder.encode(
-        JSON.stringify({ type: "sweep", loads: local.namedLoads.keys } satisfies DatabaseOrder),
+        JSON.stringify({ type: "sweep", loads: local.namedLoads.keys, onlyFrees } satisfies DatabaseOrder),
       );
       const work = { endpoint: "execute", format: "databases", body, terms: ownTerms("weak") } as const;
       const hasMore = needsSweep(await local.statements(work, ownCaller));
-      this.#needsSweep ||= hasMore ?? true;
+      this.#needsSweep ||= onlyFrees || hasMore !== false;
+      onlyFrees = hasMore === null || (onlyFrees && hasMore);
       const restMs = Math.max(restMsMin, restFactor * (clock.monotonicMs() - startedMs));
       await delay(timers, hasMore === null ? retryMs : Math.min(restMs, retryMs), closing);
     }

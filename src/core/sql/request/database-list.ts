@@ -16,7 +16,8 @@ export type ListRange =
 /** Returns the query on the first database for a part of the list, in the order of names. */
 export function listQuery(range: ListRange): string {
   // Page size and page count are in the file header, which begins 4 bytes into the row of page 1.
-  const all = `SELECT name, settings, hex(substr(data, 21, 2)), hex(substr(data, 33, 4)) FROM sqlite_databases AS list
+  const all = `SELECT name, iif(json_valid(settings), settings, NULL),
+    hex(substr(data, 21, 2)), hex(substr(data, 33, 4)) FROM sqlite_databases AS list
     LEFT JOIN sqlite_pages AS pages ON pages.id = (list.id << 28) + 1`;
   if ("name" in range) return `${all} WHERE name = '${range.name}'`;
   const { prefix, after, limit } = range;

@@ -25,6 +25,8 @@ export type DatabaseOrder =
       readonly type: "sweep";
       /** Keys of the loads in progress. The pages of all other unfinished loads are freed. */
       readonly loads?: readonly number[];
+      /** Leaves out all work that may need room on the disk, also in the answer. */
+      readonly onlyFrees?: boolean;
     };
 
 export interface DatabaseOrderAnswer {

@@ -4,7 +4,7 @@ import { type DatabaseOrder, type DatabaseOrderAnswer, noSuchDatabase } from "..
 import type { RunResult } from "../../sql/results/mod.ts";
 import type { SqlConnection } from "../../sql/sqlite/mod.ts";
 import { type DatabaseRows, rowOf, rowsOf, type StoredDatabase, unusable } from "./database-rows.ts";
-import { abandonLoads, layersMax, markForSweep, sweep } from "./sweep.ts";
+import { abandonLoads, freeAtOnce, layersMax, markForSweep, nextMarked, sweep } from "./sweep.ts";
 
 /**
  * These tables never change: SQLite refuses ALTER for names with `sqlite_`, and `settings` (JSON) takes what comes later. That
@@ -39,13 +39,13 @@ const patched = (settings: string, changes: string): string =>
 export function carryOut(rows: DatabaseRows, order: DatabaseOrder): RunResult {
   const refusal = change(rows, order);
   if (refusal !== null) return refusal;
-  const sweeps = order.type === "drop" || order.type === "sweep";
+  const onlyFrees = order.type === "sweep" && order.onlyFrees === true;
   const hasTables = order.type !== "sweep" || rows.number(hasTablesSql) > 0;
-  if (order.type === "sweep" && hasTables) abandonLoads(rows, order.loads ?? []);
-  if (sweeps && hasTables) sweep(rows);
-  const answer: DatabaseOrderAnswer = {
-    needsSweep: hasTables && rows.number("SELECT 1 FROM sqlite_sweeps WHERE id > 0") === 1,
-  };
+  if (order.type === "sweep" && hasTables) {
+    abandonLoads(rows, order.loads ?? []);
+    sweep(rows, onlyFrees);
+  }
+  const answer: DatabaseOrderAnswer = { needsSweep: hasTables && nextMarked(rows, onlyFrees) !== null };
   return { type: "json", body: encoder.encode(JSON.stringify(answer)), failed: false };
 }
 
@@ -64,6 +64,7 @@ function change(rows: DatabaseRows, order: DatabaseOrder): RunResult | null {
       return null;
     }
     case "drop":
+      if (freeAtOnce(rows, found)) return null;
       removeName(rows, found);
       markForSweep(rows, found.id);
       return null;

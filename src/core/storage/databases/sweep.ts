@@ -5,7 +5,7 @@
  * A file is loaded in pieces, into an entry without a name. Meanwhile that entry is listed with its negative number, and `pgno` has
  * the load's key. So its pages can be found and freed if the load never ends.
  */
-import { type DatabaseRows, pgnoMax, rowOf, rowsOf } from "./database-rows.ts";
+import { type DatabaseRows, pgnoMax, rowOf, rowsOf, type StoredDatabase } from "./database-rows.ts";
 import { pageCountIn } from "./packed-page.ts";
 
 /** Rows that one sweep changes, at about 1 MiB of log and a few ms of the writer. */
@@ -19,7 +19,7 @@ const rowsPerStep = 8;
 export const layersMax = 32;
 
 /** A listed entry. */
-interface Marked {
+export interface Marked {
   readonly id: number;
   /** The last page that `separate` has handled. */
   readonly pgno: number;
@@ -42,21 +42,32 @@ export function abandonLoads(rows: DatabaseRows, running: readonly number[]): vo
   rows.run(sql, JSON.stringify(running));
 }
 
-/** Does a piece of the work, in the open transaction. The newest entries come first, so a small database goes with its drop. */
-export function sweep(rows: DatabaseRows): void {
-  const next = `SELECT id, pgno, name IS NOT NULL, base FROM sqlite_sweeps LEFT JOIN sqlite_databases USING (id)
-    WHERE id > 0 ORDER BY id DESC LIMIT 1`;
+/** Returns the entry for the next step, or null. The newest comes first: a base must not be joined with a half-freed entry. */
+export function nextMarked(rows: DatabaseRows, onlyFrees: boolean): Marked | null {
+  const isNeedless =
+    "name IS NULL AND NOT EXISTS(SELECT 1 FROM sqlite_databases WHERE base = mark.id AND id > mark.id)";
+  const sql = `SELECT id, pgno, name IS NOT NULL, base FROM sqlite_sweeps AS mark LEFT JOIN sqlite_databases USING (id)
+    WHERE id > 0 ${onlyFrees ? `AND ${isNeedless}` : ""} ORDER BY id DESC LIMIT 1`;
+  return rows.first(sql, [], (row) => ({
+    id: row.columnNumber(0),
+    pgno: row.columnNumber(1),
+    isNamed: row.columnNumber(2) === 1,
+    base: row.columnNumber(3),
+  }));
+}
+
+/** Does a piece of the work, in the open transaction. `onlyFrees`: see `DatabaseOrder`. */
+export function sweep(rows: DatabaseRows, onlyFrees: boolean): void {
   for (let left = rowsPerSweep; left > 0; ) {
-    const marked = rows.first(next, [], (row) => ({
-      id: row.columnNumber(0),
-      pgno: row.columnNumber(1),
-      isNamed: row.columnNumber(2) === 1,
-      base: row.columnNumber(3),
-    }));
+    const marked = nextMarked(rows, onlyFrees);
     if (marked === null) return;
     left -= rowsPerStep + step(rows, marked, left);
   }
 }
+
+/** Frees the first piece of a database that is dropped. Returns whether its entry is gone with that. */
+export const freeAtOnce = (rows: DatabaseRows, { id, layers }: StoredDatabase): boolean =>
+  free(rows, { id, base: layers[1] ?? 0 }, rowsPerSweep) < rowsPerSweep;
 
 /** Changes up to `limit` rows, and returns their number. So do the functions below. */
 function step(rows: DatabaseRows, marked: Marked, limit: number): number {

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { decodeFaults, joinBatch } from "../../../../src/core/sql/request/mod.ts";
+import { decodeFaults, joinBatch, listedDatabase, listQuery } from "../../../../src/core/sql/request/mod.ts";
 import { loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { vacuumRefusal } from "../../../../src/core/storage/databases/mod.ts";
 import { entropy, wasm } from "../programs/worker-double.ts";
@@ -118,6 +118,22 @@ test("a database that is copied after each change gets its own pages again", () 
     ["x", 1200],
     ["y", 10],
   ]);
+});
+
+test("a drop frees its pages on a full disk, although the sweep of a newer database has no room", () => {
+  filled("old", 2000);
+  filled("a", 400);
+  for (let day = 0; day < 32; day++) {
+    engine.in("a", fill(1));
+    copy("a", `day${day}`);
+  }
+  engine.storage.pageCountMax = engine.storage.pageCount;
+  expect(engine.order({ type: "sweep" })).toContain("can't grow");
+  expect(drop("old")).toBe(`{"needsSweep":true}`);
+  const frees = [1, 2, 3].map(() => engine.order({ type: "sweep", onlyFrees: true }));
+  expect([frees.at(-1), engine.count("sqlite_pages WHERE id < 2 << 28")]).toEqual([`{"needsSweep":false}`, 0]);
+  engine.sweepAll();
+  expect([engine.count("sqlite_sweeps"), letters("a")]).toEqual([0, [["x", 432]]]);
 });
 
 test("a copy that shrinks and grows again leaves the original alone", () => {
@@ -249,6 +265,8 @@ test("queued writes to a damaged database fail, and are not repeated", async () 
 test("a database with a damaged entry can be used and dropped", () => {
   filled("a", 2);
   engine.connection.run("UPDATE sqlite_databases SET base = id, settings = '['");
+  const listed = engine.values(undefined, listQuery({ name: "a" })) as unknown[][];
+  expect(listed.map(listedDatabase)).toEqual([{ name: "a", bytes: 8192, limits: {} }]);
   expect(letters("a")).toEqual([["x", 2]]);
   expect([drop("a"), engine.count("sqlite_pages")]).toEqual([`{"needsSweep":false}`, 0]);
 });

@@ -12,6 +12,8 @@ export class GroupStorageDouble implements GroupStorage, WritablePageStore {
   lastIndex = logIndex(1);
   /** Error with which the next append fails, because the disk is full. */
   refusal: string | null = null;
+  /** Number of pages beyond which an append fails, as on a disk that is nearly full. */
+  pageCountMax = Number.POSITIVE_INFINITY;
   /** Exception of every following write. */
   failure: Error | null = null;
   entries = 0;
@@ -59,6 +61,7 @@ export class GroupStorageDouble implements GroupStorage, WritablePageStore {
 
   appendPending(term: Term, answers: Uint8Array): Outcome<EntryFrames | null> {
     if (this.refusal !== null) return failed(this.refusal);
+    if (this.pageCount > this.pageCountMax) return failed("the database can't grow");
     const { fault, bytes } = this.pendingRows;
     if (fault !== null) return failed(fault);
     const section = new Uint8Array(bytes);
