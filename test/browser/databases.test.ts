@@ -30,5 +30,9 @@ describe.skipIf(!hasChromium)("the console", () => {
     await expect.poll(() => db.database("customer-21").query(added)).toHaveLength(1);
     expect([await db.query(added), await db.database("template").query(added)]).toEqual([[], []]);
     await db.close();
+
+    tab.expected.push(/status of 404 .*db=templat$/);
+    await tab.page.goto(`${url}/console/?db=templat`);
+    await tab.shows("main .empty", /no such database: templat$/);
   });
 });
