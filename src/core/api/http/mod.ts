@@ -42,7 +42,7 @@ export { compareByBytes, isObject, membersOf, writeJson, writeString } from "./j
 export { licenseText } from "./license-text.ts";
 export type { Logins } from "./logins.ts";
 export { nodeStruct } from "./node-report.ts";
-export { type OwnRow, ownQuery } from "./own-query.ts";
+export { type NoResults, type OwnRow, ownQuery } from "./own-query.ts";
 export { commaList, type Parameters } from "./parameters.ts";
 export { enqueueBody } from "./queued.ts";
 export { headersFor, standardHeadersOf } from "./standard-headers.ts";

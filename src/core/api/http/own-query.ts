@@ -3,14 +3,15 @@ import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
 import type { RouteContext } from "./context.ts";
 
 export type OwnRow = readonly (string | number | null)[];
-type Refused = Exclude<StatementReply, { type: "json" | "stream" }>;
+/** A reply without results. */
+export type NoResults = Exclude<StatementReply, { type: "json" | "stream" }>;
 
 /** Runs a route's own query at the request's level, in its database. An error of the query is a 500. */
 export async function ownQuery(
   sql: string,
   dbTimeoutMs: number,
   { service, parameters, caller }: RouteContext,
-): Promise<readonly OwnRow[] | Refused> {
+): Promise<readonly OwnRow[] | NoResults> {
   const { query } = parameters.terms;
   const terms = { ...query, options: { ...plainOptions, ...choiceOf(query.options), dbTimeoutMs } };
   const body = new TextEncoder().encode(sql);

@@ -1,5 +1,4 @@
 import { databaseNameFault, done, failed, isJsonObject, type JsonObject, type Outcome } from "../../base/mod.ts";
-import type { StatementReply } from "../../service/mod.ts";
 import {
   isListMissing,
   type ListedDatabase,
@@ -14,6 +13,7 @@ import { plainOptions } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
+  type NoResults,
   ownQuery,
   parseJson,
   readBody,
@@ -28,9 +28,7 @@ const pageLengthMax = 10_000;
 const bodyBytesMax = 8_192;
 const folder = "/databases/";
 
-type Refused = Exclude<StatementReply, { type: "json" | "stream" }>;
-
-async function list(range: ListRange, c: ApiContext): Promise<readonly ListedDatabase[] | Refused> {
+async function list(range: ListRange, c: ApiContext): Promise<readonly ListedDatabase[] | NoResults> {
   const rows = await ownQuery(listQuery(range), 0, c.var);
   if (!("type" in rows)) return rows.map(listedDatabase);
   return rows.type === "text" && isListMissing(rows.message) ? [] : rows;
@@ -41,7 +39,7 @@ const reportOf = (listed: ListedDatabase): object => ({ ...listed, limits: limit
 const report = (c: ApiContext, value: object): Response =>
   c.body(JSON.stringify(value, null, c.var.parameters.pretty ? 4 : 0));
 
-const refusal = (c: ApiContext, reply: Refused): Response =>
+const refusal = (c: ApiContext, reply: NoResults): Response =>
   reply.type === "error"
     ? send(c, textError(reply.code === undefined ? 503 : 500, reply.message))
     : refuse(c, reply, { status: 503, message: "store not open" });

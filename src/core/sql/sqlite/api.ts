@@ -126,6 +126,9 @@ export interface ChangeCounters {
   readonly changes: number;
 }
 
+/** The counters of a new connection. */
+export const noCounters: ChangeCounters = { lastInsertRowid: 0n, changes: 0 };
+
 /** Values of settings, by the names of their PRAGMAs. */
 export type ConnectionSettings = Readonly<Record<string, string>>;
 

@@ -1,10 +1,8 @@
 import { equalBytes } from "../../base/mod.ts";
 import type { TransactionStore } from "../../sql/sqlite/mod.ts";
+import { stampStep } from "../files/mod.ts";
 import { type DatabaseRows, pgnoMax, type StoredDatabase } from "./database-rows.ts";
 import { pageCountIn } from "./packed-page.ts";
-
-/** Distance of two stamps. SQLite adds 1 to the stamp with each commit, and must never arrive at a later one by that. */
-const stampStep = 16;
 
 /** Returns the pages of the database with this name, or null if there is none. */
 export function pagesOf(rows: DatabaseRows, name: string): DatabasePages | null {

@@ -2,7 +2,7 @@ import { present } from "../../base/mod.ts";
 import type { StatementRunner } from "../../sql/executor/mod.ts";
 import { type DatabaseLimits, noSuchDatabase } from "../../sql/request/mod.ts";
 import type { StatementOptions } from "../../sql/results/mod.ts";
-import type { ConnectionOptions, SqlConnection } from "../../sql/sqlite/mod.ts";
+import { type ConnectionOptions, noCounters, type SqlConnection } from "../../sql/sqlite/mod.ts";
 import { DatabasePages, pagesOf } from "./database-pages.ts";
 import { type DatabaseRows, type StoredDatabase, unusable } from "./database-rows.ts";
 import { StoredSchema } from "./stored-schema.ts";
@@ -30,7 +30,6 @@ interface Opened extends Omit<ShownDatabase, "limits"> {
 
 /** The first database's cache has the same pages, so this one serves a single request. */
 const cacheBytes = 2 * 1024 * 1024;
-const noCounters = { lastInsertRowid: 0n, changes: 0 };
 
 /**
  * One connection that shows any named database, one after the other. Databases with equal schemas share the parsed schema and the

@@ -19,7 +19,7 @@ const rowsPerStep = 8;
 export const layersMax = 32;
 
 /** A listed entry. */
-export interface Marked {
+interface Marked {
   readonly id: number;
   /** The last page that `separate` has handled. */
   readonly pgno: number;

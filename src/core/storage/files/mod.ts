@@ -37,6 +37,6 @@ export { SnapshotFetch } from "./snapshot-fetch.ts";
 export { SnapshotPages } from "./snapshot-pages.ts";
 export { makeSpare, type SegmentSource } from "./spare-segments.ts";
 export { Storage } from "./storage.ts";
-export { TransactionPages } from "./transaction-pages.ts";
+export { stampStep, TransactionPages } from "./transaction-pages.ts";
 export { Upload } from "./upload.ts";
 export type { LeasedEntries, WriteLease } from "./write-lease.ts";

@@ -12,7 +12,7 @@ import { encodeChanges } from "./transaction-changes.ts";
  * Distance of two stamps. SQLite adds 1 when it writes. If it arrived at the stamp of another snapshot, it would keep a
  * page cache that does not belong there.
  */
-const stampStep = 16;
+export const stampStep = 16;
 /** Most pages that are recorded. A transaction that reads more conflicts with every change. */
 const readMax = 262_144;
 

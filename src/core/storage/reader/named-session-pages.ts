@@ -1,12 +1,9 @@
 import { equalBytes, type Hasher } from "../../base/mod.ts";
 import type { TransactionStore } from "../../sql/sqlite/mod.ts";
 import type { DatabasePages } from "../databases/mod.ts";
-import { OverlaidPages, type PendingPages } from "../files/mod.ts";
+import { OverlaidPages, type PendingPages, stampStep } from "../files/mod.ts";
 import { PageHashes, pageHash } from "../pages/mod.ts";
 import type { DatabaseChanges } from "../work/mod.ts";
-
-/** See `TransactionPages`. */
-const stampStep = 16;
 
 /**
  * The pages of an open transaction in one named database. It keeps a hash of each page that it reads: the rows that hold them say

@@ -10,7 +10,7 @@ import {
 } from "../../sql/request/mod.ts";
 import type { TransactionScope } from "../../sql/results/mod.ts";
 import { changedError, type GroupRunResult, type RunResult } from "../../sql/results/mod.ts";
-import { type ChangeCounters, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
+import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import type { Storage } from "../files/mod.ts";
 import type { EntryAnswers } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
@@ -55,7 +55,6 @@ interface Group {
 }
 
 const noStatements: ParsedBody = { statements: [], disallowedPragma: false };
-const noCounters: ChangeCounters = { lastInsertRowid: 0n, changes: 0 };
 
 /** Returns whether a request has the pages of an open transaction in the first database. */
 const isFirstCommit = ({ request }: Job): boolean =>

@@ -1,12 +1,13 @@
 import type { Clock } from "../../ports/mod.ts";
 import { StatementRunner } from "../../sql/executor/mod.ts";
 import type { StatementLimits } from "../../sql/results/mod.ts";
-import type {
-  ChangeCounters,
-  ConnectionOptions,
-  SqlConnection,
-  Sqlite,
-  WritablePageStore,
+import {
+  type ChangeCounters,
+  type ConnectionOptions,
+  noCounters,
+  type SqlConnection,
+  type Sqlite,
+  type WritablePageStore,
 } from "../../sql/sqlite/mod.ts";
 import { DatabaseRows, NamedConnection, vacuumRefusal } from "../databases/mod.ts";
 import type { CommitPorts } from "./named-commits.ts";
@@ -19,8 +20,6 @@ interface Opened {
   readonly named: NamedWriter;
   readonly isCaptured: boolean;
 }
-
-const noCounters: ChangeCounters = { lastInsertRowid: 0n, changes: 0 };
 
 /**
  * The only writing connection, and the way to a fresh one. `close` and `reopen` discard everything that SQLite holds in
