@@ -60,6 +60,10 @@ const noStatements: ParsedBody = { statements: [], disallowedPragma: false };
 const isFirstCommit = ({ request }: Job): boolean =>
   request.format === "commit" && request.options.database === undefined;
 
+/** Returns whether a request writes rows of named databases. */
+const isNested = ({ request }: Job): boolean =>
+  request.options.database !== undefined || request.format === "databases";
+
 /** Returns whether the first database enforces foreign keys for a request. Users' keys must not act on the list of databases. */
 const foreignKeysFor = ({ request, body }: Job): boolean | null =>
   request.format === "databases" || request.format === "commit" ? false : foreignKeysOf(body);
@@ -237,12 +241,11 @@ export class GroupRunner {
     if (limit === null) return;
     this.#writer.connection.setForeignKeys(foreignKeysFor(job));
     // Rows of pages are written only within a transaction of the first database.
-    const isNested = job.request.options.database !== undefined || job.request.format === "databases";
-    if (isNested) this.#beginTransaction();
+    if (isNested(job)) this.#beginTransaction();
     const outcome = this.#runJob(job, group, "alone", limit);
     assert(outcome.type !== "move", "a request by itself is judged");
     if (job.result.type === "stopped" || outcome.type === "undone") job.final = true;
-    else if (isNested) {
+    else if (isNested(job)) {
       const committed = this.#writer.connection.run("COMMIT");
       if (!committed.ok) fail(job, "SQLITE_FULL", `${committed.error.message}; nothing of this request was written`);
     }
@@ -304,25 +307,24 @@ export class GroupRunner {
     if (this.#writer.connection.run("COMMIT").ok) {
       // The request that ended the stretch may have changed a setting while it was prepared.
       this.#writer.connection.resetState();
-      this.#append(ran, group);
-      return true;
-    }
-    this.#undo(group.before);
+      if (this.#append(ran, group)) return true;
+    } else this.#undo(group.before);
     for (const job of ran) job.alone = true;
     return false;
   }
 
   /**
    * Makes an entry of the committed changes. If there is no room, the changes are undone for all requests of the
-   * stretch.
+   * stretch. Returns false if they have to run alone then: one database must not fail the writes of another.
    */
-  #append(ran: readonly Job[], group: Group): void {
+  #append(ran: readonly Job[], group: Group): boolean {
     const answers = answersOf(ran);
     const appended = this.#storage.appendPending(group.term, answers);
     if (!appended.ok) {
       this.#undo(group.before);
+      if (ran.length > 1 && ran.some(isNested)) return false;
       for (const job of ran) fail(job, "SQLITE_FULL", appended.error);
-      return;
+      return true;
     }
     if (appended.value !== null) {
       group.frames.push(appended.value);
@@ -330,6 +332,7 @@ export class GroupRunner {
     }
     const index = appended.value?.index ?? this.#storage.lastIndex;
     for (const job of ran) settle(job, withIndex(job, index));
+    return true;
   }
 
   /** Undoes everything since the start of the stretch. */

@@ -86,6 +86,16 @@ test("a database's time holds for each queued write, and those that a batch has 
   expect(counts()).toEqual([faults?.get(notBegun)?.[0], 0, 0]);
 });
 
+test("a write that the log refuses does not fail those of other databases", () => {
+  engine.storage.pageCountMax = engine.storage.pageCount;
+  const insert = "INSERT INTO t VALUES(1)";
+  const answers = engine.run(ask("a", insert), ask("b", fill(100)), ask("c", insert));
+  expect([answers.map((answer) => answer.includes("can't grow")), counts()]).toEqual([
+    [false, true, false],
+    [1, 0, 1],
+  ]);
+});
+
 test("a full disk undoes all databases of a group, and their schemas", () => {
   engine.storage.refusal = "the disk is full";
   engine.run(ask("a", fill(1)), ask("b", "CREATE TABLE u(v)", fill(1)));
