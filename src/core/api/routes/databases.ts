@@ -75,6 +75,9 @@ export const describeDatabase: ApiHandler = async (c) => {
 
 /** `POST /databases/NAME`: creates a database, with `from` as a copy. */
 export const createDatabase: ApiHandler = async (c) => {
+  // A misspelt `from` would make an empty database.
+  const [unknown] = c.var.parameters.unknownNames;
+  if (unknown !== undefined) return invalid(c, `unknown parameter ${JSON.stringify(unknown)}: a copy takes from=NAME`);
   const wishes = await wishesOf(c, ["limits"]);
   const from = searchOf(c).get("from") ?? undefined;
   return wishes.ok ? order(c, { type: "create", from, limits: wishes.value["limits"] }, 201) : invalid(c, wishes.error);

@@ -98,6 +98,7 @@ test("the list comes in pages, and by prefix", async () => {
 test.each([
   ["POST", "/databases/Acme", undefined, "1 to 64 characters"],
   ["POST", "/databases/a/b", undefined, "1 to 64 characters"],
+  ["POST", "/databases/a?form=acme", undefined, "a copy takes from=NAME"],
   ["POST", "/databases/a?from=", undefined, "1 to 64 characters"],
   ["POST", "/databases/a", { from: "acme" }, "nothing but limits"],
   ["POST", "/databases/a", "{", "JSON object"],
