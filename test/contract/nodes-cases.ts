@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
-import { createServer } from "node:net";
+import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { freePort } from "../../scripts/free-port.ts";
 import { threadFlags } from "../../scripts/server-process.ts";
@@ -104,6 +104,18 @@ const ask = (port: number, path: string, auth: string): Promise<string> =>
     ).on("error", reject);
   });
 
+/** Asks for a WebSocket on a new connection, as a web page of `origin` does. Resolves to the status. */
+const upgrade = (port: number, origin: string): Promise<number> =>
+  new Promise((resolve, reject) => {
+    const socket = connect(port, "127.0.0.1").on("error", reject);
+    const wish = `Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: ${"A".repeat(22)}==`;
+    socket.write(`GET / HTTP/1.1\r\nHost: 127.0.0.1:${port}\r\nOrigin: ${origin}\r\n${wish}\r\n\r\n`);
+    socket.once("data", (bytes) => {
+      socket.destroy();
+      resolve(Number(bytes.toString().split(" ")[1]));
+    });
+  });
+
 async function until(isDone: () => boolean): Promise<void> {
   while (!isDone()) await new Promise((resolve) => setTimeout(resolve, 20));
 }
@@ -159,6 +171,27 @@ async function serveInThreads(ports: RuntimePorts, home: string): Promise<void> 
   await member.expectPortsFree();
 }
 
+/** Checks that a serving thread learns the members' pages without having relayed a request. */
+async function admitMembersPage(ports: RuntimePorts, home: string): Promise<void> {
+  const members = await Promise.all(["a", "b"].map((name) => Member.create(ports, join(home, `pages-${name}`))));
+  for (const member of members) member.joining(members);
+  const [threaded, other] = members;
+  assert.ok(threaded && other);
+  const nodes = [threaded.create(ports, ["-http-threads=1"]), other.create(ports, [])];
+  try {
+    for (const started of await Promise.all(nodes.map((node) => node.start()))) assert.ok(started.ok);
+    for (const node of nodes) await submit(node.service, "query", "SELECT 1", "linearizable");
+    const page = `http://127.0.0.1:${other.http}`;
+    await (await fetch(`${page}/cluster`)).text();
+    let status = 0;
+    for (let tries = 0; tries < 100 && status !== 101; tries++) status = await upgrade(threaded.http, page);
+    assert.equal(status, 101);
+    assert.equal(await upgrade(threaded.http, "http://pages.example"), 400);
+  } finally {
+    await Promise.all(nodes.map((node) => node.stop()));
+  }
+}
+
 const stopped: NodeOutcome = { ok: true, value: null };
 const failureOf = (outcome: NodeOutcome): string => (outcome.ok ? "none" : outcome.error.type);
 
@@ -188,6 +221,9 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
   },
   "serving threads share a port with no other node, see writes and passwords, and come back": async () => {
     if (ports.process.os === "linux") await serveInThreads(ports, home);
+  },
+  "a serving thread takes the WebSocket of another member's page": async () => {
+    if (ports.process.os === "linux") await admitMembersPage(ports, home);
   },
   "a start that fails leaves nothing behind": async () => {
     const owner = await Member.create(ports, join(home, "owner"));

@@ -14,7 +14,13 @@ import { MemoryGuard } from "./memory-guard.ts";
 import type { Monitoring } from "./monitoring/mod.ts";
 import { portOf } from "./network.ts";
 import { requestLine } from "./request-line.ts";
-import { type ApiSettings, BusyPoll, importServingThreads, type ListenSettings } from "./serving/mod.ts";
+import {
+  type ApiSettings,
+  BusyPoll,
+  importServingThreads,
+  type ListenSettings,
+  type ServingThreads,
+} from "./serving/mod.ts";
 import { listenFault } from "./way-out.ts";
 
 /** Request bodies in memory at a time, in bodies of the largest size. Small nodes have room for one. */
@@ -41,6 +47,8 @@ export interface HttpApiOptions {
 /** An open port for clients. */
 export interface ClientListener {
   readonly server: HttpServer;
+  /** Null: the main thread serves the clients. */
+  readonly threads: Pick<ServingThreads, "sendMemberUrls"> | null;
   /** `127.0.0.1:4001` */
   readonly boundAddress: string;
 }
@@ -109,13 +117,14 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
       idleMsMax: config.httpIdleTimeoutMs,
       hasLittleMemory: config.processBytesMax < smallNodeBytes,
     };
-    const threads = config.httpThreads === 0 ? null : await serveInThreads(options, app, settings, https);
+    const started = config.httpThreads === 0 ? null : await serveInThreads(options, app, settings, https);
+    const threads = started?.ok === true ? started.value : null;
     // The main thread reports a port that is in use, and wrong certificates.
-    const server = threads?.ok === true ? threads.value : await serveOnMain(options, app, settings, https);
-    if (threads?.ok === false)
-      options.log.log("http", `-http-threads has no effect, and the main thread serves the clients: ${threads.error}`);
+    const server = threads ?? (await serveOnMain(options, app, settings, https));
+    if (started?.ok === false)
+      options.log.log("http", `-http-threads has no effect, and the main thread serves the clients: ${started.error}`);
     secured?.certificates.watch((renewed) => server.renewTls(renewed));
-    return done({ server, boundAddress: boundAddress(httpAddress, server.port) });
+    return done({ server, threads, boundAddress: boundAddress(httpAddress, server.port) });
   } catch (error) {
     return failed(`failed to start HTTP server: ${listenFault(error, "-http-addr")}`);
   }
@@ -144,14 +153,14 @@ async function serveInThreads(
   app: App,
   settings: PortSettings,
   https: HttpsOptions | null,
-): Promise<Outcome<HttpServer>> {
+): Promise<Outcome<ServingThreads>> {
   const { ports, config, monitoring } = options;
   const { process: system } = ports;
   if (system.os !== "linux") return failed("only Linux lets threads share a port");
   if (settings.hasLittleMemory) return failed("they need a node with 512 MiB of memory");
   try {
-    const { ServingThreads } = await importServingThreads();
-    const threads = await ServingThreads.start({
+    const serving = await importServingThreads();
+    const threads = await serving.ServingThreads.start({
       ...options,
       app,
       config: httpConfig(options),

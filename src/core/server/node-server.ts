@@ -381,6 +381,7 @@ export class NodeServer {
       log,
       isRestoring: () => this.#backups.isRestoring,
       backedUp: () => this.#clientService.backedUp(),
+      memberUrlsChanged: () => this.#listener?.threads?.sendMemberUrls(),
       stopping: this.#stopping.signal,
       closing: this.#closing.signal,
     });

@@ -38,6 +38,8 @@ export interface NodeServicesOptions {
   isRestoring(): boolean;
   /** Called when the last byte of a backup is ready. */
   backedUp(): void;
+  /** Called when `Service.memberUrls` has changed. */
+  memberUrlsChanged(): void;
   /** Aborted when the node begins to stop. */
   readonly stopping: AbortSignal;
   /** Aborted when the node's host is closed. */
@@ -100,7 +102,8 @@ export class NodeServices {
     this.renewMs = options.sizes.captureIdleMsMax / renewalsMin;
     this.webhookIdleMsMax = options.sizes.webhookIdleMsMax;
     const isOnLoopback = isLoopback(config.httpAddress);
-    this.clusterWatch = new ClusterWatch(host, { clock, process: ports.process, isOnLoopback });
+    const { memberUrlsChanged } = options;
+    this.clusterWatch = new ClusterWatch(host, { clock, process: ports.process, isOnLoopback, memberUrlsChanged });
     this.subscriptions = new Subscriptions(this, options.service, { clock, timers, log }, config);
     const fullLeader = new FullLeader(this, { clock, timers, log, signal: stopping });
     new LogFormat(host, { timers, log, signal: stopping });

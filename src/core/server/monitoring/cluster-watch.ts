@@ -22,6 +22,8 @@ export interface ClusterWatchOptions {
   readonly process: Pick<Process, "memory" | "pid">;
   /** The process ID is told only if clients are on this machine. */
   readonly isOnLoopback: boolean;
+  /** Called when `memberUrls` has changed. */
+  memberUrlsChanged(): void;
 }
 
 /** Collects the report of `/cluster`. Notes changes of leader and members all the time, and asks the members only on demand. */
@@ -58,7 +60,7 @@ export class ClusterWatch implements ClusterReports {
   /** Answers `node-state`. Keeps the caller's URL, because its console turns to this node once the caller is dead. */
   answer(caller: NodeId, apiUrl: string): NodeState {
     const { state = {}, isReachable = true } = this.#known.get(caller) ?? {};
-    if (this.#members.includes(caller)) this.#known.set(caller, { state: { ...state, apiUrl }, isReachable });
+    if (this.#members.includes(caller)) this.#setKnown(caller, { state: { ...state, apiUrl }, isReachable });
     return this.#ownState();
   }
 
@@ -131,7 +133,7 @@ export class ClusterWatch implements ClusterReports {
     const before = this.#known.get(id);
     // Another node may have taken over the address.
     const state: Known["state"] | null = result.type === "answered" && result.value.id === id ? result.value : null;
-    this.#known.set(id, { state: state ?? before?.state ?? {}, isReachable: state !== null });
+    this.#setKnown(id, { state: state ?? before?.state ?? {}, isReachable: state !== null });
     const lastStartMs = before?.state.startedMs;
     if (state === null) {
       if (before?.isReachable !== false) this.#note("unreachable", id);
@@ -145,11 +147,19 @@ export class ClusterWatch implements ClusterReports {
     this.#members = members;
     for (const id of members) if (!before.includes(id)) this.#note("joined", id);
     for (const id of before.filter((old) => !members.includes(old))) {
-      this.#known.delete(id);
+      this.#setKnown(id, null);
       this.#note("left", id);
     }
     if (leader !== this.#leader) this.#note(leader === null ? "no-leader" : "leader", leader);
     this.#leader = leader;
+  }
+
+  /** Null: the member has left. */
+  #setKnown(id: NodeId, known: Known | null): void {
+    const urlBefore = this.#known.get(id)?.state.apiUrl;
+    if (known === null) this.#known.delete(id);
+    else this.#known.set(id, known);
+    if (known?.state.apiUrl !== urlBefore) this.#options.memberUrlsChanged();
   }
 
   #memberIds(): readonly NodeId[] {

@@ -4,6 +4,7 @@ import type { ServingPorts } from "./serving-program.ts";
 
 export { BusyPoll } from "./busy-poll.ts";
 export type { ApiSettings, ListenSettings } from "./messages.ts";
+export type { ServingThreads } from "./serving-threads.ts";
 
 // Each thread loads only its own side.
 export const importServingThreads = (): Promise<typeof import("./serving-threads.ts")> =>

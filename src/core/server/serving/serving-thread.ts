@@ -51,7 +51,6 @@ export class ServingThread {
   readonly #terms: StatementTerms[] = [];
   /** Null until the thread has had a view of an open store. It has the frames up to `through`. */
   #reading: { readonly host: NodeHost; readonly memory: MemoryShare; through: LogIndex } | null = null;
-  #memberUrls = "";
 
   /** `exited` gets null after `terminate`. */
   constructor(node: ServedNode, data: ServingData, reader: number, exited: (error: string | null) => void) {
@@ -108,7 +107,7 @@ export class ServingThread {
       },
       serve: ({ method, origin, ...call }, client) =>
         Reflect.apply(Reflect.get(service, method), service, [call, callerOf(origin, client)]),
-      relay: (request, client) => answerRelayed(app, ports.timers, request, client).finally(() => this.#tellMembers()),
+      relay: (request, client) => answerRelayed(app, ports.timers, request, client),
       authorize: async (call) => ({ decision: (await config.authorizer?.(call, call.permissions)) ?? "allow" }),
       userOf: async (origin) => ({ user: await config.userOf(origin) }),
       look: () => this.link.notify("view", this.#view()),
@@ -117,13 +116,6 @@ export class ServingThread {
       refusedHandshake: ({ remoteAddress, reason }) => this.#node.refusedHandshake(remoteAddress, reason),
       failed: (error) => config.failed(unpackError(error)),
     };
-  }
-
-  /** Sends the URLs of the members, whose pages may open WebSockets. */
-  #tellMembers(): void {
-    const urls = this.#node.service.memberUrls();
-    if (`${urls}` !== this.#memberUrls) this.link.notify("members", { urls });
-    this.#memberUrls = `${urls}`;
   }
 
   #view(): ReadView {

@@ -116,6 +116,12 @@ export class ServingThreads implements HttpServer, OtherReaders {
     return this.#askAll(answerMsMax, (thread) => thread.count());
   }
 
+  /** Sends the URLs of the members, whose pages may open WebSockets. */
+  sendMemberUrls(): void {
+    const urls = this.#parts.service.memberUrls();
+    for (const { link } of this.#threads.values()) link.notify("members", { urls });
+  }
+
   changed(): void {
     Atomics.add(this.#data.versions, readsCell, 1);
   }
@@ -168,6 +174,7 @@ export class ServingThreads implements HttpServer, OtherReaders {
 
   #open(thread: ServingThread, place: number): Promise<void> {
     const opening = this.#listening.then(async () => {
+      this.sendMemberUrls();
       await thread.link.call("listen", { ...this.#listen, sharing: { ...this.#sharing, place } });
       this.#opened.add(thread);
     });
