@@ -7,7 +7,7 @@ import { freePort } from "../../scripts/free-port.ts";
 import { threadFlags } from "../../scripts/server-process.ts";
 import type { RuntimePorts, WorkerHandle, Workers } from "../../src/core/ports/mod.ts";
 import { type NodeOutcome, NodeServer } from "../../src/core/server/mod.ts";
-import type { Caller, ReadLevel, Service, StatementReply } from "../../src/core/service/mod.ts";
+import type { Caller, ReadLevel, Service, StatementCall } from "../../src/core/service/mod.ts";
 import { plainOptions, type StatementEndpoint } from "../../src/core/sql/results/mod.ts";
 import { raftTimeouts } from "../cluster/raft-timeouts.ts";
 import { configOf } from "../core/cluster/host/config-fixture.ts";
@@ -16,24 +16,23 @@ import type { Cases } from "./verdicts.ts";
 
 const caller: Caller = { isClosed: () => false, remoteAddress: "this process", authorization: null };
 
+const callOf = (endpoint: StatementEndpoint, sql: string, level: ReadLevel): StatementCall => ({
+  endpoint,
+  format: "json",
+  body: new TextEncoder().encode(JSON.stringify([sql])),
+  terms: {
+    options: plainOptions,
+    level,
+    freshnessMs: 0,
+    freshnessStrict: false,
+    linearizableTimeoutMs: 10_000,
+    timeoutMs: 20_000,
+    redirect: false,
+  },
+});
+
 async function submit(service: Service, endpoint: StatementEndpoint, sql: string, level: ReadLevel): Promise<string> {
-  const reply: StatementReply = await service.submit(
-    {
-      endpoint,
-      format: "json",
-      body: new TextEncoder().encode(JSON.stringify([sql])),
-      terms: {
-        options: plainOptions,
-        level,
-        freshnessMs: 0,
-        freshnessStrict: false,
-        linearizableTimeoutMs: 10_000,
-        timeoutMs: 20_000,
-        redirect: false,
-      },
-    },
-    caller,
-  );
+  const reply = await service.submit(callOf(endpoint, sql, level), caller);
   return reply.type === "json" ? new TextDecoder().decode(reply.body) : JSON.stringify(reply);
 }
 
@@ -192,6 +191,33 @@ async function admitMembersPage(ports: RuntimePorts, home: string): Promise<void
   }
 }
 
+/** Checks that a leader whose process stood still does not answer a weak read by its old role. */
+async function readAfterSuspension(ports: RuntimePorts, home: string): Promise<void> {
+  let suspendedMs = 0;
+  const clock = { nowMs: () => ports.clock.nowMs(), monotonicMs: () => ports.clock.monotonicMs() + suspendedMs };
+  const members = await Promise.all(["a", "b"].map((name) => Member.create(ports, join(home, `suspended-${name}`))));
+  for (const member of members) member.joining(members);
+  const nodes = members.map((member) => member.create({ ...ports, clock }));
+  const answersAtOnce = async ({ service }: NodeServer): Promise<boolean> => {
+    const reply = service.submit(callOf("query", "SELECT 1", "weak"), caller);
+    return (await reply).type === "json" && !(reply instanceof Promise);
+  };
+  try {
+    for (const started of await Promise.all(nodes.map((node) => node.start()))) assert.ok(started.ok);
+    for (let round = 0; suspendedMs === 0; round++) {
+      const node = nodes[round % nodes.length];
+      assert.ok(node);
+      const isLeader = await answersAtOnce(node);
+      await new Promise((resolve) => setTimeout(resolve, 20));
+      if (!isLeader) continue;
+      suspendedMs = 60_000;
+      assert.equal(await answersAtOnce(node), false);
+    }
+  } finally {
+    await Promise.all(nodes.map((node) => node.stop()));
+  }
+}
+
 const stopped: NodeOutcome = { ok: true, value: null };
 const failureOf = (outcome: NodeOutcome): string => (outcome.ok ? "none" : outcome.error.type);
 
@@ -225,6 +251,7 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
   "a serving thread takes the WebSocket of another member's page": async () => {
     if (ports.process.os === "linux") await admitMembersPage(ports, home);
   },
+  "a leader that was suspended answers no weak read": () => readAfterSuspension(ports, home),
   "a start that fails leaves nothing behind": async () => {
     const owner = await Member.create(ports, join(home, "owner"));
     const running = await owner.start();

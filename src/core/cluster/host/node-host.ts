@@ -307,6 +307,11 @@ export class NodeHost implements RequestContext {
     this.#timers.ticks.adjust();
   }
 
+  readonly mayReadNow: RequestContext["mayReadNow"] = (terms) => {
+    this.#timers.ticks.catchUp();
+    return this.node.mayReadNow(terms, this.nowMs());
+  };
+
   /** Handles the end of another node's process. */
   peerGone(id: NodeId): void {
     this.#lifeCycle.guard(() => {

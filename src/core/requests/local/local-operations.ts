@@ -101,7 +101,7 @@ export class LocalOperations {
       if (task === null) ended(full);
       else task.begin(null, outline);
     };
-    if (isPlainRead(work, outline) && host.node.mayReadNow(work.terms, host.nowMs())) {
+    if (isPlainRead(work, outline) && host.mayReadNow(work.terms)) {
       const { endpoint, format, body, terms } = work;
       host.shortReads.add({ endpoint, format, body, options: terms.options }, (found) => {
         if (found !== null) {

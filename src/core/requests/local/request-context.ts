@@ -27,7 +27,6 @@ export interface RequestContext {
     readonly raftStatus: Pick<RaftStatus, "hardState"> & {
       readonly peers: readonly Pick<RaftStatus["peers"][number], "id" | "isSilent">[];
     };
-    mayReadNow(terms: ReadTerms, nowMs: number): boolean;
   };
   readonly writeLock: WriteLock;
   readonly writerShares: WriterShares;
@@ -38,6 +37,8 @@ export interface RequestContext {
   /** Advertised address of this node's HTTP API, for a response header (http-api §11.3). */
   readonly servedBy: string;
   nowMs(): number;
+  /** Returns whether a read may run on the newest snapshot at once. A leader that was suspended steps down first. */
+  mayReadNow(terms: ReadTerms): boolean;
   /** Registers a request. Returns null if too many are in progress. */
   admit<T extends Task>(make: (id: RequestId, token: CancelToken) => T): T | null;
   /** Passes an event to the node and carries out the effects. */

@@ -133,10 +133,7 @@ export class ServingThread {
     }
     const frames = history.since(this.#reading.through);
     this.#reading.through = history.newest;
-    const nowMs = host.nowMs();
-    const now = levels.filter((level) =>
-      host.node.mayReadNow({ level, freshnessMs: 0, freshnessStrict: false }, nowMs),
-    );
+    const now = levels.filter((level) => host.mayReadNow({ level, freshnessMs: 0, freshnessStrict: false }));
     return { version, levels: now, start, frames, newest: history.newest };
   }
 }

@@ -41,8 +41,8 @@ export class HostDouble implements RequestContext {
       hardState: { term: term(3), votedFor: null },
       peers: [{ id: nodeId("n1"), isSilent: false }],
     },
-    mayReadNow: () => false,
   };
+  readonly mayReadNow = (): boolean => false;
   readonly isOpen = true;
   readonly shortReads: RequestContext["shortReads"] = { add: (_, answered) => answered(null), read: () => null };
   readonly tasks = new Map<RequestId, Task>();
