@@ -9,7 +9,7 @@ const askIntervalMs = 5_000;
 const askMsMax = 2_000;
 const needed: Ability = "log-differences";
 
-/** The node whose log it is. */
+/** The parts of the node that the choice of the format needs. */
 interface LoggingNode {
   readonly cluster: ClusterState;
   readonly network: Pick<PeerNetwork, "call">;

@@ -12,7 +12,7 @@ interface Run {
   readonly ends: Uint32Array;
   readonly images: readonly ImageEntry[];
   readonly bytes: Uint8Array<ArrayBuffer>;
-  /** Size of the entries in the log. Their encoded form may be far smaller, but small entries need memory too. */
+  /** Size of the entries with whole pages. Their encoded form may be far smaller, but small entries need memory too. */
   readonly logBytes: number;
 }
 

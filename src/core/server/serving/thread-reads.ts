@@ -9,7 +9,7 @@ import { type MutableCounts, mayBeShortRead } from "../../storage/work/mod.ts";
 import { packError } from "./link.ts";
 import { type LinkToMain, type ReadingStart, type ReadView, readsCell, type ServingData } from "./messages.ts";
 
-/** Longest use of a view. A main thread that stands still can't tell that its node leads no more. */
+/** Longest use of a view. A main thread that stands still can't report the loss of leadership. */
 const viewMsMax = 50;
 /** Number of reads that may wait for a view. Others go to the main thread. */
 const waitingMax = 1_024;
@@ -95,7 +95,7 @@ export class ThreadReads {
     const store = this.#store;
     const isRecent = view !== null && read.sinceMs - view.askedMs < viewMsMax;
     if (view !== null && !view.levels.includes(terms.level)) {
-      // The main thread is always right, so this read need not wait.
+      // The main thread checks the level again, so this read needs no new view.
       if (!isRecent) this.#ask();
       read.answered(null);
     } else if (store !== null && isRecent && ((view.version - read.version) | 0) >= 0) {
