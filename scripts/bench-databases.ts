@@ -20,6 +20,7 @@ const busyWrite = (steps: number): string =>
   JSON.stringify([`${numbers(steps)} UPDATE note SET text = (SELECT sum(i) FROM n) WHERE id = 1`]);
 const loudLoads = [
   { name: "inserts", body: insert, share: null },
+  { name: "inserts-5%", body: insert, share: 0.05 },
   { name: "long", body: busyWrite(30_000), share: null },
   { name: "long-1%", body: busyWrite(30_000), share: 0.01 },
 ] as const;

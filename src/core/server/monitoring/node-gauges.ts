@@ -142,7 +142,11 @@ export function addNodeGauges(
         },
       }) => shape.pageSize * shape.pageCount,
     );
-    gauge("quolite_log_bytes", "Log behind the newest checkpoint", ({ node }) => node.logBytes);
+    gauge(
+      "quolite_log_bytes",
+      "Log behind the newest checkpoint. A difference of a page counts as the whole page",
+      ({ node }) => node.logBytes,
+    );
     gauge("quolite_data_bytes", "Files of the data folder, by what they hold", ({ sizes: { newest: last } }) =>
       byLabel("kind", {
         log: last.logBytes,
