@@ -20,9 +20,9 @@ const busyWrite = (steps: number): string =>
   JSON.stringify([`${numbers(steps)} UPDATE note SET text = (SELECT sum(i) FROM n) WHERE id = 1`]);
 const loudLoads = [
   { name: "inserts", body: insert, share: null },
-  { name: "inserts-5%", body: insert, share: 0.05 },
+  { name: "inserts-2%", body: insert, share: 0.02 },
   { name: "long", body: busyWrite(30_000), share: null },
-  { name: "long-1%", body: busyWrite(30_000), share: 0.01 },
+  { name: "long-0.5%", body: busyWrite(30_000), share: 0.005 },
 ] as const;
 
 const agent = new Agent({ keepAlive: true });
@@ -151,16 +151,17 @@ async function loud(bench: Bench): Promise<readonly Result[]> {
     const [without, beside, rates]: [number[], number[], number[]] = [[], [], []];
     for (let turn = 0; turn < 3; turn++) {
       without.push(await quietP99Ms(url, seconds));
+      // This process stands still while it starts and ends the load, so the quiet clients begin later and end earlier.
       const [p99Ms, load] = await Promise.all([
-        quietP99Ms(url, seconds),
-        drive(url, { path, body, clients: 64, seconds }),
+        quietP99Ms(url, 1).then(() => quietP99Ms(url, seconds)),
+        drive(url, { path, body, clients: 64, seconds: seconds + 2 }),
       ]);
       beside.push(p99Ms);
       rates.push(load.requests / load.seconds);
       // The node notices only after a moment that the loud clients have gone.
       await send("POST", `${url}${path}`, insert);
     }
-    const loudOne = `${Math.round(median(rates))} writes a second, each ${lone.p50Ms.toFixed(1)} ms alone`;
+    const loudOne = `${median(rates).toFixed(1)} writes a second, each ${lone.p50Ms.toFixed(1)} ms alone`;
     const note = `p99 of the quiet ones; ${median(without).toFixed(1)} ms without the loud one, which makes ${loudOne}`;
     results.push({ name: `databases-loud-${kind}`, value: median(beside), unit: "ms", note });
   }
