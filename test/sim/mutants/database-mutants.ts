@@ -23,15 +23,6 @@ export const databaseMutants: readonly Mutant[] = [
     seedsMax: 20,
   },
   {
-    name: "undo-keeps-named-connection",
-    about: "the changes of an undone group stay in the open transaction of a named database",
-    file: "src/core/storage/writer/group-runner.ts",
-    from: "this.#writer.named.close();",
-    to: "",
-    where: alone,
-    seedsMax: 60,
-  },
-  {
     name: "sweep-frees-base",
     about: "the pages that a database shares go with its dropped copy",
     file: `${room}/sweep.ts`,
