@@ -139,13 +139,11 @@ export class StatementTask extends ReadTask {
     const { format, terms } = this.#call;
     const { database } = terms.options;
     const { writerShares } = this.host;
-    // An open transaction has the lock when it commits.
-    if (format === "commit") {
+    if (format === "commit" || database === undefined) {
       writerShares.note(database);
-      this.#beginWrite();
-    } else if (database === undefined) {
-      writerShares.note(database);
-      this.#lock();
+      // An open transaction has the lock when it commits.
+      if (format === "commit") this.#beginWrite();
+      else this.#lock();
     } else {
       const share = writerShares.enter(database, (begun) => {
         this.#share = begun;

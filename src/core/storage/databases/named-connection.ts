@@ -1,4 +1,4 @@
-import { present } from "../../base/mod.ts";
+import { messageOf, present } from "../../base/mod.ts";
 import type { StatementRunner } from "../../sql/executor/mod.ts";
 import { type DatabaseLimits, noSuchDatabase } from "../../sql/request/mod.ts";
 import type { StatementOptions } from "../../sql/results/mod.ts";
@@ -111,7 +111,7 @@ export class NamedConnection {
       const opened = this.#open(pages, { cacheBytes, attach: (other) => this.#attach(other) });
       return { ...opened, pages, schema, name, id: database.id };
     } catch (error) {
-      throw unusable(error instanceof Error ? error.message : String(error));
+      throw unusable(messageOf(error));
     }
   }
 
