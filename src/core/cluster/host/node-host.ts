@@ -15,7 +15,7 @@ import {
   WriteLock,
   WriterShares,
 } from "../../requests/local/mod.ts";
-import type { ExtensionFile } from "../../sql/loader/mod.ts";
+import type { ExtensionFile } from "../../sql/extensions/mod.ts";
 import {
   CancelTokenPool,
   DataFolderSizes,

@@ -1,13 +1,12 @@
 /** sql/extensions: functions beyond SQLite's own: packs that a flag turns on, and files of users. */
-export { readExtensions } from "./extension-paths.ts";
-export type { ModuleDescription } from "./module-thread.ts";
+export { type ModuleDescription, ModuleThread } from "./module-thread.ts";
 export {
+  addedFunctions,
   describeModule,
+  type ExtensionFile,
   type ExtensionPack,
-  type ExtensionPorts,
   type Extensions,
   extensionFunctions,
-  extensionPorts,
   type FunctionCalls,
   runScripts,
   type ScriptPlace,

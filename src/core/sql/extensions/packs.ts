@@ -1,11 +1,16 @@
 import type { ExtensionPack } from "../../config/mod.ts";
-import type { ExtensionFile } from "../loader/mod.ts";
-import type { AddedFunction, SqlAggregate, SqlFunction, SqlitePorts } from "../sqlite/mod.ts";
+import type { AddedFunction, SqlAggregate, SqlFunction } from "../sqlite/mod.ts";
 import type { ModuleDescription } from "./module-thread.ts";
 import type { RunScript, ScriptFunctions, ScriptModule } from "./script.ts";
 import type { ScriptThreadData } from "./script-program.ts";
 
 export type { ExtensionPack };
+
+/** An extension's file. `module`: compiled WASM for the loader, or a `ScriptModule`. */
+export interface ExtensionFile {
+  readonly name: string;
+  readonly module: unknown;
+}
 
 /** The extensions of a node. */
 export interface Extensions {
@@ -91,19 +96,13 @@ async function scriptFunctions(
   });
 }
 
-export type ExtensionPorts = Pick<SqlitePorts, "functions" | "loadExtensions">;
-
-/** Returns the ports through which SQLite gets the extensions, for one thread. */
-export async function extensionPorts(
+/** Returns the functions of all packs and JavaScript modules, for one thread. */
+export async function addedFunctions(
   { packs, files }: Extensions,
-  place: ScriptPlace = "here",
-): Promise<ExtensionPorts> {
+  place: ScriptPlace,
+): Promise<readonly AddedFunction[]> {
   const scripts = files.map(({ module }) => module).filter(isScript);
-  const compiled = files.filter(({ module }) => !isScript(module));
-  const functions = [...(await extensionFunctions(packs)), ...(await scriptFunctions(scripts, place))];
-  if (compiled.length === 0) return { functions };
-  const { ExtensionHost } = await import("../loader/mod.ts");
-  return { functions, loadExtensions: (services) => new ExtensionHost(services, compiled) };
+  return [...(await extensionFunctions(packs)), ...(await scriptFunctions(scripts, place))];
 }
 
 /** Imports a user's module for another thread, which needs to know its functions. */

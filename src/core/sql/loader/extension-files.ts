@@ -1,7 +1,7 @@
 import { codeOf, done, failed, messageOf, type Outcome } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
+import type { ExtensionFile } from "../extensions/mod.ts";
 import { untar, unzip } from "./archives.ts";
-import type { ExtensionFile } from "./extension-host.ts";
 import { compileExtension, isLibrary } from "./side-module.ts";
 
 function readBytes(files: Files, path: string): Uint8Array {
@@ -66,7 +66,7 @@ function open(files: Files, path: string): readonly [string, () => ReadonlyMap<s
  * later wins. `importScript` gets the paths of JavaScript modules. It returns the module's value for `ExtensionFile`, or null for
  * a module without `register`. In a folder, other modules may import such a module.
  */
-export async function readExtensions(
+export async function readExtensionFiles(
   files: Files,
   paths: readonly string[],
   importScript: (path: string) => Promise<unknown>,

@@ -1,4 +1,5 @@
 import { ConfigurationError } from "../../base/mod.ts";
+import type { ExtensionFile } from "../extensions/mod.ts";
 import type { ExtensionLoader, Heap, LoaderServices } from "../sqlite/mod.ts";
 import { apiFunctions, refusedFunctions } from "./api-functions.ts";
 import { apiSlots } from "./api-slots.ts";
@@ -26,12 +27,6 @@ type Import = WebAssembly.Global | WebAssembly.Memory | WebAssembly.Table | Type
 interface Started {
   readonly name: string;
   readonly begin: WasmFunction;
-}
-
-/** An extension's file. `module`: compiled WASM, or a JavaScript module, which other code loads. */
-export interface ExtensionFile {
-  readonly name: string;
-  readonly module: unknown;
 }
 
 /** Extensions in one instance of SQLite. */

@@ -1,4 +1,5 @@
 /** sql/loader: starts SQLite extensions, compiled as position-independent WASM, in SQLite's WASM build. */
-export { readExtensions } from "./extension-files.ts";
-export { type ExtensionFile, ExtensionHost } from "./extension-host.ts";
+
+export { ExtensionHost } from "./extension-host.ts";
+export { readExtensions } from "./extension-paths.ts";
 export { compileExtension } from "./side-module.ts";

@@ -1,13 +1,25 @@
 import type { RuntimePorts } from "../../ports/mod.ts";
-import type { ExtensionPorts, ScriptPlace } from "../../sql/extensions/mod.ts";
-import type { Sqlite } from "../../sql/sqlite/mod.ts";
+import type { Extensions, ScriptPlace } from "../../sql/extensions/mod.ts";
+import type { Sqlite, SqlitePorts } from "../../sql/sqlite/mod.ts";
 import { type SqliteData, ThreadMemory } from "../work/mod.ts";
 import { scratchDisks } from "./scratch-disk.ts";
 
 /** The ports of the worker threads' programs. */
 export type WorkerPorts = Pick<RuntimePorts, "files" | "clock" | "entropy" | "collectGarbage">;
 
+type ExtensionPorts = Pick<SqlitePorts, "functions" | "loadExtensions">;
+
 const mebibyte = 1024 * 1024;
+
+/** Returns the ports through which SQLite gets the extensions. Only compiled ones need the loader. */
+export async function extensionPorts(extensions: Extensions, place: ScriptPlace): Promise<ExtensionPorts> {
+  const { addedFunctions } = await import("../../sql/extensions/mod.ts");
+  const functions = await addedFunctions(extensions, place);
+  const compiled = extensions.files.filter(({ module }) => module instanceof WebAssembly.Module);
+  if (compiled.length === 0) return { functions };
+  const { ExtensionHost } = await import("../../sql/loader/mod.ts");
+  return { functions, loadExtensions: (services) => new ExtensionHost(services, compiled) };
+}
 
 /** Returns functions that start instances of SQLite for one thread. All of them share the thread's extensions. */
 export function sqliteLoaders(
@@ -20,8 +32,7 @@ export function sqliteLoaders(
   /** `freeBytes`: memory that an instance may use without a share of the common limit. */
   const loader = (freeBytes: number, scratchBytesMax: number) => async (): Promise<Sqlite> => {
     const { loadSqlite } = await import("../../sql/sqlite/mod.ts");
-    if (extensions.packs.length + extensions.files.length > 0)
-      extended ??= import("../../sql/extensions/mod.ts").then((room) => room.extensionPorts(extensions, place));
+    if (extensions.packs.length + extensions.files.length > 0) extended ??= extensionPorts(extensions, place);
     return loadSqlite(wasm, {
       ...ports,
       ...sizes,

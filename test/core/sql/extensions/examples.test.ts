@@ -3,8 +3,8 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync,
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { extensionPorts } from "../../../../src/core/sql/extensions/mod.ts";
 import { compileExtension } from "../../../../src/core/sql/loader/mod.ts";
+import { extensionPorts } from "../../../../src/core/storage/programs/sqlite-loaders.ts";
 import { database, rows, startSqlite } from "../sqlite/sqlite-fixture.ts";
 
 const page = readFileSync("docs/extensions.md", "utf8");
@@ -17,10 +17,13 @@ const scripts = [...page.matchAll(/```js\n(.*?)```/gs)].map(([, script = ""], at
 });
 const fixture = (name: string): string => `test/fixtures/extensions/${name}`;
 const half = await compileExtension(new Uint8Array(readFileSync(fixture("half.wasm"))));
-const { functions = [], loadExtensions } = await extensionPorts({
-  packs: ["crypto", "regexp", "stats", "text", "uuid", "vector"],
-  files: [...scripts, { name: "half.wasm", module: half }],
-});
+const { functions = [], loadExtensions } = await extensionPorts(
+  {
+    packs: ["crypto", "regexp", "stats", "text", "uuid", "vector"],
+    files: [...scripts, { name: "half.wasm", module: half }],
+  },
+  "here",
+);
 rmSync(folder, { recursive: true });
 const { writer } = database(await startSqlite({ functions, ...(loadExtensions && { loadExtensions }) }));
 

@@ -4,8 +4,9 @@ import { join } from "node:path";
 import { zipSync } from "fflate";
 import { afterAll, expect, test } from "vitest";
 import type { Workers } from "../../../../src/core/ports/mod.ts";
-import { describeModule, extensionPorts, readExtensions } from "../../../../src/core/sql/extensions/mod.ts";
+import { addedFunctions, describeModule } from "../../../../src/core/sql/extensions/mod.ts";
 import { loadScripts, ScriptFunctions } from "../../../../src/core/sql/extensions/script.ts";
+import { readExtensions } from "../../../../src/core/sql/loader/mod.ts";
 import { ports } from "../../../../src/runtime/node/ports.ts";
 import { MemorySnapshots } from "../sqlite/memory-store.ts";
 import { database, prepare, refusal, rows, startSqlite, stepAll, type Value } from "../sqlite/sqlite-fixture.ts";
@@ -33,7 +34,7 @@ async function read(name: string, code: string | Uint8Array) {
 async function start(name: string, code: string) {
   const found = await read(name, code);
   if (!found.ok) throw new Error(found.error);
-  return startSqlite(await extensionPorts({ packs: [], files: found.value }));
+  return startSqlite({ functions: await addedFunctions({ packs: [], files: found.value }, "here") });
 }
 
 test("functions get and return all values of SQL", async () => {
@@ -172,7 +173,10 @@ test("a folder may also have what its modules import, and other files", async ()
   const found = await readPath(folder);
   if (!found.ok) throw new Error(found.error);
   expect(found.value.map(({ name }) => name)).toEqual(["three.js"]);
-  const { writer } = database(await startSqlite(await extensionPorts({ packs: [], files: found.value })), "");
+  const { writer } = database(
+    await startSqlite({ functions: await addedFunctions({ packs: [], files: found.value }, "here") }),
+    "",
+  );
   expect(rows(writer, "SELECT three()")).toEqual([[3]]);
 });
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { zipSync } from "fflate";
 import { afterAll, expect, test } from "vitest";
-import { readExtensions } from "../../../../src/core/sql/loader/mod.ts";
+import { readExtensionFiles } from "../../../../src/core/sql/loader/extension-files.ts";
 import { files } from "../../../../src/runtime/node/files.ts";
 
 const home = mkdtempSync(join(tmpdir(), "quolite-extensions-"));
@@ -33,7 +33,7 @@ test("damaged files have a reason, wherever they are damaged", async () => {
       const at = place % bytes.length;
       bytes[at] = byte;
       writeFileSync(damaged, isCut ? bytes.subarray(0, at) : bytes);
-      const found = await readExtensions(files, [damaged], async (path) => path);
+      const found = await readExtensionFiles(files, [damaged], async (path) => path);
       if (!found.ok) expect(found.error).toMatch(/^failed to load extensions? from [\w. ]+: /);
     }),
     { numRuns: 300 },
@@ -41,7 +41,7 @@ test("damaged files have a reason, wherever they are damaged", async () => {
 });
 
 const read = async (...names: readonly string[]) => {
-  const found = await readExtensions(
+  const found = await readExtensionFiles(
     files,
     names.map((name) => join(home, name)),
     async (path) => path,

@@ -1,7 +1,7 @@
 import type { Outcome } from "../../base/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
-import type { ExtensionFile } from "../loader/mod.ts";
-import { ModuleThread } from "./module-thread.ts";
+import { type ExtensionFile, ModuleThread } from "../extensions/mod.ts";
+import { readExtensionFiles } from "./extension-files.ts";
 
 const urlOf = (absolutePath: string): string => `file://${absolutePath.split("/").map(encodeURIComponent).join("/")}`;
 
@@ -11,10 +11,9 @@ export async function readExtensions(
   paths: readonly string[],
   stopping: AbortSignal,
 ): Promise<Outcome<readonly ExtensionFile[]>> {
-  const loader = await import("../loader/mod.ts");
   const modules = new ModuleThread(ports, stopping);
   try {
-    return await loader.readExtensions(ports.files, paths, async (path) => {
+    return await readExtensionFiles(ports.files, paths, async (path) => {
       const url = urlOf(system.resolvePath(path));
       const functions = await modules.functionsOf(url);
       return functions && { url, functions };
