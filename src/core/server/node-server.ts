@@ -275,7 +275,7 @@ export class NodeServer {
   async #readExtensions(): Promise<Outcome<Extensions["files"]>> {
     const { extensionPaths } = this.#config;
     if (extensionPaths.length === 0) return done([]);
-    const { readExtensions } = await import("../sql/loader/mod.ts");
+    const { readExtensions } = await import("../loader/mod.ts");
     return readExtensions(this.#ports, extensionPaths, this.#stopping.signal);
   }
 

@@ -17,7 +17,7 @@ export async function extensionPorts(extensions: Extensions, place: ScriptPlace)
   const functions = await addedFunctions(extensions, place);
   const compiled = extensions.files.filter(({ module }) => module instanceof WebAssembly.Module);
   if (compiled.length === 0) return { functions };
-  const { ExtensionHost } = await import("../../sql/loader/mod.ts");
+  const { ExtensionHost } = await import("../../loader/mod.ts");
   return { functions, loadExtensions: (services) => new ExtensionHost(services, compiled) };
 }
 

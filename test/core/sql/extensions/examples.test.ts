@@ -3,7 +3,7 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync,
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { compileExtension } from "../../../../src/core/sql/loader/mod.ts";
+import { compileExtension } from "../../../../src/core/loader/mod.ts";
 import { extensionPorts } from "../../../../src/core/storage/programs/sqlite-loaders.ts";
 import { database, rows, startSqlite } from "../sqlite/sqlite-fixture.ts";
 

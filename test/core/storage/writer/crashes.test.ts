@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { compileExtension, ExtensionHost } from "../../../../src/core/sql/loader/mod.ts";
+import { compileExtension, ExtensionHost } from "../../../../src/core/loader/mod.ts";
 import { decodeFaults, joinBatch } from "../../../../src/core/sql/request/mod.ts";
 import { loadSqlite, type Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { entropy, wasm } from "../programs/worker-double.ts";

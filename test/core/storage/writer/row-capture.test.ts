@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 import { afterEach, describe, expect, test } from "vitest";
-import { compileExtension, ExtensionHost } from "../../../../src/core/sql/loader/mod.ts";
+import { compileExtension, ExtensionHost } from "../../../../src/core/loader/mod.ts";
 import { type LoaderServices, loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { RowDecoder } from "../../../../src/core/storage/rows/mod.ts";
 import { entropy, wasm } from "../programs/worker-double.ts";

@@ -1,4 +1,4 @@
-import type { Heap } from "../sqlite/mod.ts";
+import type { Heap } from "../sql/sqlite/mod.ts";
 import { printed } from "./printf.ts";
 import type { TypedFunction, WasmFunction } from "./typed-functions.ts";
 

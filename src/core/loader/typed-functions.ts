@@ -1,4 +1,4 @@
-import { wasmFunction } from "../sqlite/mod.ts";
+import { wasmFunction } from "../sql/sqlite/mod.ts";
 
 /** A function that C calls. Pointers and ints are numbers, 64-bit integers bigints. */
 export type CalledFromC = (...values: never[]) => unknown;

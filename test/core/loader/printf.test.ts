@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { printed } from "../../../../src/core/sql/loader/printf.ts";
-import { rows } from "../sqlite/sqlite-fixture.ts";
+import { printed } from "../../../src/core/loader/printf.ts";
+import { rows } from "../sql/sqlite/sqlite-fixture.ts";
 import { openInside } from "./loader-fixture.ts";
 
 const { heap, writer, place, text } = await openInside();

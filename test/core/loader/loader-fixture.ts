@@ -1,6 +1,6 @@
-import { present } from "../../../../src/core/base/mod.ts";
-import type { LoaderServices } from "../../../../src/core/sql/sqlite/mod.ts";
-import { database, startSqlite, utf8 } from "../sqlite/sqlite-fixture.ts";
+import { present } from "../../../src/core/base/mod.ts";
+import type { LoaderServices } from "../../../src/core/sql/sqlite/mod.ts";
+import { database, startSqlite, utf8 } from "../sql/sqlite/sqlite-fixture.ts";
 
 /** Returns the inside of an instance of SQLite, and a connection. */
 export async function openInside() {

@@ -1,13 +1,13 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { SqlDump } from "../../../../src/core/sql/dump/mod.ts";
-import { StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
-import { compileExtension, ExtensionHost } from "../../../../src/core/sql/loader/mod.ts";
-import { parseBody } from "../../../../src/core/sql/request/mod.ts";
-import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
-import { type Sqlite, SqliteCrash } from "../../../../src/core/sql/sqlite/mod.ts";
-import { MemorySnapshots } from "../sqlite/memory-store.ts";
-import { database, fixedPorts, prepare, refusal, rows, startSqlite, stepAll } from "../sqlite/sqlite-fixture.ts";
+import { compileExtension, ExtensionHost } from "../../../src/core/loader/mod.ts";
+import { SqlDump } from "../../../src/core/sql/dump/mod.ts";
+import { StatementRunner } from "../../../src/core/sql/executor/mod.ts";
+import { parseBody } from "../../../src/core/sql/request/mod.ts";
+import { plainOptions } from "../../../src/core/sql/results/mod.ts";
+import { type Sqlite, SqliteCrash } from "../../../src/core/sql/sqlite/mod.ts";
+import { MemorySnapshots } from "../sql/sqlite/memory-store.ts";
+import { database, fixedPorts, prepare, refusal, rows, startSqlite, stepAll } from "../sql/sqlite/sqlite-fixture.ts";
 
 const bytesOf = (name: string): Uint8Array => new Uint8Array(readFileSync(`test/fixtures/extensions/${name}`));
 

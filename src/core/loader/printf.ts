@@ -1,5 +1,5 @@
-import { joinBytes } from "../../base/mod.ts";
-import type { Heap } from "../sqlite/mod.ts";
+import { joinBytes } from "../base/mod.ts";
+import type { Heap } from "../sql/sqlite/mod.ts";
 import { decimal } from "./decimal.ts";
 import { VariableArguments } from "./variable-arguments.ts";
 

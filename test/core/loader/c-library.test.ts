@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { present } from "../../../../src/core/base/mod.ts";
-import { buildOf } from "../../../../src/core/sql/loader/build.ts";
-import { cLibrary } from "../../../../src/core/sql/loader/c-library.ts";
-import type { WasmFunction } from "../../../../src/core/sql/loader/typed-functions.ts";
+import { present } from "../../../src/core/base/mod.ts";
+import { buildOf } from "../../../src/core/loader/build.ts";
+import { cLibrary } from "../../../src/core/loader/c-library.ts";
+import type { WasmFunction } from "../../../src/core/loader/typed-functions.ts";
 import { openInside } from "./loader-fixture.ts";
 
 const { heap, place, text } = await openInside();

@@ -1,6 +1,6 @@
-import { ConfigurationError } from "../../base/mod.ts";
-import type { ExtensionFile } from "../extensions/mod.ts";
-import type { ExtensionLoader, Heap, LoaderServices } from "../sqlite/mod.ts";
+import { ConfigurationError } from "../base/mod.ts";
+import type { ExtensionFile } from "../sql/extensions/mod.ts";
+import type { ExtensionLoader, Heap, LoaderServices } from "../sql/sqlite/mod.ts";
 import { apiFunctions, refusedFunctions } from "./api-functions.ts";
 import { apiSlots } from "./api-slots.ts";
 import { Blobs } from "./blobs.ts";

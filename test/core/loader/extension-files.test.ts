@@ -5,8 +5,8 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { zipSync } from "fflate";
 import { afterAll, expect, test } from "vitest";
-import { readExtensionFiles } from "../../../../src/core/sql/loader/extension-files.ts";
-import { files } from "../../../../src/runtime/node/files.ts";
+import { readExtensionFiles } from "../../../src/core/loader/extension-files.ts";
+import { files } from "../../../src/runtime/node/files.ts";
 
 const home = mkdtempSync(join(tmpdir(), "quolite-extensions-"));
 afterAll(() => rmSync(home, { recursive: true }));

@@ -1,4 +1,4 @@
-import type { Heap } from "../sqlite/mod.ts";
+import type { Heap } from "../sql/sqlite/mod.ts";
 import type { WasmFunction } from "./typed-functions.ts";
 
 /** Functions of SQLite's build that only extensions need, by their C names. */

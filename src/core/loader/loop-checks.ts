@@ -1,4 +1,4 @@
-import { joinBytes } from "../../base/mod.ts";
+import { joinBytes } from "../base/mod.ts";
 import { Instruction, skipInstruction } from "./instructions.ts";
 import { WasmReader } from "./wasm-reader.ts";
 import { functionType, header, number, Section, text } from "./wasm-writer.ts";

@@ -1,4 +1,4 @@
-import type { Heap } from "../sqlite/mod.ts";
+import type { Heap } from "../sql/sqlite/mod.ts";
 
 /** The arguments of a C function behind `...`. Clang puts them into memory, each aligned to its size. */
 export class VariableArguments {

@@ -1,6 +1,6 @@
-import type { Outcome } from "../../base/mod.ts";
-import type { RuntimePorts } from "../../ports/mod.ts";
-import { type ExtensionFile, ModuleThread } from "../extensions/mod.ts";
+import type { Outcome } from "../base/mod.ts";
+import type { RuntimePorts } from "../ports/mod.ts";
+import { type ExtensionFile, ModuleThread } from "../sql/extensions/mod.ts";
 import { readExtensionFiles } from "./extension-files.ts";
 
 const urlOf = (absolutePath: string): string => `file://${absolutePath.split("/").map(encodeURIComponent).join("/")}`;

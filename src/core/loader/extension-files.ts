@@ -1,6 +1,6 @@
-import { codeOf, done, failed, messageOf, type Outcome } from "../../base/mod.ts";
-import type { Files } from "../../ports/mod.ts";
-import type { ExtensionFile } from "../extensions/mod.ts";
+import { codeOf, done, failed, messageOf, type Outcome } from "../base/mod.ts";
+import type { Files } from "../ports/mod.ts";
+import type { ExtensionFile } from "../sql/extensions/mod.ts";
 import { untar, unzip } from "./archives.ts";
 import { compileExtension, isLibrary } from "./side-module.ts";
 

@@ -1,4 +1,4 @@
-import type { Heap } from "../sqlite/mod.ts";
+import type { Heap } from "../sql/sqlite/mod.ts";
 import { buildOf, newString } from "./build.ts";
 import type { Guards } from "./guards.ts";
 import { printed } from "./printf.ts";

@@ -1,4 +1,4 @@
-import type { Heap } from "../sqlite/mod.ts";
+import type { Heap } from "../sql/sqlite/mod.ts";
 import { type BuildExports, buildOf, newString } from "./build.ts";
 import type { CalledFromC } from "./typed-functions.ts";
 

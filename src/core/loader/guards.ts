@@ -1,5 +1,5 @@
-import { messageOf } from "../../base/mod.ts";
-import { type Heap, SqliteCrash } from "../sqlite/mod.ts";
+import { messageOf } from "../base/mod.ts";
+import { type Heap, SqliteCrash } from "../sql/sqlite/mod.ts";
 import { newString } from "./build.ts";
 import { type CalledFromC, typedFunction, type WasmFunction } from "./typed-functions.ts";
 
