@@ -29,8 +29,6 @@ export type BatchEnd =
 const pauseMsMin = 50;
 const pauseMsMax = 1_000;
 const attemptsMsMax = 30_000;
-/** Most turns of a batch whose database has a time limit. The queue's writes to all other databases wait meanwhile. */
-const turnsMax = 8;
 const faultsLost = "what failed in its batch is not remembered";
 
 /** Writes batches through the leader. Repeats each until it is written, and writes it once even if the leader changes. */
@@ -54,7 +52,8 @@ export class BatchWriter {
 
   async write(batch: Batch, signal: AbortSignal): Promise<BatchEnd> {
     let end = await this.#writeTurn(batch, signal);
-    for (let turn = 1; turn < turnsMax && end.type === "written"; turn++) {
+    // A database's time limit may end a turn early. Each turn runs one write at least.
+    while (end.type === "written") {
       const left = end.faults.get(notBegun);
       if (left === undefined) break;
       // Empty bodies keep the positions.

@@ -35,6 +35,34 @@ interface WaitingWrite {
   settle(hasRoom: boolean): void;
 }
 
+/** The room that one database uses, or all together. */
+class Room {
+  writes = 0;
+  bytes = 0;
+  /** Bytes of the writes that wait for room. */
+  waitingBytes = 0;
+}
+
+/** The writes of one database. It exists only while there are any. */
+class Lane extends Room {
+  readonly database: string | undefined;
+  readonly items: QueueItem[] = [];
+  /** The oldest one is first. */
+  readonly waiting = new Set<WaitingWrite>();
+  /** The batch that is being written. */
+  taken: readonly QueueItem[] = [];
+  /** Whether the oldest write has waited for `-write-queue-timeout`. */
+  isDue = false;
+  cancelTimer: (() => void) | null = null;
+
+  constructor(database: string | undefined) {
+    super();
+    this.database = database;
+  }
+}
+
+const noRoom = new Room();
+
 /** Limits for the bodies in the queue and for those that wait for room. A single body may be longer. */
 const bodyBytesMax = 64 * 1024 * 1024;
 const bodyBytesLeast = 1024 * 1024;
@@ -51,7 +79,7 @@ const text = (status: 408 | 500 | 503, message: string): QueueReply => ({ type: 
 
 /**
  * Queue of writes on this node (http-api §12). Clients get a response at once, and the writes follow in order, one batch at a
- * time for each database. Clients wait while the queue is full.
+ * time for each database. No database waits for the batch of another. Clients wait while the queue has no room for them.
  */
 export class QueuedWrites {
   readonly #batchRequestsMax: number;
@@ -64,19 +92,13 @@ export class QueuedWrites {
   readonly #log: Logger;
   readonly #stop = new AbortController();
   #writer: Pick<BatchWriter, "write"> | null = null;
-  #items: QueueItem[] = [];
-  #itemBytes = 0;
-  /** The oldest one is first. */
-  readonly #waiting = new Set<WaitingWrite>();
-  #waitingBytes = 0;
+  readonly #lanes = new Map<string | undefined, Lane>();
+  /** Lanes with writes that wait for room, in the order of their turns. */
+  readonly #crowded = new Set<Lane>();
+  readonly #used = new Room();
   #lastSequenceNumber: bigint;
-  /** Sequence number of the last write that was carried out; 0 if there was none. */
-  writtenNumber = 0n;
+  #highestWritten = 0n;
   #state: "open" | "flushing" | "closed" = "open";
-  #isWriting = false;
-  /** Whether the oldest write has waited for `#ageMsMax`. */
-  #isDue = false;
-  #cancelTimer: (() => void) | null = null;
   #unloggedFailures = 0;
   #nextLogMs = 0;
   #onEmpty: (() => void) | null = null;
@@ -101,10 +123,20 @@ export class QueuedWrites {
     this.#lastSequenceNumber = BigInt(Math.round(startedMs * 1000)) * 1000n;
   }
 
+  /** Sequence number up to which all writes have ended; 0 if none was carried out. */
+  get writtenNumber(): bigint {
+    let number = this.#highestWritten;
+    for (const { taken, items } of this.#lanes.values()) {
+      const oldest = taken[0] ?? items[0];
+      if (oldest !== undefined && oldest.sequenceNumber <= number) number = oldest.sequenceNumber - 1n;
+    }
+    return number;
+  }
+
   /** Starts writing. Until then writes only collect. */
   open(writer: Pick<BatchWriter, "write">): void {
     this.#writer = writer;
-    this.#continue();
+    this.#continueAll();
   }
 
   add(write: QueuedWrite): Promise<QueueReply> {
@@ -114,24 +146,30 @@ export class QueuedWrites {
     http.queued_executions_num_stmts_rx += write.statements;
     queue.objects_rx += write.statements;
     if (write.wait) http.queued_executions_wait++;
-    if (this.#waiting.size === 0 && this.#hasRoomFor(write)) return this.#admit(write);
-    return this.#waitForRoom(write);
+    const known = this.#lanes.get(write.database);
+    const lane = known ?? new Lane(write.database);
+    if (known === undefined) this.#lanes.set(write.database, lane);
+    if (lane.waiting.size === 0 && this.#hasRoomFor(lane, write)) return this.#admit(lane, write);
+    const reply = this.#waitForRoom(lane, write);
+    // Batches that are not full may have the room.
+    if (lane.taken.length === 0) this.#continueAll();
+    return reply;
   }
 
   /** Writes all batches at once, full or not. */
   flush(): void {
     if (this.#state !== "open") return;
     this.#state = "flushing";
-    if (this.#items.length > 0) this.#metrics.queue.num_flush++;
-    this.#continue();
+    if ([...this.#lanes.values()].some(({ items }) => items.length > 0)) this.#metrics.queue.num_flush++;
+    this.#continueAll();
   }
 
   /** Refuses new writes, and waits until the queue is empty, for `limitMs` at most. */
   async close(limitMs: number): Promise<void> {
     this.flush();
     this.#state = "closed";
-    for (const waiting of this.#waiting) waiting.settle(false);
-    if (this.#items.length === 0 && !this.#isWriting) return;
+    for (const lane of this.#crowded) for (const waiting of lane.waiting) waiting.settle(false);
+    if (this.#lanes.size === 0) return;
     await new Promise<void>((resolve) => {
       const cancel = this.#ports.timers.after(limitMs, resolve);
       this.#onEmpty = () => {
@@ -140,21 +178,41 @@ export class QueuedWrites {
       };
     });
     this.#stop.abort();
-    this.#cancelTimer?.();
-    if (this.#items.length > 0)
-      this.#log.log("queue", `${this.#items.length} queued writes are lost: nobody took them`);
-    for (const { ended } of this.#items.splice(0)) ended?.(text(500, "queue is closed"));
+    const lost = [...this.#lanes.values()].flatMap(({ items }) => items.splice(0));
+    if (lost.length > 0) this.#log.log("queue", `${lost.length} queued writes are lost: nobody took them`);
+    for (const { ended } of lost) ended?.(text(500, "queue is closed"));
   }
 
-  #hasRoomFor({ body }: QueuedWrite): boolean {
-    if (this.#items.length === 0) return true;
-    return this.#items.length < this.#itemsMax && this.#itemBytes + body.length <= this.#bodyBytesMax;
+  /** Returns the room that a lane must leave to others: as much as it has. The first database may have all while it is alone. */
+  #reserveOf(lane: Lane): Room {
+    return lane.database === undefined && this.#lanes.size === 1 ? noRoom : lane;
   }
 
-  #admit(write: QueuedWrite): Promise<QueueReply> {
+  /** Returns the bytes that a write counts for. A single body for a named database never fills the queue. */
+  #bytesOf({ body, database }: QueuedWrite): number {
+    return database === undefined ? body.length : Math.min(body.length, this.#bodyBytesMax >> 1);
+  }
+
+  #hasRoomFor(lane: Lane, write: QueuedWrite): boolean {
+    const { writes, bytes } = this.#used;
+    if (writes === 0) return true;
+    const reserve = this.#reserveOf(lane);
+    return (
+      writes + reserve.writes < this.#itemsMax && bytes + reserve.bytes + this.#bytesOf(write) <= this.#bodyBytesMax
+    );
+  }
+
+  #use(lane: Lane, writes: number, bytes: number): void {
+    lane.writes += writes;
+    lane.bytes += bytes;
+    this.#used.writes += writes;
+    this.#used.bytes += bytes;
+  }
+
+  #admit(lane: Lane, write: QueuedWrite): Promise<QueueReply> {
     const sequenceNumber = ++this.#lastSequenceNumber;
     if (!write.wait) {
-      this.#enqueue(write, sequenceNumber, null);
+      this.#enqueue(lane, write, sequenceNumber, null);
       return Promise.resolve({ type: "queued", sequenceNumber, error: null });
     }
     return new Promise((resolve) => {
@@ -162,104 +220,113 @@ export class QueuedWrites {
         this.#metrics.http.queued_executions_wait_timeout++;
         resolve(text(408, "queue wait timeout"));
       });
-      this.#enqueue(write, sequenceNumber, (reply) => {
+      this.#enqueue(lane, write, sequenceNumber, (reply) => {
         cancel();
         resolve(reply);
       });
     });
   }
 
-  #enqueue(write: QueuedWrite, sequenceNumber: bigint, ended: QueueItem["ended"]): void {
-    this.#items.push({ write, sequenceNumber, sinceMs: this.#ports.clock.monotonicMs(), ended });
-    this.#itemBytes += write.body.length;
-    this.#continue();
+  #enqueue(lane: Lane, write: QueuedWrite, sequenceNumber: bigint, ended: QueueItem["ended"]): void {
+    lane.items.push({ write, sequenceNumber, sinceMs: this.#ports.clock.monotonicMs(), ended });
+    this.#use(lane, 1, this.#bytesOf(write));
+    this.#continue(lane);
   }
 
-  #waitForRoom(write: QueuedWrite): Promise<QueueReply> {
+  #waitForRoom(lane: Lane, write: QueuedWrite): Promise<QueueReply> {
     const full = text(503, "the write queue is full");
-    const { length } = write.body;
-    if (this.#waitingBytes > 0 && this.#waitingBytes + length > this.#bodyBytesMax) return Promise.resolve(full);
-    this.#waitingBytes += length;
+    const bytes = this.#bytesOf(write);
+    const othersBytes = this.#used.waitingBytes + this.#reserveOf(lane).waitingBytes;
+    if (othersBytes > 0 && othersBytes + bytes > this.#bodyBytesMax) return Promise.resolve(full);
+    for (const room of [lane, this.#used]) room.waitingBytes += bytes;
     return new Promise((resolve) => {
       const settle = (hasRoom: boolean): void => {
         cancel();
-        this.#waiting.delete(waiting);
-        this.#waitingBytes -= length;
+        lane.waiting.delete(waiting);
+        for (const room of [lane, this.#used]) room.waitingBytes -= bytes;
+        this.#crowded.delete(lane);
+        if (lane.waiting.size > 0) this.#crowded.add(lane);
         // A client that has disconnected got no response, so the write may be dropped.
-        resolve(hasRoom && !write.caller.isClosed() ? this.#admit(write) : full);
+        resolve(hasRoom && !write.caller.isClosed() ? this.#admit(lane, write) : full);
+        this.#continue(lane);
       };
       const waiting = { write, settle };
       const cancel = this.#ports.timers.after(Math.max(0, write.timeoutMs), () => settle(false));
-      this.#waiting.add(waiting);
+      lane.waiting.add(waiting);
+      this.#crowded.add(lane);
     });
   }
 
-  /** Writes if a batch is due, or sets the timer for the next one. */
-  #continue(): void {
-    if (this.#isWriting || this.#writer === null || this.#stop.signal.aborted) return;
-    if (this.#isReady()) this.#writeBatches(this.#writer);
-    else this.#setTimer();
-  }
-
-  #isReady(): boolean {
-    const { length } = this.#items;
-    if (length === 0) return false;
-    const isFull = length >= this.#batchRequestsMax || this.#itemBytes >= batchBytesMax;
-    return isFull || this.#isDue || this.#state !== "open" || this.#ageMsMax < 0;
-  }
-
-  #setTimer(): void {
-    const oldest = this.#items[0];
-    if (oldest === undefined || this.#cancelTimer !== null || this.#ageMsMax === 0) return;
-    const dueMs = oldest.sinceMs + this.#ageMsMax - this.#ports.clock.monotonicMs();
-    this.#cancelTimer = this.#ports.timers.after(Math.max(0, dueMs), () => {
-      this.#cancelTimer = null;
-      this.#isDue = true;
-      this.#metrics.queue.num_timeout++;
-      this.#continue();
-    });
-  }
-
-  async #writeBatches(writer: Pick<BatchWriter, "write">): Promise<void> {
-    this.#isWriting = true;
-    while (this.#isReady() && !this.#stop.signal.aborted) {
-      const taken = this.#take();
-      const batches = [...Map.groupBy(taken, ({ write }) => write.database).values()];
-      // The answers wait until all batches have ended: a client may wait for all earlier writes.
-      const ends = await Promise.all(batches.map(async (batch) => [batch, await this.#send(writer, batch)] as const));
-      for (const [batch, end] of ends) this.#finish(batch, end);
+  /** Gives room back, and admits the writes that wait for it, one of each lane in turn. */
+  #release(lane: Lane, writes: number, bytes: number): void {
+    this.#use(lane, -writes, -bytes);
+    for (const crowded of this.#crowded) {
+      if (this.#used.writes >= this.#itemsMax) break;
+      const [oldest] = crowded.waiting;
+      if (oldest !== undefined && this.#hasRoomFor(crowded, oldest.write)) oldest.settle(true);
     }
-    this.#isWriting = false;
-    if (this.#items.length === 0) this.#onEmpty?.();
-    this.#continue();
   }
 
-  /** Removes the next writes from the queue, which make one batch for each database. Admits writes that wait for room. */
-  #take(): readonly QueueItem[] {
-    this.#cancelTimer?.();
-    this.#cancelTimer = null;
-    this.#isDue = false;
+  #continueAll(): void {
+    for (const lane of this.#lanes.values()) this.#continue(lane);
+  }
+
+  /** Writes if a batch is due, sets the timer for the next one, or removes a lane without work. */
+  #continue(lane: Lane): void {
+    if (lane.taken.length > 0 || this.#stop.signal.aborted) return;
+    const [oldest] = lane.items;
+    if (oldest === undefined) {
+      if (lane.waiting.size === 0) this.#lanes.delete(lane.database);
+      if (this.#lanes.size === 0) this.#onEmpty?.();
+    } else if (this.#writer === null) return;
+    else if (this.#isReady(lane)) this.#writeBatch(lane, this.#writer);
+    else if (this.#ageMsMax > 0) lane.cancelTimer ??= this.#setTimer(lane, oldest);
+  }
+
+  #isReady({ items, bytes, isDue }: Lane): boolean {
+    const isFull = items.length >= this.#batchRequestsMax || bytes >= batchBytesMax || this.#crowded.size > 0;
+    return isFull || isDue || this.#state !== "open" || this.#ageMsMax < 0;
+  }
+
+  #setTimer(lane: Lane, oldest: QueueItem): () => void {
+    const dueMs = oldest.sinceMs + this.#ageMsMax - this.#ports.clock.monotonicMs();
+    return this.#ports.timers.after(Math.max(0, dueMs), () => {
+      lane.isDue = true;
+      this.#metrics.queue.num_timeout++;
+      this.#continue(lane);
+    });
+  }
+
+  async #writeBatch(lane: Lane, writer: Pick<BatchWriter, "write">): Promise<void> {
+    lane.cancelTimer?.();
+    lane.cancelTimer = null;
+    lane.isDue = false;
+    const { count, bytes } = this.#nextBatch(lane);
+    const taken = lane.items.splice(0, count);
+    lane.taken = taken;
+    const sent = this.#send(writer, taken);
+    // Any number of named databases may have a batch under way, so those keep their room.
+    if (lane.database === undefined) this.#release(lane, count, bytes);
+    this.#finish(taken, await sent);
+    if (lane.database !== undefined) this.#release(lane, count, bytes);
+    lane.taken = [];
+    this.#continue(lane);
+  }
+
+  #nextBatch({ items }: Lane): { readonly count: number; readonly bytes: number } {
     let count = 0;
     let bytes = 0;
-    const firsts = new Map<string | undefined, QueuedWrite>();
-    for (const { write } of this.#items) {
-      const first = firsts.get(write.database) ?? write;
-      if (first === write) firsts.set(write.database, write);
+    const first = items[0]?.write;
+    for (const { write } of items) {
       // The leader checks one user's permissions for a whole batch.
       const isSameUser =
-        write.caller.authorization === first.caller.authorization && write.isConfined === first.isConfined;
+        write.caller.authorization === first?.caller.authorization && write.isConfined === first.isConfined;
       if (count === this.#batchRequestsMax || !isSameUser) break;
       if (count > 0 && bytes + write.body.length > batchBytesMax) break;
       count++;
-      bytes += write.body.length;
+      bytes += this.#bytesOf(write);
     }
-    const taken = this.#items.splice(0, count);
-    this.#itemBytes -= bytes;
-    for (const { write, settle } of this.#waiting) {
-      if (!this.#hasRoomFor(write)) break;
-      settle(true);
-    }
-    return taken;
+    return { count, bytes };
   }
 
   #send(writer: Pick<BatchWriter, "write">, taken: readonly QueueItem[]): Promise<BatchEnd> {
@@ -293,7 +360,7 @@ export class QueuedWrites {
     for (const [message, places] of faultsByText) for (const place of places) faults[place] = message;
     this.#logFaults(taken, faultsByText);
     for (const [place, { sequenceNumber, ended }] of taken.entries()) {
-      if (sequenceNumber > this.writtenNumber) this.writtenNumber = sequenceNumber;
+      if (sequenceNumber > this.#highestWritten) this.#highestWritten = sequenceNumber;
       ended?.({ type: "queued", sequenceNumber, error: faults[place] ?? null });
     }
   }

@@ -77,13 +77,18 @@ test("tables, imports, checks of SQL and libSQL's path see the named database", 
   expect(await ask("POST", "/dev/v2/pipeline", pipeline)).toMatch(/^400 .*ends with a slash/);
 });
 
-test("queued writes of many databases go to their own, in order", async () => {
+test("queued writes of many databases go to their own, in order, and past a locked one", async () => {
   const names = ["q-1", "q-2", "q-3"];
   for (const name of names) await (await db.databases.create(name)).exec("CREATE TABLE notes(text)");
+  const { tx } = JSON.parse((await ask("POST", "/db/transaction?db=q-1&mode=immediate")).slice(4));
   for (const round of [1, 2])
     for (const name of names)
       await ask("POST", `/db/execute?queue&db=${name}`, [["INSERT INTO notes VALUES(?)", `${name}.${round}`]]);
-  expect(await ask("POST", "/db/execute?queue&wait", [])).toMatch(/^200 /);
+  const written = (name: string): Promise<string> => ask("POST", `/db/execute?queue&wait&db=${name}`, []);
+  for (const name of ["q-2", "q-3"]) expect(await written(name)).toMatch(/^200 /);
+  // The transaction has not run out of time.
+  expect(await ask("POST", `/db/transaction/commit?db=q-1&tx=${tx}&seq=1`)).toMatch(/^200 /);
+  expect(await written("q-1")).toMatch(/^200 /);
   for (const name of names) expect(await notes(name)).toBe(`200 text\r\n${name}.1\r\n${name}.2`);
 });
 

@@ -65,7 +65,7 @@ test("what may have been written is asked for again under the same key; what sur
   });
 });
 
-test("writes for which their database had no time are sent again, a few times", async () => {
+test("writes for which their database had no time are sent again, until all have run", async () => {
   const left = (...places: number[]) => json(JSON.stringify([[notBegun, places]]), "n1:4001");
   const { end, keys, bodies } = await write(
     json(`[["x",[0]],["${notBegun}",[1,2]]]`, "n1:4001"),
@@ -77,8 +77,8 @@ test("writes for which their database had no time are sent again, a few times", 
     [0, 1, 2],
     ["a,b,c", ",b,c", ",,c"],
   ]);
-  const slow = await write(...Array.from({ length: 100 }, () => left(2)));
-  expect([slow.end, slow.keys.length]).toEqual([{ type: "written", faults: new Map([[notBegun, [2]]]) }, 8]);
+  const slow = await write(...Array.from({ length: 20 }, () => left(2)), json("[]", "n1:4001"));
+  expect([slow.end, slow.keys.length]).toEqual([{ type: "written", faults: new Map() }, 21]);
 });
 
 test("where nobody can know any more, the queue goes on", async () => {

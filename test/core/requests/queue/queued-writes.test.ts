@@ -19,7 +19,7 @@ class World extends Loopback {
   readonly users: (string | null)[] = [];
   /** Requests in the order in which they were answered. */
   readonly answered: string[] = [];
-  #end: ((end: BatchEnd) => void) | null = null;
+  readonly #ends = new Map<string | undefined, (end: BatchEnd) => void>();
 
   constructor(...flags: readonly string[]) {
     super();
@@ -30,27 +30,30 @@ class World extends Loopback {
         this.batches.push(bodiesOf(batch));
         this.users.push(batch.authorization);
         return new Promise((resolve) => {
-          this.#end = resolve;
+          this.#ends.set(batch.database, resolve);
           signal.addEventListener("abort", () => resolve({ type: "lost", reason: "the node is stopping" }));
         });
       },
     });
   }
 
+  /** A name such as `acme/a` is a write to the database `acme`. */
   add(
     name: string,
     options: { wait?: boolean; timeoutMs?: number; gone?: boolean; authorization?: string | null } = {},
   ): Promise<QueueReply> {
     const { wait = false, timeoutMs = 30_000, gone = false, authorization = null } = options;
     const caller = { isClosed: () => gone, remoteAddress: "", authorization };
-    const reply = this.queue.add({ body: bytesOf(name), statements: name === "" ? 0 : 1, wait, timeoutMs, caller });
+    const choice = name.includes("/") ? { database: name.slice(0, name.indexOf("/")) } : {};
+    const write = { body: bytesOf(name), statements: name === "" ? 0 : 1, wait, timeoutMs, caller };
+    const reply = this.queue.add({ ...write, ...choice });
     reply.then(() => this.answered.push(name));
     return reply;
   }
 
   /** The batch under way ends. */
-  async written(faults: Readonly<Record<string, readonly number[]>> = {}): Promise<void> {
-    this.#end?.({ type: "written", faults: new Map(Object.entries(faults)) });
+  async written(faults: Readonly<Record<string, readonly number[]>> = {}, database?: string): Promise<void> {
+    this.#ends.get(database)?.({ type: "written", faults: new Map(Object.entries(faults)) });
     await this.run(0);
   }
 }
@@ -195,6 +198,44 @@ describe("when the queue is full", () => {
     await world.written();
     expect(await third).toMatchObject({ type: "queued" });
   });
+});
+
+describe("a database whose batch does not end", () => {
+  test("holds up neither the writes of others nor their answers, but the number of written ones", async () => {
+    const world = new World("-write-queue-timeout=-1s");
+    const held = numberOf(await world.add("a/1"));
+    for (const name of ["a/2", "b/1", "b/2", "1"]) world.add(name, { wait: true });
+    for (const database of ["b", "b", undefined]) await world.written({}, database);
+    expect([world.answered, world.queue.writtenNumber]).toEqual([["a/1", "b/1", "b/2", "1"], held - 1n]);
+    const closed = world.queue.close(5_000);
+    for (const database of ["a", "a"]) await world.written({}, database);
+    await closed;
+    expect([world.batches.flat(), world.queue.writtenNumber]).toEqual([["a/1", "b/1", "1", "b/2", "a/2"], held + 4n]);
+  });
+  test("takes as much room as it leaves, and the node has no more for all", async () => {
+    const world = new World("-write-queue-capacity=4", "-write-queue-batch-size=1");
+    for (const name of ["a/1", "a/2", "a/3", "b/1", "b/2", "c/1", "d/1"]) world.add(name);
+    await world.run(0);
+    expect(world.answered).toEqual(["a/1", "a/2", "b/1", "c/1"]);
+    await world.written({}, "c");
+    expect(world.answered.slice(4)).toEqual(["d/1"]);
+    for (const database of "dbbaaa") await world.written({}, database);
+    expect(world.batches.flat().slice(4)).toEqual(["b/2", "a/2", "a/3"]);
+  });
+  test("leaves bytes to others, in the queue and before it", async () => {
+    const world = new World("-write-queue-timeout=-1s", "-memory-max=134217728");
+    const long = "x".repeat(4 * 1024 * 1024);
+    const [, , refused] = [world.add(`a/${long}`), world.add(`a/${long}`), world.add(`a/${long}`)];
+    expect([await refused, await world.add("b/1")]).toMatchObject([{ status: 503 }, { type: "queued" }]);
+  });
+});
+
+test("the first database gives room back to named ones, and a full queue writes batches that are not full", async () => {
+  const world = new World("-write-queue-timeout=0", "-write-queue-capacity=2", "-write-queue-batch-size=2");
+  for (const name of ["1", "2", "3", "4", "5", "6", "a/1"]) world.add(name);
+  await world.written();
+  expect(world.answered).toEqual(["1", "2", "3", "4", "5", "a/1"]);
+  expect(world.batches).toEqual([["1", "2"], ["3", "4"], ["a/1"]]);
 });
 
 describe("at the end", () => {
