@@ -6,7 +6,7 @@ import type { SessionStep } from "../../sql/executor/mod.ts";
 import { noSuchDatabase, outlineOf } from "../../sql/request/mod.ts";
 import { changedError, type HranaError, hranaFailure } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
-import type { ReaderSession } from "../../storage/threads/mod.ts";
+import type { ReaderSession, SessionEvents } from "../../storage/threads/mod.ts";
 import type { SessionOrder } from "../../storage/work/mod.ts";
 import { EventTask, type TaskEvent } from "./event-task.ts";
 import type { RequestContext } from "./request-context.ts";
@@ -200,14 +200,15 @@ export class OpenTransaction {
   /** Opens the session on the newest snapshot. Returns false if no thread can take it. */
   open(): boolean {
     if (this.#isOver) return false;
-    this.#session = this.#parts.host.pool.openSession({
+    const events: SessionEvents = {
       stepped: (step) => this.#stepped(step),
       broken: (reason) => {
         this.#isBroken = true;
         this.abort(failure(reason, "FAILED"));
         this.#stepped({ type: "stopped" });
       },
-    });
+    };
+    this.#session = this.#parts.host.pool.openSession(events, this.#parts.database ?? undefined);
     return this.#session !== null;
   }
 

@@ -5,7 +5,7 @@ export { FilePacker } from "./file-packer.ts";
 export { FrameHistory, framesAfter } from "./frame-history.ts";
 export type { ReaderPoolEvents, ReaderPoolOptions, ReadJob, ReadJobState } from "./read-job.ts";
 export { ReaderPool } from "./reader-pool.ts";
-export type { ReaderSession } from "./reader-thread.ts";
+export type { ReaderSession, SessionEvents } from "./reader-thread.ts";
 export { SettingsHistory } from "./settings-history.ts";
 export { ShortReads } from "./short-reads.ts";
 export { logSlowRequest } from "./slow-query-log.ts";

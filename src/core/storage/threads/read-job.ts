@@ -64,3 +64,9 @@ export interface ReaderPoolEvents {
 
 /** Only a backup has tables. */
 export const isBackup = (work: ReadJob["work"]): work is BackupOrder => "tables" in work;
+
+/** Undefined stands for the first database. */
+export const databaseOf = ({ work }: ReadJob): string | undefined => (isBackup(work) ? work : work.options).database;
+
+/** A thread without a result for this time is stuck. The rest of its batch goes to other threads. */
+export const stuckMs = 50;

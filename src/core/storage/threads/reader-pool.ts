@@ -4,15 +4,20 @@ import type { BaseShape, PageList, PageRequest } from "../pages/mod.ts";
 import { createSlowMarks, type SqlMemory } from "../work/mod.ts";
 import type { CancelTokenPool } from "./cancel-tokens.ts";
 import type { FrameHistory } from "./frame-history.ts";
-import { isBackup, type ReaderPoolEvents, type ReaderPoolOptions, type ReadJob } from "./read-job.ts";
+import {
+  databaseOf,
+  isBackup,
+  type ReaderPoolEvents,
+  type ReaderPoolOptions,
+  type ReadJob,
+  stuckMs,
+} from "./read-job.ts";
 import { type ReaderSession, ReaderThread, type ReaderThreadParts, type SessionEvents } from "./reader-thread.ts";
 
 /** Requests in one message to a reader thread. More would save few messages and spread badly over the threads. */
 const batchMax = 64;
 /** The thread gets copies of the bodies. So a batch ends with the body that reaches this size. */
 const batchBytesMax = 1024 * 1024;
-/** A thread without a result for this time is stuck. The rest of its batch goes to other threads. */
-const stuckMs = 50;
 /** After this time in which all threads are stuck, another one is started. It ends after `extraIdleMs` without work. */
 const extraAfterMs = 150;
 const extraIdleMs = 30_000;
@@ -20,6 +25,9 @@ const extraIdleMs = 30_000;
  * Spreads reads over reader threads. Reads wait until `dispatch`, or while all threads are busy, and go out in batches. If a
  * long read holds up a thread, other threads take over the rest of its batch. If long reads hold up all, another thread is
  * started. Cancel tokens limit the number of reads.
+ *
+ * The long reads of a named database may have as many threads as all long reads leave. They keep away from the transactions of
+ * other databases.
  */
 export class ReaderPool {
   readonly #timers: Timers;
@@ -27,8 +35,11 @@ export class ReaderPool {
   readonly #events: ReaderPoolEvents;
   #parts: ReaderThreadParts;
   readonly #readers = new Map<number, ReaderThread>();
-  readonly #queue: ReadJob[] = [];
+  #queue: ReadJob[] = [];
   readonly #longReads: ReadJob[] = [];
+  /** Named databases that had all their threads at the last check, and their reads. */
+  readonly #greedy = new Set<string | undefined>();
+  readonly #heldBack: ReadJob[] = [];
   #lastReader = 0;
   #lastPin = 0;
   #lastSession = 0;
@@ -76,12 +87,12 @@ export class ReaderPool {
 
   /** Reads that no thread has yet. */
   get waiting(): number {
-    return this.#queue.length + this.#longReads.length;
+    return this.#queue.length + this.#longReads.length + this.#heldBack.length;
   }
 
   /** Queues a read for the newest snapshot. Call `dispatch` afterwards. */
   add(read: ReadJob): void {
-    this.#queue.push(read);
+    (this.#greedy.size > 0 && this.#greedy.has(databaseOf(read)) ? this.#heldBack : this.#queue).push(read);
   }
 
   /** Sends waiting reads to idle threads. */
@@ -96,10 +107,42 @@ export class ReaderPool {
       const count = Math.min(batchMax, Math.ceil(this.#queue.length / idle.length));
       idle.pop()?.run(this.#takeBatch(count));
     }
-    while (idle.length > 1 && this.#longReads.length > 0) {
-      idle.pop()?.run(this.#longReads.splice(0, 1));
-    }
+    if (idle.length > 1 && this.#longReads.length > 0) this.#dispatchLong(idle);
     this.#watch();
+  }
+
+  /** Leaves one of the idle threads for fresh reads. */
+  #dispatchLong(idle: ReaderThread[]): void {
+    const canGrow = this.#readers.size < this.#readersMax;
+    for (const read of [...this.#longReads]) {
+      if (idle.length <= 1 || this.#greedy.has(databaseOf(read))) continue;
+      const reader = idle.findLast((one) => !one.hasOtherSession(read)) ?? (canGrow ? undefined : idle.at(-1));
+      if (reader === undefined) continue;
+      takeOut(idle, reader);
+      takeOut(this.#longReads, read);
+      reader.run([read]);
+      this.#findGreedy();
+    }
+  }
+
+  /** Renews `#greedy`. Returns the number of threads that the long reads of each database have. */
+  #findGreedy(): Map<string | undefined, number> {
+    const reads = [...this.#readers.values()].flatMap(({ longRead }) => longRead ?? []);
+    const counts = new Map([...Map.groupBy(reads, databaseOf)].map(([database, { length }]) => [database, length]));
+    this.#greedy.clear();
+    for (const [database, count] of counts)
+      if (database !== undefined && count >= this.#readersMax - reads.length) this.#greedy.add(database);
+    return counts;
+  }
+
+  /** Holds back the reads of greedy databases, and lets databases with few long reads go first. */
+  #sortQueue(): void {
+    const counts = this.#findGreedy();
+    for (const database of this.#longReads.map(databaseOf)) counts.set(database, (counts.get(database) ?? 0) + 1);
+    const countOf = (read: ReadJob): number => counts.get(databaseOf(read)) ?? 0;
+    const reads = this.#heldBack.splice(0).concat(this.#queue);
+    this.#queue = [];
+    for (const read of reads.sort((left, right) => countOf(left) - countOf(right))) this.add(read);
   }
 
   /** Removes up to `count` statement requests, or one backup, from the queue. */
@@ -120,7 +163,7 @@ export class ReaderPool {
   stop(read: ReadJob): void {
     this.#parts.cancelTokens.stop(read.cancelToken);
     read.lane = "long";
-    if (takeOut(this.#queue, read) || takeOut(this.#longReads, read)) {
+    if ([this.#queue, this.#longReads, this.#heldBack].some((reads) => takeOut(reads, read))) {
       read.result({ type: "stopped", id: read.id });
       return;
     }
@@ -133,19 +176,20 @@ export class ReaderPool {
   }
 
   /**
-   * Opens a session for a transaction on the newest snapshot, in the thread that has the fewest. Null: the pool is
-   * closed.
+   * Opens a session for a transaction on the newest snapshot, in the thread that has the fewest. It goes to an extra thread only if
+   * other databases keep the others. Null: the pool is closed.
    */
-  openSession(events: SessionEvents): ReaderSession | null {
+  openSession(events: SessionEvents, database?: string): ReaderSession | null {
     this.start();
-    let chosen: ReaderThread | null = null;
-    for (const reader of this.#readers.values()) {
-      if (!reader.isExtra && (chosen === null || reader.sessions.size < chosen.sessions.size)) chosen = reader;
-    }
-    if (chosen === null) return null;
-    const thread = chosen;
+    const readers = [...this.#readers.values()].sort(
+      (left, right) => Number(left.isExtra) - Number(right.isExtra) || left.sessions.size - right.sessions.size,
+    );
+    const canGrow = !this.#closed && readers.length < this.#readersMax;
+    const thread = readers.find((one) => !one.isKeptFrom(database)) ?? (canGrow ? this.#startReader(true) : readers[0]);
+    if (thread === undefined) return null;
+    if (thread.isExtra) this.#watch();
     const id = ++this.#lastSession;
-    thread.openSession(id, events);
+    thread.openSession(id, events, database);
     return { order: (order, isNewest) => thread.orderSession(id, order, isNewest) };
   }
 
@@ -180,7 +224,7 @@ export class ReaderPool {
     for (let started = 0; started < this.#options.readersMin; started++) this.#startReader(false);
   }
 
-  #startReader(isExtra: boolean): void {
+  #startReader(isExtra: boolean): ReaderThread {
     const id = ++this.#lastReader;
     const { pinned, readerJoined, readerReleased } = this.#events;
     const { base } = this.#parts.history;
@@ -202,6 +246,7 @@ export class ReaderPool {
     });
     this.#readers.set(id, reader);
     readerJoined(id, base.index);
+    return reader;
   }
 
   #watch(): void {
@@ -218,7 +263,7 @@ export class ReaderPool {
    */
   #checkReaders(): void {
     const nowMs = this.#parts.clock.monotonicMs();
-    let mustWatch = this.#queue.length > 0 || this.#longReads.length > 0;
+    let mustWatch = this.waiting > 0;
     let isStarting = false;
     let stuck = 0;
     let stuckForLong = 0;
@@ -229,7 +274,7 @@ export class ReaderPool {
         this.#replace(id, reader);
         continue;
       }
-      if (calls !== "idle") mustWatch = true;
+      if (calls !== "idle" || (reader.isExtra && reader.sessions.size > 0)) mustWatch = true;
       const inactiveMs = nowMs - reader.lastActiveMs;
       if (reader.state === "starting") isStarting = true;
       else if (reader.state === "busy") {
@@ -238,15 +283,23 @@ export class ReaderPool {
         stuck++;
         if (inactiveMs >= extraAfterMs) stuckForLong++;
         this.#queue.push(...reader.takeBack());
-      } else if (reader.isExtra && reader.streams.size === 0) {
+        const { longRead } = reader;
+        if (longRead !== undefined && mayYield(longRead) && reader.hasOtherSession(longRead, nowMs - stuckMs))
+          this.#yield(longRead);
+      } else if (reader.isExtra && reader.streams.size + reader.sessions.size === 0) {
         if (inactiveMs > extraIdleMs && reader.pageRequests.size === 0) this.#endThread(id, reader);
         else mustWatch = true;
       }
     }
     const free = this.#readers.size - stuck;
-    const needsThread = stuckForLong === this.#readers.size || (free <= 1 && this.#longReads.length > 0);
+    this.#sortQueue();
+    const next = this.#longReads.find((read) => !this.#greedy.has(databaseOf(read)));
+    const isAvoided = (reader: ReaderThread): boolean =>
+      reader.longRead !== undefined || (next !== undefined && reader.hasOtherSession(next));
+    const isCrowded = next !== undefined && (free <= 1 || [...this.#readers.values()].every(isAvoided));
+    const needsThread = stuckForLong === this.#readers.size || isCrowded;
     if (needsThread && !isStarting && this.#readers.size < this.#readersMax) this.#startReader(true);
-    const canPreempt = this.#options.readersMax > 1 && (free === 0 || (free === 1 && isStarting));
+    const canPreempt = free === 0 || (free === 1 && isStarting);
     if (canPreempt && this.#queue.length > 0) this.#preempt();
     this.dispatch();
     if (mustWatch) this.#watch();
@@ -265,14 +318,18 @@ export class ReaderPool {
       for (const read of reader.batch.values()) {
         // One read at a time.
         if (read.lane === "yielding") return;
-        if (read.lane === "long" || isBackup(read.work)) continue;
+        if (!mayYield(read)) continue;
         if (youngest === null || reader.lastActiveMs > youngest.sinceMs)
           youngest = { read, sinceMs: reader.lastActiveMs };
       }
     }
-    if (youngest === null) return;
-    youngest.read.lane = "yielding";
-    this.#parts.cancelTokens.stop(youngest.read.cancelToken);
+    if (youngest !== null) this.#yield(youngest.read);
+  }
+
+  #yield(read: ReadJob): void {
+    if (this.#options.readersMax === 1) return;
+    read.lane = "yielding";
+    this.#parts.cancelTokens.stop(read.cancelToken);
   }
 
   /** Ends a thread in which a user's function doesn't return. Its reads start again, and call the function elsewhere. */
@@ -316,8 +373,10 @@ export class ReaderPool {
   }
 }
 
-function takeOut(reads: ReadJob[], read: ReadJob): boolean {
-  const place = reads.indexOf(read);
-  if (place >= 0) reads.splice(place, 1);
+const mayYield = ({ lane, work }: ReadJob): boolean => lane === "fresh" && !isBackup(work);
+
+function takeOut<T>(list: T[], one: T): boolean {
+  const place = list.indexOf(one);
+  if (place >= 0) list.splice(place, 1);
   return place >= 0;
 }

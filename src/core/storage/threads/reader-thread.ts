@@ -17,7 +17,14 @@ import {
 } from "../work/mod.ts";
 import type { CancelTokenPool } from "./cancel-tokens.ts";
 import type { FrameHistory } from "./frame-history.ts";
-import { isBackup, type ReaderPoolEvents, type ReaderPoolOptions, type ReadJob } from "./read-job.ts";
+import {
+  databaseOf,
+  isBackup,
+  type ReaderPoolEvents,
+  type ReaderPoolOptions,
+  type ReadJob,
+  stuckMs,
+} from "./read-job.ts";
 import { ScriptThread } from "./script-thread.ts";
 
 /** Chunks of one stream that may be requested before the client has taken them. One if they are big. */
@@ -53,14 +60,23 @@ export interface ReaderThreadEvents
   exited(error: string | null): void;
 }
 
+/** Work of one database that can't move to another thread. */
+interface BoundWork {
+  readonly database: string | undefined;
+  /** Monotonic time since which the thread owes an answer. Infinity: it owes none. */
+  askedMs: number;
+}
+
 /** A response that the thread produces in chunks. */
-interface ReadStream {
+interface ReadStream extends BoundWork {
   readonly read: ReadJob;
   /** Monotonic time of its beginning. */
   readonly sinceMs: number;
   readonly pin: number;
   /** Chunks that were requested and that the client has not taken. */
   ahead: number;
+  /** Chunks that were requested and have not come. */
+  owed: number;
   /** Size of the newest chunk. */
   chunkBytes: number;
 }
@@ -78,7 +94,7 @@ export interface SessionEvents {
   broken(reason: string): void;
 }
 
-interface OpenSession {
+interface OpenSession extends BoundWork {
   readonly events: SessionEvents;
   /** Monotonic time since which it has a pin. */
   sinceMs: number;
@@ -145,11 +161,34 @@ export class ReaderThread {
     return oldestMs;
   }
 
+  /** The read that keeps the thread for long, if there is one. */
+  get longRead(): ReadJob | undefined {
+    const [read] = this.batch.values();
+    return read?.lane === "long" || this.#parts.clock.monotonicMs() - this.lastActiveMs >= stuckMs ? read : undefined;
+  }
+
+  /** Returns whether long work of another database keeps the thread. The thread does its work in the order of asking. */
+  isKeptFrom(database: string | undefined): boolean {
+    const read = this.longRead;
+    let oldest: BoundWork = read
+      ? { database: databaseOf(read), askedMs: this.lastActiveMs }
+      : { database, askedMs: this.#parts.clock.monotonicMs() - stuckMs };
+    for (const work of [...this.sessions.values(), ...this.streams.values()])
+      if (work.askedMs < oldest.askedMs) oldest = work;
+    return oldest.database !== database;
+  }
+
+  /** Returns whether it has a session of another database than the read's; with `askedMs`, one that has waited since then. */
+  hasOtherSession(read: ReadJob, askedMs = Infinity): boolean {
+    return [...this.sessions.values()].some((one) => one.database !== databaseOf(read) && one.askedMs <= askedMs);
+  }
+
   /** Opens a session on the newest snapshot. It stays pinned until the session ends. */
-  openSession(id: number, events: SessionEvents): void {
+  openSession(id: number, events: SessionEvents, database: string | undefined): void {
     const at = this.#parts.history.newest;
     const sinceMs = this.#parts.clock.monotonicMs();
-    this.sessions.set(id, { events, sinceMs, at, pins: [this.#events.pin(at)], isEnding: false });
+    const pins = [this.#events.pin(at)];
+    this.sessions.set(id, { events, database, askedMs: Infinity, sinceMs, at, pins, isEnding: false });
   }
 
   /** Sends an order. With `isNewest`, statements outside of the transaction see the newest snapshot from now on. */
@@ -157,7 +196,9 @@ export class ReaderThread {
     const session = this.sessions.get(id);
     if (session === undefined || this.state === "terminated") return;
     const frames = this.#newFrames();
-    if (session.pins.length === 0) session.sinceMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#parts.clock.monotonicMs();
+    session.askedMs = Math.min(session.askedMs, nowMs);
+    if (session.pins.length === 0) session.sinceMs = nowMs;
     if (isNewest && (session.at !== this.#framesThrough || session.pins.length === 0)) {
       session.at = this.#framesThrough;
       session.pins.push(this.#events.pin(session.at));
@@ -293,8 +334,10 @@ export class ReaderThread {
         const session = this.sessions.get(message.id);
         const { step } = message;
         const needsNone = step.type === "snapshot" || (step.type === "done" && step.isResting === true);
-        if (session !== undefined && needsNone) this.#unpinSession(session);
-        if (session?.isEnding === false) session.events.stepped(step);
+        if (session === undefined) break;
+        session.askedMs = Infinity;
+        if (needsNone) this.#unpinSession(session);
+        if (!session.isEnding) session.events.stepped(step);
         break;
       }
       case "session-ended":
@@ -327,6 +370,7 @@ export class ReaderThread {
     if (stream === undefined) return;
     if (message.type === "chunk") {
       stream.chunkBytes = message.bytes.length;
+      stream.askedMs = --stream.owed > 0 ? this.#parts.clock.monotonicMs() : Infinity;
       if (message.bytes.length > 0) stream.read.chunk(message.bytes);
       if (message.state === "more") return;
     }
@@ -352,7 +396,8 @@ export class ReaderThread {
       return;
     }
     const sinceMs = this.#parts.clock.monotonicMs();
-    const stream = { read, sinceMs, pin: this.#events.pin(this.#at), ahead: 0, chunkBytes: result.body.length };
+    const chunks = { ahead: 0, owed: 0, askedMs: Infinity, chunkBytes: result.body.length };
+    const stream = { read, database: databaseOf(read), sinceMs, pin: this.#events.pin(this.#at), ...chunks };
     this.streams.set(result.id, stream);
     read.result(result);
     this.#requestChunks(stream);
@@ -360,7 +405,10 @@ export class ReaderThread {
 
   #requestChunks(stream: ReadStream): void {
     const window = stream.chunkBytes > bigChunkBytes ? 1 : streamWindow;
-    for (; stream.ahead < window; stream.ahead++) this.#handle.post({ type: "credit", id: stream.read.id });
+    for (; stream.ahead < window; stream.ahead++) {
+      if (stream.owed++ === 0) stream.askedMs = this.#parts.clock.monotonicMs();
+      this.#handle.post({ type: "credit", id: stream.read.id });
+    }
   }
 
   #becomeIdle(): void {

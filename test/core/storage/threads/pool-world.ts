@@ -46,6 +46,7 @@ export class ThreadDouble {
   /** Indexes of the notes that it has been told of, at its start or later. */
   readonly frames: number[];
   terminated = false;
+  isReady = false;
   /** Runs functions of users as the real one does. Null: the pool knows of none. */
   readonly calls: ReportedCalls | null;
   readonly #cells: Int32Array;
@@ -71,6 +72,7 @@ export class ThreadDouble {
   }
 
   ready(): void {
+    this.isReady = true;
     this.say({ type: "ready" });
   }
 
@@ -96,6 +98,17 @@ export class ThreadDouble {
     for (const result of results) packer.add(result);
     if (done) this.#batch = [];
     this.say({ type: "results", results: packer.take(), done });
+  }
+
+  /** Ends the first request of its batch, which has begun or was stopped. */
+  finishFirst(): void {
+    const [first, ...rest] = this.#batch;
+    if (first === undefined) return;
+    const { id } = first;
+    const answer = { type: "json", id, body: text("{}"), failed: false, statements: 1 } as const;
+    const result: StatementResult = this.isStopped(id) ? { type: "stopped", id } : answer;
+    this.#batch = rest;
+    this.answer([result], rest.length === 0);
   }
 
   /** Runs its whole batch as the real one does, in no time; what it had begun it ends. */
@@ -232,7 +245,7 @@ export class PoolWorld {
     return this.#timers.length > 0;
   }
 
-  add(): ReadDouble {
+  add(database?: string): ReadDouble {
     const cancelToken = this.cells.take();
     if (cancelToken === null) throw new Error("no cell");
     const id = requestId(++this.#lastRequest);
@@ -241,7 +254,7 @@ export class PoolWorld {
       endpoint: "query",
       format: "json",
       body: text("[]"),
-      options: plainOptions,
+      options: database === undefined ? plainOptions : { ...plainOptions, database },
       cancelToken,
       key: null,
     });

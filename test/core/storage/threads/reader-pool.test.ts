@@ -267,6 +267,68 @@ describe("stuck readers", () => {
   });
 });
 
+describe("one database holds up no other", () => {
+  const events = { stepped: () => undefined, broken: () => undefined };
+  const resume = { type: "resume", error: null } as const;
+
+  /** Lets threads start and work. The reads in `endless` end only when they are stopped. */
+  function run(world: PoolWorld, endless: readonly ReadDouble[], timeMs: number): void {
+    for (let passedMs = 0; passedMs < timeMs; passedMs += 10) {
+      world.pool.dispatch();
+      for (const thread of world.threads) {
+        if (!thread.isReady) thread.ready();
+        for (const id of thread.batch) {
+          thread.begin(id);
+          if (!thread.isStopped(id) && endless.some((read) => read.id === id)) break;
+          thread.finishFirst();
+        }
+      }
+      world.pass(10);
+    }
+  }
+
+  test("with many long reads: they get half of the threads, and others go first", () => {
+    const world = poolOf(1, 8);
+    const endless = Array.from({ length: 100 }, () => world.add("a"));
+    run(world, endless, 100);
+    const early = world.add("b");
+    run(world, endless, 200);
+    expect(early.told).toEqual(["json"]);
+    for (let count = 0; count < 10; count++) {
+      endless.push(world.add("a"));
+      run(world, endless, 300);
+    }
+    expect(world.pool.readersInUse).toBe(4);
+    for (const read of endless) world.pool.stop(read);
+    run(world, endless, 100);
+    expect(endless.map(({ told }) => told)).toEqual(endless.map(() => ["stopped"]));
+  });
+
+  test("with a long read in the thread of a transaction: the read moves", () => {
+    const world = poolOf();
+    const session = world.pool.openSession(events, "b");
+    const long = world.add("a");
+    run(world, [long], 1000);
+    expect(world.thread(0).batch).toEqual([long.id]);
+    session?.order(resume, true);
+    run(world, [long], 300);
+    expect(world.threads.map(({ batch }) => batch)).toEqual([[], [long.id]]);
+  });
+
+  test("with a long statement of a transaction: new ones of others begin in another thread, which stays", () => {
+    const world = poolOf();
+    world.pool.openSession(events, "a")?.order(resume, true);
+    world.pass(60);
+    for (const database of ["b", "a", "b"]) world.pool.openSession(events, database)?.order(resume, true);
+    world.add();
+    run(world, [], 40_000);
+    const sessions = world.threads.map(({ received }) =>
+      received.flatMap((one) => (one.type === "session" ? one.id : [])),
+    );
+    expect([sessions[0], sessions[1], world.thread(1).terminated]).toEqual([[1, 3], [2, 4], false]);
+  });
+});
+
 describe("functions of users", () => {
   test("a thread in which one doesn't return is replaced, and its reads start again without it", () => {
     const world = poolOf();
