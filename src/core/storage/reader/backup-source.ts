@@ -1,5 +1,5 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import { type Files, failureText, isDiskFull } from "../../ports/mod.ts";
+import type { Files } from "../../ports/mod.ts";
 import { SqlDump } from "../../sql/dump/mod.ts";
 import type { RunLimit } from "../../sql/results/mod.ts";
 import type { SnapshotStore, SqlConnection, Sqlite } from "../../sql/sqlite/mod.ts";
@@ -52,7 +52,7 @@ export function openBackup({ connection, pages }: BackedUp, order: BackupOrder, 
 }
 
 /**
- * Creates a vacuumed copy of the snapshot and starts to send it. The error is SQLite's, or that the disk has no room
+ * Creates a vacuumed copy of the snapshot and starts to send it. The error is SQLite's, also if the disk has no room
  * for the copy. Throws FileError.
  */
 export function openVacuumedBackup(tools: VacuumTools, pages: SnapshotStore, limit: RunLimit): Outcome<ChunkSource> {
@@ -78,7 +78,6 @@ function vacuum(sqlite: Sqlite, scratch: ScratchPages, limit: RunLimit): Outcome
     return outcome.ok ? outcome : failed(outcome.error.message);
   } catch (error) {
     sqlite.abandon();
-    if (isDiskFull(error)) return failed(failureText(error));
     throw error;
   }
 }

@@ -319,7 +319,7 @@ describe("backups", () => {
   test("vacuumed where the disk has no room for the copy: refused, and the reader goes on", async () => {
     const reader = await node.reader();
     if (node.files instanceof FaultyFiles) node.files.roomBytes = 1;
-    expect(await node.backup(reader, { vacuum: true })).toMatch(/^ENOSPC/);
+    expect(await node.backup(reader, { vacuum: true })).toBe("database or disk is full");
     expect(node.files.list(node.folder).filter((name) => name.startsWith("vacuum"))).toEqual([]);
     expect(rowsOf(await ask(reader, "SELECT 1"))).toEqual([[1]]);
   });
