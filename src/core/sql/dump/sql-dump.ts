@@ -9,6 +9,7 @@ import {
   type SqlConnection,
   type SqlError,
   type SqlStatement,
+  textRows,
 } from "../sqlite/mod.ts";
 import { quotedName, quotedText, SqlLiterals } from "./sql-literal.ts";
 
@@ -28,7 +29,6 @@ interface Table {
 }
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 /** `SQLITE_ERROR`: a module or collation is missing. */
 const generalError = 1;
 /** `SQLITE_CORRUPT_VTAB`: only this virtual table is damaged. */
@@ -95,7 +95,8 @@ export class SqlDump {
   }
 
   #listTables(): Outcome<readonly Table[], SqlError> {
-    const schema = this.#read(
+    const schema = textRows(
+      this.#connection,
       "SELECT name, sql, rootpage = 0 FROM sqlite_schema WHERE type = 'table' AND sql NOT NULL ORDER BY name",
     );
     if (!schema.ok) return schema;
@@ -156,7 +157,10 @@ export class SqlDump {
 
   /** Writes the settings of an FTS5 table as the inserts that set them. */
   #writeSettings(name: string): SqlError | null {
-    const settings = this.#read(`SELECT quote(k), quote(v) FROM ${quotedName(`${name}_config`)} WHERE k <> 'version'`);
+    const settings = textRows(
+      this.#connection,
+      `SELECT quote(k), quote(v) FROM ${quotedName(`${name}_config`)} WHERE k <> 'version'`,
+    );
     if (!settings.ok) return settings.error;
     const table = quotedName(name);
     for (const [key, value] of settings.value)
@@ -201,7 +205,8 @@ export class SqlDump {
 
   /** Writes indexes, triggers and views in the order of their creation. With `tables`, only those of these tables. */
   *#writeRest(): Writing {
-    const rest = this.#read(
+    const rest = textRows(
+      this.#connection,
       "SELECT sql, tbl_name FROM sqlite_schema WHERE sql NOT NULL AND type IN ('index', 'trigger', 'view') ORDER BY rowid",
     );
     if (!rest.ok) return rest.error;
@@ -215,18 +220,9 @@ export class SqlDump {
 
   /** Returns the names of stored columns: neither generated nor hidden. */
   #contentColumns(table: string): Outcome<readonly string[], SqlError> {
-    const columns = this.#read(`PRAGMA main.table_xinfo(${quotedName(table)})`);
+    const columns = textRows(this.#connection, `PRAGMA main.table_xinfo(${quotedName(table)})`);
     if (!columns.ok) return columns;
     return done(columns.value.filter((column) => column[6] === "0").map(([, name = ""]) => name));
-  }
-
-  /** Returns all rows of a small result as texts. NULL becomes an empty text. */
-  #read(sql: string): Outcome<readonly (readonly string[])[], SqlError> {
-    const rows: string[][] = [];
-    const read = this.#connection.read(sql, (row) => {
-      rows.push(Array.from({ length: row.columnCount() }, (_, column) => decoder.decode(row.columnBytes(column))));
-    });
-    return read.ok ? done(rows) : read;
   }
 
   #prepare(sql: string): Outcome<SqlStatement, SqlError> {

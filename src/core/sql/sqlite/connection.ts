@@ -38,9 +38,10 @@ import {
   notShort,
 } from "./short-statements.ts";
 import { SqlWindow } from "./sql-window.ts";
-import { Statement, type StatementOwner } from "./statement.ts";
+import { Statement } from "./statement.ts";
 import { cachedTextBytesMax, StatementCache } from "./statement-cache.ts";
 import { statementKind } from "./statement-kind.ts";
+import { textRows } from "./text-rows.ts";
 import { savepointTable } from "./write-hooks.ts";
 
 /** Steps of the VM between two interrupt checks: about 20 to 50 µs. */
@@ -60,9 +61,11 @@ const noMemory: SqlError = { code: ResultCode.noMemory, message: outOfMemory };
 type Prepared = PreparedText & { readonly statement: Statement | null };
 
 /** A `sqlite3` object, opened and configured by `loadSqlite`. */
-export class Connection implements SqlConnection, StatementOwner {
+export class Connection implements SqlConnection {
   readonly heap: Heap;
+  /** Buffer of `bindScratchBytes`, from which SQLite copies bound values. */
   readonly bindScratch: ScratchBuffer;
+  /** Pointer to `sqlite3_free` as a C function. */
   readonly freeFunction: number;
   readonly memory: SharedMemory | null;
   readonly settings: Settings;
@@ -117,7 +120,7 @@ export class Connection implements SqlConnection, StatementOwner {
     this.#isWriter = isWriter;
     this.#window = new SqlWindow(shared.heap);
     this.#schema = new ParsedSchema(this, database, shared.outPointer);
-    this.#guard = new InnerTableGuard(this, this.#schema, shared.heap, shared.hasExtensions);
+    this.#guard = new InnerTableGuard(this, this.#schema, shared.heap, shared.extensions !== null);
   }
 
   get closed(): boolean {
@@ -242,15 +245,13 @@ export class Connection implements SqlConnection, StatementOwner {
     });
   }
 
-  /** Runs SQL of quolite itself. Returns the first column of all rows, or an empty list if it fails. */
   firstColumn(sql: string): readonly string[] {
     return this.#readColumn(sql) ?? [];
   }
 
   #readColumn(sql: string): readonly string[] | null {
-    const found: string[] = [];
-    const read = this.read(sql, (row) => found.push(new TextDecoder().decode(row.columnBytes(0))));
-    return read.ok ? found : null;
+    const rows = textRows(this, sql);
+    return rows.ok ? rows.value.map(([first = ""]) => first) : null;
   }
 
   get attached(): ReadonlyMap<string, string> {
@@ -287,7 +288,7 @@ export class Connection implements SqlConnection, StatementOwner {
   }
 
   isShadowName(module: string | null, ending: string): boolean {
-    return this.#shared.isShadowName(module, ending);
+    return this.#shared.extensions?.isShadowName(module, ending) === true;
   }
 
   get hasDeferredViolations(): boolean {
@@ -347,7 +348,7 @@ export class Connection implements SqlConnection, StatementOwner {
     for (const statement of this.#statements) exports.sqlite3_finalize(statement);
     this.#statements.clear();
     this.#window.free();
-    this.#shared.closing(this.#database);
+    this.#shared.extensions?.closing(this.#database);
     exports.sqlite3_close_v2(this.#database);
     this.#shared.onClosed(this);
     this.heap.rethrow();
@@ -355,6 +356,7 @@ export class Connection implements SqlConnection, StatementOwner {
 
   // Methods for statements and for the instance's callbacks.
 
+  /** Returns the error of the last call, which returned `code`. */
   failure(code: number): SqlError {
     const refusal = this.#refusal;
     this.#refusal = null;
@@ -372,11 +374,16 @@ export class Connection implements SqlConnection, StatementOwner {
     return null;
   }
 
+  /**
+   * Called before each step of a statement of kind "change", "with", "vacuum" or "attach"; if the connection is observed, of each
+   * that writes.
+   */
   beforeStep(statement: Statement): void {
     if (statement.kind === "vacuum") this.#vacuuming = true;
     this.#observed?.beforeStep(statement);
   }
 
+  /** Called after the same steps. `ended` is true if the step returned no row. */
   afterStep(statement: Statement, ended: boolean): void {
     if (statement.kind === "vacuum") this.#vacuuming = false;
     else if (ended && statement.countsChanges) this.#changesShown = null;
@@ -384,6 +391,7 @@ export class Connection implements SqlConnection, StatementOwner {
     if (ended) this.#observed?.ended(statement);
   }
 
+  /** Caches or finalizes a statement that is idle again. */
   releaseStatement(statement: Statement): void {
     statement.reset();
     statement.clearBindings();

@@ -11,7 +11,7 @@ export interface WasmInstance {
 }
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /**
  * Access to WASM memory. Each growth of the memory detaches all views, so read `bytes` again after every call into
@@ -90,6 +90,14 @@ export class Heap {
     assert(pointer !== 0, "WASM memory was just made");
     this.bytes.set(bytes, pointer);
     this.bytes[pointer + bytes.length] = 0;
+    return pointer;
+  }
+
+  /** Returns a C structure or list that is never freed. Words without a value are 0. */
+  permanentWords(count: number, values: Readonly<Record<number, number>>): number {
+    const pointer = this.allocate(count * 4);
+    assert(pointer !== 0, "there is memory for a few words");
+    for (let at = 0; at < count; at++) this.setWord(pointer + at * 4, values[at] ?? 0);
     return pointer;
   }
 

@@ -3,11 +3,13 @@
  * them, but goes by names alone: it takes a user's `search_content` for a part of `search`, and can't read a schema with
  * a trigger on it. So that mode is off, and this guard refuses changes of real inner tables.
  */
+
 import { done, type Outcome } from "../../base/mod.ts";
 import type { SqlConnection, SqlError } from "./api.ts";
 import { Action, ResultCode } from "./codes.ts";
 import type { Heap } from "./heap.ts";
 import type { ParsedSchema } from "./parsed-schema.ts";
+import { textRows } from "./text-rows.ts";
 import { innerEndings, moduleOf } from "./virtual-table.ts";
 
 /** A table that a statement changes, and the word for the change in SQLite's messages. */
@@ -25,7 +27,6 @@ const typicalColumns: ReadonlyMap<string, string> = new Map(
 );
 const typicalEndings = Array.from(typicalColumns.keys(), (ending) => `_${ending}`);
 const virtualTables = "SELECT name, sql FROM main.sqlite_schema WHERE type = 'table' AND rootpage = 0";
-const decoder = new TextDecoder();
 
 /** A virtual table with the text of its CREATE statement. */
 interface VirtualTable {
@@ -35,11 +36,8 @@ interface VirtualTable {
 
 /** Returns the virtual tables of the schema table, also those whose module is missing. */
 export function virtualTablesOf(connection: SqlConnection): Outcome<readonly VirtualTable[], SqlError> {
-  const tables: VirtualTable[] = [];
-  const read = connection.read(virtualTables, (row) =>
-    tables.push({ name: decoder.decode(row.columnBytes(0)), sql: decoder.decode(row.columnBytes(1)) }),
-  );
-  return read.ok ? done(tables) : read;
+  const rows = textRows(connection, virtualTables);
+  return rows.ok ? done(rows.value.map(([name = "", sql = ""]) => ({ name, sql }))) : rows;
 }
 
 /** Returns whether the virtual table keeps its content in a table of this name. */

@@ -1,4 +1,4 @@
-import type { SharedMemory, SqlConnection } from "./api.ts";
+import type { ExtensionLoader, SharedMemory, SqlConnection } from "./api.ts";
 import type { Heap, ScratchBuffer } from "./heap.ts";
 import type { WriteHooks } from "./write-hooks.ts";
 
@@ -13,10 +13,7 @@ export interface InstanceState {
   readonly authorizerFunction: number;
   readonly progressFunction: number;
   readonly writeHooks: WriteHooks;
-  readonly hasExtensions: boolean;
-  /** See `SqlConnection`. */
-  isShadowName(module: string | null, ending: string): boolean;
-  /** Called with the pointer of a connection that is about to close. */
-  closing(database: number): void;
+  /** Null: no extensions were loaded. */
+  readonly extensions: ExtensionLoader | null;
   onClosed(connection: SqlConnection): void;
 }

@@ -2,7 +2,6 @@ import { assert, ConfigurationError, present } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import {
   type ConnectionOptions,
-  type ExtensionLoader,
   NoMemoryError,
   type SnapshotStore,
   type SqlConnection,
@@ -13,12 +12,12 @@ import {
 } from "./api.ts";
 import { attachedMax } from "./attachments.ts";
 import { CSystem } from "./c-system.ts";
-import { CheckStandIns } from "./check-stand-ins.ts";
+import { addStandIns } from "./check-stand-ins.ts";
 import { DatabaseConfig, FunctionFlag, LimitId, OpenFlag, ResultCode } from "./codes.ts";
 import { Connection } from "./connection.ts";
 import { Heap, ScratchBuffer, type WasmInstance } from "./heap.ts";
 import type { InstanceState } from "./instance-state.ts";
-import { ReaderFile, TransactionFile, WriterFile } from "./page-file.ts";
+import { ReaderFile, WriterFile } from "./page-file.ts";
 import { isShortFunction, scalarFunctions, shortExpressionDepthMax, shortValueBytesMax } from "./short-statements.ts";
 import { SqlFunctions } from "./sql-functions.ts";
 import { bindScratchBytes } from "./statement.ts";
@@ -102,11 +101,9 @@ class Instance implements Sqlite {
   readonly #refusingFunction: number;
   /** Pointers to the names of those functions; null before the first use. */
   #longFunctions: readonly number[] | null = null;
-  readonly #standIns: CheckStandIns;
+  readonly #instance: WasmInstance;
   /** Null: SQLite has only its own functions. */
   readonly #functions: SqlFunctions | null;
-  /** Null: no extensions were loaded. */
-  readonly #extensions: ExtensionLoader | null;
   readonly #connections: (Connection | null)[] = [];
   readonly #memory: WasmMemory;
   readonly #ports: SqlitePorts;
@@ -119,8 +116,9 @@ class Instance implements Sqlite {
     this.#ports = ports;
     this.#moveStack();
     this.#vfs = new Vfs(heap, instance, ports);
-    this.#modules = this.#moduleList();
-    this.#standIns = new CheckStandIns(heap, instance);
+    const modules = builtInModules.map((module) => heap.permanentString(module));
+    this.#modules = heap.permanentWords(modules.length + 1, modules);
+    this.#instance = instance;
     this.#changesName = heap.permanentString("changes");
     this.#changesFunction = instance.installFunction("v(pip)", (context: number): void =>
       heap.exports.sqlite3_result_int(context, this.#connection(heap.exports.sqlite3_user_data(context)).changes()),
@@ -164,21 +162,18 @@ class Instance implements Sqlite {
       writeHooks: new WriteHooks(heap, instance, (number) =>
         present(this.#connection(number).observed, "only observed connections have hooks"),
       ),
-      hasExtensions: ports.loadExtensions !== undefined,
-      isShadowName: (module, ending) => this.#extensions?.isShadowName(module, ending) === true,
-      closing: (database) => this.#extensions?.closing(database),
       onClosed: (connection) => {
         this.#connections[this.#connections.findIndex((open) => open === connection)] = null;
         this.#releaseIfUnused();
       },
+      extensions:
+        ports.loadExtensions?.({
+          heap,
+          memory: instance.memory,
+          nowMs: () => this.#vfs.nowMs(),
+          shouldInterrupt: () => orKeep(() => heap.running?.shouldInterrupt() === true),
+        }) ?? null,
     };
-    this.#extensions =
-      ports.loadExtensions?.({
-        heap,
-        memory: instance.memory,
-        nowMs: () => this.#vfs.nowMs(),
-        shouldInterrupt: () => orKeep(() => heap.running?.shouldInterrupt() === true),
-      }) ?? null;
     this.version = heap.string(heap.exports.sqlite3_libversion());
     const options: string[] = [];
     for (let at = 0; ; at += 1) {
@@ -231,7 +226,7 @@ class Instance implements Sqlite {
 
   openSession(store: TransactionStore, options: ConnectionOptions): SqlConnection {
     const connection = this.#open(
-      new TransactionFile(this.#heap, store),
+      new ReaderFile(this.#heap, store, store),
       OpenFlag.readWrite,
       options.isShared === true,
       options,
@@ -279,7 +274,7 @@ class Instance implements Sqlite {
     exports.sqlite3_limit(database, LimitId.attached, options.attach === undefined ? 1 : attachedMax);
     exports.sqlite3_drop_modules(database, this.#modules);
     const failure =
-      this.#extensions?.register(database, options.isShort === true ? this.#refusingFunction : null) ?? null;
+      this.#shared.extensions?.register(database, options.isShort === true ? this.#refusingFunction : null) ?? null;
     if (failure !== null) {
       connection.close();
       throw new ConfigurationError(failure);
@@ -307,7 +302,7 @@ class Instance implements Sqlite {
         if (added !== ResultCode.ok) throw openingError(added, "the extensions' functions can't be added");
       }
       if (options.check !== undefined) {
-        const functions = this.#standIns.add(database);
+        const functions = addStandIns(this.#instance, database);
         for (const name of options.check.unknownFunctions)
           override(heap.permanentString(name), -1, deterministicFunction, functions);
         exports.sqlite3_drop_modules(database, 0);
@@ -347,15 +342,6 @@ class Instance implements Sqlite {
     if (names.length === 0) throw openingError(ResultCode.error, "SQL's functions can't be listed");
     this.#longFunctions = names.map((name) => this.#heap.permanentString(name));
     return this.#longFunctions;
-  }
-
-  #moduleList(): number {
-    const list = this.#heap.allocate((builtInModules.length + 1) * 4);
-    for (const [at, module] of builtInModules.entries()) {
-      this.#heap.setWord(list + at * 4, this.#heap.permanentString(module));
-    }
-    this.#heap.setWord(list + builtInModules.length * 4, 0);
-    return list;
   }
 
   #connection(number: number): Connection {

@@ -5,5 +5,6 @@ export type { Heap } from "./heap.ts";
 export { isInnerTable, virtualTablesOf } from "./inner-tables.ts";
 export { loadSqlite } from "./load.ts";
 export { pragmaRules } from "./pragma-rules.ts";
+export { textRows } from "./text-rows.ts";
 export { isBuiltIn, isContentless, isDerived, moduleOf } from "./virtual-table.ts";
 export { wasmFunction } from "./wasm-functions.ts";

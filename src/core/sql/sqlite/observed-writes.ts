@@ -3,7 +3,7 @@ import { ResultCode } from "./codes.ts";
 import type { Heap } from "./heap.ts";
 import { HookedRow } from "./row-change.ts";
 import type { Statement } from "./statement.ts";
-import { type HookReceiver, savepointTable } from "./write-hooks.ts";
+import { savepointTable } from "./write-hooks.ts";
 
 /** First byte of `main`. Without an ATTACH, SQLite's other databases are `temp` and those of VACUUM. */
 const mainInitial = 0x6d;
@@ -12,10 +12,10 @@ const savepointInitial = savepointTable.charCodeAt(0);
 const joinTransaction = `DELETE FROM ${savepointTable} WHERE 0`;
 
 /** Reports a connection's writes to its observer. */
-export class ObservedWrites implements HookReceiver {
+export class ObservedWrites {
   readonly #connection: SqlConnection;
   readonly #heap: Heap;
-  readonly #observer: WriteObserver;
+  readonly observer: WriteObserver;
   readonly #row: HookedRow;
   /** True if SQLite reports the savepoints of the open transaction. */
   #isJoined = false;
@@ -30,7 +30,7 @@ export class ObservedWrites implements HookReceiver {
   constructor(connection: SqlConnection, heap: Heap, database: number, outPointer: number, observer: WriteObserver) {
     this.#connection = connection;
     this.#heap = heap;
-    this.#observer = observer;
+    this.observer = observer;
     this.#row = new HookedRow(heap, database, outPointer);
   }
 
@@ -48,9 +48,9 @@ export class ObservedWrites implements HookReceiver {
       const joined = this.#connection.run(joinTransaction);
       this.#connection.restoreCounters(counters);
       // With `query_only` the statement can't write either.
-      if (!joined.ok && joined.error.code !== ResultCode.readOnly) this.#observer.fail(joined.error.message);
+      if (!joined.ok && joined.error.code !== ResultCode.readOnly) this.observer.fail(joined.error.message);
     }
-    this.#observer.beforeStatement(this.#connection, statement);
+    this.observer.beforeStatement(this.#connection, statement);
     this.isPaused = false;
   }
 
@@ -59,11 +59,14 @@ export class ObservedWrites implements HookReceiver {
     if (this.isPaused || this.#running !== statement) return;
     this.#running = null;
     this.isPaused = true;
-    this.#observer.afterStatement(this.#connection, statement);
+    this.observer.afterStatement(this.#connection, statement);
     this.isPaused = false;
-    if (!this.#connection.inTransaction) this.#observer.commit();
+    if (!this.#connection.inTransaction) this.observer.commit();
   }
 
+  // Calls of `WriteHooks`.
+
+  /** `databaseName` and `tableName` are pointers. */
   rowChanges(operation: number, databaseName: number, tableName: number, oldRowId: bigint, newRowId: bigint): void {
     if (this.isPaused) return;
     const { attached } = this.#connection;
@@ -72,28 +75,21 @@ export class ObservedWrites implements HookReceiver {
     if (!isMain && (name === null || !attached.has(name))) return;
     this.#row.alias = isMain ? null : name;
     this.#row.set(operation, tableName, oldRowId, newRowId);
-    this.#observer.rowChanges(this.#row);
+    this.observer.rowChanges(this.#row);
   }
 
+  /** The virtual table takes part in the transaction from now on. */
   joined(): void {
     this.#isJoined = true;
   }
 
-  savepoint(number: number): void {
-    this.#observer.savepoint(number);
-  }
-
-  rollbackTo(number: number): void {
-    this.#observer.rollbackTo(number);
-  }
-
   committed(): void {
     this.#isJoined = false;
-    this.#observer.commit();
+    this.observer.commit();
   }
 
   rolledBack(): void {
     this.#isJoined = false;
-    this.#observer.rollback();
+    this.observer.rollback();
   }
 }

@@ -1,5 +1,5 @@
 import { assert } from "../../base/mod.ts";
-import type { PageStore, SnapshotStore, TransactionStore, WritablePageStore } from "./api.ts";
+import type { PageStore, SnapshotStore, WritablePageStore } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { Heap } from "./heap.ts";
 import type { VfsFile } from "./vfs-file.ts";
@@ -24,18 +24,19 @@ const lockShared = 1;
 abstract class PageFile implements VfsFile {
   protected readonly heap: Heap;
   readonly #store: PageStore;
+  /** The same store, or null if the file can't be written. */
+  readonly #written: WritablePageStore | null;
   /** Buffer for pages that can't be used in WASM memory. */
   #page: Uint8Array<ArrayBuffer> = new Uint8Array(0);
   /** The change counter as the store has it. Null: page 1 was never read. */
   #counter: Uint8Array | null = null;
 
-  constructor(heap: Heap, store: PageStore) {
+  constructor(heap: Heap, store: PageStore, written: WritablePageStore | null) {
     this.heap = heap;
     this.#store = store;
+    this.#written = written;
   }
 
-  abstract write(from: number, length: number, offset: number): number;
-  abstract truncate(sizeBytes: number): number;
   abstract lock(level: number): void;
   abstract unlock(level: number): void;
   abstract close(): void;
@@ -73,7 +74,9 @@ abstract class PageFile implements VfsFile {
    * Passes a written page to the store. The change counter stays as it was: connections don't need it here, and because
    * of it every transaction would change page 1.
    */
-  protected writePage(store: WritablePageStore, from: number, length: number, offset: number): number {
+  write(from: number, length: number, offset: number): number {
+    const store = this.#written;
+    if (store === null) return ResultCode.ioErrorWrite;
     const { pageSize } = store;
     assert(length === pageSize && offset % pageSize === 0, "SQLite writes whole pages");
     let page = this.heap.view(from, length);
@@ -86,7 +89,9 @@ abstract class PageFile implements VfsFile {
     return store.writePage(offset / pageSize + 1, page) ? ResultCode.ok : ResultCode.full;
   }
 
-  protected truncateStore(store: WritablePageStore, sizeBytes: number): number {
+  truncate(sizeBytes: number): number {
+    const store = this.#written;
+    if (store === null) return ResultCode.ioErrorTruncate;
     assert(sizeBytes % store.pageSize === 0, `SQLite truncates to whole pages, not to ${sizeBytes}`);
     store.truncate(sizeBytes / store.pageSize);
     return ResultCode.ok;
@@ -114,12 +119,10 @@ abstract class PageFile implements VfsFile {
  * changed without it (`SqlConnection.refresh`).
  */
 export class WriterFile extends PageFile {
-  readonly #store: WritablePageStore;
   #isOutdated = false;
 
   constructor(heap: Heap, store: WritablePageStore) {
-    super(heap, store);
-    this.#store = store;
+    super(heap, store, store);
   }
 
   override read(into: number, length: number, offset: number): number {
@@ -128,14 +131,6 @@ export class WriterFile extends PageFile {
     this.#isOutdated = false;
     this.heap.bytes.fill(noVersion, into, into + length);
     return ResultCode.ok;
-  }
-
-  write(from: number, length: number, offset: number): number {
-    return this.writePage(this.#store, from, length, offset);
-  }
-
-  truncate(sizeBytes: number): number {
-    return this.truncateStore(this.#store, sizeBytes);
   }
 
   lock(): void {}
@@ -150,7 +145,7 @@ export class WriterFile extends PageFile {
 }
 
 /**
- * A reader's file: the SHARED lock pins the snapshot. The snapshot's stamp replaces the change counter that SQLite
+ * The file of a reader or an open transaction: the SHARED lock pins the snapshot. The snapshot's stamp replaces the change counter that SQLite
  * compares to check that its page cache is valid.
  */
 export class ReaderFile extends PageFile {
@@ -159,8 +154,9 @@ export class ReaderFile extends PageFile {
   /** The part of page 1 that SQLite compares, as last read; null before the first read. */
   #version: Uint8Array | null = null;
 
-  constructor(heap: Heap, store: SnapshotStore) {
-    super(heap, store);
+  /** An open transaction gives its store as `written`, too. */
+  constructor(heap: Heap, store: SnapshotStore, written: WritablePageStore | null = null) {
+    super(heap, store, written);
     this.#store = store;
   }
 
@@ -198,14 +194,6 @@ export class ReaderFile extends PageFile {
     return this.#pinned ? super.sizeBytes() : 0;
   }
 
-  write(_from: number, _length: number, _offset: number): number {
-    return ResultCode.ioErrorWrite;
-  }
-
-  truncate(_sizeBytes: number): number {
-    return ResultCode.ioErrorTruncate;
-  }
-
   lock(level: number): void {
     if (level < lockShared || this.#pinned) return;
     this.#store.pin();
@@ -234,24 +222,6 @@ export class ReaderFile extends PageFile {
     putNumber(firstPage, versionValidForAt, agree ? stamp : ~stamp);
     this.#version ??= new Uint8Array(versionBytes);
     this.#version.set(firstPage.subarray(changeCounterAt, changeCounterAt + versionBytes));
-  }
-}
-
-/** The file of an open transaction: a reader's that can be written. */
-export class TransactionFile extends ReaderFile {
-  readonly #store: TransactionStore;
-
-  constructor(heap: Heap, store: TransactionStore) {
-    super(heap, store);
-    this.#store = store;
-  }
-
-  override write(from: number, length: number, offset: number): number {
-    return this.writePage(this.#store, from, length, offset);
-  }
-
-  override truncate(sizeBytes: number): number {
-    return this.truncateStore(this.#store, sizeBytes);
   }
 }
 

@@ -1,5 +1,5 @@
 import { ResultCode } from "./codes.ts";
-import type { StatementOwner } from "./statement.ts";
+import type { Connection } from "./connection.ts";
 
 const encoder = new TextEncoder();
 /** SQLite compares the schema's version with the file's when a table is missing. No client can create this table. */
@@ -7,12 +7,12 @@ const missingTable = "SELECT 1 FROM main.sqlite_missing";
 
 /** The schema that a connection holds in memory. Unlike queries, these calls leave no lock or snapshot behind. */
 export class ParsedSchema {
-  readonly #owner: StatementOwner;
+  readonly #owner: Connection;
   readonly #database: number;
   readonly #outPointer: number;
 
   /** `outPointer` points to a word for results of C functions. */
-  constructor(owner: StatementOwner, database: number, outPointer: number) {
+  constructor(owner: Connection, database: number, outPointer: number) {
     this.#owner = owner;
     this.#database = database;
     this.#outPointer = outPointer;

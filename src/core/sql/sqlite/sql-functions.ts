@@ -1,4 +1,4 @@
-import { assert, present } from "../../base/mod.ts";
+import { assert, messageOf, present } from "../../base/mod.ts";
 import type {
   AddedFunction,
   CFunction,
@@ -8,7 +8,7 @@ import type {
   SqlResult,
   WasmImports,
 } from "./api.ts";
-import { FunctionFlag, ResultCode } from "./codes.ts";
+import { FunctionFlag, ResultCode, transientDestructor } from "./codes.ts";
 import { type Heap, ScratchBuffer, type WasmInstance } from "./heap.ts";
 import { SqlAggregates } from "./sql-aggregates.ts";
 import { SqlGroups } from "./sql-groups.ts";
@@ -20,8 +20,6 @@ const keptResultBytesMax = 4096;
 const messageLengthMax = 500;
 /** Bytes of the length before a converted argument. */
 const lengthBytes = 4;
-/** `SQLITE_TRANSIENT`: SQLite copies the value. */
-const transient = -1;
 
 const encoder = new TextEncoder();
 
@@ -195,8 +193,8 @@ export class SqlFunctions {
         this.#heap.exports.sqlite3_result_error_code(context, ResultCode.interrupt);
         return;
       }
-      const reason = error instanceof Error ? error.message : String(error);
-      this.#fail(context, `${name}: ${reason.slice(0, messageLengthMax)}`);
+      const message = `${name}: ${messageOf(error).slice(0, messageLengthMax)}`;
+      this.#returnBytes(context, encoder.encode(message), this.#heap.exports.sqlite3_result_error);
       return;
     }
     this.#return(context, result);
@@ -221,11 +219,7 @@ export class SqlFunctions {
       return;
     }
     const { written } = encoder.encodeInto(text, this.#heap.view(pointer, bytesMax));
-    exports.sqlite3_result_text(context, pointer, written, transient);
-  }
-
-  #fail(context: number, message: string): void {
-    this.#returnBytes(context, encoder.encode(message), this.#heap.exports.sqlite3_result_error);
+    exports.sqlite3_result_text(context, pointer, written, transientDestructor);
   }
 
   /** Passes a copy of the bytes to one of SQLite's functions for results. */
@@ -241,6 +235,6 @@ export class SqlFunctions {
       return;
     }
     this.#heap.bytes.set(bytes, pointer);
-    give(context, pointer, bytes.length, transient);
+    give(context, pointer, bytes.length, transientDestructor);
   }
 }

@@ -1,6 +1,7 @@
-import type { SqlError, SqlStatement, TransactionStore } from "./api.ts";
+import type { SqlError, SqlStatement } from "./api.ts";
 import { ResultCode, statusPreparations, statusScanSteps, transientDestructor } from "./codes.ts";
-import type { Heap, ScratchBuffer } from "./heap.ts";
+import type { Connection } from "./connection.ts";
+import type { Heap } from "./heap.ts";
 import type { TableChange } from "./inner-tables.ts";
 import type { CachedStatement } from "./statement-cache.ts";
 import type { StatementKind } from "./statement-kind.ts";
@@ -10,31 +11,6 @@ const int32Max = 0x7fffffff;
 /** Length limit of values that SQLite copies. Longer values are passed to SQLite without a second copy. */
 export const bindScratchBytes = 16 * 1024;
 const nothing = new Uint8Array(0);
-
-/** A statement's view of its connection. */
-export interface StatementOwner {
-  readonly heap: Heap;
-  readonly closed: boolean;
-  /** Buffer of `bindScratchBytes`, from which SQLite copies bound values. */
-  readonly bindScratch: ScratchBuffer;
-  /** Pointer to `sqlite3_free` as a C function. */
-  readonly freeFunction: number;
-  /** Returns whether its statement has to stop. */
-  shouldInterrupt(): boolean;
-  attach(name: string): TransactionStore | null;
-  /** Returns the error of the last call, which returned `code`. */
-  failure(code: number): SqlError;
-  /** Null unless the changes of the connection are observed. */
-  readonly observed: object | null;
-  /**
-   * Called before and after each step of a statement of kind "change", "with", "vacuum" or "attach"; if the connection is
-   * observed, of each that writes. `ended` is true if the step returned no row.
-   */
-  beforeStep(statement: Statement): void;
-  afterStep(statement: Statement, ended: boolean): void;
-  /** Caches or finalizes a statement that is idle again. */
-  releaseStatement(statement: Statement): void;
-}
 
 /** Properties of a statement that are known once it is prepared. */
 export interface StatementFacts {
@@ -66,7 +42,7 @@ export class Statement implements SqlStatement, CachedStatement {
   readonly schemaChanges: number;
   readonly countsChanges: boolean;
   readonly parameterCount: number;
-  readonly #owner: StatementOwner;
+  readonly #owner: Connection;
   readonly #heap: Heap;
   readonly #exports: WasmExports;
   /** True if the connection needs `beforeStep` and `afterStep`. */
@@ -77,7 +53,7 @@ export class Statement implements SqlStatement, CachedStatement {
   /** True if a watched statement has returned a row and may have more. `reset` ends it then. */
   #isUnfinished = false;
 
-  constructor(owner: StatementOwner, facts: StatementFacts) {
+  constructor(owner: Connection, facts: StatementFacts) {
     const { heap } = owner;
     const { pointer, kind } = facts;
     this.#owner = owner;

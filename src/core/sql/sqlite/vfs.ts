@@ -2,7 +2,7 @@ import { assert } from "../../base/mod.ts";
 import type { SqlitePorts } from "./api.ts";
 import { OpenFlag, ResultCode } from "./codes.ts";
 import type { Heap, WasmInstance } from "./heap.ts";
-import { TransactionFile } from "./page-file.ts";
+import { ReaderFile } from "./page-file.ts";
 import { ScratchBudget, ScratchFile } from "./scratch-file.ts";
 import type { VfsFile } from "./vfs-file.ts";
 
@@ -85,7 +85,7 @@ export class Vfs {
     this.#unopened.delete(name);
     if (file !== undefined) return file;
     const attached = this.#heap.running?.attach(name) ?? null;
-    return attached === null ? null : new TransactionFile(this.#heap, attached);
+    return attached === null ? null : new ReaderFile(this.#heap, attached, attached);
   }
 
   #file(pointer: number): VfsFile {
@@ -94,81 +94,54 @@ export class Vfs {
     return file;
   }
 
+  #close(pointer: number): void {
+    const number = this.#heap.word(pointer + fileNumberAt);
+    const file = this.#file(pointer);
+    this.#files[number] = undefined;
+    this.#free.push(number);
+    this.#heap.setWord(pointer, 0);
+    file.close();
+  }
+
   #makeMethods(instance: WasmInstance): number {
     const heap = this.#heap;
-    const guarded = (code: number, run: () => number): number => {
-      try {
-        return run();
-      } catch (error) {
-        return heap.keepError(error, code);
-      }
-    };
-    const close = (pointer: number): number =>
-      guarded(ResultCode.ioErrorClose, () => {
-        const number = heap.word(pointer + fileNumberAt);
-        const file = this.#file(pointer);
-        this.#files[number] = undefined;
-        this.#free.push(number);
-        heap.setWord(pointer, 0);
-        file.close();
-        return ResultCode.ok;
+    /** Makes a C function for a method of files. After an exception it returns `errorCode`. */
+    const method = <A, B, C>(
+      signature: string,
+      errorCode: number,
+      run: (pointer: number, a: A, b: B, c: C) => unknown,
+    ) =>
+      instance.installFunction(signature, (pointer: number, a: A, b: B, c: C) => {
+        try {
+          return run(pointer, a, b, c) ?? ResultCode.ok;
+        } catch (error) {
+          return heap.keepError(error, errorCode);
+        }
       });
-    // Reads and writes are frequent, so they avoid the closure that `guarded` needs.
-    const read = (pointer: number, into: number, length: number, offset: bigint): number => {
-      try {
-        return this.#file(pointer).read(into, length, Number(offset));
-      } catch (error) {
-        return heap.keepError(error, ResultCode.ioErrorRead);
-      }
-    };
-    const write = (pointer: number, from: number, length: number, offset: bigint): number => {
-      try {
-        if (heap.broken) return ResultCode.ioErrorWrite;
-        return this.#file(pointer).write(from, length, Number(offset));
-      } catch (error) {
-        return heap.keepError(error, ResultCode.ioErrorWrite);
-      }
-    };
-    const truncate = (pointer: number, size: bigint): number =>
-      guarded(ResultCode.ioErrorTruncate, () =>
-        heap.broken ? ResultCode.ioErrorTruncate : this.#file(pointer).truncate(Number(size)),
-      );
-    const sync = (): number => ResultCode.ok;
-    const fileSize = (pointer: number, size: number): number =>
-      guarded(ResultCode.ioErrorFileSize, () => {
-        heap.setInt64(size, this.#file(pointer).sizeBytes());
-        return ResultCode.ok;
-      });
-    const lock = (pointer: number, level: number): number =>
-      guarded(ResultCode.ioErrorLock, () => {
-        this.#file(pointer).lock(level);
-        return ResultCode.ok;
-      });
-    const unlock = (pointer: number, level: number): number =>
-      guarded(ResultCode.ioErrorUnlock, () => {
-        this.#file(pointer).unlock(level);
-        return ResultCode.ok;
-      });
-    const checkReservedLock = (_pointer: number, held: number): number => {
-      heap.setWord(held, 0);
-      return ResultCode.ok;
-    };
     const methods = [
-      instance.installFunction("i(p)", close),
-      instance.installFunction("i(ppij)", read),
-      instance.installFunction("i(ppij)", write),
-      instance.installFunction("i(pj)", truncate),
-      instance.installFunction("i(pi)", sync),
-      instance.installFunction("i(pp)", fileSize),
-      instance.installFunction("i(pi)", lock),
-      instance.installFunction("i(pi)", unlock),
-      instance.installFunction("i(pp)", checkReservedLock),
-      instance.installFunction("i(pip)", () => ResultCode.notFound),
+      method("i(p)", ResultCode.ioErrorClose, (pointer) => this.#close(pointer)),
+      method("i(ppij)", ResultCode.ioErrorRead, (pointer, into: number, length: number, offset: bigint) =>
+        this.#file(pointer).read(into, length, Number(offset)),
+      ),
+      method("i(ppij)", ResultCode.ioErrorWrite, (pointer, from: number, length: number, offset: bigint) =>
+        heap.broken ? ResultCode.ioErrorWrite : this.#file(pointer).write(from, length, Number(offset)),
+      ),
+      method("i(pj)", ResultCode.ioErrorTruncate, (pointer, size: bigint) =>
+        heap.broken ? ResultCode.ioErrorTruncate : this.#file(pointer).truncate(Number(size)),
+      ),
+      instance.installFunction("i(pi)", () => ResultCode.ok), // sync
+      method("i(pp)", ResultCode.ioErrorFileSize, (pointer, size: number) =>
+        heap.setInt64(size, this.#file(pointer).sizeBytes()),
+      ),
+      method("i(pi)", ResultCode.ioErrorLock, (pointer, level: number) => this.#file(pointer).lock(level)),
+      method("i(pi)", ResultCode.ioErrorUnlock, (pointer, level: number) => this.#file(pointer).unlock(level)),
+      method("i(pp)", ResultCode.ioErrorLock, (_, held: number) => heap.setWord(held, 0)), // check reserved lock
+      instance.installFunction("i(pip)", () => ResultCode.notFound), // file control
       instance.installFunction("i(p)", () => sectorBytes),
       instance.installFunction("i(p)", () => characteristics),
     ];
     const version = 1; // no shared memory, so no WAL
-    return this.#structure(methodFields, [version, ...methods]);
+    return heap.permanentWords(methodFields, [version, ...methods]);
   }
 
   #register(instance: WasmInstance): void {
@@ -214,7 +187,7 @@ export class Vfs {
       return ResultCode.ok;
     };
     const version = 2; // has xCurrentTimeInt64
-    const vfs = this.#structure(vfsFields, [
+    const vfs = heap.permanentWords(vfsFields, [
       version,
       fileBytes,
       pathBytesMax,
@@ -237,12 +210,5 @@ export class Vfs {
     ]);
     const code = heap.exports.sqlite3_vfs_register(vfs, 1);
     assert(code === ResultCode.ok, `a VFS can be registered: ${code}`);
-  }
-
-  #structure(fields: number, values: readonly number[]): number {
-    const pointer = this.#heap.allocate(fields * 4);
-    assert(pointer !== 0, "WASM memory was just made");
-    for (let field = 0; field < fields; field += 1) this.#heap.setWord(pointer + field * 4, values[field] ?? 0);
-    return pointer;
   }
 }

@@ -1,21 +1,10 @@
 import { assert, present } from "../../base/mod.ts";
 import { ResultCode } from "./codes.ts";
 import type { Heap, WasmInstance } from "./heap.ts";
+import type { ObservedWrites } from "./observed-writes.ts";
 
 /** Name of the virtual table that reports savepoints. SQLite lets no client create a table with this prefix. */
 export const savepointTable = "sqlite_savepoints";
-
-/** Receives the calls of one connection's hooks. */
-export interface HookReceiver {
-  /** `databaseName` and `tableName` are pointers. */
-  rowChanges(operation: number, databaseName: number, tableName: number, oldRowId: bigint, newRowId: bigint): void;
-  /** The virtual table takes part in the transaction from now on. */
-  joined(): void;
-  savepoint(number: number): void;
-  rollbackTo(number: number): void;
-  committed(): void;
-  rolledBack(): void;
-}
 
 /** A `sqlite3_vtab`, followed by its connection's number. */
 const vtab = { number: 12, bytes: 16 } as const;
@@ -39,12 +28,12 @@ interface Installed {
 export class WriteHooks {
   readonly #heap: Heap;
   readonly #instance: WasmInstance;
-  readonly #find: (number: number) => HookReceiver;
+  readonly #find: (number: number) => ObservedWrites;
   /** Null before the first use. */
   #installed: Installed | null = null;
 
   /** `find` returns the receiver of a connection's number. */
-  constructor(heap: Heap, instance: WasmInstance, find: (number: number) => HookReceiver) {
+  constructor(heap: Heap, instance: WasmInstance, find: (number: number) => ObservedWrites) {
     this.#heap = heap;
     this.#instance = instance;
     this.#find = find;
@@ -95,7 +84,7 @@ export class WriteHooks {
   #makeModule(): number {
     const heap = this.#heap;
     const declaration = heap.permanentString("CREATE TABLE x(a)");
-    const receiver = (table: number): HookReceiver => this.#find(heap.word(table + vtab.number));
+    const receiver = (table: number): ObservedWrites => this.#find(heap.word(table + vtab.number));
     const methods: Readonly<Record<number, number>> = {
       [at.version]: moduleVersion,
       [at.connect]: this.#function(
@@ -115,13 +104,14 @@ export class WriteHooks {
       [at.begin]: this.#function("i(p)", (table: number) => receiver(table).joined()),
       [at.commit]: this.#function("i(p)", (table: number) => receiver(table).committed()),
       [at.rollback]: this.#function("i(p)", (table: number) => receiver(table).rolledBack()),
-      [at.savepoint]: this.#function("i(pi)", (table: number, number: number) => receiver(table).savepoint(number)),
-      [at.rollbackTo]: this.#function("i(pi)", (table: number, number: number) => receiver(table).rollbackTo(number)),
+      [at.savepoint]: this.#function("i(pi)", (table: number, number: number) =>
+        receiver(table).observer.savepoint(number),
+      ),
+      [at.rollbackTo]: this.#function("i(pi)", (table: number, number: number) =>
+        receiver(table).observer.rollbackTo(number),
+      ),
     };
-    const module = heap.allocate(moduleWords * 4);
-    assert(module !== 0, "there is memory for a module");
-    for (let word = 0; word < moduleWords; word++) heap.setWord(module + word * 4, methods[word] ?? 0);
-    return module;
+    return heap.permanentWords(moduleWords, methods);
   }
 
   /** Makes a C function. SQLite's caller receives its exceptions (`Heap.rethrow`). */

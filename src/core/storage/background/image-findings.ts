@@ -7,6 +7,7 @@ import {
   type SnapshotStore,
   type SqlConnection,
   type Sqlite,
+  textRows,
 } from "../../sql/sqlite/mod.ts";
 
 const encoder = new TextEncoder();
@@ -34,9 +35,9 @@ export function findDamage(
 ): Outcome<readonly string[]> {
   // The connection for the check below lacks modules and has stand-ins, so it may accept what a node can't read.
   const schema = withReader(sqlite, pages, limit, bounds, (connection) =>
-    eachRow(connection, "SELECT 1 FROM sqlite_schema LIMIT 1"),
+    connection.run("SELECT 1 FROM sqlite_schema LIMIT 1"),
   );
-  if (!schema.ok) return schema;
+  if (!schema.ok) return failed(schema.error.message);
   const unknownFunctions: string[] = [];
   for (;;) {
     const found = withReader(sqlite, pages, limit, { check: { unknownFunctions } }, quickCheck);
@@ -56,11 +57,9 @@ export function findMissingParts(
   limit: RunLimit,
 ): { readonly isEmpty: boolean; readonly warnings: readonly string[] } {
   return withReader(sqlite, pages, limit, {}, (connection) => {
-    const tables: (readonly [name: string, sql: string])[] = [];
-    const listed = eachRow(connection, "SELECT name, sql FROM sqlite_schema WHERE type = 'table'", (name, sql) => {
-      tables.push([name, sql]);
-    });
-    const warnings = tables.flatMap(([name, sql]) => {
+    const listed = textRows(connection, "SELECT name, sql FROM sqlite_schema WHERE type = 'table'");
+    const tables = listed.ok ? listed.value : [];
+    const warnings = tables.flatMap(([name = "", sql = ""]) => {
       const fault = missingPartOf(connection, quotedName(name), moduleOf(sql) === "fts5");
       return fault === null ? [] : [`table ${name}: ${fault}`];
     });
@@ -75,10 +74,7 @@ export function findDatabases(sqlite: Sqlite, pages: SnapshotStore, limit: RunLi
     const types = connection.firstColumn(`SELECT type FROM sqlite_schema WHERE lower(tbl_name) IN (${names})`);
     if (types.length === 0) return done(false);
     const columns = "d.id, name, base, settings, p.id, data, s.id, pgno";
-    const read = eachRow(
-      connection,
-      `SELECT ${columns} FROM sqlite_databases d, sqlite_pages p, sqlite_sweeps s LIMIT 0`,
-    );
+    const read = connection.run(`SELECT ${columns} FROM sqlite_databases d, sqlite_pages p, sqlite_sweeps s LIMIT 0`);
     const isPlain = types.every((type) => type === "table" || type === "index");
     return read.ok && isPlain ? done(true) : failed("the tables of its named databases are not those of quolite");
   });
@@ -92,8 +88,8 @@ function missingPartOf(connection: SqlConnection, table: string, isFullText: boo
     else if (missingPart.test(prepared.error.message)) return prepared.error.message;
   }
   // The tokenizer is loaded by the first search.
-  const search = isFullText ? eachRow(connection, `SELECT 1 FROM ${table}('x') LIMIT 1`) : done(null);
-  return !search.ok && missingPart.test(search.error) ? search.error : null;
+  const search = isFullText ? connection.run(`SELECT 1 FROM ${table}('x') LIMIT 1`) : done(null);
+  return !search.ok && missingPart.test(search.error.message) ? search.error.message : null;
 }
 
 function withReader<T>(
@@ -121,27 +117,11 @@ function quickCheck(connection: SqlConnection): Outcome<readonly string[]> {
 
 function findings(connection: SqlConnection, countMax: number): Outcome<readonly string[]> {
   const found = new Set<string>();
-  const run = eachRow(connection, `PRAGMA quick_check(${countMax})`, (finding) => found.add(finding));
-  if (!run.ok) return run;
+  const run = connection.read(`PRAGMA quick_check(${countMax})`, (row) =>
+    found.add(decoder.decode(row.columnBytes(0))),
+  );
+  if (!run.ok) return failed(run.error.message);
   found.delete("ok");
   const damage = [...found].find((finding) => !valueFinding.test(finding));
   return damage === undefined ? done([...found]) : failed(damage);
-}
-
-/** Runs a query and passes on the first two columns of each row. */
-function eachRow(
-  connection: SqlConnection,
-  sql: string,
-  take: (first: string, second: string) => void = () => undefined,
-): Outcome<null> {
-  const prepared = connection.prepare(encoder.encode(sql), 0);
-  if (!prepared.ok) return failed(prepared.error.message);
-  const { statement } = prepared.value;
-  if (statement === null) return done(null);
-  const textAt = (column: number): string =>
-    column < statement.columnCount() ? decoder.decode(statement.columnBytes(column)) : "";
-  let step = statement.step();
-  for (; step === "row"; step = statement.step()) take(textAt(0), textAt(1));
-  statement.release();
-  return step === "done" ? done(null) : failed(step.message);
 }

@@ -1,7 +1,6 @@
 import { createHasher, done, failed, messageOf, type Outcome } from "../../base/mod.ts";
 import type { Clock, Entropy, FileHandle } from "../../ports/mod.ts";
 import type { SnapshotStore, Sqlite } from "../../sql/sqlite/mod.ts";
-import { setJournalVersion } from "../work/mod.ts";
 
 /** The file of a database that no node uses. */
 export interface VerifiedFile {
@@ -74,12 +73,5 @@ async function openFile(
     import("../../sql/sqlite/mod.ts"),
     import("./image-pages.ts"),
   ]);
-  class JournalPages extends ImagePages {
-    override readPage(pgno: number, into: Uint8Array): void {
-      super.readPage(pgno, into);
-      // The file may be in WAL mode, for which SQLite would want more files.
-      if (pgno === 1) setJournalVersion(into, 1);
-    }
-  }
-  return { sqlite: await loadSqlite(wasm, ports), pages: new JournalPages(file, hasher, pageSize, pageCount) };
+  return { sqlite: await loadSqlite(wasm, ports), pages: new ImagePages(file, hasher, pageSize, pageCount) };
 }

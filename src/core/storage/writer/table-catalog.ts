@@ -1,7 +1,7 @@
 import { waitingPrefix } from "../../base/mod.ts";
 import { quotedName } from "../../sql/dump/mod.ts";
-import { isInnerTable, type SqlConnection, type SqlStatement } from "../../sql/sqlite/mod.ts";
-import type { ChangedColumn, ChangedTable } from "../rows/mod.ts";
+import { isInnerTable, type SqlConnection, textRows } from "../../sql/sqlite/mod.ts";
+import type { ChangedTable } from "../rows/mod.ts";
 
 /** A table of the schema. */
 export interface CatalogTable extends ChangedTable {
@@ -24,10 +24,7 @@ const unrecorded = /_(?:data|idx)$/;
 /** See sqlite.org/datatype3.html, section 3.1. */
 const hasRealAffinity = (type: string): boolean =>
   /REAL|FLOA|DOUB/i.test(type) && !/INT|CHAR|CLOB|TEXT|BLOB/i.test(type);
-const virtualColumn = 2;
-
-const decoder = new TextDecoder();
-const text = (row: SqlStatement, column: number): string => decoder.decode(row.columnBytes(column));
+const virtualColumn = "2";
 
 /** The schema's tables as SQLite has them. */
 export class TableCatalog {
@@ -49,12 +46,12 @@ export class TableCatalog {
 
   /** Reads the schema. Tables that have not changed stay the same objects. Returns SQLite's message if that fails. */
   refresh(connection: SqlConnection): string | null {
-    const found: { readonly name: string; readonly sql: string; readonly isVirtual: boolean }[] = [];
-    const read = connection.read(
-      `SELECT name, sql, rootpage = 0 FROM ${this.schema}.sqlite_schema WHERE type = 'table'`,
-      (row) => found.push({ name: text(row, 0), sql: text(row, 1), isVirtual: row.columnNumber(2) === 1 }),
+    const rows = textRows(
+      connection,
+      `SELECT name, sql, rootpage FROM ${this.schema}.sqlite_schema WHERE type = 'table'`,
     );
-    if (!read.ok) return read.error.message;
+    if (!rows.ok) return rows.error.message;
+    const found = rows.value.map(([name = "", sql = "", rootPage]) => ({ name, sql, isVirtual: rootPage === "0" }));
     const virtual = found.filter(({ isVirtual }) => isVirtual);
     const tables = new Map<string, CatalogTable>();
     for (const { name, sql, isVirtual } of found) {
@@ -93,27 +90,20 @@ function describe(
   schema: string,
   name: string,
 ): Pick<CatalogTable, "hasRowIds" | "columns" | "rowIdColumn"> | string {
-  const columns: ChangedColumn[] = [];
-  const read = connection.read(`PRAGMA ${schema}.table_xinfo(${quotedName(name)})`, (row) =>
-    columns.push({
-      name: text(row, 1),
-      isReal: hasRealAffinity(text(row, 2)),
-      keyPosition: row.columnNumber(5),
-      isVirtual: row.columnNumber(6) === virtualColumn,
-    }),
-  );
-  if (!read.ok) return read.error.message;
-  // No index has a table's name, and of the tables only those without row IDs are an index.
-  let hasRowIds = true;
-  const index = connection.read(`PRAGMA ${schema}.index_info(${quotedName(name)})`, () => {
-    hasRowIds = false;
-  });
+  const about = (pragma: string) => textRows(connection, `PRAGMA ${schema}.${pragma}(${quotedName(name)})`);
+  const [info, index, indexes] = [about("table_xinfo"), about("index_info"), about("index_list")];
+  if (!info.ok) return info.error.message;
   if (!index.ok) return index.error.message;
-  let hasKeyIndex = false;
-  const indexes = connection.read(`PRAGMA ${schema}.index_list(${quotedName(name)})`, (row) => {
-    hasKeyIndex ||= text(row, 3) === "pk";
-  });
   if (!indexes.ok) return indexes.error.message;
+  const columns = info.value.map(([, name = "", type = "", , , key, hidden]) => ({
+    name,
+    isReal: hasRealAffinity(type),
+    keyPosition: Number(key),
+    isVirtual: hidden === virtualColumn,
+  }));
+  // No index has a table's name, and of the tables only those without row IDs are an index.
+  const hasRowIds = index.value.length === 0;
+  const hasKeyIndex = indexes.value.some(([, , , origin]) => origin === "pk");
   const rowIdColumn = hasKeyIndex ? -1 : columns.findIndex(({ keyPosition }) => keyPosition > 0);
   return { hasRowIds, columns, rowIdColumn };
 }
