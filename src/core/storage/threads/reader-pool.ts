@@ -21,6 +21,10 @@ const batchBytesMax = 1024 * 1024;
 /** After this time in which all threads are stuck, another one is started. It ends after `extraIdleMs` without work. */
 const extraAfterMs = 150;
 const extraIdleMs = 30_000;
+
+/** Compares reads by the number of long reads that their databases have. */
+type ReadOrder = (left: ReadJob, right: ReadJob) => number;
+
 /**
  * Spreads reads over reader threads. Reads wait until `dispatch`, or while all threads are busy, and go out in batches. If a
  * long read holds up a thread, other threads take over the rest of its batch. If long reads hold up all, another thread is
@@ -35,7 +39,7 @@ export class ReaderPool {
   readonly #events: ReaderPoolEvents;
   #parts: ReaderThreadParts;
   readonly #readers = new Map<number, ReaderThread>();
-  #queue: ReadJob[] = [];
+  readonly #queue: ReadJob[] = [];
   readonly #longReads: ReadJob[] = [];
   /** Named databases that had all their threads at the last check, and their reads. */
   readonly #greedy = new Set<string | undefined>();
@@ -135,14 +139,15 @@ export class ReaderPool {
     return counts;
   }
 
-  /** Holds back the reads of greedy databases, and lets databases with few long reads go first. */
-  #sortQueue(): void {
+  /** Holds back the reads of greedy databases, and lets databases with few long reads go first. Returns that order. */
+  #sortReads(): ReadOrder {
     const counts = this.#findGreedy();
     for (const database of this.#longReads.map(databaseOf)) counts.set(database, (counts.get(database) ?? 0) + 1);
     const countOf = (read: ReadJob): number => counts.get(databaseOf(read)) ?? 0;
-    const reads = this.#heldBack.splice(0).concat(this.#queue);
-    this.#queue = [];
-    for (const read of reads.sort((left, right) => countOf(left) - countOf(right))) this.add(read);
+    const order: ReadOrder = (left, right) => countOf(left) - countOf(right);
+    for (const read of this.#heldBack.splice(0).concat(this.#queue.splice(0)).sort(order)) this.add(read);
+    this.#longReads.sort(order);
+    return order;
   }
 
   /** Removes up to `count` statement requests, or one backup, from the queue. */
@@ -292,7 +297,7 @@ export class ReaderPool {
       }
     }
     const free = this.#readers.size - stuck;
-    this.#sortQueue();
+    const order = this.#sortReads();
     const next = this.#longReads.find((read) => !this.#greedy.has(databaseOf(read)));
     const isAvoided = (reader: ReaderThread): boolean =>
       reader.longRead !== undefined || (next !== undefined && reader.hasOtherSession(next));
@@ -300,7 +305,7 @@ export class ReaderPool {
     const needsThread = stuckForLong === this.#readers.size || isCrowded;
     if (needsThread && !isStarting && this.#readers.size < this.#readersMax) this.#startReader(true);
     const canPreempt = free === 0 || (free === 1 && isStarting);
-    if (canPreempt && this.#queue.length > 0) this.#preempt();
+    if (canPreempt && this.#queue[0] !== undefined) this.#preempt(this.#queue[0], order);
     this.dispatch();
     if (mustWatch) this.#watch();
   }
@@ -311,15 +316,15 @@ export class ReaderPool {
     return memory.isScarce ? Math.min(readersMin + 1, readersMax) : readersMax;
   }
 
-  /** Makes the stuck read that has run for the shortest time yield. */
-  #preempt(): void {
+  /** Makes a stuck read yield to `next`: the youngest one of the database with the most long reads. */
+  #preempt(next: ReadJob, order: ReadOrder): void {
     let youngest: { readonly read: ReadJob; readonly sinceMs: number } | null = null;
     for (const reader of this.#readers.values()) {
       for (const read of reader.batch.values()) {
         // One read at a time.
         if (read.lane === "yielding") return;
-        if (!mayYield(read)) continue;
-        if (youngest === null || reader.lastActiveMs > youngest.sinceMs)
+        if (!mayYield(read) || (databaseOf(read) !== databaseOf(next) && order(read, next) <= 0)) continue;
+        if (youngest === null || (order(read, youngest.read) || reader.lastActiveMs - youngest.sinceMs) > 0)
           youngest = { read, sinceMs: reader.lastActiveMs };
       }
     }

@@ -292,8 +292,10 @@ describe("one database holds up no other", () => {
     const endless = Array.from({ length: 100 }, () => world.add("a"));
     run(world, endless, 100);
     const early = world.add("b");
-    run(world, endless, 200);
-    expect(early.told).toEqual(["json"]);
+    // It takes a while itself, but does not yield to them.
+    run(world, [...endless, early], 250);
+    run(world, endless, 10);
+    expect([early.told, early.lane]).toEqual([["json"], "fresh"]);
     for (let count = 0; count < 10; count++) {
       endless.push(world.add("a"));
       run(world, endless, 300);
