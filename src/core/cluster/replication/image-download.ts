@@ -22,7 +22,7 @@ const requestPauses = 2;
 const diskPauses = 2;
 /** Longest pause for the disk after a chunk. A process that was stopped did not keep its disk busy. */
 const diskPauseMsMax = 1_000;
-/** Delay before a missing chunk is requested again. */
+/** Delay before a missing or damaged chunk is requested again. */
 const repeatMs = 200;
 /** Time without any chunk after which the download fails. The next one uses the pages that have arrived. */
 const idleMsMax = 20_000;
@@ -31,7 +31,7 @@ const idleMsMax = 20_000;
 export class ImageDownload {
   readonly #ports: { readonly clock: Clock; readonly timers: Timers };
   readonly #toBackground: (message: ToBackground, transfer?: readonly ArrayBuffer[]) => void;
-  #current: { readonly id: number; readonly job: ImageJob; lastChunkMs: number; isRepeating: boolean } | null = null;
+  #current: { readonly id: number; readonly job: ImageJob; lastChunkMs: number } | null = null;
   #lastId = 0;
   /** No chunk is requested before, to spare the disk. */
   #pausedUntilMs = 0;
@@ -48,7 +48,7 @@ export class ImageDownload {
   begin(job: ImageJob): void {
     this.#current?.job.failed("another database takes its place");
     const id = ++this.#lastId;
-    this.#current = { id, job, lastChunkMs: this.#ports.clock.monotonicMs(), isRepeating: false };
+    this.#current = { id, job, lastChunkMs: this.#ports.clock.monotonicMs() };
     this.#toBackground({ type: "fetch-begin", id, shape: job.shape });
   }
 
@@ -65,16 +65,16 @@ export class ImageDownload {
           Math.min(diskPauses * message.busyMs, diskPauseMsMax);
         this.#request(current.id, current.job, message.ask);
         break;
+      case "fetch-damaged":
+        this.#repeat(current.id, current.job, message.ask);
+        break;
       case "fetch-done":
         this.#current = null;
         current.job.fetched(message.image);
         break;
       case "fetch-failed":
-        if (!message.isOver) this.#repeatLater(current.id);
-        else {
-          this.#current = null;
-          current.job.failed(message.reason);
-        }
+        this.#current = null;
+        current.job.failed(message.reason);
         break;
     }
   }
@@ -86,30 +86,23 @@ export class ImageDownload {
     if (this.#current?.id !== id) return;
     const requestedMs = clock.monotonicMs();
     const bytes = await job.request(pages);
-    const pauseMs = Math.min(requestPauses * (clock.monotonicMs() - requestedMs), pauseMsMax);
-    await delay(timers, bytes === null ? repeatMs : pauseMs);
-    const current = this.#current;
-    if (current?.id !== id) return;
-    if (bytes !== null) {
-      current.lastChunkMs = clock.monotonicMs();
-      this.#toBackground({ type: "fetch-chunk", id, bytes }, [bytes.buffer]);
-    } else if (clock.monotonicMs() - current.lastChunkMs < idleMsMax) this.#request(id, job, pages);
+    if (bytes === null) return this.#repeat(id, job, pages);
+    await delay(timers, Math.min(requestPauses * (clock.monotonicMs() - requestedMs), pauseMsMax));
+    if (this.#current?.id !== id) return;
+    this.#current.lastChunkMs = clock.monotonicMs();
+    this.#toBackground({ type: "fetch-chunk", id, ask: pages, bytes }, [bytes.buffer]);
+  }
+
+  /** Requests a missing or damaged chunk again, or ends a download for which no chunks come any more. */
+  async #repeat(id: number, job: ImageJob, pages: PageRequest): Promise<void> {
+    const { clock, timers } = this.#ports;
+    await delay(timers, repeatMs);
+    if (this.#current?.id !== id) return;
+    if (clock.monotonicMs() - this.#current.lastChunkMs < idleMsMax) this.#request(id, job, pages);
     else {
       this.#current = null;
       this.#toBackground({ type: "fetch-drop", isNeeded: true });
       job.failed("no pages came");
     }
-  }
-
-  /** Repeats all open requests after a damaged chunk, which does not tell its request. */
-  #repeatLater(id: number): void {
-    const current = this.#current;
-    if (current === null || current.isRepeating) return;
-    current.isRepeating = true;
-    this.#ports.timers.after(repeatMs, () => {
-      if (this.#current?.id !== id) return;
-      current.isRepeating = false;
-      this.#toBackground({ type: "fetch-repeat", id });
-    });
   }
 }

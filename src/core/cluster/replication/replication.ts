@@ -131,6 +131,7 @@ export class Replication {
   readonly fromBackground = {
     "fetch-ask": (message) => this.#receiver.receive(message),
     "fetch-done": (message) => this.#receiver.receive(message),
+    "fetch-damaged": (message) => this.#receiver.receive(message),
     "fetch-failed": (message) => this.#receiver.receive(message),
     "image-chunk": ({ id, bytes }) => this.snapshots.pagesRead(id, bytes),
     "rows-read": ({ id, found }) => this.rows.found(id, found),

@@ -1,7 +1,7 @@
 import { freeBytes } from "../../base/mod.ts";
 import { unlessDiskFull } from "../../ports/mod.ts";
 import { fetchFile, type ImageShape, SnapshotFetch } from "../files/mod.ts";
-import type { FromBackground, ImageNames, ProgramPorts } from "../work/mod.ts";
+import type { FromBackground, ImageNames, ProgramPorts, ToBackground } from "../work/mod.ts";
 
 /** Receives databases from other nodes on the background thread, one at a time. Throws FileError. */
 export class BackgroundFetches {
@@ -26,21 +26,16 @@ export class BackgroundFetches {
     });
   }
 
-  take(id: number, bytes: Uint8Array<ArrayBuffer>): void {
-    const fetch = this.#fetchOf(id);
-    if (fetch === null) return;
+  take({ id, ask, bytes }: Extract<ToBackground, { type: "fetch-chunk" }>): void {
+    if (this.#current?.id !== id) return;
+    const { fetch } = this.#current;
     this.#withRoom(id, () => {
       const fromMs = this.#ports.clock.monotonicMs();
       const taken = fetch.take(bytes);
       freeBytes(bytes);
       if (taken.ok) this.#goOn(id, fetch, this.#ports.clock.monotonicMs() - fromMs);
-      else this.#ports.post({ type: "fetch-failed", id, isOver: false, reason: taken.error });
+      else this.#ports.post({ type: "fetch-damaged", id, ask });
     });
-  }
-
-  repeat(id: number): void {
-    for (const ask of this.#fetchOf(id)?.unanswered() ?? [])
-      this.#ports.post({ type: "fetch-ask", id, ask, busyMs: 0 });
   }
 
   drop(isNeeded: boolean): void {
@@ -49,24 +44,20 @@ export class BackgroundFetches {
     if (!isNeeded) this.#ports.files.remove(`${this.#folder}/${fetchFile}`);
   }
 
-  #fetchOf(id: number): SnapshotFetch | null {
-    return this.#current?.id === id ? this.#current.fetch : null;
-  }
-
   #goOn(id: number, fetch: SnapshotFetch, busyMs: number): void {
     for (const ask of fetch.asks()) this.#ports.post({ type: "fetch-ask", id, ask, busyMs });
     if (!fetch.isWhole) return;
     this.#current = null;
     const image = fetch.finish(this.#imageNames);
     if (image.ok) this.#ports.post({ type: "fetch-done", id, image: image.value });
-    else this.#ports.post({ type: "fetch-failed", id, isOver: true, reason: image.error });
+    else this.#ports.post({ type: "fetch-failed", id, reason: image.error });
   }
 
   /** Ends only the transfer if the disk is full. */
   #withRoom(id: number, act: () => void): void {
     unlessDiskFull(act, (reason) => {
       this.drop(false);
-      this.#ports.post({ type: "fetch-failed", id, isOver: true, reason });
+      this.#ports.post({ type: "fetch-failed", id, reason });
     });
   }
 }

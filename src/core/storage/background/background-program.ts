@@ -86,10 +86,7 @@ export class BackgroundProgram {
         this.#fetches.begin(message.id, message.shape, this.#base);
         break;
       case "fetch-chunk":
-        this.#fetches.take(message.id, message.bytes);
-        break;
-      case "fetch-repeat":
-        this.#fetches.repeat(message.id);
+        this.#fetches.take(message);
         break;
       case "fetch-drop":
         this.#fetches.drop(message.isNeeded);

@@ -56,11 +56,6 @@ export class SnapshotFetch {
     return fresh;
   }
 
-  /** Returns the unanswered requests, to be sent again after a loss. */
-  unanswered(): readonly PageRequest[] {
-    return [...this.#requests.values()];
-  }
-
   /** True if all pages are here. */
   get isWhole(): boolean {
     return this.#requests.size === 0 && this.#nextPgno > this.shape.pageCount;

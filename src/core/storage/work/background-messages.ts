@@ -46,9 +46,12 @@ export type ToBackground =
    */
   | { readonly type: "fetch-begin"; readonly id: number; readonly shape: ImageShape }
   /** The answer to a page request (`encodePageChunk`). */
-  | { readonly type: "fetch-chunk"; readonly id: number; readonly bytes: Uint8Array<ArrayBuffer> }
-  /** Requests or answers may be lost. Send the open requests again. */
-  | { readonly type: "fetch-repeat"; readonly id: number }
+  | {
+      readonly type: "fetch-chunk";
+      readonly id: number;
+      readonly ask: PageRequest;
+      readonly bytes: Uint8Array<ArrayBuffer>;
+    }
   /** Ends the copy. `isNeeded`: keep its pages for the next one. */
   | { readonly type: "fetch-drop"; readonly isNeeded: boolean }
   /**
@@ -124,8 +127,9 @@ export type FromBackground =
   | { readonly type: "fetch-ask"; readonly id: number; readonly ask: PageRequest; readonly busyMs: number }
   /** The database is complete, matches its checksum, and is synced. */
   | { readonly type: "fetch-done"; readonly id: number; readonly image: CheckedImage }
-  /** A chunk was unusable, and its request remains open (`isOver` false), or the copy has failed. */
-  | { readonly type: "fetch-failed"; readonly id: number; readonly isOver: boolean; readonly reason: string }
+  /** The chunk for this request was unusable. The request remains open. */
+  | { readonly type: "fetch-damaged"; readonly id: number; readonly ask: PageRequest }
+  | { readonly type: "fetch-failed"; readonly id: number; readonly reason: string }
   /** Null if the file no longer exists. */
   | { readonly type: "image-chunk"; readonly id: number; readonly bytes: Uint8Array<ArrayBuffer> | null }
   /** The next bytes of a file. */

@@ -4,7 +4,7 @@ import { delay } from "../../../../src/core/ports/mod.ts";
 import { VirtualTime } from "../../cdc/virtual-time.ts";
 
 /** Starts a download of three chunks. `answer` says how long a request takes, or null if the sender refuses it. */
-function download(answer: (first: number, attempt: number) => number | null) {
+function download(answer: (first: number, attempt: number) => number | null, damaged = new Set<number>()) {
   const time = new VirtualTime();
   const seen = { requested: [] as number[], taken: 0, failures: [] as string[] };
   const open = new Set([1, 2, 3]);
@@ -13,8 +13,10 @@ function download(answer: (first: number, attempt: number) => number | null) {
       images.receive({ type: "fetch-ask", id: 1, ask: { first, hashes: new BigUint64Array(0) }, busyMs: 0 });
   };
   const images = new ImageDownload({ clock: time, timers: time }, (message) => {
-    if (message.type === "fetch-begin" || message.type === "fetch-repeat") askAll();
-    if (message.type === "fetch-chunk" && open.delete(message.bytes[0] ?? 0)) seen.taken++;
+    if (message.type === "fetch-begin") askAll();
+    if (message.type !== "fetch-chunk") return;
+    if (damaged.delete(message.ask.first)) images.receive({ type: "fetch-damaged", id: 1, ask: message.ask });
+    else if (open.delete(message.bytes[0] ?? 0)) seen.taken++;
   });
   images.begin({
     shape: { pageSize: 4096, pageCount: 3, checksum: 1n },
@@ -34,6 +36,12 @@ test("a refused chunk is requested again, and those on their way are not", async
   const { time, seen } = download((first, attempt) => (first === 2 && attempt < 3 ? null : 1_000));
   await time.pass(5_000);
   expect(seen).toEqual({ requested: [1, 2, 3, 2, 2], taken: 3, failures: [] });
+});
+
+test("so is a damaged chunk", async () => {
+  const { time, seen } = download(() => 1_000, new Set([2]));
+  await time.pass(5_000);
+  expect(seen).toEqual({ requested: [1, 2, 3, 2], taken: 3, failures: [] });
 });
 
 test("a download fails once if no chunk comes for 20 seconds", async () => {

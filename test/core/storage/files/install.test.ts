@@ -188,7 +188,7 @@ test("a page that is kept must be the one that the other node has", () => {
   const fetch = new SnapshotFetch(files, folder, hasher, { pageSize, pageCount, checksum }, "db.sqlite");
   const [ask] = fetch.asks();
   expect(fetch.take(encodePageChunk(source, whole, hasher))).toEqual({ ok: false, error: "page 1 was not sent" });
-  expect(fetch.unanswered()).toEqual([ask]);
+  expect(fetch.isWhole).toBe(false);
   expect(fetch.take(encodePageChunk(source, present(ask, "an ask is out"), hasher)).ok).toBe(true);
   expect(fetch.finish(new ImageNames())).toEqual({
     ok: true,

@@ -266,7 +266,7 @@ test.each([false, true])(
         reader.post({ type: "snapshot-ask", frames: known, at, id: 4, ask: message.ask });
         const chunk = await reader.next("snapshot-chunk");
         bytes += chunk.bytes.length;
-        follower.background.post({ type: "fetch-chunk", id: 9, bytes: chunk.bytes });
+        follower.background.post({ type: "fetch-chunk", id: 9, ask: message.ask, bytes: chunk.bytes });
       } else if (image !== null) {
         const installed = await tell(
           follower,
@@ -303,7 +303,7 @@ test("an image entry's file goes ahead of it", async () => {
     leader.background.post({ type: "image-ask", id: 2, file: shape.file, pageSize: shape.pageSize, ask: done.ask });
     const { bytes } = await leader.background.next("image-chunk");
     if (bytes === null) throw new Error("no file");
-    follower.background.post({ type: "fetch-chunk", id: 1, bytes });
+    follower.background.post({ type: "fetch-chunk", id: 1, ask: done.ask, bytes });
     done = await follower.background.receive();
   }
   if (done.type !== "fetch-done") throw new Error(done.type);
@@ -329,23 +329,22 @@ test("an image entry's file goes ahead of it", async () => {
   expect((await leader.background.next("image-chunk")).bytes).toBe(null);
 });
 
-test("a transfer that breaks off goes on: open asks come again, damaged chunks are refused, a wrong sum ends it", async () => {
+test("a transfer that breaks off goes on: damaged chunks are refused, a wrong sum ends it", async () => {
   const node = await SmallNode.startInMemory();
   const { background } = node;
   background.post({ type: "fetch-begin", id: 1, shape: { pageSize: 512, pageCount: 1, checksum: 1n } });
   const first = await background.next("fetch-ask");
-  background.post({ type: "fetch-repeat", id: 1 });
-  expect(await background.next("fetch-ask")).toEqual(first);
-  background.post({ type: "fetch-chunk", id: 1, bytes: new Uint8Array(50) });
-  expect(await background.next("fetch-failed")).toMatchObject({ isOver: false });
+  const damaged = { type: "fetch-damaged", id: 1, ask: first.ask };
+  background.post({ type: "fetch-chunk", id: 1, ask: first.ask, bytes: new Uint8Array(50) });
+  expect(await background.next("fetch-damaged")).toEqual(damaged);
   background.post({ type: "image-ask", id: 2, file: "hard-state", pageSize: 512, ask: first.ask });
   const { bytes } = await background.next("image-chunk");
-  background.post({ type: "fetch-chunk", id: 1, bytes: bytes?.slice() ?? new Uint8Array(0) });
-  expect(await background.next("fetch-failed")).toMatchObject({ isOver: false, reason: "pages of another database" });
+  background.post({ type: "fetch-chunk", id: 1, ask: first.ask, bytes: bytes?.slice() ?? new Uint8Array(0) });
+  expect(await background.next("fetch-damaged")).toEqual(damaged);
   background.post({ type: "fetch-drop", isNeeded: true });
   expect(node.files.exists("data/fetch.tmp")).toBe(true);
   background.post({ type: "fetch-drop", isNeeded: false });
   expect(node.files.exists("data/fetch.tmp")).toBe(false);
   background.post({ type: "fetch-begin", id: 3, shape: { pageSize: 512, pageCount: 0, checksum: 1n } });
-  expect(await background.next("fetch-failed")).toMatchObject({ id: 3, isOver: true });
+  expect(await background.next("fetch-failed")).toMatchObject({ id: 3 });
 });
