@@ -38,6 +38,8 @@ export interface Service {
   memberUrls(): readonly string[];
   /** Returns whether the cluster records row changes now, so that another stream of them costs nothing. */
   isRecordingChanges(): boolean;
+  /** Returns whether the cluster has, or had, a named database. */
+  usesDatabases(): boolean;
   /** Reports the leader as seen from this node. */
   leader(call: ProbeCall): Promise<LeaderReply>;
   readiness(call: ReadinessCall): Promise<Readiness>;

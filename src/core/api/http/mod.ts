@@ -49,4 +49,5 @@ export { headersFor, standardHeadersOf } from "./standard-headers.ts";
 export { bodyFaultAnswer, bodyFormat, statementAnswer, submit, submitBody } from "./statements.ts";
 export type { Target } from "./target.ts";
 export { runVerb } from "./transactions.ts";
+export { strayDatabaseWord } from "./unknown-parameters.ts";
 export { wrappedFileError } from "./wrapped-file.ts";

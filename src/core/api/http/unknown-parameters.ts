@@ -1,5 +1,6 @@
+import type { HttpRequest } from "../../ports/mod.ts";
 import type { HttpConfig } from "./config.ts";
-import { similarParameter } from "./parameters.ts";
+import { type Parameters, similarParameter } from "./parameters.ts";
 import type { Target } from "./target.ts";
 
 /** Names that are logged, so that clients can't fill the log. */
@@ -19,4 +20,17 @@ export function unknownParameterLog({ notice }: Pick<HttpConfig, "notice">): (ta
       notice(`unknown parameter ${JSON.stringify(name)} in the URL of ${JSON.stringify(path)} is ignored${advice}`);
     }
   };
+}
+
+const isForDatabase = (name: string): boolean => /^(?:db|db_?name|database|namespace)$/i.test(name);
+
+/** Returns the parameter or header with which a request tries to name a database, if it has no `db`. */
+export function strayDatabaseWord(
+  { database, unknownNames }: Parameters,
+  headers: HttpRequest["headers"],
+): string | null {
+  if (database !== null) return null;
+  // `default` is the first database of libSQL's server.
+  if ((headers.get("x-namespace") ?? "default") !== "default") return "x-namespace";
+  return unknownNames.find(isForDatabase) ?? null;
 }

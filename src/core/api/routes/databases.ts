@@ -83,6 +83,9 @@ export const createDatabase: ApiHandler = async (c) => {
   return wishes.ok ? order(c, { type: "create", from, limits: wishes.value["limits"] }, 201) : invalid(c, wishes.error);
 };
 
+/** `POST /databases` */
+export const refuseNameless: ApiHandler = (c) => invalid(c, "the name belongs in the path: POST /databases/NAME");
+
 /** `PATCH /databases/NAME`: renames a database, or changes its limits. */
 export const changeDatabase: ApiHandler = async (c) => {
   const wishes = await wishesOf(c, ["name", "limits"]);

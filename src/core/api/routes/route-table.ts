@@ -4,7 +4,14 @@ import { boot } from "./boot.ts";
 import { changes } from "./changes.ts";
 import { cluster } from "./cluster.ts";
 import { consoleFile, consoleRedirect, isLoginFile } from "./console.ts";
-import { changeDatabase, createDatabase, describeDatabase, dropDatabase, listDatabases } from "./databases.ts";
+import {
+  changeDatabase,
+  createDatabase,
+  describeDatabase,
+  dropDatabase,
+  listDatabases,
+  refuseNameless,
+} from "./databases.ts";
 import { debugVars } from "./debug-vars.ts";
 import { execute } from "./execute.ts";
 import { cursor, pipeline, protobufCursor, protobufPipeline, refuseCall, refuseSync, single } from "./hrana.ts";
@@ -82,7 +89,10 @@ export const routeTable = ({ logins }: Api): RouteTable => ({
   "/proxy.Proxy/*": { "*": noCall },
 
   // Named databases
-  "/databases": { GET: { type: json, permissions: ["query"], handler: listDatabases } },
+  "/databases": {
+    GET: { type: json, permissions: ["query"], handler: listDatabases },
+    POST: { permissions: ["all"], handler: refuseNameless },
+  },
   "/databases/*": {
     GET: { type: json, permissions: ["query"], handler: describeDatabase },
     POST: { type: json, permissions: ["all"], handler: createDatabase },

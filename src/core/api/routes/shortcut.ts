@@ -9,6 +9,7 @@ import {
   internalError,
   RequestCaller,
   standardHeadersOf,
+  strayDatabaseWord,
   textError,
 } from "../http/mod.ts";
 import { entryTo, type RouteTable, type ShortcutRoute } from "./route.ts";
@@ -35,6 +36,7 @@ export function shortcutTo(
     const target = targets.read(request.url);
     const route = routes[`${method} ${target.route}`];
     if (route === undefined || !target.parameters.ok) return null;
+    if (strayDatabaseWord(target.parameters.value, request.headers) !== null) return null;
     const page = guard.pageAtPort(request.headers);
     const standard = headersFor(page, request.headers, standardHeaders);
     const startedMs = config.clock.monotonicMs();

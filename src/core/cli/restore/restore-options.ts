@@ -4,7 +4,8 @@ import { bool, type ParsedFlags, string } from "../../config/mod.ts";
 
 /** Flags of `quolite restore`. Those that `litestream restore` has, too, are named alike. */
 export const restoreOptions = {
-  d: string("", "NAME", "Restore only this named database, as an ordinary SQLite file."),
+  d: string("", "NAME", "The same as -database."),
+  database: string("", "NAME", "Restore only this named database, as an ordinary SQLite file."),
   force: bool(false, "Replace FILE if it exists."),
   list: bool(false, "Only list the states that can be restored."),
   o: string("", "FILE", "File to write."),
@@ -26,7 +27,8 @@ export interface RestoreOrder {
 /** Checks the flags against each other. */
 export function restoreOrder({ values, rest }: ParsedFlags<typeof restoreOptions>): Outcome<RestoreOrder> {
   const [url, ...excess] = rest;
-  const { d, force: replaces, list, o, timestamp, txid } = values;
+  const { force: replaces, list, o, timestamp, txid } = values;
+  const d = values.database || values.d;
   if (url === undefined)
     return failed("the replica's URL is missing: s3://BUCKET/PREFIX, gs://…, sftp://… or file:///DIR");
   if (excess.length > 0) return failed(`the URL comes last, after all flags; there is more: ${excess.join(" ")}`);

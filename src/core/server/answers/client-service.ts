@@ -245,6 +245,10 @@ export class ClientService implements Service {
     return this.#open?.host.isCapturing ?? false;
   }
 
+  usesDatabases(): boolean {
+    return this.#open?.settings.current.databases ?? false;
+  }
+
   async leader(call: ProbeCall): Promise<LeaderReply> {
     const reply = this.#hasBegun ? await this.#open?.probes.leader(call) : undefined;
     return reply ?? { type: "no-leader" };

@@ -8,10 +8,13 @@ import {
   hranaFailure,
   hranaSqlError,
   ignoredRows,
+  isInterrupt,
   isSqlError,
   type JsonResult,
+  namingLimit,
   type ResultSink,
   type StatementError,
+  type StatementOptions,
 } from "../results/mod.ts";
 import type { SqlError, SqlStatement } from "../sqlite/mod.ts";
 import {
@@ -42,6 +45,7 @@ const endsAt = (sql: Uint8Array, end: number): boolean => end === sql.length || 
 export class HranaScript implements ResultSink {
   readonly #scope: Scope;
   readonly #body: HranaBody;
+  readonly #options: StatementOptions;
   readonly #sink: HranaJson;
   // The current statement.
   #step: HranaStatement | null = null;
@@ -49,7 +53,8 @@ export class HranaScript implements ResultSink {
   #totalBefore = 0;
   #rowCount = 0;
 
-  constructor(scope: Scope, body: HranaBody, protobufRows = false) {
+  constructor(scope: Scope, body: HranaBody, options: StatementOptions, protobufRows = false) {
+    this.#options = options;
     this.#scope = scope;
     this.#body = body;
     this.#sink = protobufRows ? scope.context.hranaProtobuf : scope.context.hranaJson;
@@ -253,7 +258,7 @@ export class HranaScript implements ResultSink {
     this.#scope.failed(error);
     if (!isSqlError(error)) return error;
     if (this.#body.form !== "single" && isTemporaryRefused(error)) throw new Halt(leftOpenError);
-    return hranaSqlError(error);
+    return hranaSqlError(isInterrupt(error) ? { ...error, message: namingLimit(error.message, this.#options) } : error);
   }
 
   #runningMs(): number {

@@ -120,7 +120,7 @@ export class HranaSession {
       }
       this.#texts = texts;
       this.#mayRest = !isClosed;
-      this.#steps = new HranaScript(scope, parsed.value).run();
+      this.#steps = new HranaScript(scope, parsed.value, options).run();
     }
     this.#context.setLimit(limit);
     this.#pause = null;

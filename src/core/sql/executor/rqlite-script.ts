@@ -19,6 +19,7 @@ import {
   isInterrupt,
   isSqlError,
   type JsonResult,
+  namingLimit,
   type RunLimit,
   type StatementEndpoint,
   type StatementError,
@@ -103,7 +104,8 @@ export class RqliteScript {
     this.#mayHaveCommitted = scope.mayHaveChanged;
     response.open(this.#options);
     if (refusal !== null) return response.close(refusal);
-    if (scope.checkLimit() !== null && !this.#isBatch) return response.close(deadlineExceeded);
+    if (scope.checkLimit() !== null && !this.#isBatch)
+      return response.close(namingLimit(deadlineExceeded, this.#options));
     this.#hasTimedOut = false;
     if (this.#hasTransaction) scope.change("begin");
     for (const text of statements) {
@@ -148,7 +150,7 @@ export class RqliteScript {
     this.#scope.failed(error);
     if (isInterrupt(error)) this.#timeOut();
     const timeout = this.#kind === "rows" ? "query timeout" : "execute timeout";
-    const message = isInterrupt(error) ? timeout : faultMessage(error);
+    const message = isInterrupt(error) ? namingLimit(timeout, this.#options) : faultMessage(error);
     if (isSent) throw new Halt(statementFault(message));
     this.#context.response.failEntry(message, this.#kind);
   }

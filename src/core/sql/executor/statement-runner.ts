@@ -123,7 +123,7 @@ class Run implements ReadRun {
     this.steps =
       hrana === undefined
         ? new RqliteScript(scope, endpoint, options).run(body, limit)
-        : new HranaScript(scope, hrana, options.protobufRows).run();
+        : new HranaScript(scope, hrana, options, options.protobufRows).run();
   }
 
   get tally(): RunTally {

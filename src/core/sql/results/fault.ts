@@ -1,5 +1,6 @@
 import { plainMessage } from "../../base/mod.ts";
 import type { SqlError } from "../sqlite/mod.ts";
+import type { StatementOptions } from "./options.ts";
 
 /** An error as libSQL's clients receive it. */
 export interface HranaError {
@@ -26,6 +27,12 @@ export const interrupted: SqlError = { code: interruptCode, message: "interrupte
 
 export const isInterrupt = (error: StatementError): boolean =>
   isSqlError(error) && (error.code & 0xff) === interruptCode;
+
+/** Adds the name of the limit to the message of a timeout in a named database. */
+export const namingLimit = (message: string, { database, dbTimeoutMs }: StatementOptions): string =>
+  database === undefined
+    ? message
+    : `${message}: ${dbTimeoutMs > 0 ? "the request's time or " : ""}the database's timeout_ms has passed`;
 
 /** Returns an error of rqlite's API, which has no codes. */
 export const statementFault = (message: string): HranaError => ({ code: "FAILED", message });

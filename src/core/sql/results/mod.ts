@@ -10,6 +10,7 @@ export {
   isConstraint,
   isInterrupt,
   isSqlError,
+  namingLimit,
   type StatementError,
   statementFault,
 } from "./fault.ts";

@@ -17,6 +17,25 @@ const page = async (search: string): Promise<unknown> => {
 };
 const pipeline = { requests: [{ type: "execute", stmt: { sql: "SELECT text FROM notes" } }] };
 
+test("another word for db= is ignored until a named database exists, and is refused then", async () => {
+  const sql = Buffer.from('["SELECT 1"]');
+  const answers = (): Promise<string[]> =>
+    Promise.all([
+      ask("POST", "/db/execute?database=x", ["SELECT 1"]),
+      ask("GET", "/db/tables?DB=x"),
+      db.fetch("/db/query", { method: "POST", body: sql, headers: { "x-namespace": "x" } }).then((one) => one.text()),
+    ]);
+  expect((await answers()).join()).not.toContain("db=");
+  await db.databases.create("x");
+  expect(await answers()).toEqual([
+    '400 "database" names no database: use db=NAME, or the path /dev/NAME/ for libSQL',
+    expect.stringMatching(/^400 "DB" .*db=NAME/),
+    expect.stringMatching(/^"x-namespace" .*db=NAME/),
+  ]);
+  expect(await ask("POST", "/db/execute?database=x&db=x", ["SELECT 1"])).toMatch(/^200 /);
+  await db.databases.drop("x");
+});
+
 test("a database is created, copied, renamed, limited and dropped, and the first one stays as it is", async () => {
   expect(await ask("GET", "/databases")).toBe('200 {"databases":[],"next":null}');
   expect(await ask("DELETE", "/databases/acme")).toBe("404 no such database: acme");
@@ -92,6 +111,20 @@ test("queued writes of many databases go to their own, in order, and past a lock
   for (const name of names) expect(await notes(name)).toBe(`200 text\r\n${name}.1\r\n${name}.2`);
 });
 
+test("a statement beyond its database's time names the limit", async () => {
+  await (await db.databases.create("brief")).exec("CREATE TABLE t(a)");
+  await db.databases.setLimits("brief", { timeoutMs: 5 });
+  const sql = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
+  for (const [path, body] of [
+    ["/db/query?db=brief", [sql]],
+    ["/db/execute?db=brief", [`INSERT INTO t ${sql}`]],
+    ["/db/execute?db=brief&queue&wait", [`INSERT INTO t ${sql}`]],
+    ["/dev/brief/v2/pipeline", { requests: [{ type: "execute", stmt: { sql } }] }],
+  ] as const)
+    expect(await ask("POST", path, body)).toContain("the database's timeout_ms has passed");
+  await db.databases.drop("brief");
+});
+
 test("the list comes in pages, and by prefix", async () => {
   for (const name of ["p", "p-a", "p-b", "p_c", "pz", "o"]) await db.databases.create(name);
   expect(await page("prefix=p&limit=2")).toEqual(["p,p-a", "p-a"]);
@@ -102,6 +135,7 @@ test("the list comes in pages, and by prefix", async () => {
 
 test.each([
   ["POST", "/databases/Acme", undefined, "1 to 64 characters"],
+  ["POST", "/databases", { name: "a" }, "POST /databases/NAME"],
   ["POST", "/databases/a/b", undefined, "1 to 64 characters"],
   ["POST", "/databases/a?form=acme", undefined, "a copy takes from=NAME"],
   ["POST", "/databases/a?from=", undefined, "1 to 64 characters"],

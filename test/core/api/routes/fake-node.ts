@@ -58,6 +58,7 @@ export class FakeNode {
       followCluster: async () => ({ type: "stream", body: streamOf("event: cluster\n") }),
       memberUrls: () => [],
       isRecordingChanges: () => false,
+      usesDatabases: () => false,
       leader: async () => ({ type: "no-leader" }),
       readiness: async () => ({ type: "ready" }),
       status: async () => ({ type: "status", report: {} }),

@@ -17,6 +17,7 @@ test("a command line names a state, a file and a replica", () => {
   });
   expect(read("-timestamp 2026-01-31T09:30:00Z -o a u")).toMatchObject({ target: { type: "time" } });
   expect(read("-list u")).toMatchObject({ output: null });
+  for (const flag of ["-d", "--database"]) expect(read(`${flag} acme -o a u`)).toMatchObject({ database: "acme" });
 });
 
 test.each([
