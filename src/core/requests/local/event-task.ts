@@ -47,23 +47,25 @@ export class EventTask extends Task {
   }
 }
 
-/** Sends the node an event for a new request, and passes on the event that ends the request. That may happen at once. */
-export function askNode(
+/** Sends the node an event for a new request. Resolves with what `endOf` makes of the event that ends it, which may come at once. */
+export function askNode<End>(
   host: RequestContext,
   caller: ConnectionInfo | null,
   question: (task: EventTask) => NodeEvent,
-  ended: (event: TaskEvent) => void,
-): void {
+  endOf: (event: TaskEvent) => End,
+): Promise<End> {
+  const { promise, resolve } = Promise.withResolvers<End>();
   const receive = (event: TaskEvent): void => {
     if (task === null || !host.isUnderWay(task)) return;
     // Settings may be in the log already, so only the node can end their request.
     if (event.type === "cancelled" && task.change !== null) host.dispatch({ type: "gone", request: task.id });
     else {
-      ended(event);
+      resolve(endOf(event));
       host.end(task);
     }
   };
   const task: EventTask | null = host.admit((id, token) => new EventTask(id, token, caller, receive));
-  if (task === null) ended({ type: "refused", reason: "full" });
+  if (task === null) resolve(endOf({ type: "refused", reason: "full" }));
   else host.dispatch(question(task));
+  return promise;
 }

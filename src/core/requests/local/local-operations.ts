@@ -21,7 +21,7 @@ import {
   stepdownOutcome,
   type WaitLimit,
 } from "./cluster-change.ts";
-import { askNode, type EventTask, type TaskEvent } from "./event-task.ts";
+import { askNode, type EventTask } from "./event-task.ts";
 import { IdlePragmas } from "./idle-pragmas.ts";
 import { NamedLoads } from "./named-loads.ts";
 import type { Reply } from "./refusal-reply.ts";
@@ -200,7 +200,7 @@ export class LocalOperations {
 
   /** Copies all committed pages into the database file. */
   checkpoint(): Promise<CheckpointResult> {
-    return this.#ask(null, ({ id }) => ({ type: "checkpoint", request: id }), checkpointEnd);
+    return askNode(this.#host, null, ({ id }) => ({ type: "checkpoint", request: id }), checkpointEnd);
   }
 
   /** Replaces a named database, or else all, if this node leads. */
@@ -217,14 +217,14 @@ export class LocalOperations {
 
   /** `requester` is the member that asked, or null for a node that is none. */
   readIndex(requester: ReadRequester | null, caller: ConnectionInfo): Promise<IndexEnd> {
-    return this.#ask(caller, ({ id }) => ({ type: "read-index", request: id, requester }), indexEnd);
+    return askNode(this.#host, caller, ({ id }) => ({ type: "read-index", request: id, requester }), indexEnd);
   }
 
   /** Changes the members, if this node leads. Waits for other changes to end. */
   async change(change: ConfigurationChange, { deadlineMs, signal }: WaitLimit): Promise<ChangeOutcome> {
     for (;;) {
       const outcome = membersOutcome(
-        await this.#ask(null, ({ id }) => ({ type: "change", request: id, change }), clusterEnd),
+        await askNode(this.#host, null, ({ id }) => ({ type: "change", request: id, change }), clusterEnd),
       );
       if (outcome !== "later") return outcome;
       if (this.#host.nowMs() + pauseMs >= deadlineMs || signal.aborted)
@@ -247,7 +247,7 @@ export class LocalOperations {
       task.change = change;
       return { type: "change-settings", request: task.id, term };
     };
-    const fault = await this.#ask(null, question, settingsFault);
+    const fault = await askNode(this.#host, null, question, settingsFault);
     turn?.leave();
     return fault;
   }
@@ -273,12 +273,10 @@ export class LocalOperations {
       }
       await ended;
     }
-    return new Promise((resolve) => {
-      const to = target === null ? null : nodeId(target);
-      const ended = (event: TaskEvent): void => resolve(stepdownOutcome(clusterEnd(event), wait));
-      askNode(this.#host, null, ({ id }) => ({ type: "transfer", request: id, target: to }), ended);
-      if (!wait) resolve({ type: "done" });
-    });
+    const to = target === null ? null : nodeId(target);
+    const question = ({ id }: EventTask): NodeEvent => ({ type: "transfer", request: id, target: to });
+    const outcome = askNode(this.#host, null, question, (event) => stepdownOutcome(clusterEnd(event), wait));
+    return wait ? outcome : Promise.race([outcome, { type: "done" } as const]);
   }
 
   /** Makes this new node one of the first members of a cluster. */
@@ -289,14 +287,6 @@ export class LocalOperations {
     if (!isNew || cluster.configuration.members.length > 0)
       return { type: "declined", reason: "bootstrap only works on new clusters" };
     this.#host.found(clusterId);
-    return this.#ask(null, ({ id }) => ({ type: "bootstrap", request: id, configuration }), clusterEnd);
-  }
-
-  #ask<End>(
-    caller: ConnectionInfo | null,
-    question: (task: EventTask) => NodeEvent,
-    endOf: (event: TaskEvent) => End,
-  ): Promise<End> {
-    return new Promise((resolve) => askNode(this.#host, caller, question, (event) => resolve(endOf(event))));
+    return askNode(this.#host, null, ({ id }) => ({ type: "bootstrap", request: id, configuration }), clusterEnd);
   }
 }

@@ -62,11 +62,14 @@ export class NamedLoads {
     if (row === undefined) return noSuchDatabase(name);
     const { bytesMax = Number.POSITIVE_INFINITY } = listedDatabase(row).limits;
     let receivedBytes = 0;
-    const fits = (bytes: number): boolean => {
-      receivedBytes += bytes;
-      return receivedBytes <= bytesMax;
-    };
-    const held = await this.#local.check(bounded(file, fits), caller);
+    const bounded = new TransformStream<Uint8Array, Uint8Array>({
+      transform(chunk, controller) {
+        receivedBytes += chunk.length;
+        if (receivedBytes > bytesMax) throw new Error("the file is too large");
+        controller.enqueue(chunk);
+      },
+    });
+    const held = await this.#local.check(file.pipeThrough(bounded), caller);
     return receivedBytes > bytesMax ? fileTooLarge(name, bytesMax) : held;
   }
 
@@ -85,26 +88,6 @@ export class NamedLoads {
       if (isLast || end.type !== "installed") return end;
     }
   }
-}
-
-/** Returns the same bytes, or fails at the first chunk that does not fit. */
-function bounded(file: ReadableStream<Uint8Array>, fits: (bytes: number) => boolean): ReadableStream<Uint8Array> {
-  const reader = file.getReader();
-  return new ReadableStream<Uint8Array>(
-    {
-      async pull(controller) {
-        const { done, value } = await reader.read();
-        if (done) controller.close();
-        else if (fits(value.length)) controller.enqueue(value);
-        else {
-          controller.error(new Error("the file is too large"));
-          await reader.cancel();
-        }
-      },
-      cancel: (reason) => reader.cancel(reason),
-    },
-    { highWaterMark: 0 },
-  );
 }
 
 function endOf(reply: Reply, warning: string | null): UploadEnd {

@@ -51,9 +51,8 @@ export class PendingCommits {
 
   install({ type, ticket, term, request }: Of<"install">): void {
     const task = this.#tasks.get(request);
-    const image = present(task instanceof UploadTask ? task.image : null, "an image that was checked");
+    const { image, hasDatabases } = present(task instanceof UploadTask ? task.held : null, "an image that was checked");
     this.#logged.set(ticket, { requests: [request], results: null });
-    const hasDatabases = task instanceof UploadTask && task.hasDatabases;
     this.#threads.toEngine({ type, ticket, term, request, image, hasDatabases });
   }
 

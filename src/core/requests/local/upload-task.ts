@@ -39,16 +39,14 @@ const windowChunks = 8;
 
 /** The upload of a database file. The background thread stores and checks it, and the log installs it. */
 export class UploadTask extends Task {
-  /** The checked image for the engine. */
-  image: CheckedImage | null = null;
-  hasDatabases = false;
+  /** Null until the file is checked. */
+  held: HeldUpload | null = null;
   readonly #host: RequestContext;
   readonly #checked: (end: HeldUpload | UploadEnd) => void;
   #ended: (end: UploadEnd) => void;
   #credits = windowChunks;
   #credited: (() => void) | null = null;
   #step: "receiving" | "checking" | "held" | "installing" | "over" = "receiving";
-  #warning: string | null = null;
 
   /** `checked` is called when the file is checked, or the upload has ended before. */
   constructor(
@@ -108,21 +106,19 @@ export class UploadTask extends Task {
         break;
       case "upload-checked": {
         const { image, hasDatabases, warning } = message;
-        this.image = image;
-        this.hasDatabases = hasDatabases;
-        this.#warning = warning;
         this.#step = "held";
         const end = new Promise<UploadEnd>((ended) => {
           this.#ended = ended;
         });
-        this.#checked({
+        this.held = {
           type: "held",
           image,
           hasDatabases,
           warning,
           install: () => this.#install(end),
           drop: () => this.cancel(),
-        });
+        };
+        this.#checked(this.held);
         break;
       }
       case "upload-refused":
@@ -144,13 +140,13 @@ export class UploadTask extends Task {
   }
 
   override answered(answer: NodeAnswer): void {
-    if (!("reason" in answer)) this.#end({ type: "installed", warning: this.#warning });
+    if (!("reason" in answer)) this.#end({ type: "installed", warning: this.held?.warning ?? null });
     else if (answer.reason === losesDatabases) this.#end({ type: "text", status: 409, message: losesDatabases });
     else this.#end({ type: "failed", reason: answer.reason });
   }
 
   override refused(reason: RefusalReason): void {
-    if (this.image !== null) this.#host.toBackground({ type: "image-drop", file: this.image.file });
+    if (this.held !== null) this.#host.toBackground({ type: "image-drop", file: this.held.image.file });
     this.#end({ type: "refused", reason });
   }
 

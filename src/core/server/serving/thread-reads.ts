@@ -5,7 +5,7 @@ import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import { loadInlineReader } from "../../storage/programs/mod.ts";
 import type { InlineAnswer } from "../../storage/reader/mod.ts";
 import { framesAfter, ShortReads } from "../../storage/threads/mod.ts";
-import { type MutableCounts, mayBeShortRead } from "../../storage/work/mod.ts";
+import { mayBeShortRead, type RunCounts } from "../../storage/work/mod.ts";
 import { packError } from "./link.ts";
 import { type LinkToMain, type ReadingStart, type ReadView, readsCell, type ServingData } from "./messages.ts";
 
@@ -62,7 +62,7 @@ export class ThreadReads {
   readonly #ports: ReadPorts;
   readonly #data: ReadData;
   readonly #link: Pick<LinkToMain, "notify">;
-  readonly #counts: MutableCounts;
+  readonly #counts: RunCounts;
   /** Null until the store is open. */
   #store: { readonly history: History; readonly reads: ShortReads; readonly servedBy: string } | null = null;
   /** The last view, and the time at which it was asked for. */
@@ -71,7 +71,7 @@ export class ThreadReads {
   #askedMs: number | null = null;
   #waiting: ArrivedRead[] = [];
 
-  constructor(ports: ReadPorts, data: ReadData, link: Pick<LinkToMain, "notify">, counts: MutableCounts) {
+  constructor(ports: ReadPorts, data: ReadData, link: Pick<LinkToMain, "notify">, counts: RunCounts) {
     this.#ports = ports;
     this.#data = data;
     this.#link = link;

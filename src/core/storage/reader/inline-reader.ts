@@ -7,13 +7,7 @@ import { type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import { PageVersions } from "../files/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 import type { StatementRequest, StatementResult, StatementSettings } from "../work/mod.ts";
-import {
-  DeadlineExceeded,
-  KnownSlowStatements,
-  type MutableCounts,
-  RunCounter,
-  StatementDeadline,
-} from "../work/mod.ts";
+import { DeadlineExceeded, KnownSlowStatements, RunCounter, type RunCounts, StatementDeadline } from "../work/mod.ts";
 import { DeadlinePages } from "./deadline-pages.ts";
 import { type SnapshotConnection, SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
@@ -28,7 +22,7 @@ const directQuestionsMin = 200;
 
 export interface InlineReaderOptions extends StatementSettings {
   /** Counters for the requests that it answers. */
-  readonly counts: MutableCounts;
+  readonly counts: RunCounts;
   /** Lets a read that does little work finish, even if the disk or other processes have taken its time. */
   readonly isPatient?: boolean;
 }

@@ -38,11 +38,10 @@ export {
   type DatabaseChanges,
   decodeNamedCommit,
   encodeNamedCommit,
-  type NamedCommit,
   type NamedLoad,
   type NamedTransaction,
 } from "./named-commit.ts";
-export { freeBody, type PackedRequests, packRequests, unpackRequests } from "./packed-requests.ts";
+export { freeBody, packRequests, unpackRequests } from "./packed-requests.ts";
 export {
   buffersOf,
   noResults,
@@ -54,10 +53,10 @@ export {
 } from "./packed-results.ts";
 export type { BackupOrder, FromReader, ReaderData, SessionOrder, ToReader } from "./reader-messages.ts";
 export { RequestLimit } from "./request-limit.ts";
-export { type MutableCounts, RunCounter, type RunCounts } from "./run-counts.ts";
+export { RunCounter, type RunCounts } from "./run-counts.ts";
 export { createCells } from "./shared-cells.ts";
 export { type SlowRequest, SlowRequests } from "./slow-requests.ts";
-export { type MemoryShare, type MemorySizes, memorySizes, SqlMemory, ThreadMemory } from "./sql-memory.ts";
+export { type MemoryShare, memorySizes, SqlMemory, ThreadMemory } from "./sql-memory.ts";
 export { SqliteRecycler } from "./sqlite-recycler.ts";
 export { DeadlineExceeded, StatementDeadline } from "./statement-deadline.ts";
 export type { StatementRequest, StatementResult } from "./statement-messages.ts";

@@ -13,10 +13,7 @@ const noCounts = {
 };
 
 /** A thread's counters of statements, with the names of the map `db` in `/debug/vars`. */
-export type RunCounts = { readonly [Name in keyof typeof noCounts]: number };
-
-/** The same counters, writable. */
-export type MutableCounts = { -readonly [Name in keyof RunCounts]: number };
+export type RunCounts = typeof noCounts;
 
 const namesOf = {
   execute: { statements: "executions", faults: "execution_errors", transactions: "execute_transactions" },
@@ -28,10 +25,10 @@ const namesOf = {
 
 /** Counts the statements of a thread until the counters are sent to the main thread. */
 export class RunCounter {
-  #counts: MutableCounts;
+  #counts: RunCounts;
 
   /** Uses the given counters instead of its own. */
-  constructor(counts: MutableCounts = { ...noCounts }) {
+  constructor(counts: RunCounts = { ...noCounts }) {
     this.#counts = counts;
   }
 
