@@ -1,5 +1,6 @@
-import { quotedName, quotedText } from "../../sql/dump/mod.ts";
+import { quotedText } from "../../sql/dump/mod.ts";
 import { isInnerTable } from "../../sql/sqlite/mod.ts";
+import { quotedName } from "../../sql/words/mod.ts";
 import { type ApiHandler, ownQuery, type OwnRow as Row, refuse, send, textError } from "../http/mod.ts";
 
 /** Limit for counting the rows or the bytes of one table. */

@@ -1,7 +1,7 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
 import { isInnerTable, type PreparedText, type SqlConnection, type SqlError, virtualTablesOf } from "../sqlite/mod.ts";
-import { skipBlanks } from "../words/mod.ts";
-import { quotedName, quotedText } from "./sql-literal.ts";
+import { quotedName, skipBlanks } from "../words/mod.ts";
+import { quotedText } from "./sql-literal.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

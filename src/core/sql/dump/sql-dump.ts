@@ -11,7 +11,8 @@ import {
   type SqlStatement,
   textRows,
 } from "../sqlite/mod.ts";
-import { quotedName, quotedText, SqlLiterals } from "./sql-literal.ts";
+import { quotedName } from "../words/mod.ts";
+import { quotedText, SqlLiterals } from "./sql-literal.ts";
 
 /** Next part of a dump. After `broken` the dump can't be completed. */
 export type DumpStep =

@@ -7,9 +7,6 @@ const carriageReturn = 0x0d;
 const backslash = 0x5c;
 const hexDigits = new TextEncoder().encode("0123456789ABCDEF");
 
-/** Returns a name as a quoted SQL identifier. */
-export const quotedName = (name: string): string => `"${name.replaceAll('"', '""')}"`;
-
 /** Returns a text as an SQL literal. */
 export const quotedText = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 

@@ -3,9 +3,9 @@
  * the DROP would delete the rows that refer to the table. Many send that PRAGMA as a request of its own, where it has no effect.
  */
 
-import { quotedName, quotedText } from "../dump/mod.ts";
+import { quotedText } from "../dump/mod.ts";
 import type { SqlConnection } from "../sqlite/mod.ts";
-import { WordReader } from "../words/mod.ts";
+import { quotedName, WordReader } from "../words/mod.ts";
 
 /** Prefixes and suffixes of the copy's name: those of Drizzle, Prisma, Django, Alembic and TypeORM, and the usual ones. */
 const marks = /^_*(?:new|te?mp|temporary|alembic_tmp)_*$/;

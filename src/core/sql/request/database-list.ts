@@ -1,5 +1,11 @@
 import type { DatabaseLimits } from "./database-order.ts";
 
+/**
+ * Bits of `sqlite_pages.id` for the page's number. The others have the database's. That never changes: 28 bits hold 1 TiB of
+ * 4 KiB pages, and leave numbers for 34 billion databases. SQL computes the ID, because a `number` ends at 33 million of them.
+ */
+export const pgnoBits = 28;
+
 /** A named database in their list. */
 export interface ListedDatabase {
   readonly name: string;
@@ -18,7 +24,7 @@ export function listQuery(range: ListRange): string {
   // Page size and page count are in the file header, which begins 4 bytes into the row of page 1.
   const all = `SELECT name, iif(json_valid(settings), settings, NULL),
     hex(substr(data, 21, 2)), hex(substr(data, 33, 4)) FROM sqlite_databases AS list
-    LEFT JOIN sqlite_pages AS pages ON pages.id = (list.id << 28) + 1`;
+    LEFT JOIN sqlite_pages AS pages ON pages.id = (list.id << ${pgnoBits}) + 1`;
   if ("name" in range) return `${all} WHERE name = '${range.name}'`;
   const { prefix, after, limit } = range;
   // With two lower bounds, SQLite might search from the wrong one. No name has a character above "z".

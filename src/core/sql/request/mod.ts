@@ -13,7 +13,14 @@ export {
 } from "./batch.ts";
 export { bindParameters, notEnough } from "./binder.ts";
 export { type ParseMemory, parseBody, parseRequests, refusedBody } from "./body-parser.ts";
-export { isListMissing, type ListedDatabase, type ListRange, listedDatabase, listQuery } from "./database-list.ts";
+export {
+  isListMissing,
+  type ListedDatabase,
+  type ListRange,
+  listedDatabase,
+  listQuery,
+  pgnoBits,
+} from "./database-list.ts";
 export {
   type DatabaseLimits,
   type DatabaseOrder,

@@ -1,9 +1,9 @@
+import { quotedName } from "../words/mod.ts";
 import type { ConnectionOptions, SqlConnection, TransactionStore } from "./api.ts";
 
 /** SQLite's own limit. */
 export const attachedMax = 10;
 const decoder = new TextDecoder();
-const quoted = (alias: string): string => `"${alias.replaceAll('"', '""')}"`;
 
 /** The databases that a client has attached to a connection. */
 export class Attachments {
@@ -37,12 +37,14 @@ export class Attachments {
     this.#names = names;
     // With journals in files, SQLite would tie several together by a further file, and not roll back once that is closed.
     const added = [...names.keys()].filter((alias) => !before.has(alias));
-    return read.ok && added.every((alias) => this.#connection.run(`PRAGMA ${quoted(alias)}.journal_mode=MEMORY`).ok);
+    return (
+      read.ok && added.every((alias) => this.#connection.run(`PRAGMA ${quotedName(alias)}.journal_mode=MEMORY`).ok)
+    );
   }
 
   /** Only outside of transactions. Returns false if one stays attached. */
   detachAll(): boolean {
     if (this.#names.size === 0) return true;
-    return [...this.#names.keys()].every((alias) => this.#connection.run(`DETACH ${quoted(alias)}`).ok);
+    return [...this.#names.keys()].every((alias) => this.#connection.run(`DETACH ${quotedName(alias)}`).ok);
   }
 }

@@ -1,5 +1,4 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import { quotedName } from "../../sql/dump/mod.ts";
 import type { RunLimit } from "../../sql/results/mod.ts";
 import {
   type ConnectionOptions,
@@ -9,6 +8,7 @@ import {
   type Sqlite,
   textRows,
 } from "../../sql/sqlite/mod.ts";
+import { quotedName } from "../../sql/words/mod.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

@@ -3,8 +3,8 @@ import { unreachable } from "../../base/mod.ts";
 import { type DatabaseOrder, type DatabaseOrderAnswer, noSuchDatabase } from "../../sql/request/mod.ts";
 import type { RunResult } from "../../sql/results/mod.ts";
 import type { SqlConnection } from "../../sql/sqlite/mod.ts";
-import { type DatabaseRows, rowOf, rowsOf, type StoredDatabase, unusable } from "./database-rows.ts";
-import { abandonLoads, freeAtOnce, layersMax, markForSweep, nextMarked, sweep } from "./sweep.ts";
+import { type DatabaseRows, rowOf, rowsOf, unusable } from "./database-rows.ts";
+import { abandonLoads, freeAtOnce, handOver, layersMax, markForSweep, nextMarked, removeName, sweep } from "./sweep.ts";
 
 /**
  * These tables never change: SQLite refuses ALTER for names with `sqlite_`, and `settings` (JSON) takes what comes later. That
@@ -65,7 +65,7 @@ function change(rows: DatabaseRows, order: DatabaseOrder): RunResult | null {
     }
     case "drop":
       if (freeAtOnce(rows, found)) return null;
-      removeName(rows, found);
+      removeName(rows, found.id);
       markForSweep(rows, found.id);
       return null;
     default:
@@ -99,7 +99,7 @@ function create(rows: DatabaseRows, { name, from, limits = {} }: DatabaseOrder &
     if (newName === from && layers.length >= layersMax) markForSweep(rows, added);
   };
   if (isChanged) {
-    removeName(rows, original);
+    removeName(rows, id);
     add(from, "{}");
   }
   add(name, changes);
@@ -119,21 +119,15 @@ export function loadEntry(rows: DatabaseRows, key: number, pgno: number): number
 }
 
 /** Gives a database's name and limits to the entry of a load. The old pages need a sweep. */
-export function finishLoad(rows: DatabaseRows, id: number, name: string, old: StoredDatabase): void {
-  removeName(rows, old);
-  markForSweep(rows, old.id);
-  const settings = "(SELECT settings FROM sqlite_databases WHERE id = ?3)";
-  rows.run(`UPDATE sqlite_databases SET name = ?2, settings = ${settings} WHERE id = ?1`, id, name, old.id);
+export function finishLoad(rows: DatabaseRows, id: number, old: number): void {
+  handOver(rows, old, id);
+  markForSweep(rows, old);
   rows.run("DELETE FROM sqlite_sweeps WHERE id = -?1", id);
 }
 
 /** Returns whether there is any named database. */
 export const hasNamedDatabases = (first: SqlConnection): boolean =>
   first.firstColumn("SELECT 1 FROM sqlite_databases WHERE name NOT NULL LIMIT 1").length > 0;
-
-function removeName(rows: DatabaseRows, { id }: StoredDatabase): void {
-  rows.run("UPDATE sqlite_databases SET name = NULL WHERE id = ?1", id);
-}
 
 /** Returns the only page of a new database (sqlite.org/fileformat2.html §1.3 and §1.6). */
 function emptyDatabase(): Uint8Array {

@@ -15,6 +15,8 @@ export class DatabasePages implements TransactionStore {
   readonly isNested = true;
   pageCount: number;
   stamp = 0;
+  /** Numbers of the pages that were changed since the last `show`. */
+  readonly written = new Set<number>();
   readonly #rows: DatabaseRows;
   #database: StoredDatabase;
   #firstPage: Uint8Array;
@@ -52,6 +54,7 @@ export class DatabasePages implements TransactionStore {
   /** Shows another database, or the same after changes by others. SQLite must have no transaction. */
   show(database: StoredDatabase): void {
     this.#database = database;
+    this.written.clear();
     this.#firstPage = this.#rows.firstPage(database, this.#firstPage);
     this.pageCount = pageCountIn(this.#firstPage);
     this.#isOutdated = true;
@@ -86,6 +89,7 @@ export class DatabasePages implements TransactionStore {
       if (equalBytes(bytes, this.#firstPage)) return true;
       this.#firstPage.set(bytes);
     }
+    this.written.add(pgno);
     this.#rows.write(this.#database, pgno, bytes);
     this.pageCount = Math.max(this.pageCount, pgno);
     return true;

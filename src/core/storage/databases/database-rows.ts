@@ -1,12 +1,7 @@
-import type { DatabaseLimits } from "../../sql/request/mod.ts";
+import { type DatabaseLimits, pgnoBits } from "../../sql/request/mod.ts";
 import { type SqlConnection, SqliteCrash, type SqlStatement } from "../../sql/sqlite/mod.ts";
 import { PagePacker, pageSizeIn, unpackPage } from "./packed-page.ts";
 
-/**
- * Bits of `sqlite_pages.id` for the page's number. The others have the database's. That never changes: 28 bits hold 1 TiB of
- * 4 KiB pages, and leave numbers for 34 billion databases. SQL computes the ID, because a `number` ends at 33 million of them.
- */
-const pgnoBits = 28;
 export const pgnoMax = 2 ** pgnoBits - 1;
 
 /** Returns SQL for the ID of a page's row. */

@@ -76,7 +76,7 @@ export class NamedConnection {
     const opened = this.#opened;
     if (opened === null) return;
     opened.connection.resetState();
-    if (!opened.schema.isIn(opened.pages)) opened.schema = new StoredSchema(opened.pages);
+    if (opened.schema.wasChangedIn(opened.pages)) opened.schema = new StoredSchema(opened.pages);
   }
 
   /** If the connection has an open write, the first database's transaction must be rolled back afterwards. */

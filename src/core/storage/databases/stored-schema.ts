@@ -44,6 +44,12 @@ export class StoredSchema {
     });
   }
 
+  /** Returns whether writes have changed it in the store that had it at its last `show`. */
+  wasChangedIn(store: DatabasePages): boolean {
+    const { written } = store;
+    return (written.has(1) || this.#pgnos.some((pgno) => written.has(pgno))) && !this.isIn(store);
+  }
+
   /** Returns whether a connection to this database can show the store's. */
   hasLayoutOf({ firstPage }: DatabasePages): boolean {
     return layoutBytes.every((at) => firstPage[at] === this.#firstPage[at]);

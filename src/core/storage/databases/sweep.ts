@@ -130,15 +130,23 @@ function join(rows: DatabaseRows, base: number, child: number, limit: number): n
     markForSweep(rows, child);
     return count;
   }
-  const name = rows.first("SELECT name FROM sqlite_databases WHERE id = ?1", [child], (row) =>
-    row.columnBytes(0).slice(),
-  );
-  const settings = "(SELECT settings FROM sqlite_databases WHERE id = ?2)";
-  rows.run(`UPDATE sqlite_databases SET settings = ${settings} WHERE id = ?1`, base, child);
+  handOver(rows, child, base);
   rows.run("DELETE FROM sqlite_databases WHERE id = ?1", child);
-  rows.run("UPDATE sqlite_databases SET name = CAST(?2 AS TEXT) WHERE id = ?1", base, name);
   return count;
 }
+
+/** Gives the name and the settings of one entry to another. */
+export function handOver(rows: DatabaseRows, from: number, to: number): void {
+  const name = rows.first("SELECT name FROM sqlite_databases WHERE id = ?1", [from], (row) =>
+    row.columnBytes(0).slice(),
+  );
+  removeName(rows, from);
+  const settings = "(SELECT settings FROM sqlite_databases WHERE id = ?1)";
+  rows.run(`UPDATE sqlite_databases SET name = CAST(?3 AS TEXT), settings = ${settings} WHERE id = ?2`, from, to, name);
+}
+
+export const removeName = (rows: DatabaseRows, id: number): void =>
+  rows.run("UPDATE sqlite_databases SET name = NULL WHERE id = ?1", id);
 
 /** Gives a database its own copy of all pages, and then takes its base away. */
 function separate(rows: DatabaseRows, { id, pgno, base }: Marked, limit: number): number {

@@ -107,7 +107,7 @@ export function takeLoad(load: NamedLoad, { rows, files, folder, capture }: Comm
   for (let at = 0; at < pages.length; at += pageSize)
     rows.write({ id }, from + at / pageSize, pages.subarray(at, at + pageSize));
   if (through < pageCount) return null;
-  finishLoad(rows, id, name, old);
+  finishLoad(rows, id, old.id);
   capture?.reset(name, "load");
   return null;
 }

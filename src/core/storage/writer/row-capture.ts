@@ -1,4 +1,3 @@
-import { quotedName } from "../../sql/dump/mod.ts";
 import {
   type ChangedValue,
   type RowChange,
@@ -8,6 +7,7 @@ import {
   type WriteObserver,
   type WritingStatement,
 } from "../../sql/sqlite/mod.ts";
+import { quotedName } from "../../sql/words/mod.ts";
 import type { PendingRows, RowSource } from "../files/mod.ts";
 import { RecordKind, type ResetReason } from "../rows/mod.ts";
 import { type CatalogTable, TableCatalog } from "./table-catalog.ts";

@@ -1,6 +1,6 @@
 import { waitingPrefix } from "../../base/mod.ts";
-import { quotedName } from "../../sql/dump/mod.ts";
 import { isInnerTable, type SqlConnection, textRows } from "../../sql/sqlite/mod.ts";
+import { quotedName } from "../../sql/words/mod.ts";
 import type { ChangedTable } from "../rows/mod.ts";
 
 /** A table of the schema. */

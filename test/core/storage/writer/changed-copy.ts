@@ -1,5 +1,5 @@
-import { quotedName } from "../../../../src/core/sql/dump/mod.ts";
 import type { SqlConnection, SqlStatement } from "../../../../src/core/sql/sqlite/mod.ts";
+import { quotedName } from "../../../../src/core/sql/words/mod.ts";
 import { type ChangedTable, type RowChange, RowDecoder, type RowValue } from "../../../../src/core/storage/rows/mod.ts";
 
 const encoder = new TextEncoder();
