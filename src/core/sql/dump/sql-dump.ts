@@ -1,5 +1,5 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import { ByteOutput } from "../results/mod.ts";
+import { ByteOutput, type ReadStep } from "../results/mod.ts";
 import {
   isBuiltIn,
   isContentless,
@@ -13,11 +13,6 @@ import {
 } from "../sqlite/mod.ts";
 import { quotedName } from "../words/mod.ts";
 import { quotedText, SqlLiterals } from "./sql-literal.ts";
-
-/** Next part of a dump. After `broken` the dump can't be completed. */
-export type DumpStep =
-  | { readonly type: "chunk"; readonly bytes: Uint8Array<ArrayBuffer>; readonly state: "more" | "done" }
-  | { readonly type: "broken"; readonly reason: string };
 
 /** Generator that pauses when there are enough bytes. Returns the error that ended the dump, or null. */
 type Writing = Generator<undefined, SqlError | null>;
@@ -63,7 +58,7 @@ export class SqlDump {
   }
 
   /** Returns about `bytesMax` more bytes. Do not call it after "done" or "broken". */
-  next(bytesMax: number): DumpStep {
+  next(bytesMax: number): Extract<ReadStep, { type: "chunk" | "broken" }> {
     this.#bytesMax = bytesMax;
     const step = this.#writing.next();
     if (step.done !== true) return { type: "chunk", bytes: this.#output.take(), state: "more" };

@@ -178,14 +178,13 @@ export class JsonScanner {
 
   /** Reads a whole value of any kind. Works without recursion, so deep nesting can't overflow the stack. */
   skipValue(): boolean {
-    let depth = 0;
     /** Closing byte of each open bracket. */
     const closing: number[] = [];
     for (;;) {
       const first = this.peek();
       const kind = this.kindOf(first);
       if (kind === "array" || kind === "object") {
-        if (++depth > depthMax) return false;
+        if (closing.length === depthMax) return false;
         this.#at++;
         const close = kind === "array" ? 0x5d : 0x7d;
         closing.push(close);
@@ -197,17 +196,14 @@ export class JsonScanner {
         return false;
       }
       // A value or an empty bracket ends here. Read what may follow.
-      while (depth > 0) {
-        const close = closing[depth - 1] ?? 0;
-        if (this.take(close)) {
-          closing.pop();
-          depth--;
-        } else if (this.take(0x2c)) {
+      for (let close = closing.at(-1); close !== undefined; close = closing.at(-1)) {
+        if (this.take(close)) closing.pop();
+        else if (this.take(0x2c)) {
           if (close === 0x7d && !this.#skipName()) return false;
           break;
         } else return false;
       }
-      if (depth === 0) return true;
+      if (closing.length === 0) return true;
     }
   }
 
