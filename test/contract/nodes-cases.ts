@@ -148,6 +148,7 @@ async function serveInThreads(ports: RuntimePorts, home: string): Promise<void> 
   };
   await writeAndRead("ann:old");
   assert.match(await ask(member.http, "/debug/vars?key=db", "ann:old"), /"queries": 30,/);
+  assert.match(await ask(member.http, "/status?key=http", "ann:old"), /"threads":2,/);
 
   const rival = await Member.create(ports, join(home, "threads-rival"), member.http);
   assert.equal(failureOf(await rival.create(ports, flags).start()), "address");

@@ -106,7 +106,7 @@ export function parseCommandLine(commandLine: readonly string[], program: Progra
   const processBytesMax = Number(values["memory-max"]) || facts.memoryBytes;
   const memoryBytesMax = processBytesMax - facts.runtimeBytes;
   const fitted = { ...values, ...sharesOf(memoryBytesMax, parsed.value) };
-  const machine = { cpus: facts.cpus, processBytesMax, memoryBytesMax };
+  const machine = { os: facts.os, cpus: facts.cpus, processBytesMax, memoryBytesMax };
   return { type: "run", config: buildConfig(fitted, identity, timing, dataFolder, machine) };
 }
 
@@ -182,8 +182,9 @@ function defaultReaders(cpus: number, memoryBytesMax: number): number {
 }
 
 /** Leaves two cores to the main thread and the engine. Each thread needs its part of the memory, and more than 8 gain nothing. */
-function defaultHttpThreads(cpus: number, processBytesMax: number): number {
-  return cpus < 4 || processBytesMax < 2 ** 30 ? 0 : Math.min(cpus - 2, 8, Math.floor(processBytesMax / 2 ** 29));
+function defaultHttpThreads({ os, cpus, processBytesMax }: Machine): number {
+  if (os !== "linux" || cpus < 4 || processBytesMax < 2 ** 30) return 0;
+  return Math.min(cpus - 2, 8, Math.floor(processBytesMax / 2 ** 29));
 }
 
 /** Returns the packs of `-extensions`, each once. */
@@ -196,15 +197,16 @@ const toMs = (durationNs: bigint): number => Number(durationNs) / 1e6;
 const notNegative = (value: bigint): number => Math.max(0, Number(value));
 
 /** Share of the machine that a node may use. */
-type Machine = Pick<Facts, "cpus"> & Pick<Config, "processBytesMax" | "memoryBytesMax">;
+type Machine = Pick<Facts, "os" | "cpus"> & Pick<Config, "processBytesMax" | "memoryBytesMax">;
 
 function buildConfig(
   values: OptionValues,
   identity: Identity,
   timing: RaftTiming,
   dataFolder: string,
-  { cpus, processBytesMax, memoryBytesMax }: Machine,
+  machine: Machine,
 ): Config {
+  const { cpus, processBytesMax, memoryBytesMax } = machine;
   const logLevel = logLevels.find((level) => level === values["raft-log-level"].toUpperCase());
   return Object.freeze<Config>({
     dataFolder,
@@ -216,8 +218,7 @@ function buildConfig(
     httpBodyBytesMax: Number(values["http-body-max"]),
     httpHeaderBytesMax: Number(values["http-header-max"]),
     httpConnectionsMax: Number(values["http-conns-max"]),
-    httpThreads:
-      values["http-threads"] < 0n ? defaultHttpThreads(cpus, processBytesMax) : Number(values["http-threads"]),
+    httpThreads: values["http-threads"] < 0n ? defaultHttpThreads(machine) : Number(values["http-threads"]),
     httpRequestTimeoutMs: Math.max(0, toMs(values["http-request-timeout"])),
     httpIdleTimeoutMs: Math.max(0, toMs(values["http-idle-timeout"])),
     raftAddress: Object.freeze(identity.raftAddress),

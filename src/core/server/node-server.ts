@@ -157,6 +157,7 @@ export class NodeServer {
       backups: this.#backups,
       webhook: this.#webhook,
       boundAddress: () => this.#listener?.boundAddress ?? "",
+      httpThreads: () => this.#listener?.threads?.count ?? 0,
       discovery: () => this.#joinAddresses?.status() ?? null,
       queue: this.#queue,
     });

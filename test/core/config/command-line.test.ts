@@ -328,7 +328,7 @@ describe("the settings", () => {
       httpBodyBytesMax: 268_435_456,
       httpHeaderBytesMax: 65_536,
       httpConnectionsMax: 16_384,
-      httpThreads: 0,
+      httpThreads: 2,
       httpRequestTimeoutMs: 60_000,
       httpIdleTimeoutMs: 0,
       statementBounds: { sqlBytesMax: 268_435_456, resultBytesMax: 67_108_864, parseBytesMax: 2 ** 31 - 2 ** 24 },
@@ -464,6 +464,21 @@ test("small machines with many cores have fewer readers, unless a flag says othe
   };
   expect([2 ** 27, 2 ** 29, 2 ** 31].map((memoryBytes) => readersOf("D", memoryBytes))).toEqual([1, 4, 7]);
   expect(readersOf("-readers 3 D", 2 ** 27)).toBe(3);
+});
+
+test.for([
+  ["D", { cpus: 3 }, 0],
+  ["D", { cpus: 4 }, 2],
+  ["D", { cpus: 64 }, 8],
+  ["D", { cpus: 64, memoryBytes: 2 ** 30 }, 2],
+  ["D", { cpus: 64, memoryBytes: 2 ** 30 - 1 }, 0],
+  ["-memory-max 536870912 D", { cpus: 64 }, 0],
+  ["D", { cpus: 64, os: "darwin" }, 0],
+  ["-http-threads 0 D", { cpus: 64 }, 0],
+  ["-http-threads 3 D", { cpus: 1 }, 3],
+] as const)("%s on a machine with %j has %i serving threads", ([line, machine, httpThreads]) => {
+  const parsed = parseCommandLine(line.split(" "), "quolite", { ...facts, ...machine });
+  expect(parsed).toMatchObject({ config: { httpThreads } });
 });
 
 describe("the node's memory", () => {

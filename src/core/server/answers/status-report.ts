@@ -23,6 +23,8 @@ export interface StatusFacts {
   readonly startedMonotonicMs: number;
   /** `127.0.0.1:4001` */
   boundAddress(): string;
+  /** Returns the number of threads that serve clients. 0: the main thread does. */
+  httpThreads(): number;
   /** The section `disco`; null: the node looks for no others. */
   discovery(): PlainObject | null;
   readonly queue: QueuedWrites;
@@ -102,7 +104,7 @@ function vacuumReport(vacuums: VacuumTimes | null): PlainObject {
   };
 }
 
-function httpReport({ config, boundAddress, queue }: StatusFacts): PlainObject {
+function httpReport({ config, boundAddress, httpThreads, queue }: StatusFacts): PlainObject {
   return {
     ...(config.httpAllowOrigin === null ? {} : { allow_origin: config.httpAllowOrigin }),
     auth: config.authFile === null ? "disabled" : "enabled",
@@ -116,6 +118,7 @@ function httpReport({ config, boundAddress, queue }: StatusFacts): PlainObject {
         timeout: goDuration(config.writeQueueTimeoutMs),
       },
     },
+    threads: httpThreads(),
     tls: tlsReport(config),
   };
 }

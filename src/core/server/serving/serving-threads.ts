@@ -86,6 +86,10 @@ export class ServingThreads implements HttpServer, OtherReaders {
     }
   }
 
+  get count(): number {
+    return this.#threads.size;
+  }
+
   get port(): number {
     return this.#listen.port;
   }
