@@ -23,7 +23,12 @@ const chunkBytesMin = 64 * 1024;
 /** Number of rows that are encoded at a time: some 20 ms for short ones. */
 const pieceRows = 2_000;
 
-/** Runs the requests in a protobuf body as those of the JSON that means the same. Errors are JSON. */
+/**
+ * Runs the requests in a protobuf body as those of the JSON that means the same. Errors are JSON.
+ *
+ * So threads, sessions and other nodes know one form of a request. The conversion takes 3 to 4 % of the processor time of a point read
+ * or a lone insert, and 14 to 20 % of a batch of 100 inserts. To save it takes a second reader of outlines and a second parser.
+ */
 export const submitProtobuf: SubmitBody = async (format, body, access, context) => {
   const { config, bodyMemory } = context;
   const bytesMax = Math.min(config.bodyBytesMax, requestBytesMax);
