@@ -1,6 +1,6 @@
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
-import { collectorOfV8 } from "../../src/core/ports/mod.ts";
+import { onTestFinished, vi } from "vitest";
+import { garbage } from "../../src/core/base/mod.ts";
+import "../../src/runtime/shared/mod.ts";
 
 /** Only Node collects all garbage on demand. */
 export const cannotCollect: boolean = "Bun" in globalThis || "Deno" in globalThis;
@@ -9,6 +9,13 @@ export const cannotCollect: boolean = "Bun" in globalThis || "Deno" in globalThi
 export async function survivors(objects: readonly WeakRef<object>[]): Promise<number> {
   // A WeakRef holds its target until the end of the task.
   await new Promise(setImmediate);
-  collectorOfV8({ setFlagsFromString }, { runInNewContext })();
+  garbage.collect("all");
   return objects.filter((object) => object.deref() !== undefined).length;
+}
+
+/** Notes this thread's collections until the test ends. */
+export function watchCollections() {
+  const collect = vi.spyOn(garbage, "collect");
+  onTestFinished(() => collect.mockRestore());
+  return collect;
 }

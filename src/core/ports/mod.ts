@@ -6,7 +6,6 @@ export type { Dns, DnsService } from "./dns.ts";
 export { failureText, isDiskFull, unlessDiskFull } from "./failure-text.ts";
 export { fileStream } from "./file-stream.ts";
 export { type DiskSpace, FileError, type FileHandle, type Files, type OpenMode } from "./files.ts";
-export { type CollectGarbage, collectorOfV8, collectSoon, garbageCounter } from "./garbage.ts";
 export {
   type HttpClient,
   HttpClientError,
@@ -70,14 +69,11 @@ export {
   type WebSocketMessage,
   type WebSocketPeer,
 } from "./web-socket.ts";
-export {
-  collectMessage,
-  Inbox,
-  prepareMessage,
-  type WorkerEvents,
-  type WorkerHandle,
-  type WorkerProgram,
-  type WorkerRole,
-  type WorkerScope,
-  type Workers,
+export type {
+  WorkerEvents,
+  WorkerHandle,
+  WorkerProgram,
+  WorkerRole,
+  WorkerScope,
+  Workers,
 } from "./workers.ts";

@@ -1,7 +1,6 @@
 import type { Clock, Entropy, Timers } from "./clock.ts";
 import type { Dns } from "./dns.ts";
 import type { Files } from "./files.ts";
-import type { CollectGarbage } from "./garbage.ts";
 import type { HttpClient } from "./http-client.ts";
 import type { ServeHttp } from "./http-server.ts";
 import type { Peers } from "./peers.ts";
@@ -32,5 +31,4 @@ export interface RuntimePorts {
   /** For the shell. */
   readonly openTerminal: OpenTerminal;
   /** For the main thread. */
-  readonly collectGarbage: CollectGarbage;
 }

@@ -41,7 +41,7 @@ class CallerThread implements WorkerHandle {
 
   /** Starts the program with `data` itself: it has SQLite's module, which not every runtime can copy, and is only read. */
   constructor(ports: RuntimePorts, role: WorkerRole, data: unknown, events: WorkerEvents) {
-    const { clock, entropy, collectGarbage, timers } = ports;
+    const { clock, entropy, timers } = ports;
     this.#files = new OwnedFiles(ports.files);
     this.#events = events;
     // The work of the background program has no haste, so the caller has its turn first.
@@ -57,7 +57,7 @@ class CallerThread implements WorkerHandle {
         for (const message of this.#early.splice(0)) receive(message);
       },
     };
-    const programPorts = { files: this.#files, clock, entropy, collectGarbage };
+    const programPorts = { files: this.#files, clock, entropy };
     this.#later(() => runWorker(scope, programPorts, (error) => this.#end(failureText(error))));
   }
 

@@ -5,9 +5,8 @@ import { build, done, failed, memoryShare, messageOf, type Outcome } from "../ba
 import type { NodeHost } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
 import type { HttpServer, HttpsOptions, Logger, RuntimePorts, ServerTls } from "../ports/mod.ts";
-import { collectSoon, garbageCounter } from "../ports/mod.ts";
 import type { Service } from "../service/mod.ts";
-import { memorySizes, openNameless } from "../storage/work/mod.ts";
+import { openNameless } from "../storage/work/mod.ts";
 import { boundAddress, isLoopback } from "./bound-address.ts";
 import { connectionsMax } from "./connections-max.ts";
 import { MemoryGuard } from "./memory-guard.ts";
@@ -38,8 +37,6 @@ export interface HttpApiOptions {
   readonly monitoring: Monitoring;
   /** Returns null while the node refuses clients. */
   host(): NodeHost | null;
-  /** Lets the node's threads collect their garbage. */
-  readonly collectInThreads: () => void;
   /** A request handler has thrown. */
   failed(error: unknown): void;
 }
@@ -78,13 +75,12 @@ function apiSettings(config: Config): ApiSettings {
 
 function httpConfig(options: HttpApiOptions): HttpConfig {
   const { config, log, credentials } = options;
-  const { clock, timers, entropy, files, collectGarbage } = options.ports;
+  const { clock, timers, entropy, files } = options.ports;
   return {
     ...apiSettings(config),
     authorizer: credentials.authorizer,
     userOf: credentials.userOf,
     entropy,
-    bodyReleased: garbageCounter(memorySizes(config.memoryBytesMax).garbageBytes, () => collectSoon(collectGarbage)),
     temporaryFiles: {
       open: () => openNameless(options.ports, config.dataFolder),
       freeBytes: () => files.space(config.dataFolder).freeBytes,
@@ -133,14 +129,12 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
 type PortSettings = Omit<ListenSettings, "tls">;
 
 function serveOnMain(
-  { ports, config, collectInThreads }: HttpApiOptions,
+  { ports, config }: HttpApiOptions,
   app: App,
   settings: PortSettings,
   https: HttpsOptions | null,
 ): Promise<HttpServer> {
-  const guard = settings.hasLittleMemory
-    ? new MemoryGuard({ ...ports, collectInThreads }, config.processBytesMax)
-    : null;
+  const guard = settings.hasLittleMemory ? new MemoryGuard(ports, config.processBytesMax) : null;
   const { process: system } = ports;
   const guarded = guard?.around(app) ?? app;
   // On a single core, polling would take the time of the threads that do the work.

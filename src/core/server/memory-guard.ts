@@ -1,6 +1,6 @@
+import { garbage } from "../base/mod.ts";
 import {
   type Clock,
-  type CollectGarbage,
   FileError,
   type Files,
   type HttpAnswer,
@@ -15,10 +15,6 @@ export interface MemoryGuardPorts {
   readonly clock: Clock;
   readonly timers: Pick<Timers, "after">;
   readonly files: Pick<Files, "exists" | "open">;
-  /** Of the main thread. */
-  readonly collectGarbage: CollectGarbage;
-  /** Makes the other threads collect theirs, and returns before they have. That frees 15 to 20 MB of 128. */
-  readonly collectInThreads: () => void;
 }
 
 /** Share of the node's memory that it may fill. The rest is for the pages of the program and for requests in progress. */
@@ -144,14 +140,15 @@ export class MemoryGuard {
     this.#isFull = this.#privateBytes() > this.#fullBytes;
     if (this.#isFull && nowMs >= this.#collectFromMs) this.#collect(nowMs);
     if (this.#isFull && nowMs >= this.#collectInThreadsFromMs) {
-      this.#ports.collectInThreads();
+      // That frees 15 to 20 MB of 128.
+      garbage.collect("other threads");
       this.#collectInThreadsFromMs = nowMs + Math.max(collectIntervalMs, this.#collectionMs);
     }
     return this.#isFull;
   }
 
   #collect(startMs: number): void {
-    this.#ports.collectGarbage();
+    garbage.collect("all");
     const endMs = this.#ports.clock.monotonicMs();
     this.#collectionMs = endMs - startMs;
     this.#isFull = this.#privateBytes() > this.#fullBytes;

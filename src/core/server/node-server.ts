@@ -296,7 +296,6 @@ export class NodeServer {
       credentials,
       monitoring: this.#monitoring,
       host: () => this.#clientService.openHost,
-      collectInThreads: () => this.#owned.collectInThreads(),
       failed: (error) => this.#handlerFailed(error),
     };
     if (this.#closedPorts.includes("http")) return null;

@@ -1,12 +1,4 @@
-import {
-  collectMessage,
-  type RuntimePorts,
-  type Timers,
-  type WorkerEvents,
-  type WorkerHandle,
-  type WorkerRole,
-  type Workers,
-} from "../ports/mod.ts";
+import type { RuntimePorts, Timers, WorkerEvents, WorkerHandle, WorkerRole, Workers } from "../ports/mod.ts";
 import { OwnedFiles } from "./owned-files.ts";
 
 /** Bun can't end a thread within a long call of SQLite. It ends with the call, or with the process. */
@@ -35,11 +27,6 @@ export class OwnedPorts {
     this.#runtime = runtime;
     this.#files = new OwnedFiles(runtime.files);
     this.ports = { ...runtime, timers, workers, files: this.#files };
-  }
-
-  /** Lets every thread but this one collect its garbage as soon as it has time. */
-  collectInThreads(): void {
-    for (const thread of this.#threads.keys()) thread.post(collectMessage);
   }
 
   /**

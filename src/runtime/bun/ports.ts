@@ -5,7 +5,6 @@ import { createDns, createSftp, createVerifyEd25519 } from "../shared/mod.ts";
 import { clock, timers } from "./clock.ts";
 import { entropy } from "./entropy.ts";
 import { files } from "./files.ts";
-import { collectGarbage } from "./garbage.ts";
 import { peers } from "./peers.ts";
 import { thisProcess } from "./process.ts";
 import { profiler } from "./profiler.ts";
@@ -13,7 +12,6 @@ import { workers } from "./workers.ts";
 
 export const ports: RuntimePorts = {
   clock,
-  collectGarbage,
   dns: createDns(() => import("node:dns/promises")),
   entropy,
   files,

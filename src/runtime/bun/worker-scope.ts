@@ -1,5 +1,6 @@
 import process from "node:process";
-import { Inbox, type WorkerProgram } from "../../core/ports/mod.ts";
+import type { WorkerProgram } from "../../core/ports/mod.ts";
+import { Inbox } from "../shared/mod.ts";
 import { closeFiles } from "./files.ts";
 
 /** Message after which a thread closes its files and ends. */

@@ -2,7 +2,6 @@ import { prepareWorker, runWorker } from "../../core/storage/programs/mod.ts";
 import { clock } from "./clock.ts";
 import { entropy } from "./entropy.ts";
 import { files } from "./files.ts";
-import { collectGarbage } from "./garbage.ts";
 import { runInScope } from "./worker-scope.ts";
 
-runInScope({ prepare: prepareWorker, run: (scope) => runWorker(scope, { clock, entropy, files, collectGarbage }) });
+runInScope({ prepare: prepareWorker, run: (scope) => runWorker(scope, { clock, entropy, files }) });

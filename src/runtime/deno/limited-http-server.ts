@@ -1,8 +1,8 @@
 import { setMaxIdleHTTPParsers } from "node:http";
 import { Server } from "node:net";
+import { garbage } from "../../core/base/mod.ts";
 import type { ServeHttp } from "../../core/ports/mod.ts";
 import { type PlainHttpCalls, servePlainHttp } from "../shared/mod.ts";
-import { collectGarbage } from "./garbage.ts";
 import { httpCalls } from "./http-calls.ts";
 import { peerCalls } from "./peers.ts";
 
@@ -23,7 +23,7 @@ const plainCalls: PlainHttpCalls = {
     refusedBytes += rawPacket?.length ?? 0;
     if (refusedBytes < refusedBytesMax) return;
     refusedBytes = 0;
-    collectGarbage();
+    garbage.collect("all");
   },
 };
 

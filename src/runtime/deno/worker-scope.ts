@@ -1,4 +1,5 @@
-import { Inbox, type WorkerProgram } from "../../core/ports/mod.ts";
+import type { WorkerProgram } from "../../core/ports/mod.ts";
+import { Inbox } from "../shared/mod.ts";
 
 /** Last message of a thread that ends itself, by `process.exit`. Deno has no event for that. */
 export const endedMessage = "ended";

@@ -1,5 +1,6 @@
 import { parentPort } from "node:worker_threads";
-import { Inbox, type WorkerProgram } from "../../core/ports/mod.ts";
+import type { WorkerProgram } from "../../core/ports/mod.ts";
+import { Inbox } from "../shared/mod.ts";
 
 /** Runs a program inside a thread that `createWorkers` started. */
 export function runInScope(program: WorkerProgram): void {

@@ -1,10 +1,18 @@
-import {
-  prepareMessage,
-  type WorkerEvents,
-  type WorkerHandle,
-  type WorkerRole,
-  type Workers,
+import { garbage } from "../../core/base/mod.ts";
+import type {
+  WorkerEvents,
+  WorkerHandle,
+  WorkerProgram,
+  WorkerRole,
+  WorkerScope,
+  Workers,
 } from "../../core/ports/mod.ts";
+import { collectHere } from "./garbage.ts";
+
+/** First message to a thread that is started before its role is known. */
+const prepareMessage = "prepare";
+/** Message to a thread at any time: it collects its garbage. */
+const collectMessage = "collect";
 
 /** A thread of the runtime. */
 export interface Thread {
@@ -51,6 +59,15 @@ export function createWorkers(startThread: StartThread, startServing = withoutPr
   };
 }
 
+/** Threads of this process that have neither ended nor been told to. */
+const running = new Set<Thread>();
+
+// Every thread loads this file.
+garbage.collect = (which) => {
+  if (which !== "other threads") collectHere(which);
+  else for (const thread of running) thread.post(collectMessage, []);
+};
+
 class WorkerThread implements WorkerHandle {
   readonly #thread: Thread;
   #events: WorkerEvents | null = null;
@@ -68,6 +85,7 @@ class WorkerThread implements WorkerHandle {
       },
       ended: () => this.#end(),
     });
+    running.add(this.#thread);
   }
 
   begin(role: WorkerRole, data: unknown, events: WorkerEvents): void {
@@ -83,13 +101,48 @@ class WorkerThread implements WorkerHandle {
 
   terminate(): void {
     this.#terminated = true;
+    running.delete(this.#thread);
     this.#thread.terminate();
   }
 
   #end(): void {
     if (this.#ended) return;
     this.#ended = true;
+    running.delete(this.#thread);
     if (!this.#terminated) this.#fault ??= "ended by itself";
     this.#events?.exit(this.#fault);
+  }
+}
+
+/** Receives a thread's messages: maybe `prepareMessage`, then role and data, then those for the program. */
+export class Inbox {
+  readonly #program: WorkerProgram;
+  readonly #post: WorkerScope["post"];
+  #deliver: (message: unknown) => void;
+
+  constructor(program: WorkerProgram, post: WorkerScope["post"]) {
+    this.#program = program;
+    this.#post = post;
+    this.#deliver = (message) => this.#start(message);
+  }
+
+  deliver(message: unknown): void {
+    if (message === collectMessage) garbage.collect("all");
+    else this.#deliver(message);
+  }
+
+  #start(message: unknown): void {
+    if (message === prepareMessage) {
+      this.#program.prepare();
+      return;
+    }
+    const early: unknown[] = [];
+    this.#deliver = (later) => early.push(later);
+    const { role, data } = message as Pick<WorkerScope, "role" | "data">;
+    const onMessage: WorkerScope["onMessage"] = (receive) => {
+      this.#deliver = receive;
+      for (const waiting of early.splice(0)) receive(waiting);
+    };
+    this.#program.run({ role, data, isThread: true, post: this.#post, onMessage });
   }
 }

@@ -3,6 +3,7 @@ import type { ConnectionInfo, HttpAnswer, HttpApp, HttpRequest } from "../../../
 import { MemoryGuard } from "../../../src/core/server/memory-guard.ts";
 import { FaultyFiles } from "../../sim/faulty-files.ts";
 import { VirtualTime } from "../cdc/virtual-time.ts";
+import { watchCollections } from "../collected.ts";
 
 /** Its body may have any length, so it can't wait. */
 const request: HttpRequest = {
@@ -37,15 +38,14 @@ beforeEach(() => {
   collectingMs = 0;
   collectedInThreads = 0;
   const clock = { nowMs: () => time.nowMs(), monotonicMs: () => time.monotonicMs() + collectingMs };
-  const collectGarbage = (): void => {
-    collectingMs += collectionMs;
-    use(900 - garbageKb);
-  };
-  const collectInThreads = (): void => {
-    collectedInThreads++;
-  };
-  const ports = { clock, timers: time, files, collectGarbage, collectInThreads };
-  app = new MemoryGuard(ports, 1000 * 1024).around({
+  watchCollections().mockImplementation((which) => {
+    if (which === "other threads") collectedInThreads++;
+    else {
+      collectingMs += collectionMs;
+      use(900 - garbageKb);
+    }
+  });
+  app = new MemoryGuard({ clock, timers: time, files }, 1000 * 1024).around({
     shortcut: () =>
       new Promise((resolve) => {
         finish = resolve;

@@ -123,7 +123,6 @@ export class SimulatedProcess {
       },
     };
     const ports: RuntimePorts = {
-      collectGarbage: () => undefined,
       verifyEd25519: async () => false,
       dns: { addresses: noDns, services: noDns },
       openTerminal: () => Promise.reject(new Error("a node has no terminal")),

@@ -126,7 +126,6 @@ export class SimulatedWorkers implements Workers {
       timers: this.#place.timers(thread),
       serveHttp: this.#place.serveHttp(thread),
       entropy: this.#place.entropy,
-      collectGarbage: () => undefined,
     };
     const scope = {
       role,

@@ -14,6 +14,8 @@ export class ReceivedFile implements FileBytes {
   readonly #context: RouteContext;
   #handle: FileHandle | null = null;
   #checkedBytes = 0;
+  /** Serves all reads, so that they leave no garbage. */
+  #piece = new Uint8Array(0);
   length = 0;
 
   constructor(context: RouteContext) {
@@ -53,9 +55,10 @@ export class ReceivedFile implements FileBytes {
   }
 
   subarray(from: number, to: number): Uint8Array {
-    const bytes = new Uint8Array(Math.min(to, this.length) - from);
+    const length = Math.min(to, this.length) - from;
+    if (length > this.#piece.length) this.#piece = new Uint8Array(length);
+    const bytes = this.#piece.subarray(0, length);
     this.#handle?.readAt(bytes, from);
-    this.#context.config.bodyReleased?.(bytes.length);
     return bytes;
   }
 

@@ -33,8 +33,6 @@ export interface HttpConfig {
   readonly bodyBytesMax: number;
   /** Memory for all such bodies together, from their first bytes to their answers. */
   readonly bodiesBytesMax: number;
-  /** Called for each piece of an imported file that is not used any more. */
-  readonly bodyReleased?: (bytes: number) => void;
   /** Files without names on the disk of the data folder, for uploads. `open` throws `FileError`. */
   readonly temporaryFiles: { open(): FileHandle; freeBytes(): number };
   /** Longest pause of a client within a request. 0: no limit. */

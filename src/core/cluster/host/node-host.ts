@@ -68,7 +68,7 @@ import { toRecoveredNode } from "./recovered-event.ts";
 export type NodeThreads = "atStart" | "soon" | "onDemand" | "callerThread";
 
 export interface NodeHostOptions extends LifeCycleEvents {
-  readonly ports: Pick<RuntimePorts, "clock" | "collectGarbage" | "timers" | "entropy" | "files" | "workers">;
+  readonly ports: Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files" | "workers">;
   readonly config: Config;
   readonly sizes: NodeSizes;
   readonly metrics: Metrics;
@@ -187,7 +187,7 @@ export class NodeHost implements RequestContext {
     this.#threads = new StorageThreads(
       workers,
       { ...this.#threadData, segmentBytes: sizes.segmentBytes, keptBytesMax: sizes.keptBytesMax },
-      new SqlMemory(config.sqlMemoryBytesMax, memorySizes(config.memoryBytesMax), ports.collectGarbage),
+      new SqlMemory(config.sqlMemoryBytesMax, memorySizes(config.memoryBytesMax)),
       this.#watch,
       {
         fromEngine: this.#engineHandlers(),

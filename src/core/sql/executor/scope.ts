@@ -1,4 +1,4 @@
-import type { Outcome } from "../../base/mod.ts";
+import { garbage, type Outcome } from "../../base/mod.ts";
 import {
   type HranaError,
   isConstraint,
@@ -75,7 +75,7 @@ export class Scope {
   /** Prepares a text's next statement, as the connection does. */
   prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError> {
     this.#place = from === 0 ? 1 : this.#place + 1;
-    if (this.#place % statementsPerCollection === 0) this.connection.memory?.collectGarbage?.("young");
+    if (this.#place % statementsPerCollection === 0) garbage.collect("young");
     const prepared = this.connection.prepare(sql, from);
     const { dumpLoad } = this.context;
     return prepared.ok || dumpLoad === null ? prepared : dumpLoad.runRefused(sql, from, prepared.error);

@@ -1,5 +1,4 @@
-import { assert, done, failed, type Outcome } from "../../base/mod.ts";
-import type { CollectGarbage } from "../../ports/mod.ts";
+import { assert, done, failed, garbage, type Outcome } from "../../base/mod.ts";
 import {
   type BodyFormat,
   type HranaFormat,
@@ -29,7 +28,6 @@ const blank = new Uint8Array([0x20]);
 export interface ParseMemory {
   /** See `StatementLimits`. */
   readonly parseBytesMax?: number | undefined;
-  readonly collectGarbage?: CollectGarbage | undefined;
 }
 
 /** Memory for parsed requests on the smallest node. It suffices for the 32,766 parameters that SQLite allows. */
@@ -153,13 +151,11 @@ function parsedRequests(hrana: Outcome<HranaBody>): Outcome<ParsedBody> {
 class JsonBody {
   readonly scanner: JsonScanner;
   readonly #parameters: ParameterReader;
-  readonly #memory: ParseMemory;
   #count = 0;
   /** Null once the body has ended well. */
   #fault: string | null = invalidJson;
 
   constructor(body: Uint8Array, memory: ParseMemory) {
-    this.#memory = memory;
     this.scanner = new JsonScanner(body);
     this.#parameters = new ParameterReader(this.scanner, bytesMaxOf(memory) / itemBytes);
   }
@@ -173,7 +169,7 @@ class JsonBody {
 
   next(): ParsedStatement | null {
     const scanner = this.scanner;
-    if (++this.#count % statementsPerCollection === 0) this.#memory.collectGarbage?.("young");
+    if (++this.#count % statementsPerCollection === 0) garbage.collect("young");
     if (this.#count === 1) {
       if (!scanner.take(0x5b)) return this.#refuseToken();
       if (scanner.take(0x5d)) return this.#end("no statements");

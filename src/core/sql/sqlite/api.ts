@@ -366,10 +366,6 @@ export interface SharedMemory {
    */
   reserve(bytes: number): boolean;
   release(bytes: number): void;
-  /** Releases `bytes` of an instance that is no longer used, once garbage collection has freed them. */
-  releaseOnceCollected(bytes: number): void;
-  /** Collects the garbage of this thread. */
-  readonly collectGarbage?: (which?: "all" | "young") => void;
 }
 
 /** A temporary file on disk. Closing deletes it. */

@@ -1,7 +1,6 @@
 import type { PasswordChecked } from "../../auth/mod.ts";
 import { AssertionError, createHasher, done, type Outcome } from "../../base/mod.ts";
 import {
-  collectMessage,
   type FileAnswer,
   FileError,
   failureText,
@@ -58,8 +57,7 @@ export function runWorker(scope: WorkerScope, ports: WorkerPorts, end: (error: u
     scope.onMessage((message) => {
       if (hasFailed) return;
       try {
-        if (message === collectMessage) ports.collectGarbage();
-        else receive(message as never)?.catch(judge);
+        receive(message as never)?.catch(judge);
       } catch (error) {
         judge(error);
       }
@@ -147,16 +145,13 @@ async function startBackground(scope: WorkerScope, ports: WorkerPorts, post: Pos
   return done((message) => program.receive(message));
 }
 
-type InlinePorts = Omit<WorkerPorts, "collectGarbage">;
-
-/** A collection would hold up all clients of the main thread. */
-const inlineLoader = (data: SqliteData, ports: InlinePorts): (() => Promise<Sqlite>) =>
-  sqliteLoaders(data, { ...ports, collectGarbage: () => undefined }, "nowhere").inline;
+const inlineLoader = (data: SqliteData, ports: WorkerPorts): (() => Promise<Sqlite>) =>
+  sqliteLoaders(data, ports, "nowhere").inline;
 
 /** Loads the reader for short reads on the main thread. The returned function starts it with the current database file. */
 export async function loadInlineReader(
   data: InlineReaderOptions & SqliteData,
-  ports: InlinePorts,
+  ports: WorkerPorts,
 ): Promise<(base: BaseShape) => InlineReader> {
   const load = inlineLoader(data, ports);
   const [sqlite, hasher, { InlineReader }] = await Promise.all([load(), createHasher(), importInlineReader()]);
@@ -166,7 +161,7 @@ export async function loadInlineReader(
 /** Loads the writer for short writes on the main thread. `post` gets the messages that the engine would send. */
 export async function loadInlineWriter(
   data: InlineWriterOptions & SqliteData,
-  ports: InlinePorts,
+  ports: WorkerPorts,
   post: (message: FromEngine) => void,
 ): Promise<InlineWriter> {
   const [hasher, { InlineWriter }] = await Promise.all([createHasher(), importInlineWriter()]);

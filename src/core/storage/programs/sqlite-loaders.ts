@@ -5,7 +5,7 @@ import { type SqliteData, ThreadMemory } from "../work/mod.ts";
 import { scratchDisks } from "./scratch-disk.ts";
 
 /** The ports of the worker threads' programs. */
-export type WorkerPorts = Pick<RuntimePorts, "files" | "clock" | "entropy" | "collectGarbage">;
+export type WorkerPorts = Pick<RuntimePorts, "files" | "clock" | "entropy">;
 
 type ExtensionPorts = Pick<SqlitePorts, "functions" | "loadExtensions">;
 
@@ -36,7 +36,7 @@ export function sqliteLoaders(
     return loadSqlite(wasm, {
       ...ports,
       ...sizes,
-      memory: new ThreadMemory(memory, freeBytes, ports.collectGarbage),
+      memory: new ThreadMemory(memory, freeBytes),
       scratchMemoryBytesMax: sizes.temporaryBytes,
       scratchBytesMax,
       openScratchDisk: scratchDisks(ports, folder),

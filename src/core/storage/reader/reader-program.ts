@@ -174,9 +174,7 @@ export class ReaderProgram {
     const { id, endpoint, options, cancelToken } = request;
     assert(endpoint !== "execute" && endpoint !== "load", "what writes does not go to a reader");
     assert(endpoint !== "watch", "live queries have a connection of their own");
-    const { parseBytesMax } = this.#data.bounds;
-    const { collectGarbage } = snapshot.connection.memory ?? {};
-    const parsed = parseBody(request.format, request.body, { parseBytesMax, collectGarbage });
+    const parsed = parseBody(request.format, request.body, this.#data.bounds);
     if (!parsed.ok) return { ...refusedBody(parsed.error), id };
     const statements = parsed.value.statements.length;
     const shown = showDatabase(snapshot, options);

@@ -232,7 +232,7 @@ export class SessionProgram {
       bounds.resultBytesMax,
       request.endpoint === "execute" ? null : true,
       () => pages.takeChanges(),
-      { parseBytesMax: bounds.parseBytesMax, collectGarbage: connection.memory?.collectGarbage },
+      bounds,
       () => !(pages instanceof NamedSession) || pages.hasAllLocks,
     );
     return { connection, observer, session, pages, catalog, limit: null };

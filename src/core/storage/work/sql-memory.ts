@@ -1,5 +1,3 @@
-import type { CollectGarbage } from "../../ports/mod.ts";
-import { collectSoon, garbageCounter } from "../../ports/mod.ts";
 import type { SharedMemory } from "../../sql/sqlite/mod.ts";
 
 /** Sizes of caches and buffers in each thread that runs SQL. */
@@ -22,8 +20,6 @@ export interface MemorySizes {
   readonly keptBytes: number;
   /** Answers that a reader produces at a time, each with a connection of its own. */
   readonly longAnswersMax: number;
-  /** Bytes of used buffers after which their memory is collected at once, not when the runtime finds it worth its time. */
-  readonly garbageBytes: number;
 }
 
 const mebibyte = 1024 * 1024;
@@ -42,7 +38,6 @@ export function memorySizes(nodeBytes: number): MemorySizes {
     readerFreeBytes: part(8, 32, 96),
     keptBytes: nodeBytes >= 256 * mebibyte ? Number.POSITIVE_INFINITY : 28.5 * mebibyte,
     longAnswersMax: Math.min(32, Math.max(4, Math.floor(nodeBytes / (64 * mebibyte)))),
-    garbageBytes: nodeBytes >= 512 * mebibyte ? Number.POSITIVE_INFINITY : 4 * mebibyte,
   };
 }
 
@@ -62,19 +57,11 @@ const counter = (): BigInt64Array<SharedArrayBuffer> => new BigInt64Array(new Sh
 export class SqlMemory {
   readonly #bytesMax: number;
   readonly #sizes: MemorySizes;
-  readonly #countSent: (bytes: number) => void;
   readonly #taken = counter();
 
-  /** `collectGarbage`: of the main thread. */
-  constructor(
-    bytesMax: number,
-    sizes: MemorySizes = memorySizes(Number.POSITIVE_INFINITY),
-    collectGarbage: CollectGarbage = () => undefined,
-  ) {
+  constructor(bytesMax: number, sizes: MemorySizes = memorySizes(Number.POSITIVE_INFINITY)) {
     this.#bytesMax = bytesMax;
     this.#sizes = sizes;
-    // Eight backups at a time take Node 198 MB instead of 232.
-    this.#countSent = garbageCounter(sizes.garbageBytes, () => collectGarbage("young"));
   }
 
   get takenBytes(): number {
@@ -93,7 +80,6 @@ export class SqlMemory {
 
   release(bytes: number): void {
     Atomics.sub(this.#taken, 0, BigInt(bytes));
-    this.#countSent(bytes);
   }
 
   share(): MemoryShare {
@@ -111,13 +97,11 @@ export class ThreadMemory implements SharedMemory {
   readonly unsharedBytes: number;
   readonly keptBytes: number;
   readonly #share: MemoryShare;
-  readonly collectGarbage: CollectGarbage;
 
-  constructor(share: MemoryShare, freeBytes: number, collectGarbage: CollectGarbage) {
+  constructor(share: MemoryShare, freeBytes: number) {
     this.unsharedBytes = freeBytes;
     this.keptBytes = share.sizes.keptBytes;
     this.#share = share;
-    this.collectGarbage = collectGarbage;
   }
 
   reserve(bytes: number): boolean {
@@ -134,10 +118,5 @@ export class ThreadMemory implements SharedMemory {
   release(bytes: number): void {
     Atomics.sub(this.#share.own, 0, BigInt(bytes));
     Atomics.sub(this.#share.taken, 0, BigInt(bytes));
-  }
-
-  releaseOnceCollected(bytes: number): void {
-    // After texts of 2 MB an idle node of 128 MB keeps 52 MB instead of 68.
-    collectSoon(this.collectGarbage).then(() => this.release(bytes));
   }
 }

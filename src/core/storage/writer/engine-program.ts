@@ -88,11 +88,7 @@ export class EngineProgram {
     );
     this.#recycler = new SqliteRecycler(sqlite, () => ports.loadSqlite());
     const slow = new SlowRequests(data.slowMs, ports.clock, (message) => ports.post(message));
-    const memory = {
-      parseBytesMax: data.bounds.parseBytesMax,
-      collectGarbage: this.#writer.connection.memory?.collectGarbage,
-    };
-    this.#runner = new GroupRunner(this.#writer, storage, data.cells, ports.clock, slow, memory);
+    this.#runner = new GroupRunner(this.#writer, storage, data.cells, ports.clock, slow, data.bounds);
     this.#removeLeftovers();
     ports.post({
       type: "recovered",

@@ -61,7 +61,8 @@ async function partsOf(bytes: Archive, allowance: Allowance): Promise<Map<string
   });
   archive.register(UnzipInflate);
   for (let at = 0; at < bytes.length; at += packedBytesMax) {
-    archive.push(bytes.subarray(at, at + packedBytesMax), at + packedBytesMax >= bytes.length);
+    // The archive keeps what it can't unpack yet, so it gets a copy.
+    archive.push(new Uint8Array(bytes.subarray(at, at + packedBytesMax)), at + packedBytesMax >= bytes.length);
     if (failure !== null) throw failure;
     allowance.take(unpackedBytes * memoryPerXmlByte);
     unpackedBytes = 0;

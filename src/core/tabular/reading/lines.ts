@@ -9,6 +9,7 @@ export type Work<T> = Generator<void, T>;
 /** The bytes of a file, in memory or on a disk. */
 export interface FileBytes {
   readonly length: number;
+  /** The next call may overwrite the result. */
   subarray(from: number, to: number): Uint8Array;
 }
 

@@ -12,6 +12,7 @@ import {
 } from "../../../../src/core/sql/request/mod.ts";
 import { type BodyFormat, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { loadSqlite, type SharedMemory } from "../../../../src/core/sql/sqlite/mod.ts";
+import { watchCollections } from "../../collected.ts";
 import { bodyOf, show, TestDatabase } from "../executor/database.ts";
 import { MemoryTransaction } from "../sqlite/memory-store.ts";
 
@@ -20,7 +21,6 @@ const many = <T>(length: number, item: T): readonly T[] => Array.from({ length }
 
 /** Memory of 1 MiB for responses. */
 let takenBytes = 0;
-let collections = 0;
 const memory: SharedMemory = {
   unsharedBytes: 2 ** 30,
   keptBytes: 2 ** 30,
@@ -32,8 +32,6 @@ const memory: SharedMemory = {
   release: (bytes) => {
     takenBytes -= bytes;
   },
-  releaseOnceCollected: () => undefined,
-  collectGarbage: () => void collections++,
 };
 const wasm = readFileSync(
   join(import.meta.dirname, "../../../../node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm"),
@@ -243,10 +241,10 @@ test("a deeply nested value in place of a libSQL client's type, number or intege
 
 test("the garbage of many statements is collected while they run", () => {
   const database = new TestDatabase(sqlite);
-  collections = 0;
+  const collect = watchCollections();
   database.write("load", "SELECT 1;".repeat(17_000));
-  parseBody("json", encode(many(17_000, "")), memory);
-  expect(collections).toBe(2);
+  parseBody("json", encode(many(17_000, "")));
+  expect(collect.mock.calls).toEqual([["young"], ["young"]]);
   database.close();
 });
 

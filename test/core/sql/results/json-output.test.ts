@@ -215,7 +215,6 @@ test("what a big text takes is borrowed, and all of it given back", () => {
     release(bytes) {
       lentBytes -= bytes;
     },
-    releaseOnceCollected: () => undefined,
   };
   const text = (length: number): Uint8Array => new Uint8Array(length).fill(0x78);
   expect(output.string(text(500_000))).toBe(true);

@@ -5,7 +5,6 @@ import { runWorker } from "../../../../src/core/storage/programs/mod.ts";
 import { SqlMemory } from "../../../../src/core/storage/work/mod.ts";
 import { clock } from "../../../../src/runtime/node/clock.ts";
 import { files as realFiles } from "../../../../src/runtime/node/files.ts";
-import { collectGarbage } from "../../../../src/runtime/node/garbage.ts";
 
 let dice = 1;
 /** Constant instead of random bytes. */
@@ -48,7 +47,7 @@ export class WorkerDouble<To, From extends Typed> {
         for (const message of this.#early.splice(0)) receive(message);
       },
     };
-    runWorker(scope, { files, clock, entropy, collectGarbage });
+    runWorker(scope, { files, clock, entropy });
   }
 
   post(message: To): void {

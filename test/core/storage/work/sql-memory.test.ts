@@ -1,12 +1,11 @@
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
-import { collectorOfV8 } from "../../../../src/core/ports/mod.ts";
+import { garbage } from "../../../../src/core/base/mod.ts";
 import { outOfMemory, type Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { memorySizes, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
 import { ThreadMemory } from "../../../../src/core/storage/work/sql-memory.ts";
 import { SqliteRecycler } from "../../../../src/core/storage/work/sqlite-recycler.ts";
 import { Writer } from "../../../../src/core/storage/writer/writer.ts";
+import { watchCollections } from "../../collected.ts";
 import { MemoryStore } from "../../sql/sqlite/memory-store.ts";
 import { refusal, rows, startSqlite } from "../../sql/sqlite/sqlite-fixture.ts";
 
@@ -16,9 +15,9 @@ const clock = { nowMs: () => 0, monotonicMs: () => 0 };
 const greedy = "SELECT length(hex(zeroblob(60000000)))";
 
 /** The share of a thread that runs SQL. */
-async function startThread(all: SqlMemory, collectGarbage = () => {}) {
+async function startThread(all: SqlMemory) {
   const share = all.share();
-  const memory = new ThreadMemory(share, 40 * mib, collectGarbage);
+  const memory = new ThreadMemory(share, 40 * mib);
   const load = (): Promise<Sqlite> => startSqlite({ memory });
   const sqlite = await load();
   const bounds = { sqlBytesMax: 1e9, resultBytesMax: 1e9 };
@@ -28,8 +27,8 @@ async function startThread(all: SqlMemory, collectGarbage = () => {}) {
 
 test("threads share what their statements may take; one that is refused it has an error, and goes on", async () => {
   const all = new SqlMemory(256 * mib);
-  let collected = 0;
-  const one = await startThread(all, () => collected++);
+  const collect = watchCollections();
+  const one = await startThread(all);
   const other = await startThread(all);
   const { connection } = one.writer;
   rows(connection, "CREATE TABLE t(a); INSERT INTO t VALUES(1), (2)");
@@ -53,7 +52,7 @@ test("threads share what their statements may take; one that is refused it has a
   expect(one.writer.connection.counters()).toEqual(counters);
   expect(rows(one.writer.connection, "SELECT a FROM t")).toEqual([[1], [2]]);
   await expect.poll(() => one.share.own[0]).toBe(0n);
-  expect(collected).toBe(1);
+  expect(collect.mock.calls).toEqual([["all"]]);
   expect(rows(other.writer.connection, greedy)).toEqual([[120_000_000]]);
 
   // A thread that ends leaves nothing behind.
@@ -73,13 +72,13 @@ test("on a small node an instance gives way that is larger than ordinary stateme
 });
 
 test("an instance that gives way is free as soon as garbage is collected for it", async () => {
-  const { Bun: bun } = globalThis as { readonly Bun?: { gc(force: boolean): void } };
-  const collect = bun ? () => bun.gc(true) : collectorOfV8({ setFlagsFromString }, { runInNewContext });
+  const { collect } = garbage;
   const all = new SqlMemory(256 * mib);
   let isFree = false;
   const share = all.share();
-  const memory = new ThreadMemory(share, 40 * mib, () => {
-    collect();
+  const memory = new ThreadMemory(share, 40 * mib);
+  watchCollections().mockImplementation((which) => {
+    collect(which);
     isFree = old.deref() === undefined;
   });
   const load = (): Promise<Sqlite> => startSqlite({ memory });
@@ -138,7 +137,6 @@ test("temporary tables of a small node don't have SQLite's own caches", async ()
       return true;
     },
     release: () => {},
-    releaseOnceCollected: () => {},
   };
   const sqlite = await startSqlite({ memory, writerCacheBytes, softHeapBytes });
   const connection = sqlite.openWriter(new MemoryStore(), { foreignKeys: false });
@@ -146,14 +144,4 @@ test("temporary tables of a small node don't have SQLite's own caches", async ()
   rows(connection, `CREATE TABLE t(a); ${numbers} INSERT INTO t SELECT randomblob(1000) FROM n`);
   for (const sql of ["UPDATE t SET a = a RETURNING a", "SELECT DISTINCT a FROM t"]) rows(connection, sql);
   expect(wasmBytes).toBeLessThan(30 * mib);
-});
-
-test("what was sent to clients is collected at once on a small node", () => {
-  const collected: unknown[] = [];
-  const small = new SqlMemory(mib, memorySizes(128 * mib), (which) => collected.push(which));
-  for (let chunk = 0; chunk < 33; chunk++) {
-    small.hold(mib / 4);
-    small.release(mib / 4);
-  }
-  expect(collected).toEqual(["young", "young"]);
 });
