@@ -1,5 +1,6 @@
 import { defineConfig } from "vitest/config";
 import { isDrawnWhole } from "./test/drawn.ts";
+import { LongestFirst } from "./test/longest-first.ts";
 
 /** Nodes that a test starts without credentials for a store must not search them outside of this machine. */
 const env = {
@@ -7,6 +8,9 @@ const env = {
   AWS_ENDPOINT_URL: "http://127.0.0.1:9",
   GCE_METADATA_HOST: "127.0.0.1:9",
 };
+
+/** All runtimes load TypeScript themselves. Vite's transforms would cost time for each file, and make each use of an import a call. */
+const experimental = { viteModuleRunner: false, nodeLoader: false };
 
 /** Slow tests that compare durations, keep the disk busy, or write generated source that others run. */
 const alone = ["test/process/{release,streaming}.test.ts", "test/cluster/catching-up.test.ts"];
@@ -26,6 +30,7 @@ const leftOut = (mode: string): string[] => long.filter((file) => mode === "shor
 /** Options of all tests that start real processes. The limits only end what hangs: a busy machine takes many times as long. */
 const slow = (mode: string) => ({
   env,
+  experimental,
   globalSetup: "test/node-program.ts",
   setupFiles: ["test/failure-logs.ts", ...(mode === "short" ? ["test/short-run.ts"] : [])],
   testTimeout: 300_000,
@@ -39,11 +44,14 @@ const simulator = "test/sim/sim.test.ts";
 // runtimes. `slow` often waits for them, so three files run side by side. `alone` runs one file at a time.
 export default defineConfig(({ mode }) => ({
   test: {
+    experimental,
+    sequence: { sequencer: LongestFirst },
     projects: [
       {
         test: {
           name: "quick",
           env,
+          experimental,
           include: ["test/{core,console,fuzz,house,scenarios,sim,nemesis}/**/*.test.ts", `!${simulator}`],
           globalSetup: "scripts/console-bundle.ts",
           setupFiles: "test/property-seed.ts",
@@ -52,8 +60,6 @@ export default defineConfig(({ mode }) => ({
           // One after another in as many workers as there are cores, each of which loads the rooms once.
           maxWorkers: "100%",
           isolate: false,
-          // Bun loses this package's re-exports when vitest loads it from outside.
-          server: { deps: { inline: ["zod"] } },
         },
       },
       {

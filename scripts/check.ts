@@ -1,5 +1,6 @@
 /**
- * Runs everything that CI checks. `npm run check [-- --only types,lint,…] [--nemesis-minutes M]`
+ * Runs everything that CI checks. `npm run check [-- --only types,lint,…] [--nemesis-minutes M] [--await-input]`
+ * With `--await-input`, the tests begin only once the standard input has ended. An installer of their tools holds it open.
  * The end of the output repeats all failures, because long outputs are often cut off at the beginning.
  * The last line is `N passed, N failed`. It counts the tests, and one failure for each other step that failed.
  */
@@ -7,6 +8,7 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join, relative } from "node:path";
+import { text } from "node:stream/consumers";
 import { parseArgs } from "node:util";
 import { z } from "zod";
 import { draw, drawn } from "../test/drawn.ts";
@@ -108,8 +110,20 @@ const shortened = (message: string): string =>
     .slice(0, 15_000);
 
 const { values } = parseArgs({
-  options: { only: { type: "string" }, "nemesis-minutes": { type: "string", default: "0.5" } },
+  options: {
+    only: { type: "string" },
+    "nemesis-minutes": { type: "string", default: "0.5" },
+    "await-input": { type: "boolean" },
+  },
 });
+const input = values["await-input"] === true ? text(process.stdin) : Promise.resolve("");
+const installed: Step = {
+  name: "tools",
+  async run() {
+    console.log(await input);
+    return { passed: 0, failed: 0 };
+  },
+};
 const vitest = "node_modules/vitest/vitest.mjs";
 /**
  * Tests of single parts that also run on the other runtimes. Raft and the formats of the data folder use no runtime, and are left to
@@ -123,19 +137,12 @@ const partsOnBun = [
 const partsOnDeno = [
   ...[...partsOnBun, "--exclude", "test/core/sql/sqlite/**"],
   ...["--exclude", "test/core/storage/{background,programs,reader,work,writer}/**"],
-  // These open a database with Node's adapter, which finds no SQLite on Deno.
-  ...[
-    "--exclude",
-    "test/core/**/{databases,named-databases,import-body,export-rows,literals,run-shell,request-way,idle-pragmas,table-rebuild}.test.ts",
-  ],
 ];
 /**
  * The lanes of a phase run beside each other, the steps of a lane one after another. A phase begins when the one before it has
  * ended.
  */
 const phases: readonly (readonly (readonly Step[])[])[] = [
-  // By itself, since it reads the folder in which others build.
-  [[holds("lint", "biome", "check", "--error-on-warnings", ".")]],
   [
     [
       holds("types", "node", "scripts/types.ts"),
@@ -144,18 +151,14 @@ const phases: readonly (readonly (readonly Step[])[])[] = [
       holds("flags", "node", "scripts/flags-table.ts", "--check"),
     ],
     [
+      // Before the builds, since it reads the folder in which they work.
+      holds("lint", "biome", "check", "--error-on-warnings", "."),
       holds("build", "node", "scripts/build.ts"),
       holds("compile", "node", "scripts/compile.ts"),
       holds("compile for deno", "node", "scripts/compile-deno.ts"),
     ],
   ],
-  [
-    [
-      tests("tests", "node", vitest, "run", "--mode", "short"),
-      holds("128 MB of memory", "node", "scripts/small-machine.ts", "--seconds", "1"),
-      holds("greedy clients", "node", "scripts/greedy-clients.ts", "--only", "bodies,queued"),
-    ],
-  ],
+  [[installed, tests("tests", "node", vitest, "run", "--mode", "short")]],
   [
     drawn(
       [
@@ -167,6 +170,8 @@ const phases: readonly (readonly (readonly Step[])[])[] = [
     ),
     [
       holds("nemesis", "node", "scripts/nemesis.ts", "--runtime", "mixed", "--minutes", values["nemesis-minutes"]),
+      holds("128 MB of memory", "node", "scripts/small-machine.ts", "--seconds", "1"),
+      holds("greedy clients", "node", "scripts/greedy-clients.ts", "--only", "bodies,queued"),
       ...["node", "bun", "deno", "compiled"].map((runtime) =>
         holds(`smoke on ${runtime}`, "node", "scripts/smoke.ts", "--runtime", runtime),
       ),

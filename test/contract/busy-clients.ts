@@ -38,7 +38,7 @@ export class BusyClients {
         }
         this.#answers[client] = nth;
         isLast = readResponses(connection.received)[0]?.headers.connection === "close";
-        connection.received = Buffer.alloc(0);
+        connection.forget();
       }
       connection.leave("fin");
     }

@@ -145,7 +145,7 @@ async function answer(request: HttpRequest, connection: ConnectionInfo): Promise
       await later(number("ms"));
       return text(`slow ${number("ms")}`);
     case "/bytes":
-      return { status: 200, headers, body: Uint8Array.from({ length: number("count") }, (_, i) => i % 256) };
+      return { status: 200, headers, body: new Uint8Array(number("count")).map((_, i) => i) };
     case "/unicode":
       return text("grüße \u{1f600} \u0000");
     case "/none":

@@ -194,7 +194,10 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
 
   test("bodies go in as they are, of a known length and chunked", async () => {
     for (const count of [0, 1, 1000, 16_384, 16_385, 70_000, 10 * mebibyte]) {
-      const bytes = Uint8Array.from({ length: count }, (_, i) => (i * 7) % 256);
+      const bytes = Buffer.alloc(
+        count,
+        Uint8Array.from({ length: 256 }, (_, i) => i * 7),
+      );
       const expected = `{"length":${count},"sum":${sum(bytes)}}`;
       for (const target of ["/whole", "/whole?standard"]) {
         const head = requestText(target, "POST", `Content-Length: ${count}\r\n`);

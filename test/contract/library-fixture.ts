@@ -6,12 +6,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { libraryCases } from "./library-cases.ts";
 import { liveCases } from "./live-cases.ts";
+import { packaged, portsOf } from "./packaged.ts";
 import { remoteCases, withNode } from "./remote-cases.ts";
 import { judge } from "./verdicts.ts";
 
 const [runtime = "", place] = process.argv.slice(2);
-const load = (name: string) => import(`../../src/runtime/${runtime}/${name}.ts`);
-const [{ open }, { ports }] = await Promise.all([load("library"), load("ports")]);
+const [{ open }, ports] = await Promise.all([import(packaged(runtime, "library").href), portsOf(runtime)]);
 const home = mkdtempSync(join(tmpdir(), "quolite-library-"));
 const casesOf = (used: typeof open) => ({ ...libraryCases(used, ports, home), ...liveCases(used) });
 const verdicts = await (place === "remote"

@@ -3,10 +3,11 @@ import { mkdtempSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodesCases } from "./nodes-cases.ts";
+import { portsOf } from "./packaged.ts";
 import { judge } from "./verdicts.ts";
 
 const [runtime = ""] = process.argv.slice(2);
-const { ports } = await import(`../../src/runtime/${runtime}/ports.ts`);
+const ports = await portsOf(runtime);
 const home = mkdtempSync(join(tmpdir(), "quolite-nodes-"));
 const verdicts = await judge(nodesCases(ports, home));
 rmSync(home, { recursive: true, force: true });

@@ -8,7 +8,8 @@ import type { Cases } from "./verdicts.ts";
 const mebibyte = 1024 * 1024;
 
 /** Bytes that differ from those at any distance of a power of two. */
-const bytesOfPattern = Uint8Array.from({ length: 4 * mebibyte }, (_, i) => (i * 7 + (i >> 8)) % 251);
+const period = Uint8Array.from({ length: 251 * 256 }, (_, i) => (i * 7 + (i >> 8)) % 251);
+const bytesOfPattern = new Uint8Array(Buffer.alloc(4 * mebibyte, period));
 
 /** Returns a copy of the pattern. Computing it each time can take seconds, since Bun may not optimise a long loop. */
 const pattern = (length: number, seed: number): Uint8Array<ArrayBuffer> =>

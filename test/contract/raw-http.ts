@@ -7,7 +7,7 @@ export class RawConnection {
   readonly opened: Promise<boolean>;
   /** Resolves when the connection is closed. */
   readonly closed: Promise<void>;
-  received = Buffer.alloc(0);
+  #chunks: Buffer[] = [];
   receivedBytes = 0;
   #changed = (): void => undefined;
   #over = false;
@@ -17,7 +17,7 @@ export class RawConnection {
     this.socket.setNoDelay(true);
     this.socket.on("data", (bytes) => {
       this.receivedBytes += bytes.length;
-      if (keep) this.received = Buffer.concat([this.received, bytes]);
+      if (keep) this.#chunks.push(bytes);
       this.#changed();
     });
     this.socket.on("error", () => undefined);
@@ -32,6 +32,17 @@ export class RawConnection {
         resolve();
       });
     });
+  }
+
+  get received(): Buffer {
+    const whole = Buffer.concat(this.#chunks);
+    this.#chunks = [whole];
+    return whole;
+  }
+
+  /** Drops what was received so far. */
+  forget(): void {
+    this.#chunks = [];
   }
 
   send(text: string | Uint8Array): this {
@@ -78,24 +89,24 @@ export function readResponses(bytes: Buffer, methods: readonly string[] = []): r
     const status = Number(first.split(" ")[1]);
     at = headEnd + 4;
     if (status === 100) continue;
-    let body = Buffer.alloc(0);
+    const parts: Buffer[] = [];
     if (methods[responses.length] !== "HEAD") {
       if (headers["transfer-encoding"] === "chunked") {
         for (;;) {
           const lineEnd = bytes.indexOf("\r\n", at);
           const size = Number.parseInt(bytes.subarray(at, lineEnd).toString(), 16);
           if (lineEnd < 0 || Number.isNaN(size)) return responses;
-          body = Buffer.concat([body, bytes.subarray(lineEnd + 2, lineEnd + 2 + size)]);
+          parts.push(bytes.subarray(lineEnd + 2, lineEnd + 2 + size));
           at = lineEnd + 2 + size + 2;
           if (size === 0) break;
         }
       } else {
         const length = headers["content-length"] === undefined ? bytes.length - at : Number(headers["content-length"]);
-        body = Buffer.from(bytes.subarray(at, at + length));
+        parts.push(bytes.subarray(at, at + length));
         at += length;
       }
     }
-    responses.push({ status, headers, body });
+    responses.push({ status, headers, body: Buffer.concat(parts) });
   }
   return responses;
 }

@@ -8,11 +8,18 @@ const root = join(import.meta.dirname, "../..");
 /** The executable that `npm run compile` builds. */
 export const compiledProgram = join(root, "dist/quolite");
 
+/** Returns whether a built file exists, and is newer than the source and the scripts that build it. */
+export function isFresh(built: string): boolean {
+  const sources = ["src", "scripts"].flatMap((folder) =>
+    readdirSync(join(root, folder), { recursive: true, encoding: "utf8" }).map((path) => join(folder, path)),
+  );
+  const newestMs = Math.max(...[...sources, "package.json"].map((path) => statSync(join(root, path)).mtimeMs));
+  return existsSync(built) && statSync(built).mtimeMs > newestMs;
+}
+
 /** Builds the executable if it is missing or older than the source. */
 export function compileIfOld(): void {
-  const sources = readdirSync(join(root, "src"), { recursive: true, encoding: "utf8" });
-  const newestMs = Math.max(...sources.map((path) => statSync(join(root, "src", path)).mtimeMs));
-  if (existsSync(compiledProgram) && statSync(compiledProgram).mtimeMs > newestMs) return;
+  if (isFresh(compiledProgram)) return;
   const [program = "", ...args] = commandFor("node", "scripts/compile.ts");
   const { status, stderr } = spawnSync(program, args, { encoding: "utf8" });
   if (status !== 0) throw new Error(`scripts/compile.ts ended with ${status}: ${stderr}`);

@@ -1,9 +1,10 @@
 /** Source of earlier releases, as this repository's history has it. */
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, type TestContext } from "vitest";
+import { bundleProgram } from "../program-bundle.ts";
 
 /** Commits of releases. Their nodes and those of this checkout form one cluster. The first has no row changes and no Hrana. */
 const releases = { first: "9da362d", last: "8fa2261" };
@@ -17,15 +18,15 @@ const root = join(import.meta.dirname, "../..");
 export function releaseCheckout(release: keyof typeof releases): (context: TestContext) => string {
   const folder = mkdtempSync(join(tmpdir(), "quolite-release-"));
   let fault: string | null = null;
-  beforeAll(() => {
-    fault = checkOut(releases[release], folder);
+  beforeAll(async () => {
+    fault = await checkOut(releases[release], folder);
   });
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
   return ({ skip }) => (fault === null ? folder : skip(fault));
 }
 
 /** Returns why there is no such commit. */
-function checkOut(commit: string, folder: string): string | null {
+async function checkOut(commit: string, folder: string): Promise<string | null> {
   const archive = spawnSync("git", ["archive", commit, "src", "package.json"], {
     cwd: root,
     maxBuffer: 64 * 1024 * 1024,
@@ -33,10 +34,8 @@ function checkOut(commit: string, folder: string): string | null {
   if (archive.status !== 0) return `this clone has no commit ${commit}: ${archive.error ?? archive.stderr}`;
   const tar = spawnSync("tar", ["-x", "-C", folder], { input: archive.stdout });
   if (tar.status !== 0) throw new Error(`tar: ${tar.error ?? tar.stderr}`);
-  // One link for each package: the release keeps its compiled code in a folder beside them.
-  mkdirSync(join(folder, "node_modules"));
-  for (const name of readdirSync(join(root, "node_modules"))) {
-    if (name !== ".cache") symlinkSync(join(root, "node_modules", name), join(folder, "node_modules", name));
-  }
+  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+  const program = await bundleProgram(folder, "node", join(folder, "bundle"));
+  writeFileSync(join(folder, "src/runtime/node/main.ts"), `import ${JSON.stringify(program)};\n`);
   return null;
 }

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { withLiterals } from "../../../src/core/client/literals.ts";
 import { encodeStatement } from "../../../src/core/client/mod.ts";
-import { open } from "../../../src/runtime/node/library.ts";
+import { open } from "../this-runtime.ts";
 
 const text = fc.string({ unit: fc.constantFrom(..."'\"`[]?:@$-/*\n\0\\)é😀a1") });
 const value = fc.oneof(

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
-import { open } from "../../../src/runtime/node/library.ts";
+import { open } from "../this-runtime.ts";
 
 const url = "http://localhost:4001";
 const schema = "CREATE TABLE notes(text); INSERT INTO notes VALUES('first')";

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { ResultSplitter } from "../../../../src/core/api/files/result-splitter.ts";
-import { open } from "../../../../src/runtime/node/library.ts";
+import { open } from "../../this-runtime.ts";
 
 const db = await open({ memory: true });
 afterAll(() => db.close());

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
-import { open } from "../../../../src/runtime/node/library.ts";
 import { workbook } from "../../tabular/workbook.ts";
+import { open } from "../../this-runtime.ts";
 
 const db = await open({ memory: true, httpBodyMax: 4_000_000 });
 afterAll(() => db.close());

@@ -1,6 +1,6 @@
 /** Tests named databases with a whole node in this process. */
 import { afterAll, expect, test } from "vitest";
-import { open } from "../../../../src/runtime/node/library.ts";
+import { open } from "../../this-runtime.ts";
 
 const db = await open({ memory: true, schema: "CREATE TABLE notes(text); INSERT INTO notes VALUES('first')" });
 afterAll(() => db.close());

@@ -5,8 +5,7 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { runShell } from "../../../../src/core/cli/shell/mod.ts";
 import type { HttpClient, Program, Terminal } from "../../../../src/core/ports/mod.ts";
-import { open } from "../../../../src/runtime/node/library.ts";
-import { ports } from "../../../../src/runtime/node/ports.ts";
+import { open, ports } from "../../this-runtime.ts";
 
 const db = await open({ memory: true });
 const folder = mkdtempSync(join(tmpdir(), "quolite-shell-"));

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { open } from "../../../../src/runtime/node/library.ts";
+import { open } from "../../this-runtime.ts";
 import { close, execute, StreamClient } from "./stream-client.ts";
 
 test("the log names each PRAGMA that can have no effect, once", async () => {

@@ -6,7 +6,7 @@ import {
   mayArriveAgain,
   outlineOfWork,
 } from "../../../../src/core/requests/local/request-way.ts";
-import { open } from "../../../../src/runtime/node/library.ts";
+import { open } from "../../this-runtime.ts";
 import { workOf } from "./leader-double.ts";
 import { close, execute, StreamClient, script } from "./stream-client.ts";
 

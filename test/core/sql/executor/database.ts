@@ -1,5 +1,3 @@
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
 import { type ParsedBody, parseBody } from "../../../../src/core/sql/request/mod.ts";
 import {
@@ -15,8 +13,7 @@ import {
 } from "../../../../src/core/sql/results/mod.ts";
 import { loadSqlite, type SqlConnection, type Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { MemorySnapshots, MemoryStore } from "../sqlite/memory-store.ts";
-
-const wasmPath = join(import.meta.dirname, "../../../../node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm");
+import { wasm } from "../sqlite/sqlite-fixture.ts";
 
 export type Options = Partial<StatementOptions>;
 
@@ -33,7 +30,7 @@ export class TestClock {
 
 /** Returns an SQLite instance that all tests of a file share. */
 export function startSqlite(): Promise<Sqlite> {
-  return loadSqlite(readFileSync(wasmPath), {
+  return loadSqlite(wasm, {
     clock: { nowMs: () => 1_700_000_000_000, monotonicMs: () => 0 },
     entropy: { fill: (into) => into.fill(7) },
   });

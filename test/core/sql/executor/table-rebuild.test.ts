@@ -1,7 +1,7 @@
 /** Tests migrations whose `PRAGMA foreign_keys=OFF` is a request of its own, on a whole node in this process. */
 import { expect, onTestFinished, test } from "vitest";
-import { open } from "../../../../src/runtime/node/library.ts";
 import { close, execute, StreamClient, script } from "../../requests/local/stream-client.ts";
+import { open } from "../../this-runtime.ts";
 import { startSqlite, TestDatabase } from "./database.ts";
 
 const schema = [

@@ -1,5 +1,3 @@
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { analyse, HranaSession, StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
@@ -15,6 +13,7 @@ import { loadSqlite, type SharedMemory } from "../../../../src/core/sql/sqlite/m
 import { watchCollections } from "../../collected.ts";
 import { bodyOf, show, TestDatabase } from "../executor/database.ts";
 import { MemoryTransaction } from "../sqlite/memory-store.ts";
+import { wasm } from "../sqlite/sqlite-fixture.ts";
 
 const encode = (json: unknown): Uint8Array<ArrayBuffer> => new TextEncoder().encode(JSON.stringify(json));
 const many = <T>(length: number, item: T): readonly T[] => Array.from({ length }, () => item);
@@ -33,9 +32,6 @@ const memory: SharedMemory = {
     takenBytes -= bytes;
   },
 };
-const wasm = readFileSync(
-  join(import.meta.dirname, "../../../../node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm"),
-);
 const sqlite = await loadSqlite(wasm, {
   clock: { nowMs: () => 0, monotonicMs: () => 0 },
   entropy: { fill: (into) => into.fill(7) },

@@ -16,6 +16,9 @@ export const wasmBytes = new Uint8Array(
   readFileSync(join(import.meta.dirname, "../../../../node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm")),
 );
 
+/** The same, compiled once. So all instances share what the runtime has optimized. */
+export const wasm: WebAssembly.Module = await WebAssembly.compile(wasmBytes);
+
 /** 2024-02-03 04:05:06.789 UTC. Random bytes are constant too. */
 export const nowMs = 1_706_933_106_789;
 
@@ -36,7 +39,7 @@ export function fixedPorts(): SqlitePorts {
 
 /** Returns a new instance. */
 export const startSqlite = (ports: Partial<SqlitePorts> = {}): Promise<Sqlite> =>
-  loadSqlite(wasmBytes, { ...fixedPorts(), ...ports });
+  loadSqlite(wasm, { ...fixedPorts(), ...ports });
 
 export type Value = number | bigint | string | Uint8Array | null;
 

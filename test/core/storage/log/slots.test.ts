@@ -58,7 +58,7 @@ test("a byte that goes bad anywhere leaves the newest value", () => {
   for (const saves of [["a"], ["a", "bb"], ["a", "bb", "ccc"]]) {
     const sound = fileOf(...saves);
     for (let at = 0; at < slotFileBytes; at++) {
-      const wrong = Uint8Array.from(sound);
+      const wrong = sound.slice();
       wrong[at] = (wrong[at] ?? 0) ^ 0x41;
       expect(read(wrong)).toBe(saves.at(-1));
     }

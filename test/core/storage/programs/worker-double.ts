@@ -1,10 +1,9 @@
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import type { Entropy, Files, WorkerRole, WorkerScope } from "../../../../src/core/ports/mod.ts";
 import { runWorker } from "../../../../src/core/storage/programs/mod.ts";
 import { SqlMemory } from "../../../../src/core/storage/work/mod.ts";
 import { clock } from "../../../../src/runtime/node/clock.ts";
 import { files as realFiles } from "../../../../src/runtime/node/files.ts";
+import { wasm } from "../../sql/sqlite/sqlite-fixture.ts";
 
 let dice = 1;
 /** Constant instead of random bytes. */
@@ -17,10 +16,7 @@ export const entropy: Entropy = {
   },
 };
 
-/** SQLite's WASM, compiled. */
-export const wasm: WebAssembly.Module = await WebAssembly.compile(
-  readFileSync(join(import.meta.dirname, "../../../../node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm")),
-);
+export { wasm };
 
 interface Typed {
   readonly type: string;

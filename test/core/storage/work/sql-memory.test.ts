@@ -98,7 +98,7 @@ test("an instance that gives way is free as soon as garbage is collected for it"
 });
 
 test("an instance that crashes before it can give way is replaced once", async () => {
-  const memory = new ThreadMemory(new SqlMemory(256 * mib).share(), 40 * mib, () => {});
+  const memory = new ThreadMemory(new SqlMemory(256 * mib).share(), 40 * mib);
   const [sqlite, late, next] = [await startSqlite({ memory }), await startSqlite(), await startSqlite()];
   rows(sqlite.openWriter(new MemoryStore(), { foreignKeys: false }), greedy);
   const loads: ((loaded: Sqlite) => void)[] = [];
