@@ -1,6 +1,6 @@
 import { onTestFinished, vi } from "vitest";
 import { garbage } from "../../src/core/base/mod.ts";
-import "../../src/runtime/shared/mod.ts";
+import "./this-runtime.ts";
 
 /** Only Node collects all garbage on demand. */
 export const cannotCollect: boolean = "Bun" in globalThis || "Deno" in globalThis;

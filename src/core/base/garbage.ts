@@ -16,7 +16,7 @@ export function freeBytes({ buffer, length }: Uint8Array): void {
 export type Garbage = "young" | "all" | "other threads";
 
 /**
- * This thread's collector, which `runtime/shared/threads` fills in. It is no port, because a collection changes no result and
+ * This thread's collector, which the runtime's `garbage.ts` fills in. It is no port, because a collection changes no result and
  * concerns all nodes of a process. Each call has a figure beside it for what it saves.
  */
 export const garbage: { collect(which: Garbage): void } = { collect: () => undefined };

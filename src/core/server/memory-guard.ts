@@ -11,6 +11,7 @@ import {
   type Timers,
 } from "../ports/mod.ts";
 
+/** The ports that a guard uses. It reads its memory from `/proc`. */
 export interface MemoryGuardPorts {
   readonly clock: Clock;
   readonly timers: Pick<Timers, "after">;

@@ -5,6 +5,7 @@ import { createDns, createSftp, createVerifyEd25519 } from "../shared/mod.ts";
 import { clock, timers } from "./clock.ts";
 import { entropy } from "./entropy.ts";
 import { files } from "./files.ts";
+import "./garbage.ts";
 import { peers } from "./peers.ts";
 import { thisProcess } from "./process.ts";
 import { profiler } from "./profiler.ts";

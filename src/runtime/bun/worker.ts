@@ -2,6 +2,7 @@ import { prepareWorker, runWorker } from "../../core/storage/programs/mod.ts";
 import { clock } from "./clock.ts";
 import { entropy } from "./entropy.ts";
 import { files } from "./files.ts";
+import "./garbage.ts";
 import { runInScope } from "./worker-scope.ts";
 
 runInScope({ prepare: prepareWorker, run: (scope) => runWorker(scope, { clock, entropy, files }) });

@@ -27,7 +27,7 @@ export { commonProcess, compileEarly } from "./process.ts";
 export { createSftp } from "./sftp-port.ts";
 export { createVerifyEd25519 } from "./signatures.ts";
 export { openTerminal } from "./terminal.ts";
-export { createWorkers, Inbox, type StartThread } from "./threads.ts";
+export { collectorOfV8, collectWith, createWorkers, Inbox, type StartThread } from "./threads.ts";
 export { createTimers } from "./timers.ts";
 export { refuseUpgrade, WebSocketUpgrades } from "./web-socket-upgrades.ts";
 export { type OpenWebSocket, WebSockets } from "./web-sockets.ts";

@@ -7,7 +7,6 @@ import type {
   WorkerScope,
   Workers,
 } from "../../core/ports/mod.ts";
-import { collectHere } from "./garbage.ts";
 
 /** First message to a thread that is started before its role is known. */
 const prepareMessage = "prepare";
@@ -62,11 +61,31 @@ export function createWorkers(startThread: StartThread, startServing = withoutPr
 /** Threads of this process that have neither ended nor been told to. */
 const running = new Set<Thread>();
 
-// Every thread loads this file.
-garbage.collect = (which) => {
-  if (which !== "other threads") collectHere(which);
-  else for (const thread of running) thread.post(collectMessage, []);
-};
+/** Collects the garbage of this thread now. */
+type Collector = (which: "young" | "all") => void;
+
+/** Gives this thread the runtime's collector. */
+export function collectWith(collectHere: Collector): void {
+  garbage.collect = (which) => {
+    if (which !== "other threads") collectHere(which);
+    else for (const thread of running) thread.post(collectMessage, []);
+  };
+}
+
+/** Returns a collector for V8, over slices of `node:v8` and `node:vm`. It does nothing if V8 refuses. */
+export function collectorOfV8(
+  flags: { setFlagsFromString(flags: string): void },
+  contexts: { runInNewContext(code: string): unknown },
+): Collector {
+  let collect: unknown = null;
+  return (which) => {
+    if (collect === null) {
+      flags.setFlagsFromString("--expose-gc");
+      collect = contexts.runInNewContext("globalThis.gc");
+    }
+    if (typeof collect === "function") collect({ type: which === "all" ? "major" : "minor" });
+  };
+}
 
 class WorkerThread implements WorkerHandle {
   readonly #thread: Thread;
