@@ -93,6 +93,12 @@ export class Faults {
     else if (ioErrorMs !== null) this.#failInCall(30);
   }
 
+  /** Pauses the next serving thread that asks the main thread something. The answer is old when it goes on. */
+  stallServing(): void {
+    const { process } = this.#node;
+    if (process !== null) process.servingPauseMs = this.#pauseOf([400]);
+  }
+
   /** Stops the node once it has committed another entry as leader. The answers to it are lost. */
   stopAtCommit(): void {
     this.#stopsAtCommit = this.#rates.midCallMs !== null;

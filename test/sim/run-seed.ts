@@ -27,6 +27,7 @@ import { Lists } from "./workload/lists.ts";
 import { Marks } from "./workload/marks.ts";
 import { Queue } from "./workload/queue.ts";
 import { Registers } from "./workload/registers.ts";
+import { Serving } from "./workload/serving.ts";
 import { Tenants } from "./workload/tenants.ts";
 import type { Coverage } from "./world/coverage.ts";
 import { watchNodes } from "./world/node-watch.ts";
@@ -204,6 +205,7 @@ class Run {
       new Families(lab, this.#marks),
       new Bulk(lab, this.#marks),
       new Queue(lab),
+      ...(this.#options.nodes.every(({ flags }) => flags.includes("-http-threads=0")) ? [] : [new Serving(lab)]),
     ];
     this.#audits = content.flatMap(({ audits }) => audits);
     this.#images = new Images(lab, inspector, this.#epochs, {
@@ -323,7 +325,9 @@ class Run {
     const client = new Client(this.#lab, 0);
     await this.#do("the cluster takes requests again", answerMsMax, client, (asking) => this.#setRight(asking));
     for (const { name } of this.#machines)
-      await this.#do(`what ${name} has queued is written`, answerMsMax, client, (asking) => asking.outwaitQueue(name));
+      await this.#do(`what ${name} has queued is written`, answerMsMax, client, (asking) =>
+        this.#tenants.outwaitQueues(asking, name),
+      );
     await this.#until("all nodes have everything that is committed", convergeMsMax, () => this.#hasConverged());
     const { commitIndex } = this.#safety;
     const followers = [...this.#followers.values()];
@@ -356,6 +360,7 @@ class Run {
   /** Writes in a row, first alone, so that the leader's main thread does it, then beside entries without changes. */
   async #writeInARow(client: Client): Promise<boolean> {
     if (!(await this.#setRight(client))) return false;
+    for (const workload of this.#workloads) await workload.afterFaults?.(client);
     await this.#marks.inARow(client);
     if (this.#machines.length > 1) await Promise.all([this.#marks.inARow(client), this.#readInARow()]);
     return true;

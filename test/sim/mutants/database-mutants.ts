@@ -23,6 +23,15 @@ export const databaseMutants: readonly Mutant[] = [
     seedsMax: 20,
   },
   {
+    name: "undo-keeps-connection",
+    about: "the writes of an undone group stay in their named database, and run again",
+    file: "src/core/storage/writer/group-runner.ts",
+    from: "this.#writer.named.close();",
+    to: "",
+    where: alone,
+    seedsMax: 20,
+  },
+  {
     name: "sweep-frees-base",
     about: "the pages that a database shares go with its dropped copy",
     file: `${room}/sweep.ts`,

@@ -13,4 +13,22 @@ export const servingMutants: readonly Mutant[] = [
     where: alone,
     seedsMax: 20,
   },
+  {
+    name: "thread-keeps-weak-reads",
+    about: "a serving thread goes on answering weak reads after its node has lost an election",
+    file: "src/core/server/serving/thread-reads.ts",
+    from: "levels: view.levels,",
+    to: 'levels: this.#view?.levels.includes("weak") ? this.#view.levels : view.levels,',
+    where: { ...alone, voters: 2 },
+    seedsMax: 10,
+  },
+  {
+    name: "checkpoint-overtakes-thread",
+    about: "a checkpoint overwrites pages that a serving thread still reads",
+    file: "src/core/cluster/host/open-store.ts",
+    from: "this.otherReaders.leaveBefore(order.index).then(() => copy(order));",
+    to: "copy(order);",
+    where: { ...alone, httpThreads: 3 },
+    seedsMax: 10,
+  },
 ];

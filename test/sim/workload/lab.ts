@@ -249,7 +249,7 @@ export class Client {
     const { site } = this.lab;
     const to = this.#choose();
     const process = site.processName(to);
-    const answer = await this.#post(to, `/db/execute?${query}`, statements);
+    const answer = await this.#post(to, this.#target("execute", query), statements);
     // The number is too large for JavaScript.
     const digits =
       answer.type === "answer" ? decoder.decode(answer.body).match(/"sequence_number":(\d+)/)?.[1] : undefined;
@@ -259,10 +259,10 @@ export class Client {
     return { reply: { outcome: "done", results: [] }, place };
   }
 
-  /** Returns whether everything in a node's queue has been written. */
+  /** Returns whether everything in a node's queue for this database has been written. */
   async outwaitQueue(to: string): Promise<boolean> {
     // A client with a shorter limit than the queue's delay would never get the answer.
-    const answer = await this.#post(to, "/db/execute?queue&wait", [], { waitMsMax: 5_000 });
+    const answer = await this.#post(to, this.#target("execute", "queue&wait"), [], { waitMsMax: 5_000 });
     return answer.type === "answer" && answer.status === 200;
   }
 
@@ -306,11 +306,15 @@ export class Client {
     query: string,
     how: Pick<HttpRequest, "pauseMs">,
   ): Promise<{ readonly reply: Reply; readonly servedBy: string | null }> {
-    const all = [query, this.#database === null ? "" : `db=${this.#database}`].filter((part) => part !== "").join("&");
-    const reply = await this.#post(to, `/db/${endpoint}${all === "" ? "" : `?${all}`}`, statements, how);
+    const reply = await this.#post(to, this.#target(endpoint, query), statements, how);
     const servedBy = reply.type === "answer" ? (reply.servedBy?.replace(/:\d+$/, "") ?? null) : null;
     if (servedBy !== null && servedBy !== to) this.lab.world.coverage.hit(`${endpoint} answered by another node`);
     return { reply: this.#judge(reply), servedBy };
+  }
+
+  #target(endpoint: string, query: string): string {
+    const all = [query, this.#database === null ? "" : `db=${this.#database}`].filter((part) => part !== "").join("&");
+    return `/db/${endpoint}${all === "" ? "" : `?${all}`}`;
   }
 
   #post(
@@ -389,6 +393,8 @@ export interface Workload {
   readonly actions: readonly Action[];
   /** Queries whose result is 0 in any snapshot. */
   readonly audits: readonly string[];
+  /** Does the work that needs a cluster without faults. */
+  afterFaults?(client: Client): Promise<void>;
   /** Throws a violation. */
   judge(): void;
 }

@@ -10,6 +10,7 @@ import {
   type Workload,
 } from "./lab.ts";
 import { Lists } from "./lists.ts";
+import { Queue } from "./queue.ts";
 import { Registers } from "./registers.ts";
 
 const initialCoins = 50;
@@ -18,7 +19,7 @@ const copiesMax = 4;
 const decoder = new TextDecoder();
 const isMissing = (reply: Reply): boolean => reply.outcome === "refused" && reply.reason.startsWith("no such database");
 
-/** A named database with registers and lists of its own. */
+/** A named database with registers, lists and queued writes of its own. */
 interface Tenant {
   readonly name: string;
   readonly workloads: readonly Workload[];
@@ -45,13 +46,14 @@ export class Tenants implements Workload {
     const length = lab.world.dice("named databases").pick([0, 0, 0, 2, 3, 5]);
     this.#tenants = Array.from({ length }, (_, at) => ({
       name: `d${at}`,
-      workloads: [new Registers(lab), new Lists(lab)],
+      workloads: [new Registers(lab), new Lists(lab), new Queue(lab)],
     }));
     this.actions =
       length === 0
         ? []
         : [
             { name: "work in a named database", weight: 50, run: (client) => this.#work(client) },
+            { name: "undone group", weight: 10, run: (client) => this.#undoGroup(client) },
             { name: "attached transfer", weight: 5, run: (client) => this.#transfer(client) },
             { name: "attached sum", weight: 3, run: (client) => this.#sum(client) },
             { name: "copy or drop", weight: 4, run: (client) => this.#copyOrDrop(client) },
@@ -71,6 +73,7 @@ export class Tenants implements Workload {
       // Every other one has the same tables and the same version of the schema, but on other pages.
       const sql = [
         ...(at % 2 === 0 ? workloads : workloads.toReversed()).flatMap((workload) => workload.setup(0)),
+        "CREATE TABLE once(id INTEGER PRIMARY KEY, number INTEGER NOT NULL)",
         "CREATE TABLE epoch AS SELECT 0 AS id",
         `CREATE TABLE purse AS SELECT ${initialCoins} AS coins, x'' AS pad`,
       ];
@@ -79,6 +82,13 @@ export class Tenants implements Workload {
       if (reply.outcome !== "done") return false;
     }
     return true;
+  }
+
+  /** Returns whether a node has written what was queued for any database, the first one included. */
+  async outwaitQueues(client: Client, node: string): Promise<boolean> {
+    for (const { name } of this.#tenants)
+      if (!(await client.within(name, () => client.outwaitQueue(node)))) return false;
+    return client.outwaitQueue(node);
   }
 
   /** Checks that all databases are sound. Returns false if there was no answer. */
@@ -100,6 +110,31 @@ export class Tenants implements Workload {
     const { name, workloads } = this.#pick(client);
     const action = client.dice.pick(workloads.flatMap(({ actions }) => actions) as [Action]);
     return client.within(name, () => action.run(client));
+  }
+
+  /** Sends writes at once. One finds only after its first change that it must run alone, so the writer undoes them all. */
+  #undoGroup(client: Client): Promise<void> {
+    const lab = this.#lab;
+    const numbers = Array.from({ length: 6 }, () => lab.fresh());
+    const alone = numbers[client.dice.below(numbers.length)];
+    const insert = async (number: number): Promise<Reply["outcome"]> => {
+      const rest: Statement[] = number === alone ? [["BEGIN"], ["COMMIT"]] : [];
+      const reply = await client.statements("execute", [["INSERT INTO once(number) VALUES(?)", number], ...rest]);
+      if (reply.outcome === "done") for (const result of reply.results) rowsOf(result, "a write of an undone group");
+      return reply.outcome;
+    };
+    return client.within(this.#pick(client).name, async () => {
+      const outcomes = await Promise.all(numbers.map(insert));
+      const counts = numbers.map((number): Statement => ["SELECT count(*) FROM once WHERE number = ?", number]);
+      // The writer's connection counts.
+      const reply = await client.statements("request", [...counts, ["DELETE FROM once WHERE number = 0"]]);
+      if (reply.outcome !== "done") return;
+      for (const [at, outcome] of outcomes.entries()) {
+        const count = numberOf(rowsOf(reply.results[at], "a count of writes")[0]?.[0]);
+        const isRight = count === (outcome === "done" ? 1 : 0) || (outcome === "unknown" && count === 1);
+        lab.check(isRight, "every write happens once", `${numbers[at]} is ${outcome}, and there ${count} times`);
+      }
+    });
   }
 
   async #transfer(client: Client): Promise<void> {

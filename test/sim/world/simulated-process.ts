@@ -54,6 +54,8 @@ export interface ProcessEvents {
 /** One run of a node's program, from its start to any kind of end. */
 export class SimulatedProcess {
   readonly http: SimulatedHttp;
+  /** Pause of the next serving thread that sends a message. */
+  servingPauseMs = 0;
   readonly faults: FileFaults = {
     callsUntilFault: null,
     callsUntilStop: null,
@@ -118,7 +120,11 @@ export class SimulatedProcess {
       entropy: { fill: (into) => dice.fill(into) },
       started: (thread) => this.threads.push(thread),
       ended: (thread) => this.http.end(thread),
-      posted: (role, message) => {
+      posted: (role, message, thread) => {
+        if (role === "serving" && this.servingPauseMs > 0) {
+          thread.pause(this.servingPauseMs);
+          this.servingPauseMs = 0;
+        }
         if (role === "engine") events.engineSaid(message as FromEngine);
       },
     };

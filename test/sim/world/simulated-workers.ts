@@ -33,7 +33,7 @@ export interface ThreadWorld {
   /** A thread has ended by itself, or was terminated. */
   ended(thread: Thread): void;
   /** A thread has sent a message to the main thread, which has not received it yet. */
-  posted(role: WorkerRole, message: unknown): void;
+  posted(role: WorkerRole, message: unknown, thread: Thread): void;
 }
 
 /** Delays of messages between threads: usually microseconds, sometimes long. */
@@ -133,7 +133,7 @@ export class SimulatedWorkers implements Workers {
       data: { ...copied({ ...(data as object), wasm: null }), wasm },
       post: (message: unknown, transfer: readonly ArrayBuffer[] = []): void => {
         if (thread.isDead) return;
-        this.#place.posted(role, message);
+        this.#place.posted(role, message, thread);
         toMain.post(message, transfer, (copy) => {
           if (!exited) events.message(copy);
         });
