@@ -26,9 +26,9 @@ import type {
   DirectWrite,
   EventsReply,
   Refusal,
+  Reply,
   Service,
   StatementCall,
-  StatementReply,
   StatementTerms,
 } from "../service/mod.ts";
 import type { ClientOrder } from "../sql/request/mod.ts";
@@ -145,10 +145,7 @@ export class NodeTransport implements Transport {
     return isEmpty(reply) ? executionOfDirect(write) : executionOf(JSON.parse(await textOf(reply)).result);
   }
 
-  async #reply(
-    call: StatementCall,
-    signal: AbortSignal | null,
-  ): Promise<Exclude<StatementReply, { type: "not-open" }>> {
+  async #reply(call: StatementCall, signal: AbortSignal | null): Promise<Exclude<Reply, { type: "not-open" }>> {
     signal?.throwIfAborted();
     const reply = await this.#node.service.submit(call, signal === null ? caller : callerUntil(signal));
     if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#first.#fault);
@@ -223,14 +220,13 @@ function callerUntil(signal: AbortSignal | null): Caller {
 }
 
 /** Returns whether the reply is that to a write which has its effect already. */
-const isEmpty = (reply: StatementReply): boolean => reply.type === "json" && reply.body.length === 0;
+const isEmpty = (reply: Reply): boolean => reply.type === "json" && reply.body.length === 0;
 
-async function textOf(reply: Exclude<StatementReply, { type: "not-open" }>): Promise<string> {
+async function textOf(reply: Exclude<Reply, { type: "not-open" }>): Promise<string> {
   switch (reply.type) {
     case "json": {
       const text = decoder.decode(reply.body);
-      // No node has served a request that failed as a whole.
-      if (reply.servedBy !== null) return text;
+      if (!reply.failed) return text;
       throw statementFailure(JSON.parse(text));
     }
     case "stream":

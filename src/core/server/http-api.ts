@@ -59,6 +59,7 @@ function apiSettings(config: Config): ApiSettings {
     versionHeader: build.version,
     allowOrigin: config.httpAllowOrigin,
     nodeId: config.nodeId,
+    servedBy: httpAdvertised.text,
     loopback: isLoopback(httpAddress)
       ? {
           names: [httpAddress.host, httpAdvertised.host],

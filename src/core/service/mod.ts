@@ -43,14 +43,13 @@ export type {
   ReapReply,
   Refusal,
   RemoveCall,
+  Reply,
   Service,
   SnapshotReply,
   StatementCall,
-  StatementReply,
   StatementTerms,
   StatusReply,
   StepdownCall,
-  UnknownCode,
   WatchCall,
 } from "./service.ts";
 export type { Snapshot, Snapshots } from "./snapshots.ts";

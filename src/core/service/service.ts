@@ -1,6 +1,13 @@
 import type { LogIndex } from "../base/mod.ts";
 import type { ConnectionInfo } from "../ports/mod.ts";
-import type { BodyFormat, DatabaseChoice, StatementEndpoint, StatementOptions } from "../sql/results/mod.ts";
+import type {
+  BodyFormat,
+  DatabaseChoice,
+  JsonReply,
+  StatementEndpoint,
+  StatementOptions,
+  TextReply,
+} from "../sql/results/mod.ts";
 import type { DirectWrite } from "../storage/writer/mod.ts";
 import type { PlainObject } from "./plain-value.ts";
 
@@ -10,11 +17,11 @@ import type { PlainObject } from "./plain-value.ts";
  */
 export interface Service {
   /** Runs statements: execute, query, request, and the SQL text of a load. Forwards them to the leader if necessary. */
-  submit(call: StatementCall, caller: Caller): StatementReply | Promise<StatementReply>;
+  submit(call: StatementCall, caller: Caller): Reply | Promise<Reply>;
   /** Adds a write to this node's queue (http-api §12). With `wait`, resolves after the write, else at once. */
   enqueue(call: QueueCall, caller: Caller): Promise<QueueReply>;
   /** Describes each statement without running it (`/db/sql`). Returns the JSON body. */
-  analyse(call: AnalyseCall, caller: Caller): Promise<StatementReply>;
+  analyse(call: AnalyseCall, caller: Caller): Promise<Reply>;
   /** Sends the results of queries on this node's database now, and again whenever a commit has changed them. */
   watch(call: WatchCall, caller: Caller): Promise<EventsReply>;
   /** Sends every committed change of a row from now on, or from an earlier place on. */
@@ -188,41 +195,23 @@ export interface ReadinessCall extends ProbeCall {
 
 /** Reason why a request was not carried out, common to several routes. */
 export type Refusal =
-  /** Plain-text error (http-api §1.4) without the final newline. Only the 500 of §5.2 has `servedBy`. */
-  | {
-      readonly type: "text";
-      readonly status: 400 | 401 | 404 | 408 | 409 | 500 | 503;
-      readonly message: string;
-      readonly servedBy?: string;
-    }
+  | TextReply
   /** Answer to `redirect`: the leader's API URL without a path (`http://host:port`). Null: it is unknown. */
   | { readonly type: "redirect"; readonly leaderUrl: string | null }
   | { readonly type: "no-leader" }
   /** The node is starting, and its store is not open yet (http-api §16.3). */
   | { readonly type: "not-open" };
 
-/** Code of errors after which the request may have been carried out. */
-export type UnknownCode = "OUTCOME_UNKNOWN";
-
-/** Answer to a statement request. `servedBy`: see http-api §11.3. Null: no such header. */
-export type StatementReply =
-  /** Complete body of a 200. */
-  | {
-      readonly type: "json";
-      readonly body: Uint8Array<ArrayBuffer>;
-      readonly servedBy: string | null;
-      /** Number of statements in the request. */
-      readonly statements: number;
-    }
-  /** Body of a 200 in chunks. If it cannot be completed, the stream errors and the connection is closed. */
-  | {
-      readonly type: "stream";
-      readonly body: ReadableStream<Uint8Array>;
-      readonly servedBy: string | null;
-      readonly statements: number;
-    }
+/**
+ * Answer to a request with statements, from the executor to the protocol. Between nodes it travels as a `StatementsValue`, the form
+ * that earlier releases know. The protocol makes an HTTP answer of it.
+ */
+export type Reply =
+  | JsonReply
+  /** The same in chunks. If the body cannot be completed, the stream errors and the connection is closed. */
+  | (Omit<JsonReply, "type" | "body"> & { readonly type: "stream"; readonly body: ReadableStream<Uint8Array> })
   /** Failure of the whole request: a 200 with `{"results":[],"error":…}`. Nothing has happened, unless `code` says otherwise. */
-  | { readonly type: "error"; readonly message: string; readonly code?: UnknownCode | undefined }
+  | { readonly type: "error"; readonly message: string; readonly code?: "OUTCOME_UNKNOWN" | undefined }
   | Refusal;
 
 export type QueueReply =

@@ -3,14 +3,14 @@ import { done } from "../../../src/core/base/mod.ts";
 import { ClientDatabase, TransactionQueue } from "../../../src/core/client/mod.ts";
 import { NodeTransport } from "../../../src/core/library/node-transport.ts";
 import { unknownReply } from "../../../src/core/requests/local/mod.ts";
-import type { StatementCall, StatementReply } from "../../../src/core/service/mod.ts";
+import type { Reply, StatementCall } from "../../../src/core/service/mod.ts";
 import { emptyResult } from "../../../src/core/sql/results/mod.ts";
 import { VirtualTime } from "../cdc/virtual-time.ts";
 
 /** A database whose node only notes what it has to do. `committing` is called during a COMMIT. It loses the answer to `lost`. */
 function openNoting(committing: () => void = () => undefined, lost = "") {
   const seen: string[] = [];
-  const submit = async ({ body }: StatementCall): Promise<StatementReply> => {
+  const submit = async ({ body }: StatementCall): Promise<Reply> => {
     const { stmt, requests = [{ stmt }] } = JSON.parse(new TextDecoder().decode(body));
     const word: string = requests[0].stmt?.sql ?? requests[0].type;
     if (word === lost) return unknownReply("leadership lost");
@@ -24,7 +24,7 @@ function openNoting(committing: () => void = () => undefined, lost = "") {
       baton: word === "COMMIT" ? "0.0.0.0" : "1.a",
       results: [{ type: "ok", response: { result: emptyResult } }],
     };
-    return { type: "json", body: new TextEncoder().encode(JSON.stringify(response)), servedBy: "here", statements: 1 };
+    return { type: "json", body: new TextEncoder().encode(JSON.stringify(response)), failed: false, statements: 1 };
   };
   const unused = (): never => {
     throw new Error("nobody needs this");

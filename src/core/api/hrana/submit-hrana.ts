@@ -1,6 +1,6 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
-import type { StatementReply } from "../../service/mod.ts";
+import type { Reply } from "../../service/mod.ts";
 import type { HranaError, HranaFormat } from "../../sql/results/mod.ts";
 import {
   type Answer,
@@ -93,16 +93,15 @@ export async function submitBody(
   const terms = { ...query, options, level: "linearizable", redirect: false } as const;
   const endpoint = access === "write" ? "request" : "query";
   const reply = await service.submit({ endpoint, format, body, terms }, caller);
-  if (reply.type === "json" || reply.type === "stream") config.metrics.http.request_stmts_rx += reply.statements;
+  if (reply.type === "json" || reply.type === "stream") config.metrics.http.request_stmts_rx += reply.statements ?? 0;
   return answerOf(reply, format);
 }
 
-function answerOf(reply: StatementReply, format: HranaFormat): Answer {
+function answerOf(reply: Reply, format: HranaFormat): Answer {
   switch (reply.type) {
     case "json":
     case "stream":
-      // No node has served a request that failed as a whole.
-      if (reply.type === "json" && reply.servedBy === null) return failedAnswer(reply.body, format);
+      if (reply.type === "json" && reply.failed) return failedAnswer(reply.body, format);
       return { status: 200, headers: format === "cursor" ? linesHeaders : jsonHeaders, body: reply.body };
     case "text":
       return errorAnswer(reply.status === 408 ? 503 : reply.status, reply.message);

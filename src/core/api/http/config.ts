@@ -18,6 +18,8 @@ export interface HttpConfig {
   /** Value of `X-Rqlite-Version`. Empty: "unknown". */
   readonly versionHeader: string;
   readonly nodeId: string;
+  /** Advertised address of this API, for `X-Rqlite-Served-By` (http-api §11.3). */
+  readonly servedBy: string;
   /** Value of `Access-Control-Allow-Origin`. Null or empty: no such header. */
   readonly allowOrigin: string | null;
   /** The node's own port, with the host names of its flags. Null: other machines can reach the port. */

@@ -1,10 +1,10 @@
-import type { StatementReply } from "../../service/mod.ts";
+import type { Reply } from "../../service/mod.ts";
 import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
 import type { RouteContext } from "./context.ts";
 
 export type OwnRow = readonly (string | number | null)[];
 /** A reply without results. */
-export type NoResults = Exclude<StatementReply, { type: "json" | "stream" }>;
+export type NoResults = Exclude<Reply, { type: "json" | "stream" }>;
 
 /** Runs a route's own query at the request's level, in its database. An error of the query is a 500. */
 export async function ownQuery(

@@ -1,6 +1,6 @@
 import { andThen, encodeContinuation } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
-import type { StatementCall, StatementReply } from "../../service/mod.ts";
+import type { Reply, StatementCall } from "../../service/mod.ts";
 import type { StatementEndpoint } from "../../sql/results/mod.ts";
 import { type Answer, refusalAnswer, requestTimeout, servedBy, textError } from "./answers.ts";
 import { type BodyFault, type Bytes, useBody } from "./body.ts";
@@ -55,20 +55,20 @@ export function submit(
       : { endpoint, format: "transaction", body: encodeContinuation({ baton, format, body }), terms };
   return andThen(service.submit(call, caller), (reply) => {
     if (endpoint !== "load" && (reply.type === "json" || reply.type === "stream"))
-      config.metrics.http[`${endpoint}_stmts_rx`] += reply.statements;
-    if (baton !== null && reply.type === "json" && reply.servedBy === null) return failedRequest(reply.body);
-    const answer = statementAnswer(reply, startedMs, context);
-    // No node has served a body with a top-level `error`.
-    return reply.type === "json" && reply.servedBy === null ? { ...answer, hasFailed: true } : answer;
+      config.metrics.http[`${endpoint}_stmts_rx`] += reply.statements ?? 0;
+    if (baton !== null && reply.type === "json" && reply.failed) return failedRequest(reply.body);
+    return statementAnswer(reply, startedMs, context);
   });
 }
 
 /** Returns the answer to a request with statements. `startedMs` counts only with `timings`. */
-export function statementAnswer(reply: StatementReply, startedMs: number, context: RouteContext): Answer {
+export function statementAnswer(reply: Reply, startedMs: number, context: RouteContext): Answer {
   switch (reply.type) {
     case "json":
     case "stream":
-      return { status: 200, headers: servedBy(reply.servedBy), body: reply.body };
+      // No node has served a body with a top-level `error`.
+      if (reply.failed) return { status: 200, headers: {}, body: reply.body, hasFailed: true };
+      return { status: 200, headers: servedBy(reply.servedBy ?? context.config.servedBy), body: reply.body };
     case "not-open":
       return error("store not open");
     case "error":

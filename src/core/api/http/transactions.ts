@@ -1,5 +1,5 @@
 import { done, failed, type Outcome, plainMessage } from "../../base/mod.ts";
-import type { StatementReply } from "../../service/mod.ts";
+import type { Reply } from "../../service/mod.ts";
 import type { HranaError, StatementEndpoint } from "../../sql/results/mod.ts";
 import { type Answer, refusalAnswer, textError } from "./answers.ts";
 import type { Bytes } from "./body.ts";
@@ -40,10 +40,10 @@ export async function runVerb(
 ): Promise<Outcome<string | null, Answer>> {
   const body: Bytes = encoder.encode(JSON.stringify({ baton, requests: [{ type: "execute", stmt: { sql } }] }));
   const terms = { ...parameters.terms[endpoint], redirect: false };
-  const reply: StatementReply = await service.submit({ endpoint, format: "pipeline", body, terms }, caller);
+  const reply: Reply = await service.submit({ endpoint, format: "pipeline", body, terms }, caller);
   switch (reply.type) {
     case "json": {
-      if (reply.servedBy === null) {
+      if (reply.failed) {
         const error = errorIn(reply.body);
         return sql === "COMMIT" && error.code === "ANSWER_LOST" ? done(null) : failed(failureAnswer(error));
       }

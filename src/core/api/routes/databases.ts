@@ -121,7 +121,10 @@ async function order(c: ApiContext, members: JsonObject, status: 200 | 201): Pro
   const terms = { ...parameters.terms.execute, options: plainOptions };
   const reply = await service.submit({ endpoint: "execute", format: "databases", body, terms }, caller);
   if (reply.type !== "json" && reply.type !== "stream") return refusal(c, reply);
-  // No node has served a request that failed as a whole.
-  if (reply.servedBy === null) return send(c, textError(500, JSON.parse(await new Response(reply.body).text()).error));
-  return c.body(JSON.stringify({ name: members["newName"] ?? name }), status, servedBy(reply.servedBy));
+  if (reply.failed) return send(c, textError(500, JSON.parse(await new Response(reply.body).text()).error));
+  return c.body(
+    JSON.stringify({ name: members["newName"] ?? name }),
+    status,
+    servedBy(reply.servedBy ?? c.var.config.servedBy),
+  );
 }

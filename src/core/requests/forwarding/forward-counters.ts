@@ -1,5 +1,5 @@
 import type { Metrics } from "../../metrics/mod.ts";
-import type { StatementReply } from "../../service/mod.ts";
+import type { Reply } from "../../service/mod.ts";
 import type { StatementEndpoint } from "../../sql/results/mod.ts";
 
 /** Counters for each endpoint: forwarded requests, failed ones, and attempts after the first. */
@@ -31,7 +31,7 @@ export class ForwardCounter {
     }
   }
 
-  countReply({ type }: StatementReply): void {
+  countReply({ type }: Reply): void {
     const [, failed] = this.#counters;
     if (this.#attempts > 0 && type !== "json" && type !== "stream") this.#metrics.proxy[failed]++;
   }

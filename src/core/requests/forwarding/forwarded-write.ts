@@ -2,7 +2,7 @@ import type { LogIndex, Term } from "../../base/mod.ts";
 import type { CallResult } from "../../peers/transport/mod.ts";
 import type { IdempotencyToken, NodeAddress, ReasonCode } from "../../peers/wire/mod.ts";
 import type { Entropy } from "../../ports/mod.ts";
-import type { StatementReply } from "../../service/mod.ts";
+import type { Reply } from "../../service/mod.ts";
 import type { IdempotentOutcome } from "../local/mod.ts";
 import { attemptOf, type ReplyMapping } from "./leader-replies.ts";
 import type { Attempt } from "./leader-retry.ts";
@@ -50,9 +50,9 @@ export class ForwardedWrite {
   /** Returns the outcome of an attempt at another node. */
   remoteAttempt(
     result: CallResult<"statements">,
-    mapping: ReplyMapping<StatementReply, "statements">,
+    mapping: ReplyMapping<Reply, "statements">,
     leader: NodeAddress,
-  ): Attempt<StatementReply> {
+  ): Attempt<Reply> {
     if (result.type === "unanswered") return this.#unanswered(result.reason, result.code);
     if (result.type === "failed") {
       const { error } = result;
@@ -65,19 +65,19 @@ export class ForwardedWrite {
   }
 
   /** Returns the outcome of an attempt at this node. */
-  localAttempt(outcome: IdempotentOutcome): Attempt<StatementReply> {
+  localAttempt(outcome: IdempotentOutcome): Attempt<Reply> {
     if (outcome.type === "outdated") return this.#restart(outcome.index);
     if (outcome.type === "unknown") return this.#unanswered(outcome.reason, outcome.code);
     return outcome.type === "not-leader" ? notLeader : { type: "done", value: outcome };
   }
 
-  #unanswered(reason: string, code?: ReasonCode): Attempt<StatementReply> {
+  #unanswered(reason: string, code?: ReasonCode): Attempt<Reply> {
     this.#isRetry = true;
     return { type: "unanswered", reason, code };
   }
 
   /** Takes a new key. Nothing has happened under the old one. */
-  #restart(index: LogIndex): Attempt<StatementReply> {
+  #restart(index: LogIndex): Attempt<Reply> {
     this.#key = this.#keys.next();
     this.#sinceIndex = index;
     return notLeader;

@@ -7,7 +7,7 @@ import {
   type NodeAddress,
   type ReasonCode,
 } from "../../peers/wire/mod.ts";
-import type { ActionReply, BackupReply, LoadFileReply, StatementCall, StatementReply } from "../../service/mod.ts";
+import type { ActionReply, BackupReply, LoadFileReply, Reply, StatementCall } from "../../service/mod.ts";
 import { declinedReply, errorReply, textError, unknownOutcome, unknownReply, unsoundReply } from "../local/mod.ts";
 import type { Attempt } from "./leader-retry.ts";
 import { refusedAttempt } from "./leader-retry.ts";
@@ -62,17 +62,16 @@ export function attemptOf<T, N extends CallName>(
 const endpointNames = { execute: "Execute", query: "query", request: "Request", load: "load" } as const;
 
 /** Only queries are repeatable, because they change nothing. */
-const statementMapping = (endpoint: StatementCall["endpoint"]): ReplyMapping<StatementReply, "statements"> => ({
-  answered: (value, body, { address }) => {
+const statementMapping = (endpoint: StatementCall["endpoint"]): ReplyMapping<Reply, "statements"> => ({
+  answered: (value, body, { address: servedBy }) => {
     if (value.type === "error") return errorReply(value.message);
-    const servedBy = value.served ? address : null;
     if (value.type === "text") {
       const { type, status, message } = value;
-      return servedBy === null ? { type, status, message } : { type, status, message, servedBy };
+      return value.served ? { type, status, message, servedBy } : { type, status, message };
     }
-    const { statements } = value;
-    if (body instanceof ReadableStream) return { type: "stream", body, servedBy, statements };
-    return { type: "json", body: body ?? new Uint8Array(0), servedBy, statements };
+    const { served, statements } = value;
+    if (body instanceof ReadableStream) return { type: "stream", body, failed: !served, statements, servedBy };
+    return { type: "json", body: body ?? new Uint8Array(0), failed: !served, statements, servedBy };
   },
   refused: errorReply,
   unauthorized: { type: "text", status: 401, message: `remote ${endpointNames[endpoint]} not authorized` },
@@ -90,7 +89,7 @@ export const statementMappings = {
  * For requests of open transactions, which are repeated until there is an answer. A refusal says nothing about earlier
  * attempts, so the outcome stays unknown then.
  */
-export const transactionMapping: ReplyMapping<StatementReply, "statements"> = {
+export const transactionMapping: ReplyMapping<Reply, "statements"> = {
   ...statementMappings.request,
   answered(value, body, leader) {
     // A 404 answers only a request that would begin a transaction.
@@ -103,7 +102,7 @@ export const transactionMapping: ReplyMapping<StatementReply, "statements"> = {
 };
 
 /** Returns an attempt that follows one without an answer. Its refusal says nothing about the earlier attempt. */
-export function afterLostAnswer(attempt: Attempt<StatementReply>): Attempt<StatementReply> {
+export function afterLostAnswer(attempt: Attempt<Reply>): Attempt<Reply> {
   if (attempt.type !== "done" || "body" in attempt.value) return attempt;
   const { value } = attempt;
   return { type: "done", value: unknownReply("message" in value ? value.message : value.type) };
@@ -124,7 +123,7 @@ export const loadMapping: ReplyMapping<LoadFileReply, "load"> = {
   isRepeatable: false,
 };
 
-export const indexMapping: ReplyMapping<LogIndex | null | StatementReply, "read-index"> = {
+export const indexMapping: ReplyMapping<LogIndex | null | Reply, "read-index"> = {
   answered: ({ index }) => index,
   refused: errorReply,
   unauthorized: { type: "text", status: 401, message: "remote query not authorized" },

@@ -3,7 +3,7 @@ import { type StopSignal, StopSwitch } from "../../base/streams/mod.ts";
 import { type CallResult, isShort } from "../../peers/transport/mod.ts";
 import type { NodeAddress } from "../../peers/wire/mod.ts";
 import type { Entropy, Timers } from "../../ports/mod.ts";
-import type { Caller, StatementCall, StatementReply } from "../../service/mod.ts";
+import type { Caller, Reply, StatementCall } from "../../service/mod.ts";
 import { isHrana } from "../../sql/results/mod.ts";
 import {
   errorReply,
@@ -55,7 +55,7 @@ export class StatementForwarder {
   readonly #local: LocalOperations;
   readonly #idempotentWrites: IdempotentWrites;
   readonly #keys: WriteKeys;
-  readonly #indexes: ReadIndexBatcher<LogIndex | null | StatementReply>;
+  readonly #indexes: ReadIndexBatcher<LogIndex | null | Reply>;
 
   constructor(
     client: LeaderClient,
@@ -72,7 +72,7 @@ export class StatementForwarder {
   }
 
   /** Runs statements that this node has refused. `isRead`: it refused them as a read. */
-  statements(call: StatementCall, client: Caller, isRead: boolean): Promise<StatementReply> {
+  statements(call: StatementCall, client: Caller, isRead: boolean): Promise<Reply> {
     const isLinearizable = isRead && call.terms.level === "linearizable";
     const first = isLinearizable ? this.#readHere(call, client) : this.#forward(call, client);
     if (!isOfStream(call)) return first;
@@ -80,7 +80,7 @@ export class StatementForwarder {
     return first.then((reply) => (mustMove(reply) ? this.#forward(forSession(call), client) : reply));
   }
 
-  #forward(asked: StatementCall, client: Caller): Promise<StatementReply> {
+  #forward(asked: StatementCall, client: Caller): Promise<Reply> {
     const { endpoint } = asked;
     const { cluster, metrics } = this.#host;
     const outline = outlineOfWork(asked);
@@ -98,11 +98,11 @@ export class StatementForwarder {
     return task === null ? Promise.resolve(fullReply) : this.#callOnce(statements, leader, task);
   }
 
-  async #readHere(call: StatementCall, caller: Caller): Promise<StatementReply> {
+  async #readHere(call: StatementCall, caller: Caller): Promise<Reply> {
     const { timeoutMs, linearizableTimeoutMs } = call.terms;
     const { authorization } = caller;
     const startedMs = this.#host.nowMs();
-    const operation: LeaderOperation<LogIndex | null | StatementReply> = {
+    const operation: LeaderOperation<LogIndex | null | Reply> = {
       here: async () => ({ type: "done", value: null }),
       there: (leader, leftMs, signal) =>
         this.#leaderIndex(leader, { timeoutMs: Math.min(leftMs, linearizableTimeoutMs), authorization, signal }),
@@ -122,11 +122,7 @@ export class StatementForwarder {
    * Makes the first attempt. It nearly always succeeds, so it skips everything that only retries need. That saves a follower with
    * 64 clients 17 % of its processor time for reads, and 22 % for inserts.
    */
-  #callOnce(
-    statements: ForwardedStatements,
-    leader: NodeAddress,
-    { task, signal }: ForwardTask,
-  ): Promise<StatementReply> {
+  #callOnce(statements: ForwardedStatements, leader: NodeAddress, { task, signal }: ForwardTask): Promise<Reply> {
     const { call, caller, counter } = statements;
     const timeoutMs = Math.max(0, call.terms.timeoutMs);
     const deadlineMs = this.#host.nowMs() + timeoutMs;
@@ -146,16 +142,16 @@ export class StatementForwarder {
     });
   }
 
-  async #retry(statements: ForwardedStatements, failed: (FailedAttempt & ForwardTask) | null): Promise<StatementReply> {
+  async #retry(statements: ForwardedStatements, failed: (FailedAttempt & ForwardTask) | null): Promise<Reply> {
     const { call, caller, write, counter } = statements;
     const { authorization } = caller;
     let isAnswerLost = (failed?.unanswered ?? null) !== null;
     // A write with a key draws this conclusion itself.
-    const judged = (attempt: Attempt<StatementReply>): Attempt<StatementReply> => {
+    const judged = (attempt: Attempt<Reply>): Attempt<Reply> => {
       isAnswerLost ||= attempt.type === "unanswered";
       return isAnswerLost && write === null ? afterLostAnswer(attempt) : attempt;
     };
-    const operation: LeaderOperation<StatementReply> = {
+    const operation: LeaderOperation<Reply> = {
       here: async () =>
         write === null
           ? judged(localAttempt(await this.#local.statements(call, caller)))
@@ -183,10 +179,10 @@ export class StatementForwarder {
     write: ForwardedWrite,
     authorization: string | null,
     signal: StopSignal,
-  ): Promise<LeaderOutcome<StatementReply>> {
+  ): Promise<LeaderOutcome<Reply>> {
     const caller: Caller = { isClosed: () => signal.aborted, remoteAddress: "this node", authorization };
     const counter = new ForwardCounter(this.#host.metrics, call.endpoint);
-    const operation: LeaderOperation<StatementReply> = {
+    const operation: LeaderOperation<Reply> = {
       here: () => this.#writeHere(call, write, caller),
       there: (leader) => {
         counter.countAttempt();
@@ -198,13 +194,13 @@ export class StatementForwarder {
     return this.#client.retry.run(operation, { timeoutMs: call.terms.timeoutMs, signal });
   }
 
-  async #writeHere(call: StatementCall, write: ForwardedWrite, caller: Caller): Promise<Attempt<StatementReply>> {
+  async #writeHere(call: StatementCall, write: ForwardedWrite, caller: Caller): Promise<Attempt<Reply>> {
     // The engine thread takes the body, and a later attempt may need it.
     const work = { ...call, body: call.body.slice() };
     return write.localAttempt(await this.#idempotentWrites.run(work, write.token(this.#host.cluster.term), caller));
   }
 
-  #attempt(statements: SentStatements, leader: NodeAddress, options: CallOptions): Promise<Attempt<StatementReply>> {
+  #attempt(statements: SentStatements, leader: NodeAddress, options: CallOptions): Promise<Attempt<Reply>> {
     return new Promise((resolve) => this.#call(statements, leader, options, resolve));
   }
 
@@ -213,7 +209,7 @@ export class StatementForwarder {
     { call, write, isRepeated }: SentStatements,
     leader: NodeAddress,
     { timeoutMs, authorization, signal }: CallOptions,
-    settle: (attempt: Attempt<StatementReply>) => void,
+    settle: (attempt: Attempt<Reply>) => void,
   ): void {
     const { endpoint, format, terms, body } = call;
     const args = { endpoint, format, terms, write: write?.token(this.#host.cluster.term) ?? null };
@@ -240,7 +236,7 @@ export class StatementForwarder {
   #leaderIndex(
     leader: NodeAddress,
     { timeoutMs, authorization, signal }: CallOptions,
-  ): Promise<Attempt<LogIndex | null | StatementReply>> {
+  ): Promise<Attempt<LogIndex | null | Reply>> {
     return this.#indexes.index(`${leader.address} ${authorization}`, timeoutMs, signal, (longestMs) => {
       // Read the term when the call is sent: all of its reads have begun by then. If this node has a newer leader, its term is newer
       // too, so the call cannot count as an answer to the old leader's heartbeat.

@@ -2,7 +2,7 @@ import type { RequestId } from "../../base/mod.ts";
 import type { RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { BackupReply } from "../../service/mod.ts";
-import type { BackupOrder, CancelToken, StatementResult } from "../../storage/work/mod.ts";
+import type { BackupOrder, CancelToken, ThreadResult } from "../../storage/work/mod.ts";
 import { ReadTask } from "./read-task.ts";
 import { type NotLeader, refusalReply, textError } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
@@ -33,7 +33,7 @@ export class BackupTask extends ReadTask {
     this.startRead();
   }
 
-  override result(result: StatementResult): void {
+  override result(result: ThreadResult): void {
     if (result.type === "stream")
       this.#reply({ type: "stream", body: this.stream(result.body), servedBy: this.host.servedBy });
     else if (result.type === "text" && result.status === 404) {

@@ -1,12 +1,12 @@
 import type { LogIndex } from "../../base/mod.ts";
 import { type IdempotencyToken, reasonTexts } from "../../peers/wire/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
-import type { StatementReply } from "../../service/mod.ts";
+import type { Reply } from "../../service/mod.ts";
 import { lostFaults, noSuchDatabase, shortenFaults } from "../../sql/request/mod.ts";
-import { isHrana, withRaftIndex } from "../../sql/results/mod.ts";
-import { failedReply, notKept } from "./open-transaction.ts";
+import { failedReply, isHrana, withRaftIndex } from "../../sql/results/mod.ts";
+import { notKept } from "./open-transaction.ts";
 import type { RecentWrite } from "./recent-writes.ts";
-import type { Reply } from "./refusal-reply.ts";
+import type { LocalReply } from "./refusal-reply.ts";
 import { canceled, refusalReply, type UnknownOutcome } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { Fate } from "./statement-task.ts";
@@ -15,7 +15,7 @@ import { StatementTask, type StatementWork } from "./statement-task.ts";
 /** The outcome of one attempt of an idempotent write. */
 export type IdempotentOutcome =
   /** `not-leader` is definite for this attempt. */
-  | Reply
+  | LocalReply
   /** Definite for a first attempt that begins too far back (`CallError`). */
   | { readonly type: "outdated"; readonly index: LogIndex }
   /** This or an earlier attempt may have carried out the write, or still may. */
@@ -27,9 +27,9 @@ interface RunningWrite {
   readonly end: Promise<WriteEnd>;
 }
 
-type WriteEnd = readonly [Reply, Fate];
+type WriteEnd = readonly [LocalReply, Fate];
 
-const tooLong: StatementReply = {
+const tooLong: Reply = {
   type: "error",
   message: "this request was carried out, but its answer is lost: it was too long to be kept",
 };
@@ -95,7 +95,7 @@ export class IdempotentWrites {
     const write = { ...work, body, write: { key, isAllowed: () => this.#isCurrent(token) } };
     const { promise: end, resolve } = Promise.withResolvers<WriteEnd>();
     this.#running.set(key, { callers, end });
-    const ended = (reply: Reply, fate: Fate): void => {
+    const ended = (reply: LocalReply, fate: Fate): void => {
       this.#running.delete(key);
       const isFinal = fate === "written" || (fate === "refused" && !token.isRetry);
       if (isFinal && reply.type !== "not-leader") host.recent.given(key, shortened(reply, work));
@@ -109,10 +109,9 @@ export class IdempotentWrites {
     return end;
   }
 
-  #replyOf({ index, answer }: RecentWrite, { format, terms }: StatementWork): StatementReply {
-    const { servedBy } = this.#host;
+  #replyOf({ index, answer }: RecentWrite, { format, terms }: StatementWork): Reply {
     let lost = isHrana(format) ? failedReply(notKept) : tooLong;
-    if (format === "batch") lost = { type: "json", body: lostFaults(), servedBy, statements: 0 };
+    if (format === "batch") lost = { type: "json", body: lostFaults(), failed: false };
     if (answer.type === "given") return answer.reply ?? lost;
     const { response } = answer;
     if (response === null) return lost;
@@ -125,18 +124,18 @@ export class IdempotentWrites {
       if (message === missing.message) return missing;
       return format === "databases"
         ? { type: "text", status: 409, message }
-        : { type: "text", status: 500, message, servedBy };
+        : { type: "text", status: 500, message, servedBy: this.#host.servedBy };
     }
-    if (kind === "json-failed") return { type: "json", body: bytes, servedBy: null, statements: 0 };
+    if (kind === "json-failed") return { type: "json", body: bytes, failed: true };
     const { raftIndex, pretty } = terms.options;
     const body = raftIndex ? withRaftIndex(bytes, pretty, index) : bytes;
-    return { type: "json", body, servedBy, statements: 0 };
+    return { type: "json", body, failed: false };
   }
 }
 
 /** Returns a short form of a batch's answer, which still has the errors of its requests. */
-function shortened(reply: StatementReply, { format }: StatementWork): StatementReply {
-  const isFaults = format === "batch" && reply.type === "json" && reply.servedBy !== null;
+function shortened(reply: Reply, { format }: StatementWork): Reply {
+  const isFaults = format === "batch" && reply.type === "json" && !reply.failed;
   return isFaults ? { ...reply, body: shortenFaults(reply.body) } : reply;
 }
 

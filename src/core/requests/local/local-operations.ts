@@ -24,7 +24,7 @@ import {
 import { askNode, type EventTask } from "./event-task.ts";
 import { IdlePragmas } from "./idle-pragmas.ts";
 import { NamedLoads } from "./named-loads.ts";
-import type { Reply } from "./refusal-reply.ts";
+import type { LocalReply } from "./refusal-reply.ts";
 import { type NotLeader, refusalReply } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 import { isOfStream, isPlainRead, mustMove, needsSession, outlineOfWork } from "./request-way.ts";
@@ -76,7 +76,7 @@ export class LocalOperations {
     this.#backedUp = backedUp;
   }
 
-  statements(work: StatementWork, caller: Caller): Reply | Promise<Reply> {
+  statements(work: StatementWork, caller: Caller): LocalReply | Promise<LocalReply> {
     const host = this.#host;
     const outline = outlineOfWork(work);
     this.#idlePragmas.check(outline);
@@ -92,10 +92,10 @@ export class LocalOperations {
   }
 
   /** Takes the short way if it can: a read on the newest snapshot, without a task and without an event for the node. */
-  #run(work: StatementWork, outline: RequestOutline, caller: Caller): Reply | Promise<Reply> {
+  #run(work: StatementWork, outline: RequestOutline, caller: Caller): LocalReply | Promise<LocalReply> {
     const host = this.#host;
-    const answer = new Deferred<Reply>();
-    const ended = (reply: Reply): void => answer.resolve(reply);
+    const answer = new Deferred<LocalReply>();
+    const ended = (reply: LocalReply): void => answer.resolve(reply);
     const beginTask = (): void => {
       const task = host.admit((id, token) => new StatementTask(host, id, token, work, caller, ended));
       if (task === null) ended(full);
@@ -106,7 +106,7 @@ export class LocalOperations {
       host.shortReads.add({ endpoint, format, body, options: terms.options }, (found) => {
         if (found !== null) {
           host.cancelTokens.skip();
-          ended({ type: "json", body: found.body, servedBy: host.servedBy, statements: found.statements });
+          ended(found);
         } else if (host.isOpen) beginTask();
         else ended({ type: "error", message: refusalReply("stopping").message });
       });
@@ -133,12 +133,12 @@ export class LocalOperations {
     work: StatementWork,
     limitMs: number,
     caller: ConnectionInfo,
-    findIndex: (signal: StopSignal) => Promise<LogIndex | Reply>,
-  ): Promise<Reply> {
+    findIndex: (signal: StopSignal) => Promise<LogIndex | LocalReply>,
+  ): Promise<LocalReply> {
     const host = this.#host;
-    const answer = new Deferred<Reply>();
+    const answer = new Deferred<LocalReply>();
     let cancelTimer = (): void => {};
-    const ended = (reply: Reply): void => {
+    const ended = (reply: LocalReply): void => {
       cancelTimer();
       answer.resolve(reply);
     };

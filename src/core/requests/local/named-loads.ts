@@ -3,7 +3,7 @@ import { fileTooLarge, listedDatabase, listQuery, noSuchDatabase } from "../../s
 import { plainOptions } from "../../sql/results/mod.ts";
 import { encodeNamedCommit } from "../../storage/work/mod.ts";
 import type { LocalOperations } from "./local-operations.ts";
-import type { Reply } from "./refusal-reply.ts";
+import type { LocalReply } from "./refusal-reply.ts";
 import { ownCaller, ownTerms } from "./request-way.ts";
 import type { HeldUpload, UploadEnd } from "./upload-task.ts";
 import type { WriteLock } from "./write-lock.ts";
@@ -90,10 +90,10 @@ export class NamedLoads {
   }
 }
 
-function endOf(reply: Reply, warning: string | null): UploadEnd {
+function endOf(reply: LocalReply, warning: string | null): UploadEnd {
   switch (reply.type) {
     case "json":
-      if (reply.servedBy !== null) return { type: "installed", warning };
+      if (!reply.failed) return { type: "installed", warning };
       return { type: "failed", reason: JSON.parse(new TextDecoder().decode(reply.body)).message };
     case "text":
       return reply;

@@ -1,10 +1,10 @@
 import type { LogIndex } from "../../base/mod.ts";
 import type { TransactionLimits } from "../../config/mod.ts";
 import type { ConnectionInfo, Timers } from "../../ports/mod.ts";
-import type { StatementReply } from "../../service/mod.ts";
+import type { Reply } from "../../service/mod.ts";
 import type { SessionStep } from "../../sql/executor/mod.ts";
 import { noSuchDatabase, outlineOf } from "../../sql/request/mod.ts";
-import { changedError, type HranaError, hranaFailure } from "../../sql/results/mod.ts";
+import { changedError, failedReply, type HranaError } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
 import type { ReaderSession, SessionEvents } from "../../storage/threads/mod.ts";
 import type { SessionOrder } from "../../storage/work/mod.ts";
@@ -39,14 +39,6 @@ interface Locks {
   readonly names: readonly string[];
   unlock(): void;
 }
-
-/** Returns the reply to a request that failed as a whole. */
-export const failedReply = (error: HranaError): StatementReply => ({
-  type: "json",
-  body: hranaFailure(error),
-  servedBy: null,
-  statements: 0,
-});
 
 /** The parts of the node that a transaction uses. */
 export interface OpenTransactionParts {
@@ -218,7 +210,7 @@ export class OpenTransaction {
     batons: NextBatons,
     caller: ConnectionInfo,
     commitsOnce = false,
-  ): Promise<StatementReply> {
+  ): Promise<Reply> {
     const { host } = this.#parts;
     const session = this.#session;
     // The server has ended it before it could begin.
@@ -269,12 +261,12 @@ export class OpenTransaction {
     } else if (step.isResting === true) this.#leave(null);
     else this.#close(null);
     // The rest of the request was too much for an answer.
-    if (step.failed && (wasCommitted || unknown !== null)) return failedReply(unknown ?? answerLost);
-    return { type: "json", body: step.body, servedBy: step.failed ? null : host.servedBy, statements: 1 };
+    if (step.reply.failed && (wasCommitted || unknown !== null)) return failedReply(unknown ?? answerLost);
+    return step.reply;
   }
 
   /** Rolls back, and returns the reply with the first reason for that. */
-  #fail(error: HranaError): StatementReply {
+  #fail(error: HranaError): Reply {
     this.abort(error);
     return failedReply(this.#error ?? expired);
   }

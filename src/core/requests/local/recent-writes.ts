@@ -1,5 +1,5 @@
 import { type LogIndex, logIndex } from "../../base/mod.ts";
-import type { StatementReply } from "../../service/mod.ts";
+import type { Reply } from "../../service/mod.ts";
 import { decodeAnswers, type EntryAnswers, type LoggedAnswer } from "../../storage/log/mod.ts";
 
 /** An idempotent write with its answer. */
@@ -12,7 +12,7 @@ export interface RecentWrite {
      * The write changed nothing, so it is not in the log, or it was refused. Null if the answer was too long to be
      * kept.
      */
-    | { readonly type: "given"; readonly reply: StatementReply | null };
+    | { readonly type: "given"; readonly reply: Reply | null };
 }
 
 /** Limits of the memory for answers. */
@@ -90,7 +90,7 @@ export class RecentWrites {
   }
 
   /** Stores the final answer to a write, so that a delayed attempt can't run any more. */
-  given(key: bigint, reply: StatementReply): void {
+  given(key: bigint, reply: Reply): void {
     if (this.#byKey.has(key)) return;
     const isShort = reply.type !== "json" || reply.body.length <= givenBytesMax;
     // The write arrived when everything before this index was committed, or earlier.

@@ -1,7 +1,8 @@
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ReasonCode } from "../../peers/wire/mod.ts";
 import { reasonTexts } from "../../peers/wire/mod.ts";
-import type { Refusal, StatementReply } from "../../service/mod.ts";
+import type { Reply } from "../../service/mod.ts";
+import type { TextReply } from "../../sql/results/mod.ts";
 
 /** This node is not the leader, and nothing of the request has happened. `isRead` is true if it only reads. */
 export interface NotLeader {
@@ -9,10 +10,8 @@ export interface NotLeader {
   readonly isRead: boolean;
 }
 
-export type TextReply = Extract<Refusal, { type: "text" }>;
-
 /** The reply of this node to a request with statements. */
-export type Reply = StatementReply | NotLeader;
+export type LocalReply = Reply | NotLeader;
 
 /** The outcome of a write that will never be known. */
 export interface UnknownOutcome {
@@ -22,7 +21,7 @@ export interface UnknownOutcome {
 }
 
 /** The reply to a client that no longer waits. */
-export const canceled: StatementReply = { type: "error", message: "context canceled" };
+export const canceled: Reply = { type: "error", message: "context canceled" };
 
 const refusalTexts = {
   full: "too many requests under way",
@@ -37,11 +36,7 @@ export function refusalReply(reason: Exclude<RefusalReason, "no-leader">): TextR
   return { type: "text", status: reason === "full" ? 503 : 500, message: refusalTexts[reason] };
 }
 
-export const textError = (message: string): TextReply => ({
-  type: "text",
-  status: 500,
-  message,
-});
+export const textError = (message: string): TextReply => ({ type: "text", status: 500, message });
 
 /** Returns the reply to a database file that can't be loaded. */
 export const unsoundReply = (reason: string): TextReply => ({
@@ -67,11 +62,11 @@ const unknownEnding = "; whether this request was carried out is unknown";
 export const unknownOutcome = (reason: string): string => `${reason}${unknownEnding}`;
 
 /** Returns the reply for an error text. Nodes send each other no code, so the text tells whether the outcome is unknown. */
-export const errorReply = (message: string): StatementReply =>
+export const errorReply = (message: string): Reply =>
   message.endsWith(unknownEnding) ? { type: "error", message, code: "OUTCOME_UNKNOWN" } : { type: "error", message };
 
 /** Returns the reply to statements that may have been carried out, or still may be. */
-export const unknownReply = (reason: string): StatementReply =>
+export const unknownReply = (reason: string): Reply =>
   errorReply(reason.endsWith(unknownEnding) ? reason : unknownOutcome(reason));
 
 /** Reasons of `unknownOutcome`. */

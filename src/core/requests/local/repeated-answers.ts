@@ -1,4 +1,4 @@
-import type { Reply } from "./refusal-reply.ts";
+import type { LocalReply } from "./refusal-reply.ts";
 
 /** Longer answers are not kept. */
 const answerBytesMax = 64 * 1024;
@@ -11,7 +11,7 @@ const endedBytesMax = 4 * 1024 * 1024;
 /** A request with its answer. Null: that is too long. */
 interface KnownRequest {
   readonly mark: string;
-  reply: Promise<Reply> | null;
+  reply: Promise<LocalReply> | null;
   /** Size of the answer, once it is known. */
   bytes: number;
 }
@@ -24,7 +24,7 @@ export class RepeatedAnswers {
   #endedBytes = 0;
 
   /** Keeps the answer to the request with this baton, until `forget` or `end`. */
-  keep(baton: string, user: string | null, body: Uint8Array, reply: Promise<Reply>): void {
+  keep(baton: string, user: string | null, body: Uint8Array, reply: Promise<LocalReply>): void {
     const request: KnownRequest = { mark: markOf(user, body), reply, bytes: 0 };
     this.#open.set(baton, request);
     reply.then(
@@ -71,7 +71,7 @@ export class RepeatedAnswers {
   }
 
   /** Returns the answer if the same request of this user had one, or "too long". */
-  find(baton: string, user: string | null, body: Uint8Array): Promise<Reply> | "too long" | null {
+  find(baton: string, user: string | null, body: Uint8Array): Promise<LocalReply> | "too long" | null {
     const known = this.#open.get(baton) ?? this.#ended.get(baton);
     if (known?.mark !== markOf(user, body)) return null;
     return known.reply?.then(copyOf) ?? "too long";
@@ -79,7 +79,8 @@ export class RepeatedAnswers {
 }
 
 /** Returns a reply whose body may be given away. */
-export const copyOf = (reply: Reply): Reply => (reply.type === "json" ? { ...reply, body: reply.body.slice() } : reply);
+export const copyOf = (reply: LocalReply): LocalReply =>
+  reply.type === "json" ? { ...reply, body: reply.body.slice() } : reply;
 
 /** Returns a request's length, beginning, end and user. */
 const markOf = (user: string | null, body: Uint8Array): string =>

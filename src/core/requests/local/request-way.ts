@@ -3,7 +3,7 @@ import type { Caller, StatementTerms } from "../../service/mod.ts";
 import { isLeftOpen } from "../../sql/executor/mod.ts";
 import { outlineOf, plainWrite, type RequestOutline } from "../../sql/request/mod.ts";
 import { isHrana, plainOptions } from "../../sql/results/mod.ts";
-import type { Reply } from "./refusal-reply.ts";
+import type { LocalReply } from "./refusal-reply.ts";
 import type { StatementWork } from "./statement-task.ts";
 
 /** Returns the outline of a request. It leaves the body alone if nothing in it matters. */
@@ -44,8 +44,7 @@ export const mayArriveAgain = (work: StatementWork, { commits }: RequestOutline)
   work.isForwarded === true && !isForSession(work) && commits !== "explicitly";
 
 /** Returns whether a stream's request was undone because it needs a session, and has to run again there. */
-export const mustMove = (reply: Reply): boolean =>
-  reply.type === "json" && reply.servedBy === null && isLeftOpen(reply.body);
+export const mustMove = (reply: LocalReply): boolean => reply.type === "json" && reply.failed && isLeftOpen(reply.body);
 
 /**
  * Returns whether the request goes through the log. A `/db/request` of the level strong always does (http-api §8.7).

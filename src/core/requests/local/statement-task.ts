@@ -2,13 +2,13 @@ import { joinBytes, type LogIndex, type RequestId } from "../../base/mod.ts";
 import type { StopSwitch } from "../../base/streams/mod.ts";
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
-import type { StatementReply, StatementTerms } from "../../service/mod.ts";
+import type { Reply, StatementTerms } from "../../service/mod.ts";
 import { type RequestOutline, writtenDatabases } from "../../sql/request/mod.ts";
 import { withRaftIndex } from "../../sql/results/mod.ts";
-import type { CancelToken, StatementRequest, StatementResult, WatchedResults } from "../../storage/work/mod.ts";
+import type { CancelToken, StatementRequest, ThreadResult, WatchedResults } from "../../storage/work/mod.ts";
 import type { DirectWrite } from "../../storage/writer/mod.ts";
 import { ReadTask } from "./read-task.ts";
-import type { Reply } from "./refusal-reply.ts";
+import type { LocalReply } from "./refusal-reply.ts";
 import {
   canceled,
   lossTexts,
@@ -66,10 +66,10 @@ export class StatementTask extends ReadTask {
   /** Set while a read on a follower waits for an index from the leader (thesis §6.4). Stopped if the read ends before. */
   indexWait: StopSwitch | null = null;
   readonly #call: StatementWork;
-  readonly #ended: (reply: Reply, fate: Fate) => void;
+  readonly #ended: (reply: LocalReply, fate: Fate) => void;
   #work: StatementRequest | null = null;
-  /** Index of the entry of a strong read, or 0. */
-  #strongIndex: LogIndex | 0 = 0;
+  /** The `raft_index` that the body of a strong read needs, or null. The engine adds that of a write. */
+  #raftIndex: LogIndex | null = null;
   #isWrite = false;
   #turn: WriteTurn | null = null;
   #share: WriteTurn | null = null;
@@ -86,7 +86,7 @@ export class StatementTask extends ReadTask {
     token: CancelToken,
     call: StatementWork,
     connection: ConnectionInfo,
-    ended: (reply: Reply, fate: Fate) => void,
+    ended: (reply: LocalReply, fate: Fate) => void,
   ) {
     super(host, id, token, connection);
     this.#call = call;
@@ -195,36 +195,25 @@ export class StatementTask extends ReadTask {
 
   /** Starts the read. */
   override read(strongIndex: LogIndex): void {
-    this.#strongIndex = strongIndex;
+    if (strongIndex !== 0 && this.#call.terms.options.raftIndex) this.#raftIndex = strongIndex;
     const answer = this.host.shortReads.read(this.work);
     if (answer === null) this.startRead();
-    else this.result({ ...answer, id: this.id });
+    else this.result(answer);
   }
 
   /** A direct write has its effect already. */
   override installed(): void {
-    this.#replied({ type: "json", body: nothing, servedBy: this.#servedBy, statements: 1 });
+    this.#replied(emptyReply);
   }
 
-  override result(result: StatementResult): void {
+  override result(result: ThreadResult): void {
     switch (result.type) {
-      case "json": {
-        const { body, failed, statements } = result;
-        this.#replied({
-          type: "json",
-          body: this.#indexed(body),
-          servedBy: failed ? null : this.#servedBy,
-          statements,
-        });
+      case "json":
+        this.#replied(this.#raftIndex === null ? result : { ...result, body: this.#indexed(result.body) });
         break;
-      }
-      case "text": {
-        const { type, status, message } = result;
-        // A 500 is a result that JSON can't represent (http-api §5.2). It names the node that produced it.
-        const servedBy = status === 500 ? this.#servedBy : null;
-        this.#replied(servedBy === null ? { type, status, message } : { type, status, message, servedBy });
+      case "text":
+        this.#replied(result.status === 500 ? { ...result, servedBy: this.host.servedBy } : result);
         break;
-      }
       case "move":
         this.isReading = false;
         this.cancelToken = this.host.cancelTokens.renew(this.cancelToken);
@@ -238,9 +227,9 @@ export class StatementTask extends ReadTask {
         this.#finish(canceled, "stopped");
         break;
       case "stream": {
-        if (this.#addsIndex) this.#tail = result.body;
-        const body = this.stream(this.#addsIndex ? null : result.body);
-        this.#ended({ type: "stream", body, servedBy: this.#servedBy, statements: result.statements }, null);
+        if (this.#raftIndex !== null) this.#tail = result.body;
+        const body = this.stream(this.#tail === null ? result.body : null);
+        this.#ended({ ...result, body, failed: false }, null);
         break;
       }
     }
@@ -303,21 +292,11 @@ export class StatementTask extends ReadTask {
     else this.#lose(reason);
   }
 
-  get #servedBy(): string | null {
-    return this.#call.endpoint === "analyse" ? null : this.host.servedBy;
-  }
-
-  get #addsIndex(): boolean {
-    return this.#strongIndex !== 0 && this.#call.terms.options.raftIndex;
-  }
-
-  /** Adds the index to a read's body. The engine has already done so for a write. */
   #indexed(body: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
-    if (this.#strongIndex === 0 || !this.#addsIndex) return body;
-    return withRaftIndex(body, this.#call.terms.options.pretty, this.#strongIndex);
+    return this.#raftIndex === null ? body : withRaftIndex(body, this.#call.terms.options.pretty, this.#raftIndex);
   }
 
-  #replied(reply: StatementReply): void {
+  #replied(reply: Reply): void {
     this.#finish(reply, this.#isWrite ? "written" : null);
   }
 
@@ -325,7 +304,7 @@ export class StatementTask extends ReadTask {
     this.#finish(unknownReply(reason), { type: "unknown", reason, code });
   }
 
-  #finish(reply: Reply, fate: Fate): void {
+  #finish(reply: LocalReply, fate: Fate): void {
     this.indexWait?.stop();
     this.#ended(reply, fate);
     this.host.end(this);
@@ -335,6 +314,6 @@ export class StatementTask extends ReadTask {
   }
 }
 
-const nothing = new Uint8Array(0);
+const emptyReply: Reply = { type: "json", body: new Uint8Array(0), failed: false, statements: 1 };
 /** Length of a body's closing brace with an optional line break. */
 const closingBytesMax = 2;

@@ -1,7 +1,7 @@
 import { assert, type LogIndex, type RequestId } from "../../base/mod.ts";
 import type { LossReason, NodeEffect, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
-import type { CancelToken, StatementResult } from "../../storage/work/mod.ts";
+import type { CancelToken, ThreadResult } from "../../storage/work/mod.ts";
 
 /** An effect with which the node ends a request that runs no statements. */
 export type NodeAnswer = Extract<
@@ -50,7 +50,7 @@ export abstract class Task {
     assert(false, `request ${this.id} reads nothing at ${strongIndex}`);
   }
   /** A worker thread has run the request. */
-  result(result: StatementResult): void {
+  result(result: ThreadResult): void {
     assert(false, `request ${this.id} has no ${result.type} result`);
   }
   /** Its group or install is in the log, but may be removed by another leader. */

@@ -5,10 +5,10 @@ import type { Caller } from "../../service/mod.ts";
 import { committedResponse } from "../../sql/executor/mod.ts";
 import type { RequestOutline } from "../../sql/request/mod.ts";
 import { isResting, lostStream } from "../../sql/request/mod.ts";
-import { type HranaError, plainOptions } from "../../sql/results/mod.ts";
+import { failedReply, type HranaError, plainOptions } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
-import { answerLost, expired, failedReply, failure, notKept, OpenTransaction } from "./open-transaction.ts";
-import type { Reply } from "./refusal-reply.ts";
+import { answerLost, expired, failure, notKept, OpenTransaction } from "./open-transaction.ts";
+import type { LocalReply } from "./refusal-reply.ts";
 import { unknownReply } from "./refusal-reply.ts";
 import { copyOf, RepeatedAnswers } from "./repeated-answers.ts";
 import type { RequestContext } from "./request-context.ts";
@@ -49,7 +49,7 @@ export type FindUser = (caller: Caller) => string | null | Promise<string | null
 /** The operations of this node that transactions use. */
 export interface TransactionOperations {
   readonly userOf: FindUser;
-  statements(work: StatementWork, caller: Caller): Reply | Promise<Reply>;
+  statements(work: StatementWork, caller: Caller): LocalReply | Promise<LocalReply>;
   readIndex(requester: null, caller: ConnectionInfo): Promise<IndexEnd>;
 }
 
@@ -152,14 +152,14 @@ export class Transactions {
   }
 
   /** Runs a request on a stream with a state, or one that may give it such a state. */
-  run(work: StatementWork, outline: RequestOutline, caller: Caller): Reply | Promise<Reply> {
+  run(work: StatementWork, outline: RequestOutline, caller: Caller): LocalReply | Promise<LocalReply> {
     const { baton } = outline;
     return andThen(this.#operations.userOf(caller), (user) =>
       baton === null ? this.#begin(outline, work, caller, user) : this.#continue(baton, work, caller, user),
     );
   }
 
-  async #begin(outline: RequestOutline, work: StatementWork, caller: Caller, user: string | null): Promise<Reply> {
+  async #begin(outline: RequestOutline, work: StatementWork, caller: Caller, user: string | null): Promise<LocalReply> {
     if (this.#open.size >= this.#limits.openMax) return failedReply(tooMany);
     const { database = null } = work.terms.options;
     if (database !== null && !this.#hasRoomFor(database)) return failedReply(tooManyInOne);
@@ -228,7 +228,7 @@ export class Transactions {
     return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
   }
 
-  async #continue(baton: string, work: StatementWork, caller: Caller, user: string | null): Promise<Reply> {
+  async #continue(baton: string, work: StatementWork, caller: Caller, user: string | null): Promise<LocalReply> {
     const reach = reachOf(work);
     const sender = reach === "" ? user : `${reach}\n${user}`;
     const answer = this.#answers.find(baton, sender, work.body);
@@ -256,7 +256,7 @@ export class Transactions {
   }
 
   /** Runs a request of a stream that has no transaction. It sees everything that was committed before. */
-  async #wake(stream: OpenStream, work: StatementWork, caller: ConnectionInfo): Promise<Reply> {
+  async #wake(stream: OpenStream, work: StatementWork, caller: ConnectionInfo): Promise<LocalReply> {
     const { transaction } = stream;
     transaction.wake();
     this.#count(stream, outlineOfWork(work).leavesOpen);
@@ -265,7 +265,7 @@ export class Transactions {
     return this.#run(stream, work, caller);
   }
 
-  #run(stream: OpenStream, work: StatementWork, caller: ConnectionInfo, commitsOnce = false): Promise<Reply> {
+  #run(stream: OpenStream, work: StatementWork, caller: ConnectionInfo, commitsOnce = false): Promise<LocalReply> {
     const { transaction, id } = stream;
     const { commitIndex } = this.#host.node;
     if (work.format === "transaction") stream.isOfOwnApi = true;
@@ -309,7 +309,7 @@ export class Transactions {
    * Answers a request on a transaction that this node does not have. A former leader may have committed it: then its key
    * is in the log. If not, it never will be, because this node has committed an entry of its own term.
    */
-  async #findOutcome(baton: string, work: StatementWork, caller: ConnectionInfo): Promise<Reply> {
+  async #findOutcome(baton: string, work: StatementWork, caller: ConnectionInfo): Promise<LocalReply> {
     const [, id = "", , since] = baton.split(".");
     const end = await this.#operations.readIndex(null, caller);
     if (end.type === "not-leader") return { type: "not-leader", isRead: false };
@@ -325,9 +325,7 @@ export class Transactions {
     if (!(await recent.isCommitted(known))) return failedReply(unknownOutcome);
     if (isResting(baton)) return failedReply(partlyLost);
     const body = work.format === "pipeline" ? committedResponse(work.body) : null;
-    return body === null
-      ? failedReply(answerLost)
-      : { type: "json", body, servedBy: this.#host.servedBy, statements: 1 };
+    return body === null ? failedReply(answerLost) : { type: "json", body, failed: false, statements: 1 };
   }
 
   /** In a later term, another leader may have told a client that its transaction is lost. */
@@ -345,7 +343,7 @@ export class Transactions {
     const terms = ownTerms("weak", database === null ? plainOptions : { ...plainOptions, database });
     const work = { endpoint: "request", format: "commit", body, terms, write } as const;
     const reply = await this.#operations.statements(work, ownCaller);
-    if (reply.type === "json") return reply.servedBy === null ? JSON.parse(new TextDecoder().decode(reply.body)) : null;
+    if (reply.type === "json") return reply.failed ? JSON.parse(new TextDecoder().decode(reply.body)) : null;
     if (reply.type === "not-leader") return leaderChanged;
     // A text is a refusal before the beginning.
     const code = reply.type === "text" ? "TRANSACTION_BUSY" : "OUTCOME_UNKNOWN";

@@ -1,9 +1,10 @@
 import { freeBytes, type RequestId } from "../../base/mod.ts";
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
+import type { TextReply } from "../../sql/results/mod.ts";
 import type { CheckedImage } from "../../storage/files/mod.ts";
 import { type CancelToken, type FromBackground, losesDatabases } from "../../storage/work/mod.ts";
-import { lossTexts, type TextReply, unknownOutcome } from "./refusal-reply.ts";
+import { lossTexts, unknownOutcome } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { NodeAnswer } from "./task.ts";
 import { Task } from "./task.ts";

@@ -1,6 +1,6 @@
 import type { Metrics } from "../../metrics/mod.ts";
 import type { Logger } from "../../ports/mod.ts";
-import type { StatementCall, StatementReply } from "../../service/mod.ts";
+import type { Reply, StatementCall } from "../../service/mod.ts";
 import { type BatchFaults, decodeFaults, joinBatch, notBegun, splitBatch } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
 import type { LeaderOutcome, LeaderWatch, StatementForwarder } from "../forwarding/mod.ts";
@@ -76,7 +76,7 @@ export class BatchWriter {
     let pauseMs = pauseMsMin;
     for (;;) {
       const end = await this.#forwarder.write(call, write, batch.authorization, signal);
-      if (end.type === "done" && end.value.type === "json" && end.value.servedBy !== null) {
+      if (end.type === "done" && end.value.type === "json" && !end.value.failed) {
         this.#counters.queued_executions_ok++;
         const faults = decodeFaults(end.value.body);
         return faults === null ? { type: "lost", reason: faultsLost } : { type: "written", faults };
@@ -99,7 +99,7 @@ export class BatchWriter {
   }
 
   /** Counts a failure, and returns its reason. */
-  #countFailure(end: LeaderOutcome<StatementReply>): string {
+  #countFailure(end: LeaderOutcome<Reply>): string {
     const counters = this.#counters;
     counters.queued_executions_failed++;
     switch (end.type) {
@@ -123,7 +123,7 @@ export class BatchWriter {
 }
 
 /** Returns the reason why nothing was written. */
-function reasonOf(reply: StatementReply): string {
+function reasonOf(reply: Reply): string {
   if (reply.type === "text" || reply.type === "error") return reply.message;
   return reply.type === "json" ? new TextDecoder().decode(reply.body) : reply.type;
 }

@@ -33,7 +33,7 @@ async function checkLong(
   caller: Caller,
 ): Promise<number | QueueReply> {
   const reply = await local.statements({ endpoint: "check", format: "json", body, terms: ownTerms("none") }, caller);
-  if (reply.type === "json") return reply.servedBy === null ? disallowed : reply.statements;
+  if (reply.type === "json") return reply.failed ? disallowed : (reply.statements ?? 0);
   return reply.type === "stream" || reply.type === "not-leader"
     ? { type: "error", message: "context canceled" }
     : reply;

@@ -6,8 +6,8 @@ import type { Forwarder, LeaderWatch, StatementForwarder } from "../../requests/
 import type { LocalOperations } from "../../requests/local/mod.ts";
 import {
   isTransactional,
+  type LocalReply,
   ownTerms,
-  type Reply,
   refusalReply,
   type StatementWork,
   textError,
@@ -42,10 +42,10 @@ import type {
   ReapReply,
   Refusal,
   RemoveCall,
+  Reply,
   Service,
   SnapshotReply,
   StatementCall,
-  StatementReply,
   StatusReply,
   StepdownCall,
   WatchCall,
@@ -110,7 +110,7 @@ export class ClientService implements Service {
     this.#lastBackupMs = this.#facts.clock.nowMs();
   }
 
-  submit(call: StatementCall, caller: Caller): StatementReply | Promise<StatementReply> {
+  submit(call: StatementCall, caller: Caller): Reply | Promise<Reply> {
     const services = this.#open;
     if (services === null) return unopened(call);
     if (call.format === "databases") return services.databases.order(call, caller, () => run(services, call, caller));
@@ -137,7 +137,7 @@ export class ClientService implements Service {
     return this.#facts.queue.add({ body, statements: checked, wait, timeoutMs, caller, ...choice });
   }
 
-  async analyse(call: AnalyseCall, caller: Caller): Promise<StatementReply> {
+  async analyse(call: AnalyseCall, caller: Caller): Promise<Reply> {
     const { format, body, pretty, timings } = call;
     const terms = ownTerms("none", { ...plainOptions, ...choiceOf(call), pretty, timings });
     const statements: StatementWork = { endpoint: "analyse", format, body, terms };
@@ -319,7 +319,7 @@ export class ClientService implements Service {
 }
 
 /** Runs statements here, or on the leader. */
-function run(services: NodeServices, call: StatementCall, caller: Caller): StatementReply | Promise<StatementReply> {
+function run(services: NodeServices, call: StatementCall, caller: Caller): Reply | Promise<Reply> {
   return andThen(services.local.statements(call, caller), (reply) => {
     if (reply.type !== "not-leader") return reply;
     if (call.terms.redirect) return services.forwarder.leaderUrl(call.terms);
@@ -357,12 +357,12 @@ function knowsLeader(services: NodeServices | null): boolean | Promise<boolean> 
 }
 
 /** Converts the reply to a request that needs no leader, and so never is refused for the lack of one. */
-function notLeaderless(reply: Reply): StatementReply {
+function notLeaderless(reply: LocalReply): Reply {
   return reply.type === "not-leader" ? { type: "no-leader" } : reply;
 }
 
 /** Reports errors in the body even while the store is not open (http-api §16.3). */
-function unopened({ format, body }: StatementWork): StatementReply {
+function unopened({ format, body }: StatementWork): Reply {
   // Only the log tells what has become of an open transaction.
   if (format === "databases" || isTransactional({ format, body })) return notOpen;
   const parsed = parseBody(format, body);

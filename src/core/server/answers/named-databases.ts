@@ -2,8 +2,8 @@ import { failed } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
 import { type Clock, delay, type Timers } from "../../ports/mod.ts";
-import { type LocalOperations, ownCaller, ownTerms, type Reply } from "../../requests/local/mod.ts";
-import type { Caller, Refusal, Service, StatementCall, StatementReply } from "../../service/mod.ts";
+import { type LocalOperations, type LocalReply, ownCaller, ownTerms } from "../../requests/local/mod.ts";
+import type { Caller, Refusal, Reply, Service, StatementCall } from "../../service/mod.ts";
 import { type DatabaseOrder, type DatabaseOrderAnswer, parseOrder } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions, type StatementEndpoint } from "../../sql/results/mod.ts";
 
@@ -56,11 +56,7 @@ export class NamedDatabases {
   }
 
   /** Runs a client's change of the list of databases. `send` takes it to the leader. */
-  async order(
-    call: StatementCall,
-    caller: Caller,
-    send: () => StatementReply | Promise<StatementReply>,
-  ): Promise<StatementReply> {
+  async order(call: StatementCall, caller: Caller, send: () => Reply | Promise<Reply>): Promise<Reply> {
     const order = parseOrder(call.body);
     if (!order.ok) return { type: "text", status: 400, message: order.error };
     if (!this.#context.settings.current.databases) {
@@ -82,12 +78,12 @@ export class NamedDatabases {
   }
 
   /** Takes note of the reply to an order. */
-  ordered(reply: Reply): void {
+  ordered(reply: LocalReply): void {
     if (needsSweep(reply) === true) this.sweep();
   }
 
   /** Takes note of the reply to a request in a named database. An older node may have loaded a file with such databases. */
-  answered(reply: StatementReply): void {
+  answered(reply: Reply): void {
     const { settings } = this.#context;
     if (settings.current.databases || (reply.type !== "json" && reply.type !== "stream")) return;
     const nowMs = this.#ports.clock.monotonicMs();
@@ -107,7 +103,7 @@ export class NamedDatabases {
     if (database === undefined || this.#known.has(database)) return null;
     const limits = { linearizableTimeoutMs: 0, timeoutMs: askMsMax, redirect: false };
     const terms = { ...ownTerms("none", { ...plainOptions, ...choiceOf(choice) }), ...limits };
-    const ask = (endpoint: "query" | "execute"): StatementReply | Promise<StatementReply> =>
+    const ask = (endpoint: "query" | "execute"): Reply | Promise<Reply> =>
       this.#service.submit({ endpoint, format: "text", body: encoder.encode("SELECT 1"), terms }, caller);
     let reply = await ask("query");
     // This node may be behind the leader.
@@ -183,8 +179,8 @@ export class NamedDatabases {
 }
 
 /** Returns null if the order has failed. */
-function needsSweep(reply: Reply): boolean | null {
-  if (reply.type !== "json" || reply.servedBy === null) return null;
+function needsSweep(reply: LocalReply): boolean | null {
+  if (reply.type !== "json" || reply.failed) return null;
   const answer: DatabaseOrderAnswer = JSON.parse(decoder.decode(reply.body));
   return answer.needsSweep;
 }

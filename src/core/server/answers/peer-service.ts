@@ -177,7 +177,7 @@ export class PeerService {
       case "stream":
         return {
           type: "answered",
-          value: { type: "json", served: reply.servedBy !== null, statements: reply.statements },
+          value: { type: "json", served: !reply.failed, statements: reply.statements ?? 0 },
           body: reply.body,
         };
       case "text": {

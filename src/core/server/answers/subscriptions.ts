@@ -11,9 +11,9 @@ import type {
   EventsCall,
   EventsReply,
   Refusal,
+  Reply,
   Service,
   SettingsService,
-  StatementReply,
   StatementTerms,
   WatchCall,
 } from "../../service/mod.ts";
@@ -135,7 +135,7 @@ function read(
   level: StatementTerms["level"],
   choice: DatabaseChoice,
   caller: Caller,
-): StatementReply | Promise<StatementReply> {
+): Reply | Promise<Reply> {
   const terms: StatementTerms = {
     options: { ...plainOptions, ...choiceOf(choice) },
     level,

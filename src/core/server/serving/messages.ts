@@ -3,7 +3,7 @@ import type { Decision, Permission, RequestOrigin } from "../../auth/mod.ts";
 import type { LogIndex } from "../../base/mod.ts";
 import type { HistogramCounts, MetricChanges } from "../../metrics/mod.ts";
 import type { ClosingTimes, HttpServerOptions, ServerTls } from "../../ports/mod.ts";
-import type { ReadLevel, StatementCall, StatementReply, StatementTerms } from "../../service/mod.ts";
+import type { ReadLevel, Reply, StatementCall, StatementTerms } from "../../service/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import type { SqliteData, StatementSettings } from "../../storage/work/mod.ts";
 import type { Body, Closing, Link, PackedError } from "./link.ts";
@@ -14,6 +14,7 @@ export type ApiSettings = Pick<
   | "versionHeader"
   | "allowOrigin"
   | "nodeId"
+  | "servedBy"
   | "loopback"
   | "takesTokens"
   | "bodyBytesMax"
@@ -42,7 +43,6 @@ export interface ServingData {
 export interface ReadingStart {
   readonly data: Omit<SqliteData, "wasm"> & StatementSettings;
   readonly base: BaseShape;
-  readonly servedBy: string;
 }
 
 /** The node's state for reads, at one moment. */
@@ -70,7 +70,7 @@ export type Submission = Pick<StatementCall, "endpoint" | "format" | "body"> &
 
 /** The methods of the main thread for a serving thread. */
 export interface MainSide {
-  submit(call: Submission, client: Closing): StatementReply | Promise<StatementReply>;
+  submit(call: Submission, client: Closing): Reply | Promise<Reply>;
   /** Calls another method of `Service` that takes a call and its caller. */
   serve(call: { readonly method: string; readonly origin: RequestOrigin }, client: Closing): Promise<object>;
   /** Answers a whole request. */

@@ -2,7 +2,7 @@ import type { Authorizer, Decision, FindUser, RequestOrigin } from "../../auth/m
 import { Deferred } from "../../base/streams/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { isPlainRead, outlineOfWork } from "../../requests/local/mod.ts";
-import type { Caller, Service, StatementCall, StatementReply, StatementTerms } from "../../service/mod.ts";
+import type { Caller, Reply, Service, StatementCall, StatementTerms } from "../../service/mod.ts";
 import { type LinkToMain, usersCell } from "./messages.ts";
 import type { ThreadReads } from "./thread-reads.ts";
 
@@ -21,7 +21,7 @@ const originOf = ({ authorization, remoteAddress }: RequestOrigin): RequestOrigi
 export function remoteService(link: LinkToMain, reads: ThreadReads, memberUrls: Service["memberUrls"]): Service {
   const slots = new Map<StatementTerms, number>();
 
-  function submitOnMain({ endpoint, format, body, terms }: StatementCall, caller: Caller): Promise<StatementReply> {
+  function submitOnMain({ endpoint, format, body, terms }: StatementCall, caller: Caller): Promise<Reply> {
     const known = slots.get(terms);
     if (known === undefined && slots.size === termsMax) slots.clear();
     const slot = known ?? slots.size;
@@ -35,9 +35,9 @@ export function remoteService(link: LinkToMain, reads: ThreadReads, memberUrls: 
     memberUrls,
     submit(call, caller) {
       if (call.endpoint === "execute" || !isPlainRead(call, outlineOfWork(call))) return submitOnMain(call, caller);
-      const answer = new Deferred<StatementReply | Promise<StatementReply>>();
+      const answer = new Deferred<Reply | Promise<Reply>>();
       reads.add(call, (reply) => answer.resolve(reply ?? submitOnMain(call, caller)));
-      return answer.result() as StatementReply | Promise<StatementReply>;
+      return answer.result() as Reply | Promise<Reply>;
     },
   };
   const onMain = (method: string) => (call: object, caller: Caller) =>

@@ -127,7 +127,7 @@ export class ServingThread {
     let start: ReadingStart | null = null;
     if (this.#reading === null) {
       const { wasm: _, ...data } = host.store.readerData();
-      start = { data, base: history.base, servedBy: host.servedBy };
+      start = { data, base: history.base };
       this.#reading = { host, memory: data.memory, through: history.base.index };
       host.dispatch({ type: "reader-joined", reader: this.#reader, through: history.base.index });
     }

@@ -1,9 +1,8 @@
 import { AssertionError, type LogIndex, present } from "../../base/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
-import type { StatementCall, StatementReply } from "../../service/mod.ts";
+import type { Reply, StatementCall } from "../../service/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import { loadInlineReader } from "../../storage/programs/mod.ts";
-import type { InlineAnswer } from "../../storage/reader/mod.ts";
 import { framesAfter, ShortReads } from "../../storage/threads/mod.ts";
 import { mayBeShortRead, type RunCounts } from "../../storage/work/mod.ts";
 import { packError } from "./link.ts";
@@ -24,7 +23,7 @@ interface ArrivedRead {
   readonly call: StatementCall;
   readonly version: number;
   readonly sinceMs: number;
-  answered(reply: StatementReply | null): void;
+  answered(reply: Reply | null): void;
 }
 
 /** This thread's copy of the commits since the last checkpoint. */
@@ -64,7 +63,7 @@ export class ThreadReads {
   readonly #link: Pick<LinkToMain, "notify">;
   readonly #counts: RunCounts;
   /** Null until the store is open. */
-  #store: { readonly history: History; readonly reads: ShortReads; readonly servedBy: string } | null = null;
+  #store: { readonly history: History; readonly reads: ShortReads } | null = null;
   /** The last view, and the time at which it was asked for. */
   #view: (Pick<ReadView, "version" | "levels"> & { readonly askedMs: number }) | null = null;
   /** Null: no view is on its way. */
@@ -99,15 +98,7 @@ export class ThreadReads {
       if (!isRecent) this.#ask();
       read.answered(null);
     } else if (store !== null && isRecent && ((view.version - read.version) | 0) >= 0) {
-      const reply = ({ body, statements }: InlineAnswer): StatementReply => ({
-        type: "json",
-        body,
-        servedBy: store.servedBy,
-        statements,
-      });
-      store.reads.add({ endpoint, format, body, options: terms.options }, (found) =>
-        read.answered(found && reply(found)),
-      );
+      store.reads.add({ endpoint, format, body, options: terms.options }, read.answered);
     } else if (this.#waiting.length === waitingMax) read.answered(null);
     else {
       this.#waiting.push(read);
@@ -145,7 +136,7 @@ export class ThreadReads {
     this.#store?.history.dropThrough(base);
   }
 
-  #open({ data, base, servedBy }: ReadingStart): void {
+  #open({ data, base }: ReadingStart): void {
     const history = new History(base);
     // The main thread counts this one as a reader for as long as it runs.
     const unreported = (): void => undefined;
@@ -159,6 +150,6 @@ export class ThreadReads {
       released: unreported,
       failed: (reason) => this.#link.notify("failed", { ...packError(new AssertionError(reason)), text: reason }),
     });
-    this.#store = { history, reads, servedBy };
+    this.#store = { history, reads };
   }
 }

@@ -10,7 +10,7 @@ import {
   type StatementError,
   statementFault,
 } from "../results/mod.ts";
-import type { SqlConnection, SqlError } from "../sqlite/mod.ts";
+import { noCounters, type SqlConnection, type SqlError } from "../sqlite/mod.ts";
 import { insertsRows, isBlankFrom } from "../words/mod.ts";
 import { RunContext } from "./run-context.ts";
 import { refuse, runStatement } from "./run-statement.ts";
@@ -42,8 +42,6 @@ interface KnownText {
 const textsMax = 256;
 /** Time after which a text is tried again, because the schema or the data may have changed. */
 const refusedMs = 10_000;
-/** A request has a stream of its own, on which nothing has happened yet. */
-const noCounters = { lastInsertRowid: 0n, changes: 0 };
 const unsuitable = statementFault("this statement needs a request");
 const encoder = new TextEncoder();
 
@@ -92,6 +90,7 @@ export class DirectRunner {
     const { inTransaction } = connection;
     const isDone = writes.every((write, at) => {
       const text = this.#textOf(write.sql);
+      // A request has a stream of its own, on which nothing has happened yet.
       connection.restoreCounters(noCounters);
       const error = this.#run(connection, text, write.values, false);
       if (error === null) {

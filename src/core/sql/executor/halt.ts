@@ -1,5 +1,5 @@
 import { equalBytes } from "../../base/mod.ts";
-import { type HranaError, hranaFailure, noMemoryForResponse } from "../results/mod.ts";
+import { failedReply, type HranaError, noMemoryForResponse } from "../results/mod.ts";
 
 /** Thrown to end a request before its last statement. The function that has started the request catches it. */
 export class Halt extends Error {
@@ -33,7 +33,7 @@ export const leftOpenError: HranaError = {
   message: "a transaction that stays open must begin with a BEGIN or SAVEPOINT of its own: it was rolled back",
 };
 
-const leftOpenBody = hranaFailure(leftOpenError);
+const leftOpenBody = failedReply(leftOpenError).body;
 
 /** Returns whether the body of a failed request has that error. */
 export const isLeftOpen = (body: Uint8Array): boolean => equalBytes(body, leftOpenBody);

@@ -3,14 +3,14 @@ import type { HranaBody, HranaCondition, HranaRequest, HranaStatement, HranaStep
 import { bindHrana, encodeBaton, stateOf } from "../request/mod.ts";
 import {
   entryBytes,
+  failedReply,
   type HranaError,
   type HranaJson,
-  hranaFailure,
   hranaSqlError,
   ignoredRows,
   isInterrupt,
   isSqlError,
-  type JsonResult,
+  type JsonReply,
   namingLimit,
   type ResultSink,
   type StatementError,
@@ -61,7 +61,7 @@ export class HranaScript implements ResultSink {
   }
 
   /** Runs all requests. Returns the part of the response that no pause has taken. */
-  *run(): Steps<JsonResult> {
+  *run(): Steps<JsonReply> {
     const scope = this.#scope;
     const sink = this.#sink;
     const { output } = scope.context;
@@ -81,7 +81,7 @@ export class HranaScript implements ResultSink {
       sink.endRequest(error);
     }
     if (!scope.isAutocommit && scope.kind !== "session") throw new Halt(leftOpenError);
-    if (form === "single" && error !== null) return { type: "json", body: hranaFailure(error), failed: true };
+    if (form === "single" && error !== null) return failedReply(error);
     sink.close(form !== "pipeline" || isClosed ? null : this.#baton());
     const lacksHead = form === "cursor" && scope.kind !== "read";
     const body = lacksHead ? joinBytes([sink.cursorHead(this.#baton()), output.take()]) : output.take();

@@ -10,8 +10,8 @@ import {
   restoreCounters,
   stateOf,
 } from "../request/mod.ts";
-import type { BodyFormat, JsonResult, RunLimit, StatementEndpoint, StatementOptions } from "../results/mod.ts";
-import { type HranaError, hranaFailure } from "../results/mod.ts";
+import type { BodyFormat, JsonReply, RunLimit, StatementEndpoint, StatementOptions } from "../results/mod.ts";
+import { failedReply, type HranaError } from "../results/mod.ts";
 import type { SqlConnection } from "../sqlite/mod.ts";
 import { reasonOf } from "./halt.ts";
 import { HranaScript } from "./hrana-script.ts";
@@ -45,8 +45,7 @@ export type SessionStep =
    */
   | {
       readonly type: "done";
-      readonly body: Uint8Array<ArrayBuffer>;
-      readonly failed: boolean;
+      readonly reply: JsonReply;
       readonly isOpen: boolean;
       /** True if the open transaction has begun after a COMMIT in this request. */
       readonly isNext?: boolean;
@@ -67,7 +66,7 @@ export class HranaSession {
   /** State of the client's stream after the last request. Null: there was none. */
   #stream: HranaStream | null = null;
   #texts = newStream.texts;
-  #steps: Steps<JsonResult> | null = null;
+  #steps: Steps<JsonReply> | null = null;
   #pause: Pause | null = null;
   /** True if temporary objects keep the session after the current request. */
   #mayRest = false;
@@ -112,7 +111,7 @@ export class HranaSession {
       this.#steps = new RqliteScript(scope, endpoint, options).run(parsed.value, limit);
     } else {
       const parsed = parseRequests(format === "cursor" ? "cursor" : "pipeline", body, this.#memory, this.#stream);
-      if (!parsed.ok) return failure({ code: "INVALID_REQUEST", message: parsed.error });
+      if (!parsed.ok) return failedStep({ code: "INVALID_REQUEST", message: parsed.error });
       const { stream, texts, isClosed } = parsed.value;
       if (this.#stream === null) {
         restoreCounters(scope.connection, stream);
@@ -137,7 +136,7 @@ export class HranaSession {
       const reason = reasonOf(thrown);
       assert(reason !== "alone", "a session has a transaction of its own");
       this.#context.setLimit(null);
-      return reason === "stopped" ? { type: reason } : failure(reason);
+      return reason === "stopped" ? { type: reason } : failedStep(reason);
     }
   }
 
@@ -149,7 +148,7 @@ export class HranaSession {
     return timeout === undefined ? { type: pause } : { type: "lock", waitMsMax: Number(timeout) };
   }
 
-  #finish({ body }: JsonResult): SessionStep {
+  #finish({ body }: JsonReply): SessionStep {
     const scope = this.#scope;
     this.#context.setLimit(null);
     this.#stream = { ...stateOf(scope.connection), texts: this.#texts };
@@ -157,7 +156,13 @@ export class HranaSession {
     const isResting = !isOpen && this.#mayRest && scope.keptBaton() !== null;
     // SQLite's cache would hide from the store which pages the next transaction reads.
     if (isResting) this.#context.runWithoutLimit("PRAGMA shrink_memory");
-    return { type: "done", body, failed: false, isOpen, isNext: isOpen && scope.hasCommitted, isResting };
+    return {
+      type: "done",
+      reply: { type: "json", body, failed: false, statements: 1 },
+      isOpen,
+      isNext: isOpen && scope.hasCommitted,
+      isResting,
+    };
   }
 
   /** See `SessionScope`. */
@@ -177,9 +182,9 @@ export class HranaSession {
   }
 }
 
-const failure = (error: HranaError): SessionStep => ({
+/** Returns the last step of a session whose request has failed as a whole. */
+export const failedStep = (error: HranaError): SessionStep => ({
   type: "done",
-  body: hranaFailure(error),
-  failed: true,
+  reply: failedReply(error),
   isOpen: false,
 });

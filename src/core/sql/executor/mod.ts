@@ -3,5 +3,5 @@ export { analyse } from "./analyse.ts";
 export { committedResponse } from "./committed-response.ts";
 export { DirectRunner, type DirectWrite } from "./direct-runner.ts";
 export { isLeftOpen } from "./halt.ts";
-export { HranaSession, type SessionRequest, type SessionStep } from "./hrana-session.ts";
+export { failedStep, HranaSession, type SessionRequest, type SessionStep } from "./hrana-session.ts";
 export { StatementRunner } from "./statement-runner.ts";

@@ -18,7 +18,7 @@ import {
   interrupted,
   isInterrupt,
   isSqlError,
-  type JsonResult,
+  type JsonReply,
   namingLimit,
   type RunLimit,
   type StatementEndpoint,
@@ -68,13 +68,13 @@ export class RqliteScript {
   }
 
   /** Runs all texts. Returns the part of the response that no pause has taken. */
-  run(body: ParsedBody, limit: RunLimit): Steps<JsonResult> {
+  run(body: ParsedBody, limit: RunLimit): Steps<JsonReply> {
     if (body.parts !== undefined) return this.#batch(body.parts, limit, body.partMsMax);
     return this.#request(body.statements, body.disallowedPragma ? disallowedPragma : null);
   }
 
   /** Runs each request of a batch as if it were alone. The result contains only the errors. */
-  *#batch(parts: readonly BatchPart[], limit: RunLimit, partMsMax?: number): Steps<JsonResult> {
+  *#batch(parts: readonly BatchPart[], limit: RunLimit, partMsMax?: number): Steps<JsonReply> {
     const context = this.#context;
     const { connection, response } = context;
     const isGrouped = this.#scope.kind === "group";
@@ -98,7 +98,7 @@ export class RqliteScript {
   }
 
   /** Writes an entry for each text. `refusal` is the error of a request that may not run. */
-  *#request(statements: Statements, refusal: string | null): Steps<JsonResult> {
+  *#request(statements: Statements, refusal: string | null): Steps<JsonReply> {
     const scope = this.#scope;
     const { output, response } = this.#context;
     this.#mayHaveCommitted = scope.mayHaveChanged;
@@ -133,7 +133,7 @@ export class RqliteScript {
   }
 
   /** Rolls back the request's transaction, and ends the response. */
-  #undo(error: string | null): JsonResult {
+  #undo(error: string | null): JsonReply {
     this.#scope.rollback();
     this.#scope.mayHaveChanged &&= this.#mayHaveCommitted;
     return this.#context.response.close(error);

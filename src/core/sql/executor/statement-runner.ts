@@ -3,9 +3,9 @@ import type { Clock } from "../../ports/mod.ts";
 import { abandonedDump, DumpLoad } from "../dump/mod.ts";
 import { foreignKeysOf, type ParsedBody, restoreCounters, stateOf } from "../request/mod.ts";
 import {
+  failedReply,
   type GroupRunResult,
-  hranaFailure,
-  type JsonResult,
+  type JsonReply,
   type Move,
   move,
   noMemoryForResponse,
@@ -102,7 +102,7 @@ export class StatementRunner {
 /** One request in its scope, from the first statement until the connection is free again. */
 class Run implements ReadRun {
   readonly #scope: Scope;
-  readonly steps: Steps<JsonResult>;
+  readonly steps: Steps<JsonReply>;
   /** The connection's counters, while those of a client's stream replace them. */
   readonly #before: ReturnType<typeof stateOf> | null = null;
   /** Start of the current pause. Null: no part of the body has left. */
@@ -145,9 +145,7 @@ class Run implements ReadRun {
       const reason = reasonOf(thrown);
       assert(reason !== "alone", "a read needs no transaction of its own");
       if (reason === "stopped") return { type: reason };
-      return hasSent
-        ? { type: "broken", reason: reason.message }
-        : { type: "json", body: hranaFailure(reason), failed: true };
+      return hasSent ? { type: "broken", reason: reason.message } : failedReply(reason);
     }
   }
 
@@ -195,7 +193,7 @@ function halted(scope: Scope, reason: ReturnType<typeof reasonOf>): GroupRunResu
   }
   assert(reason !== "alone", "a request by itself runs to its end");
   if (reason === noMemoryForEntries) return { type: "undone", result: noMemoryForResponse };
-  return { type: "undone", result: { type: "json", body: hranaFailure(reason), failed: true } };
+  return { type: "undone", result: failedReply(reason) };
 }
 
 /** Runs a load, which may be a dump by `sqlite3`, and makes sure that the database is sound afterwards. */

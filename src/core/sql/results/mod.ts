@@ -14,7 +14,7 @@ export {
   type StatementError,
   statementFault,
 } from "./fault.ts";
-export { changedError, hranaFailure, hranaSqlError } from "./hrana-error.ts";
+export { changedError, hranaSqlError } from "./hrana-error.ts";
 export { emptyResult, HranaJson } from "./hrana-json.ts";
 export { HranaProtobuf } from "./hrana-protobuf.ts";
 export { JsonOutput } from "./json-output.ts";
@@ -33,13 +33,13 @@ export {
 } from "./options.ts";
 export { ProtobufOutput } from "./protobuf-output.ts";
 export type { ReadRun, ReadStep } from "./read-step.ts";
+export { failedReply, type JsonReply, type TextReply } from "./reply.ts";
 export { type EntryKind, ResponseWriter } from "./response-writer.ts";
 export { firstStepOnly, ignoredRows, type ResultSink } from "./result-sink.ts";
 export { RowsWriter } from "./rows-writer.ts";
 export {
   entryBytes,
   type GroupRunResult,
-  type JsonResult,
   type Move,
   move,
   noMemoryForResponse,

@@ -1,15 +1,13 @@
 import type { Clock } from "../../ports/mod.ts";
-import type { ChangeCounters, SqlConnection } from "../sqlite/mod.ts";
+import { type ChangeCounters, noCounters, type SqlConnection } from "../sqlite/mod.ts";
 import { beginEnvelope, endEnvelope, writeTime } from "./envelope.ts";
 import type { JsonOutput } from "./json-output.ts";
 import { plainOptions, type StatementOptions } from "./options.ts";
+import type { JsonReply } from "./reply.ts";
 import type { ResultSink } from "./result-sink.ts";
-import type { JsonResult } from "./run.ts";
 
 /** Kind of an entry. After an error, only an entry of kind "rows" keeps an empty list of rows. */
 export type EntryKind = "write" | "rows";
-
-const noCounters: ChangeCounters = { lastInsertRowid: 0n, changes: 0 };
 
 /** Writer of rqlite's responses, one after the other. It is the sink for entries with counters, and `RowsWriter` that for rows. */
 export class ResponseWriter implements ResultSink {
@@ -42,7 +40,7 @@ export class ResponseWriter implements ResultSink {
   }
 
   /** Ends the response, and returns what has not been taken. An error of the whole request replaces the entries if none was taken. */
-  close(error: string | null): JsonResult {
+  close(error: string | null): JsonReply {
     const { output, options } = this;
     this.firstFault ??= error;
     if (error !== null && output.takes === this.#takesBefore) beginEnvelope(output, options.pretty);

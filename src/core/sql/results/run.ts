@@ -1,4 +1,5 @@
 /** Input and result of running one request's statements. */
+import type { JsonReply, TextReply } from "./reply.ts";
 
 /** Reason to end a run: its `db_timeout` is over, or no client waits for it any more. */
 export type StopReason = "timeout" | "stopped";
@@ -22,15 +23,8 @@ export interface RunTally {
 /** Scope of a write: with others in an outer transaction that the caller has opened, or alone without one. */
 export type TransactionScope = "group" | "alone";
 
-/** A complete body, without `raft_index` (`withRaftIndex`). `failed` is true if it has a top-level `error`. */
-export type JsonResult = { readonly type: "json"; readonly body: Uint8Array<ArrayBuffer>; readonly failed: boolean };
-
-export type RunResult =
-  | JsonResult
-  /** A plain-text error without the final newline. */
-  | { readonly type: "text"; readonly status: 400 | 404 | 409 | 500 | 503; readonly message: string }
-  /** No client waits for the result. The caller must undo the changes so far. */
-  | { readonly type: "stopped" };
+/** The reply of the executor. `stopped`: no client waits for one, and the caller must undo the changes so far. */
+export type RunResult = JsonReply | TextReply | { readonly type: "stopped" };
 
 /**
  * Statements of one request after which their garbage is collected. Bun waits until the garbage is some times as large as
@@ -46,7 +40,7 @@ export const noMemoryForResponse = {
   type: "text",
   status: 503,
   message: "not enough memory for the results of this request (-sql-memory-max): send fewer statements at a time",
-} as const satisfies RunResult;
+} as const satisfies TextReply;
 
 /**
  * The answer "not here": the request has to run in another place, which gives the real answer.

@@ -2,11 +2,11 @@ import type { Hasher, LogIndex } from "../../base/mod.ts";
 import type { Clock, Files } from "../../ports/mod.ts";
 import { DirectRunner } from "../../sql/executor/mod.ts";
 import { parseBody } from "../../sql/request/mod.ts";
-import { type DirectRow, type Move, move } from "../../sql/results/mod.ts";
+import { type DirectRow, type JsonReply, type Move, move } from "../../sql/results/mod.ts";
 import { type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import { PageVersions } from "../files/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
-import type { StatementRequest, StatementResult, StatementSettings } from "../work/mod.ts";
+import type { StatementRequest, StatementSettings } from "../work/mod.ts";
 import { DeadlineExceeded, KnownSlowStatements, RunCounter, type RunCounts, StatementDeadline } from "../work/mod.ts";
 import { DeadlinePages } from "./deadline-pages.ts";
 import { type SnapshotConnection, SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
@@ -30,10 +30,7 @@ export interface InlineReaderOptions extends StatementSettings {
 /** The parts of a request that affect its result. */
 export type InlineRequest = Pick<StatementRequest, "endpoint" | "format" | "body" | "options">;
 
-/** An answer without the request's ID. */
-export type InlineAnswer = Omit<Extract<StatementResult, { type: "json" }>, "id">;
-
-export type InlineResult = InlineAnswer | Move<"thread">;
+export type InlineResult = JsonReply | Move<"thread">;
 
 /**
  * Runs short reads in the thread that has their requests. It tries only reads that are surely short, stops them at their deadline, and

@@ -7,7 +7,7 @@ import { type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
 import { PageVersions, RecordedPages, SnapshotPages } from "../files/mod.ts";
 import { type EntryFrames, encodePageChunk, type PageList } from "../pages/mod.ts";
-import type { FromReader, ProgramPorts, ReaderData, StatementRequest, StatementResult, ToReader } from "../work/mod.ts";
+import type { FromReader, ProgramPorts, ReaderData, StatementRequest, ThreadResult, ToReader } from "../work/mod.ts";
 import {
   beginCancelToken,
   buffersOf,
@@ -80,8 +80,8 @@ export class ReaderProgram {
         break;
       case "backup":
         if (message.order.vacuum)
-          return this.#ports.loadForVacuum().then((sqlite) => this.#answer(this.#backup(message, sqlite)));
-        this.#answer(this.#backup(message, null));
+          return this.#ports.loadForVacuum().then((sqlite) => this.#answer(message.id, this.#backup(message, sqlite)));
+        this.#answer(message.id, this.#backup(message, null));
         break;
       case "drop-versions":
         this.#versions.dropThrough(message.base.index);
@@ -123,24 +123,24 @@ export class ReaderProgram {
     for (const request of requests) {
       this.#flushIfLate();
       if (!beginCancelToken(this.#data.cells, request.cancelToken)) {
-        this.#packer.add({ type: "stopped", id: request.id });
+        this.#packer.add(request.id, { type: "stopped" });
         continue;
       }
       if (request.endpoint === "watch") {
         const createLimit = (timeoutMs: number): RunLimit =>
           this.#flushingLimit(new RequestLimit(this.#data.cells, request.cancelToken, this.#ports.clock, timeoutMs));
-        const run = (): StatementResult => runWatched(this.#watchedConnections, this.#ports, request, at, createLimit);
-        this.#packer.add(this.#orCrash(request, run));
+        const run = (): ThreadResult => runWatched(this.#watchedConnections, this.#ports, request, at, createLimit);
+        this.#packer.add(request.id, this.#orCrash(request, run));
         continue;
       }
       snapshot ??= this.#connections.take(at);
       if (snapshot === null) {
-        this.#packer.add(tooManyStreams(request.id));
+        this.#packer.add(request.id, tooManyStreams);
         continue;
       }
       const taken = snapshot;
       const result = this.#orCrash(request, () => this.#start(request, taken));
-      this.#packer.add(result);
+      this.#packer.add(request.id, result);
       // A long answer keeps the connection.
       if (result.type === "stream") snapshot = null;
       else freeBody(request);
@@ -150,13 +150,12 @@ export class ReaderProgram {
   }
 
   /** Answers the request and those before it, if SQLite crashes. Another thread then takes over the rest. */
-  #orCrash(request: StatementRequest, run: () => StatementResult): StatementResult {
+  #orCrash(request: StatementRequest, run: () => ThreadResult): ThreadResult {
     try {
       return run();
     } catch (error) {
       if (!(error instanceof SqliteCrash)) throw error;
-      const result = { ...failedRequest(request, "SQLITE_ERROR", error.message, null), id: request.id, statements: 0 };
-      this.#packer.add(result);
+      this.#packer.add(request.id, failedRequest(request, "SQLITE_ERROR", error.message, null));
       this.#flush(false);
       throw error;
     }
@@ -170,20 +169,20 @@ export class ReaderProgram {
     });
   }
 
-  #start(request: StatementRequest, snapshot: SnapshotConnection): StatementResult {
+  #start(request: StatementRequest, snapshot: SnapshotConnection): ThreadResult {
     const { id, endpoint, options, cancelToken } = request;
     assert(endpoint !== "execute" && endpoint !== "load", "what writes does not go to a reader");
     assert(endpoint !== "watch", "live queries have a connection of their own");
     const parsed = parseBody(request.format, request.body, this.#data.bounds);
-    if (!parsed.ok) return { ...refusedBody(parsed.error), id };
+    if (!parsed.ok) return refusedBody(parsed.error);
     const statements = parsed.value.statements.length;
     const shown = showDatabase(snapshot, options);
-    if (shown === null) return { ...noSuchDatabase(options.database ?? ""), id };
+    if (shown === null) return noSuchDatabase(options.database ?? "");
     if (endpoint === "check")
-      return { type: "json", id, body: new Uint8Array(0), failed: parsed.value.disallowedPragma, statements };
+      return { type: "json", body: new Uint8Array(0), failed: parsed.value.disallowedPragma, statements };
     if (endpoint === "analyse") {
       const body = analyse(shown.connection, this.#ports.clock, parsed.value, options);
-      return body === null ? { ...noMemoryForResponse, id } : { type: "json", id, body, failed: false, statements };
+      return body === null ? noMemoryForResponse : { type: "json", body, failed: false, statements };
     }
     const limit = new RequestLimit(
       this.#data.cells,
@@ -192,7 +191,7 @@ export class ReaderProgram {
       timeoutMsOf(options, shown.limits, false),
     );
     const run = shown.runner.startRead(endpoint, parsed.value, options, this.#flushingLimit(limit));
-    if ("to" in run) return { ...run, id };
+    if ("to" in run) return run;
     this.#packer.counter.add(endpoint, options.transaction, statements);
     const first = run.next(chunkBytes);
     this.#slow.ran(parsed.value, limit);
@@ -202,12 +201,12 @@ export class ReaderProgram {
         this.#connections.give(snapshot);
       };
       this.#streams.begin(id, { source: run, chunkBytes, limit, ended });
-      return { type: "stream", id, body: first.body, statements };
+      return { type: "stream", body: first.body, statements };
     }
     this.#packer.counter.tally("query", run.tally);
     run.close();
     assert(first.type !== "chunk" && first.type !== "broken", "a body has a beginning");
-    return first.type === "json" ? { ...first, id, statements } : { ...first, id };
+    return first.type === "json" ? { ...first, statements } : first;
   }
 
   #answerAsk({ id, at, ask }: Extract<ToReader, { type: "snapshot-ask" }>): void {
@@ -219,18 +218,15 @@ export class ReaderProgram {
     this.#ports.post({ type: "snapshot-chunk", id, bytes }, [bytes.buffer]);
   }
 
-  #backup(
-    { id, at, order, cancelToken }: Extract<ToReader, { type: "backup" }>,
-    sqlite: Sqlite | null,
-  ): StatementResult {
+  #backup({ id, at, order, cancelToken }: Extract<ToReader, { type: "backup" }>, sqlite: Sqlite | null): ThreadResult {
     const snapshot = this.#connections.take(at);
-    if (snapshot === null) return tooManyStreams(id);
+    if (snapshot === null) return tooManyStreams;
     const { files, clock } = this.#ports;
     const { cells, folder } = this.#data;
     const limit = new RequestLimit(cells, cancelToken, clock, 0);
-    const fail = (message: string, status: 404 | 500 = 500): StatementResult => {
+    const fail = (message: string, status: 404 | 500 = 500): ThreadResult => {
       this.#connections.give(snapshot);
-      return limit.stopReason() === "stopped" ? { type: "stopped", id } : { type: "text", id, status, message };
+      return limit.stopReason() === "stopped" ? { type: "stopped" } : { type: "text", status, message };
     };
     if (!beginCancelToken(cells, cancelToken)) return fail("stopped");
     const database = backedUp(snapshot, order);
@@ -253,11 +249,11 @@ export class ReaderProgram {
       limit,
       ended: () => this.#connections.give(snapshot),
     });
-    return { type: "stream", id, body: first.bytes, statements: 0 };
+    return { type: "stream", body: first.bytes };
   }
 
-  #answer(result: StatementResult): void {
-    this.#packer.add(result);
+  #answer(id: RequestId, result: ThreadResult): void {
+    this.#packer.add(id, result);
     this.#flush(true);
   }
 
@@ -300,9 +296,4 @@ function readList(pages: SnapshotPages, { pgnos }: PageList): Uint8Array<ArrayBu
 
 const noMoreBytes = (): ReadStep => ({ type: "chunk", bytes: new Uint8Array(0), state: "done" });
 
-const tooManyStreams = (id: RequestId): StatementResult => ({
-  type: "text",
-  id,
-  status: 500,
-  message: "too many long answers are under way",
-});
+const tooManyStreams: ThreadResult = { type: "text", status: 500, message: "too many long answers are under way" };

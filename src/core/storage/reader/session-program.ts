@@ -1,6 +1,5 @@
 import type { LogIndex } from "../../base/mod.ts";
-import { HranaSession, type SessionStep } from "../../sql/executor/mod.ts";
-import { type HranaError, hranaFailure } from "../../sql/results/mod.ts";
+import { failedStep, HranaSession, type SessionStep } from "../../sql/executor/mod.ts";
 import {
   type ConnectionOptions,
   NoMemoryError,
@@ -29,13 +28,6 @@ interface OpenSession {
   /** Begins or ends recording the changes of rows (`PendingRows`), between transactions or before the first change. */
   capture(isOn: boolean, isOptional: boolean): void;
 }
-
-const failure = (error: HranaError): SessionStep => ({
-  type: "done",
-  body: hranaFailure(error),
-  failed: true,
-  isOpen: false,
-});
 
 /** Open transactions of clients in a reader thread. */
 export class SessionProgram {
@@ -80,7 +72,7 @@ export class SessionProgram {
     if (order.type !== "end" && open?.pages instanceof TransactionPages && open.pages.isReplacedAt(at))
       open.session.forgetSchema();
     const error = order.type === "run" || order.type === "resume" ? open?.pages.target(at) : null;
-    if (error) this.#post(id, failure(error));
+    if (error) this.#post(id, failedStep(error));
     else if (order.type === "run") {
       if (open?.session.isInTransaction === false) open.capture(true, !order.isCapturing);
       const opened = open ?? this.#open(id, at, order);
@@ -159,7 +151,7 @@ export class SessionProgram {
       this.#sessions.set(id, opened);
       return opened;
     } catch (error) {
-      if (error instanceof NoMemoryError) return failure(noMemory);
+      if (error instanceof NoMemoryError) return failedStep(noMemory);
       throw error;
     }
   }

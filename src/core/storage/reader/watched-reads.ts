@@ -4,7 +4,7 @@ import { noSuchDatabase, parseBody } from "../../sql/request/mod.ts";
 import { errorBody, type RunLimit } from "../../sql/results/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
 import { type RecordedPages, sizeFieldOffsets } from "../files/mod.ts";
-import type { StatementRequest, StatementResult, WatchedResult } from "../work/mod.ts";
+import type { StatementRequest, ThreadResult, WatchedResult } from "../work/mod.ts";
 import { type SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
 /** Longest result of one query. */
@@ -23,13 +23,13 @@ const tooLong = (): Uint8Array<ArrayBuffer> => encoder.encode(`{"error":"the res
 export function runWatched(
   connections: SnapshotConnections<RecordedPages>,
   { clock, hasher }: { readonly clock: Clock; readonly hasher: Hasher },
-  { id, body, options }: StatementRequest,
+  { body, options }: StatementRequest,
   at: LogIndex,
   createLimit: (timeoutMs: number) => RunLimit,
-): StatementResult {
+): ThreadResult {
   const queries: readonly string[] = JSON.parse(new TextDecoder().decode(body));
   const snapshot = connections.take(at);
-  if (snapshot === null) return { type: "text", id, status: 500, message: "there is no memory for live queries" };
+  if (snapshot === null) return { type: "text", status: 500, message: "there is no memory for live queries" };
   const { pages } = snapshot;
   const runOne = (query: string): WatchedResult | null => {
     const beganMs = clock.monotonicMs();
@@ -68,9 +68,7 @@ export function runWatched(
     results.push(result);
   }
   connections.give(snapshot);
-  return results.length < queries.length
-    ? { type: "stopped", id }
-    : { type: "watched", id, index: at, firstPage, results };
+  return results.length < queries.length ? { type: "stopped" } : { type: "watched", index: at, firstPage, results };
 }
 
 /** Returns page 1 with zeros where it changes whenever the file grows or shrinks. */

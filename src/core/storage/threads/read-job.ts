@@ -7,7 +7,7 @@ import type {
   SlowRequest,
   SqlMemory,
   StatementRequest,
-  StatementResult,
+  ThreadResult,
 } from "../work/mod.ts";
 
 /**
@@ -24,7 +24,7 @@ export interface ReadJob {
   readonly work: StatementRequest | BackupOrder;
   /** Changed by the pool only. */
   lane: ReadJobState;
-  result(result: StatementResult): void;
+  result(result: ThreadResult): void;
   chunk(bytes: Uint8Array<ArrayBuffer>): void;
   end(): void;
   /** The read cannot be finished, because its thread or stream has ended. */

@@ -169,7 +169,7 @@ export class ReaderPool {
     this.#parts.cancelTokens.stop(read.cancelToken);
     read.lane = "long";
     if ([this.#queue, this.#longReads, this.#heldBack].some((reads) => takeOut(reads, read))) {
-      read.result({ type: "stopped", id: read.id });
+      read.result({ type: "stopped" });
       return;
     }
     for (const reader of this.#readers.values()) reader.cancelStream(read.id);

@@ -11,8 +11,8 @@ import {
   reclaimCancelToken,
   type SessionOrder,
   type StatementRequest,
-  type StatementResult,
   type ToReader,
+  type UnpackedResult,
   unpackResults,
 } from "../work/mod.ts";
 import type { CancelTokenPool } from "./cancel-tokens.ts";
@@ -256,7 +256,7 @@ export class ReaderThread {
     const unfinished: ReadJob[] = [];
     for (const read of this.batch.values()) {
       if (read.lane !== "yielding" && isStopped(cancelTokens.flags, read.cancelToken)) {
-        read.result({ type: "stopped", id: read.id });
+        read.result({ type: "stopped" });
         continue;
       }
       if (read.lane === "yielding") read.lane = "fresh";
@@ -380,7 +380,7 @@ export class ReaderThread {
     else stream.read.broken(message.reason);
   }
 
-  #settle(result: StatementResult): void {
+  #settle(result: UnpackedResult): void {
     const read = this.batch.get(result.id);
     // The read was taken back.
     if (read === undefined) return;

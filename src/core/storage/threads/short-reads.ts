@@ -1,7 +1,8 @@
 import { AssertionError, type LogIndex } from "../../base/mod.ts";
 import { failureText, type RuntimePorts } from "../../ports/mod.ts";
+import type { JsonReply } from "../../sql/results/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
-import type { DirectRow, InlineAnswer, InlineReader, InlineRequest } from "../reader/mod.ts";
+import type { DirectRow, InlineReader, InlineRequest } from "../reader/mod.ts";
 import { mayBeShortRead } from "../work/mod.ts";
 import type { FrameHistory } from "./frame-history.ts";
 import { InlineBudget } from "./inline-budget.ts";
@@ -26,7 +27,7 @@ export interface ShortReadsParts {
 }
 
 /** Receives the answer to a read. Null: a reader thread has to run it. */
-type Answered = (answer: InlineAnswer | null) => void;
+type Answered = (answer: JsonReply | null) => void;
 
 /** Time for one read. */
 const readMs = 1;
@@ -82,7 +83,7 @@ export class ShortReads {
   }
 
   /** Runs a read at once. Null: a reader thread has to run it. */
-  read(work: InlineRequest): InlineAnswer | null {
+  read(work: InlineRequest): JsonReply | null {
     if (!mayBeShortRead(work) || work.options.transaction) return null;
     const reader = this.#reader;
     if (reader === null) {

@@ -1,4 +1,4 @@
-import { errorBody, hranaFailure, isHrana, type RunResult } from "../../sql/results/mod.ts";
+import { errorBody, failedReply, isHrana, type JsonReply, type TextReply } from "../../sql/results/mod.ts";
 import type { StatementRequest } from "./statement-messages.ts";
 
 /** Returns the answer to a request that has failed as a whole. `elapsedMs` is shown if it is not null. */
@@ -7,9 +7,8 @@ export function failedRequest(
   code: string,
   message: string,
   elapsedMs: number | null,
-): Extract<RunResult, { type: "json" | "text" }> {
+): JsonReply | TextReply {
   if (endpoint === "watch") return { type: "text", status: 500, message };
-  const body =
-    isHrana(format) || format === "commit" ? hranaFailure({ code, message }) : errorBody(message, options, elapsedMs);
-  return { type: "json", body, failed: true };
+  if (isHrana(format) || format === "commit") return failedReply({ code, message });
+  return { type: "json", body: errorBody(message, options, elapsedMs), failed: true };
 }

@@ -48,6 +48,7 @@ export {
   type PackedResults,
   ResultPacker,
   resultsIn,
+  type UnpackedResult,
   unpackResults,
   type WriterUse,
 } from "./packed-results.ts";
@@ -59,7 +60,7 @@ export { type SlowRequest, SlowRequests } from "./slow-requests.ts";
 export { type MemoryShare, memorySizes, SqlMemory, ThreadMemory } from "./sql-memory.ts";
 export { SqliteRecycler } from "./sqlite-recycler.ts";
 export { DeadlineExceeded, StatementDeadline } from "./statement-deadline.ts";
-export type { StatementRequest, StatementResult } from "./statement-messages.ts";
+export type { StatementRequest, ThreadResult } from "./statement-messages.ts";
 export { mayBeShort, mayBeShortRead } from "./statement-messages.ts";
 export type { ProgramPorts, SqliteData, StartScripts, StatementSettings, ThreadData } from "./thread-data.ts";
 export { CallWatch, createSlowMarks, ReportedCalls, type SharedCalls } from "./watched-calls.ts";

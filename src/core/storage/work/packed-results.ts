@@ -1,6 +1,6 @@
-import { joinBytes, present, requestId } from "../../base/mod.ts";
+import { joinBytes, present, type RequestId, requestId } from "../../base/mod.ts";
 import { RunCounter, type RunCounts } from "./run-counts.ts";
-import type { StatementResult } from "./statement-messages.ts";
+import type { ThreadResult } from "./statement-messages.ts";
 
 /** The results of many requests as one message. Cloning an object for each would cost the main thread several times as much. */
 export interface PackedResults {
@@ -9,7 +9,7 @@ export interface PackedResults {
   /** All bodies. It is transferred. */
   readonly bytes: Uint8Array<ArrayBuffer>;
   /** The rare results without a body, in order. */
-  readonly others: readonly StatementResult[];
+  readonly others: readonly ThreadResult[];
   /** Counters of the thread since its last message. */
   readonly counts: RunCounts;
   /** Absent unless a group of writes has run in named databases. */
@@ -33,21 +33,22 @@ export class ResultPacker {
   readonly counter = new RunCounter();
   #heads: number[] = [];
   #bodies: Uint8Array<ArrayBuffer>[] = [];
-  #others: StatementResult[] = [];
+  #others: ThreadResult[] = [];
   #byteLength = 0;
 
   get isEmpty(): boolean {
     return this.#heads.length === 0;
   }
 
-  add(result: StatementResult): void {
+  /** `statements`: their number in the request, unless the result has it. */
+  add(id: RequestId, result: ThreadResult, statements = 0): void {
     if (result.type !== "json" && result.type !== "stream") {
-      this.#heads.push(result.id, kinds.other, this.#others.push(result) - 1, 0, 0);
+      this.#heads.push(id, kinds.other, this.#others.push(result) - 1, 0, 0);
       return;
     }
-    const { id, body, statements } = result;
+    const { body } = result;
     const kind = result.type === "json" && result.failed ? kinds.failed : kinds[result.type];
-    this.#heads.push(id, kind, this.#byteLength, this.#byteLength + body.length, statements);
+    this.#heads.push(id, kind, this.#byteLength, this.#byteLength + body.length, result.statements ?? statements);
     this.#bodies.push(body);
     this.#byteLength += body.length;
   }
@@ -76,15 +77,19 @@ export const buffersOf = ({ heads, bytes, others }: PackedResults): readonly Arr
   ...others.flatMap((other) => (other.type === "watched" ? other.results.map(({ entry }) => entry.buffer) : [])),
 ];
 
+/** A result with the ID of its request. */
+export type UnpackedResult = ThreadResult & { readonly id: RequestId };
+
 /** Returns the results. Bodies are views of the packed buffer. */
-export function unpackResults({ heads, bytes, others }: PackedResults): readonly StatementResult[] {
-  const results: StatementResult[] = [];
+export function unpackResults({ heads, bytes, others }: PackedResults): readonly UnpackedResult[] {
+  const results: UnpackedResult[] = [];
   for (let at = 0; at < heads.length; at += headLength) {
     const id = requestId(heads[at] ?? -1);
     const kind = heads[at + 1];
     const body = bytes.subarray(heads[at + 2], heads[at + 3]);
     const statements = heads[at + 4] ?? 0;
-    if (kind === kinds.other) results.push(present(others[heads[at + 2] ?? -1], "a packed result came along"));
+    if (kind === kinds.other)
+      results.push({ ...present(others[heads[at + 2] ?? -1], "a packed result came along"), id });
     else if (kind === kinds.stream) results.push({ type: "stream", id, body, statements });
     else results.push({ type: "json", id, body, failed: kind === kinds.failed, statements });
   }

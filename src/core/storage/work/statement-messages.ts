@@ -1,12 +1,5 @@
 import type { RequestId } from "../../base/mod.ts";
-import type {
-  BodyFormat,
-  Move,
-  ReadStep,
-  RunResult,
-  StatementEndpoint,
-  StatementOptions,
-} from "../../sql/results/mod.ts";
+import type { BodyFormat, Move, RunResult, StatementEndpoint, StatementOptions } from "../../sql/results/mod.ts";
 import type { CancelToken } from "./cancel-tokens.ts";
 import type { WatchedResults } from "./watched-results.ts";
 
@@ -27,15 +20,13 @@ export interface StatementRequest {
   readonly key: bigint | null;
 }
 
-/** The answer to a request with statements. `stream` has the first bytes, and more follow as chunks. */
-export type StatementResult = { readonly id: RequestId } & (
-  | (Extract<ReadStep, { type: "json" | "stream" }> & {
-      /** Number of statements in the request. */ readonly statements: number;
-    })
-  | Exclude<RunResult, { type: "json" }>
+/** The reply of a thread, or what it sends in place of one. */
+export type ThreadResult =
+  | RunResult
+  /** The first bytes of a long body. A stream can't travel between threads, so more follow as chunks. */
+  | { readonly type: "stream"; readonly body: Uint8Array<ArrayBuffer>; readonly statements?: number }
   | Move<"writer">
-  | ({ readonly type: "watched" } & WatchedResults)
-);
+  | ({ readonly type: "watched" } & WatchedResults);
 
 const shortBytesMax = 4 * 1024;
 

@@ -23,7 +23,7 @@ export const stoppedResult: RunResult = { type: "stopped" };
 export function packFinished(packer: ResultPacker, { request, endpoint, body, result, tally }: FinishedRequest): void {
   const { id, options } = request;
   const statements = body.statements.length;
-  packer.add(result.type === "json" ? { ...result, id, statements } : { ...result, id });
+  packer.add(id, result, statements);
   if (tally === null || result.type === "stopped") return;
   packer.counter.add(endpoint, options.transaction, statements);
   packer.counter.tally(endpoint, tally);

@@ -1,12 +1,11 @@
 import { describe, expect, test } from "vitest";
-import type { Refusal, StatementReply } from "../../../../src/core/service/mod.ts";
+import type { Refusal, Reply } from "../../../../src/core/service/mod.ts";
 import { bytesOf, FakeNode, streamOf } from "../routes/fake-node.ts";
 
 const json = "application/json; charset=utf-8";
 const text = "text/plain; charset=utf-8";
 
-const answering = (reply: StatementReply): FakeNode =>
-  new FakeNode({ submit: async () => reply, analyse: async () => reply });
+const answering = (reply: Reply): FakeNode => new FakeNode({ submit: async () => reply, analyse: async () => reply });
 
 /** Endpoint, path, and content type of the answer. */
 const endpoints = [
@@ -104,7 +103,13 @@ describe("GET", () => {
 
 describe("replies of the service", () => {
   test("a stream is passed on", async () => {
-    const node = answering({ type: "stream", body: streamOf('{"results":', "[]}"), servedBy: "r:4002", statements: 1 });
+    const node = answering({
+      type: "stream",
+      body: streamOf('{"results":', "[]}"),
+      failed: false,
+      servedBy: "r:4002",
+      statements: 1,
+    });
     const response = await node.post("/db/query");
     expect(await response.text()).toBe('{"results":[]}');
     expect(response.headers.get("x-rqlite-served-by")).toBe("r:4002");
@@ -117,12 +122,12 @@ describe("replies of the service", () => {
         cancelled = true;
       },
     });
-    const response = await answering({ type: "stream", body, servedBy: null, statements: 2 }).post("/db/query");
+    const response = await answering({ type: "stream", body, failed: true, statements: 2 }).post("/db/query");
     await response.body?.cancel();
     expect(cancelled).toBe(true);
   });
   test("without an address there is no header", async () => {
-    const response = await answering({ type: "json", body: bytesOf("{}"), servedBy: null, statements: 1 }).post(
+    const response = await answering({ type: "json", body: bytesOf("{}"), failed: true, statements: 1 }).post(
       "/db/execute",
     );
     expect(response.headers.has("x-rqlite-served-by")).toBe(false);

@@ -41,9 +41,9 @@ export class FakeNode {
 
   constructor(answers: Partial<Service> = {}, config: Partial<HttpConfig> = {}) {
     const service: Service = {
-      submit: async () => ({ type: "json", body: bytesOf('{"results":[]}'), servedBy: "here:4001", statements: 0 }),
+      submit: async () => ({ type: "json", body: bytesOf('{"results":[]}'), failed: false, statements: 0 }),
       enqueue: async () => ({ type: "queued", sequenceNumber: 2n ** 60n, error: null }),
-      analyse: async () => ({ type: "json", body: bytesOf('{"results":[]}'), servedBy: null, statements: 0 }),
+      analyse: async () => ({ type: "json", body: bytesOf('{"results":[]}'), failed: true, statements: 0 }),
       watch: async () => ({ type: "stream", body: streamOf("event: position\n") }),
       changes: async () => ({ type: "stream", body: streamOf("event: position\n") }),
       backup: async () => ({ type: "stream", body: streamOf("SQLite ", "format 3"), servedBy: "here:4001" }),
@@ -78,6 +78,7 @@ export class FakeNode {
     });
     this.app = createApp(seen, {
       versionHeader: "v10.3.0",
+      servedBy: "here:4001",
       allowOrigin: null,
       nodeId: "n1",
       loopback: null,

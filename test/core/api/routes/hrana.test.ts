@@ -54,7 +54,7 @@ test("a user needs a permission, and without `execute` may only read", async () 
 });
 
 test.each([
-  [{ type: "json", body: bytesOf('{"code":"X"}'), servedBy: null, statements: 0 }, 400, "X"],
+  [{ type: "json", body: bytesOf('{"code":"X"}'), failed: true, statements: 0 }, 400, "X"],
   [{ type: "text", status: 400, message: "no" }, 400, "INVALID_REQUEST"],
   [{ type: "text", status: 503, message: "full" }, 503, "UNAVAILABLE"],
   [{ type: "error", message: "why" }, 500, "FAILED"],
@@ -74,7 +74,7 @@ test.each([
   ["TRANSACTION_TIMEOUT", 503],
 ])("a statement on a stream of its own fails by %s with %i", async (code, status) => {
   const submit = () =>
-    ({ type: "json", body: bytesOf(JSON.stringify({ code })), servedBy: null, statements: 0 }) as const;
+    ({ type: "json", body: bytesOf(JSON.stringify({ code })), failed: true, statements: 0 }) as const;
   const node = new FakeNode({ submit });
   expect((await node.post("/v1/execute", json)).status).toBe(status);
   expect((await node.post("/v2/pipeline", json)).status).toBe(400);
@@ -91,7 +91,7 @@ test.each([
 
 test("long results are streamed, and long bodies refused", async () => {
   const node = new FakeNode(
-    { submit: () => ({ type: "stream", body: streamOf("a", "b"), servedBy: "here:4001", statements: 1 }) },
+    { submit: () => ({ type: "stream", body: streamOf("a", "b"), failed: false, statements: 1 }) },
     { bodyBytesMax: 100 },
   );
   expect(await (await node.post("/v3/cursor", json)).text()).toBe("ab");
@@ -101,7 +101,7 @@ test("long results are streamed, and long bodies refused", async () => {
 
 test("a pipeline in protobuf is that in JSON", async () => {
   const reply = bytesOf('{"base_url":null,"results":[{"type":"ok","response":{"type":"close"}}],"baton":null}');
-  const node = new FakeNode({ submit: () => ({ type: "json", body: reply, servedBy: "here:4001", statements: 1 }) });
+  const node = new FakeNode({ submit: () => ({ type: "json", body: reply, failed: false, statements: 1 }) });
   const request = messageOf("PipelineReqBody").encode({
     baton: "0.1.1",
     requests: [{ execute: { stmt: { sql: "a" } } }],
@@ -123,7 +123,7 @@ test("long results in protobuf are encoded in pieces", async () => {
     { type: "ok", response: { type: "batch", result: { step_results: [null, result], step_errors: [null, null] } } },
   ];
   const body = bytesOf(JSON.stringify({ base_url: null, results, baton: null }));
-  const submit = () => ({ type: "json", body, servedBy: "here:4001", statements: 1 }) as const;
+  const submit = () => ({ type: "json", body, failed: false, statements: 1 }) as const;
   let pauses = 0;
   const after = (delayMs: number, run: () => void) => {
     if (delayMs === 0) {
@@ -151,7 +151,7 @@ test("a long response in protobuf needs a cursor", async () => {
     ...Array.from({ length: 12 }, () => row.repeat(100)),
     '{"type":"replication_index","replication_index":null}\n',
   ];
-  const submit = () => ({ type: "stream", body: streamOf(...lines), servedBy: "here:4001", statements: 1 }) as const;
+  const submit = () => ({ type: "stream", body: streamOf(...lines), failed: false, statements: 1 }) as const;
   const node = new FakeNode({ submit }, { bodiesBytesMax: 100_000_000 });
   const refused = await node.post("/v3-protobuf/pipeline", new Uint8Array(0));
   expect([refused.status, await refused.json()]).toMatchObject([400, { code: "RESPONSE_TOO_LARGE" }]);

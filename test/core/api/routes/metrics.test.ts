@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { StatementReply } from "../../../../src/core/service/mod.ts";
+import type { Reply } from "../../../../src/core/service/mod.ts";
 import { bytesOf, FakeNode } from "./fake-node.ts";
 
 /** Returns the number of requests in `/metrics`, by route and outcome. */
@@ -13,9 +13,9 @@ async function counted(node: FakeNode): Promise<Readonly<Record<string, number>>
 }
 
 test("requests are timed by route and outcome", async () => {
-  const replies: StatementReply[] = [
-    { type: "json", body: bytesOf("{}"), servedBy: "here:4001", statements: 1 },
-    { type: "json", body: bytesOf('{"results":[],"error":"disallowed pragma"}'), servedBy: null, statements: 1 },
+  const replies: Reply[] = [
+    { type: "json", body: bytesOf("{}"), failed: false, statements: 1 },
+    { type: "json", body: bytesOf('{"results":[],"error":"disallowed pragma"}'), failed: true, statements: 1 },
     { type: "error", message: "leadership lost while committing log" },
     { type: "no-leader" },
   ];
@@ -52,7 +52,7 @@ test("requests are timed until the answer begins", async () => {
   const node: FakeNode = new FakeNode({
     submit: async () => {
       node.monotonicMs += 30;
-      return { type: "json", body: bytesOf("{}"), servedBy: "here:4001", statements: 1 };
+      return { type: "json", body: bytesOf("{}"), failed: false, statements: 1 };
     },
   });
   await node.post("/db/request");

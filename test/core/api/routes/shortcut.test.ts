@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Decision } from "../../../../src/core/auth/mod.ts";
-import type { Service, StatementReply } from "../../../../src/core/service/mod.ts";
+import type { Reply, Service } from "../../../../src/core/service/mod.ts";
 import { bytesOf, FakeNode, streamOf } from "./fake-node.ts";
 
 const connection = { isClosed: () => false, remoteAddress: "127.0.0.1" };
@@ -19,11 +19,11 @@ const requests = [
   ["GET", "/nodes?pretty"],
 ] as const;
 
-const replies: Readonly<Record<string, () => StatementReply | Promise<StatementReply>>> = {
-  "results at once": () => ({ type: "json", body: bytesOf("{}"), servedBy: "here:4001", statements: 2 }),
-  "results later": async () => ({ type: "json", body: bytesOf("{}"), servedBy: "here:4001", statements: 2 }),
-  "a top-level error": () => ({ type: "json", body: bytesOf('{"error":"x"}'), servedBy: null, statements: 1 }),
-  "a stream": () => ({ type: "stream", body: streamOf("a", "b"), servedBy: "here:4001", statements: 1 }),
+const replies: Readonly<Record<string, () => Reply | Promise<Reply>>> = {
+  "results at once": () => ({ type: "json", body: bytesOf("{}"), failed: false, statements: 2 }),
+  "results later": async () => ({ type: "json", body: bytesOf("{}"), failed: false, statements: 2 }),
+  "a top-level error": () => ({ type: "json", body: bytesOf('{"error":"x"}'), failed: true, statements: 1 }),
+  "a stream": () => ({ type: "stream", body: streamOf("a", "b"), failed: false, statements: 1 }),
   "an error": () => ({ type: "error", message: "stale read" }),
   "a refusal": () => ({ type: "text", status: 500, message: "json: +Inf", servedBy: "here:4001" }),
   "a redirect": () => ({ type: "redirect", leaderUrl: "http://lead:4001" }),

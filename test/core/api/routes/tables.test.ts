@@ -14,7 +14,7 @@ test("/db/tables lists a user's table that is named like an inner one, and count
       return {
         type: "json",
         body: new TextEncoder().encode(JSON.stringify({ results })),
-        servedBy: null,
+        failed: true,
         statements: 1,
       };
     },

@@ -58,7 +58,7 @@ test("no refusal of a transaction's repeated request says that an earlier attemp
 });
 
 test("a long answer to a transaction's request is an answer", () => {
-  const value = { type: "stream", body: new ReadableStream<Uint8Array>(), servedBy: "n1", statements: 1 } as const;
+  const value = { type: "stream", body: new ReadableStream<Uint8Array>(), failed: false, statements: 1 } as const;
   expect(afterLostAnswer({ type: "done", value })).toEqual({ type: "done", value });
 });
 
@@ -100,11 +100,12 @@ describe("replies to statements", () => {
     expect(replyTo({ type: "answered", value: { type: "json", served: true, statements: 1 }, body })).toEqual({
       type: "json",
       body,
+      failed: false,
       servedBy: "n1:4002",
       statements: 1,
     });
     expect(replyTo({ type: "answered", value: { type: "json", served: false, statements: 1 }, body })).toMatchObject({
-      servedBy: null,
+      failed: true,
     });
     const text = { type: "text", status: 500, message: "json: error", served: true } as const;
     expect(replyTo({ type: "answered", value: text, body: null })).toEqual({
@@ -129,6 +130,6 @@ describe("replies to statements", () => {
   test("are streamed if they are long", () => {
     const stream = new ReadableStream<Uint8Array>();
     const answer = replyTo({ type: "answered", value: { type: "json", served: true, statements: 1 }, body: stream });
-    expect(answer).toEqual({ type: "stream", body: stream, servedBy: "n1:4002", statements: 1 });
+    expect(answer).toEqual({ type: "stream", body: stream, failed: false, servedBy: "n1:4002", statements: 1 });
   });
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type LogIndex, logIndex } from "../../../../src/core/base/mod.ts";
 import { LocalOperations } from "../../../../src/core/requests/local/local-operations.ts";
-import type { StatementReply } from "../../../../src/core/service/mod.ts";
+import type { Reply } from "../../../../src/core/service/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { HostDouble, transactionLimits } from "./host-double.ts";
 
@@ -26,7 +26,7 @@ function begin() {
   );
   const terms = { options: plainOptions, level: "linearizable", freshnessMs: 0, freshnessStrict: false } as const;
   const body = new TextEncoder().encode(`["SELECT 1"]`);
-  let found: (index: LogIndex | StatementReply) => void = () => {};
+  let found: (index: LogIndex | Reply) => void = () => {};
   const reply = local.followerRead({ endpoint: "query", format: "json", body, terms }, 1_000, caller, (signal) => {
     return new Promise((resolve) => {
       found = resolve;
@@ -36,7 +36,7 @@ function begin() {
   return {
     host,
     reply,
-    found: (index: LogIndex | StatementReply) => found(index),
+    found: (index: LogIndex | Reply) => found(index),
     pass: () => timers.map((run) => run()),
   };
 }
@@ -53,8 +53,8 @@ test("a read on a follower is one request with one cancel token, from the questi
   expect(host.task).toBe(task);
   expect(host.cancelTokens.takenTotal).toBe(1);
   task.read(logIndex(0));
-  task.result({ type: "json", id: task.id, body: new Uint8Array(1), failed: false, statements: 1 });
-  expect(await reply).toMatchObject({ type: "json", servedBy: host.servedBy });
+  task.result({ type: "json", body: new Uint8Array(1), failed: false, statements: 1 });
+  expect(await reply).toMatchObject({ type: "json", failed: false });
   expect(host.cancelTokens.inUse).toBe(0);
 });
 

@@ -64,7 +64,7 @@ function executed(index: number | null, text = answerText): void {
     host.recent.logged([inEntry(index, 7n, text)]);
     host.commit(index);
   }
-  task.result({ type: "json", id: task.id, body: bytes(text), failed: false, statements: 1 });
+  task.result({ type: "json", body: bytes(text), failed: false, statements: 1 });
 }
 
 describe("a write that comes again", () => {
@@ -104,7 +104,7 @@ describe("a write that comes again", () => {
     host.task.cancel();
     const second = run(retry);
     const { task } = host;
-    task.result({ type: "stopped", id: task.id });
+    task.result({ type: "stopped" });
     expect(await stopped).toBe("error: context canceled");
     await later();
     expect(host.requestsOf("write").length).toBe(2);
@@ -207,7 +207,7 @@ describe("nobody knows", () => {
 
 test("what is stopped or refused because the node stops is for another", async () => {
   const stopped = run();
-  host.task.result({ type: "stopped", id: host.task.id });
+  host.task.result({ type: "stopped" });
   expect(await stopped).toBe("not-leader");
   const refused = run();
   host.task.refused("stopping");
@@ -228,7 +228,7 @@ describe("another leader's term", () => {
     const end = run(ticketOf(), new Caller(), work);
     host.cluster.term = term(5);
     const { task } = host;
-    task.result({ type: "move", to: "writer", touched: false, id: task.id });
+    task.result({ type: "move", to: "writer", touched: false });
     expect(await end).toBe("not-leader");
     expect(host.requestsOf("write")).toEqual([]);
   });

@@ -2,9 +2,9 @@ import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import type { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
 import { outlineOfWork, type StatementWork, Transactions } from "../../../../src/core/requests/local/mod.ts";
 import type { IndexEnd } from "../../../../src/core/requests/local/task-ends.ts";
-import type { Caller, StatementReply } from "../../../../src/core/service/mod.ts";
+import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
-import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { type JsonReply, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { SessionOrder } from "../../../../src/core/storage/work/mod.ts";
 import { HostDouble, transactionLimits } from "./host-double.ts";
 
@@ -17,6 +17,12 @@ export function workOf(sql: string, baton: string | null = null): StatementWork 
   return { endpoint: "request", format: "pipeline", body: encoder.encode(JSON.stringify({ baton, requests })), terms };
 }
 
+export const replyOf = (text: string, failed = false): JsonReply => ({
+  type: "json",
+  body: encoder.encode(text),
+  failed,
+});
+
 const batonIn = (order: SessionOrder): string => (order.type === "run" ? order.request.baton : "");
 
 /** A leader with transactions. The test plays the thread that runs them, and the time. */
@@ -24,10 +30,10 @@ export class Leader {
   readonly host = new HostDouble();
   readonly orders: SessionOrder[] = [];
   readonly commits: StatementWork[] = [];
-  commitReply: StatementReply | Promise<StatementReply> = {
+  commitReply: Reply | Promise<Reply> = {
     type: "json",
     body: encoder.encode("{}"),
-    servedBy: "here",
+    failed: false,
     statements: 0,
   };
   indexEnd: IndexEnd = { type: "index", index: logIndex(10) };
@@ -37,7 +43,7 @@ export class Leader {
   #changed = (): void => undefined;
   /** Answers an order. */
   answer = (order: SessionOrder): SessionStep | null =>
-    order.type === "end" ? null : { type: "done", body: encoder.encode(batonIn(order)), failed: false, isOpen: true };
+    order.type === "end" ? null : { type: "done", reply: replyOf(batonIn(order)), isOpen: true };
 
   constructor(limits: Partial<typeof transactionLimits> = {}) {
     const { host } = this;
@@ -54,7 +60,7 @@ export class Leader {
     });
     const operations = {
       userOf: ({ authorization }: Caller) => authorization,
-      statements: (work: StatementWork): StatementReply | Promise<StatementReply> => {
+      statements: (work: StatementWork): Reply | Promise<Reply> => {
         this.commits.push(work);
         return this.commitReply;
       },

@@ -92,7 +92,7 @@ describe("the last word on a write that is not in the log", () => {
   test("is remembered, unless it is short", async () => {
     const recent = new RecentWrites(start);
     recent.given(1n, reply);
-    recent.given(2n, { type: "json", body: new Uint8Array(1025), servedBy: null, statements: 1 });
+    recent.given(2n, { type: "json", body: new Uint8Array(1025), failed: true, statements: 1 });
     expect(recent.find(1n)?.answer).toEqual({ type: "given", reply });
     expect(recent.find(2n)?.answer).toEqual({ type: "given", reply: null });
     // No cut takes away what was said.

@@ -1,18 +1,18 @@
 import { expect, test } from "vitest";
 import { encodeContinuation, nodeId, term } from "../../../../src/core/base/mod.ts";
 import { refusalReply } from "../../../../src/core/requests/local/refusal-reply.ts";
-import type { Caller, StatementReply } from "../../../../src/core/service/mod.ts";
+import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import { beginCancelToken, type SessionOrder } from "../../../../src/core/storage/work/mod.ts";
-import { caller, Leader, terms } from "./leader-double.ts";
+import { caller, Leader, replyOf, terms } from "./leader-double.ts";
 
 /** A client that has closed its sending side. */
 const halfClosed: Caller = { ...caller, isClosed: (evenHalf = false) => evenHalf };
 const encoder = new TextEncoder();
 
-const refusedCommit: StatementReply = {
+const refusedCommit: Reply = {
   type: "json",
   body: encoder.encode('{"code":"SQLITE_BUSY"}'),
-  servedBy: null,
+  failed: true,
   statements: 0,
 };
 
@@ -31,7 +31,7 @@ test("a repeated request has the truth if its answer was too long to keep", asyn
   const leader = new Leader();
   const baton = await leader.send("BEGIN");
   leader.answer = (order) =>
-    order.type === "end" ? null : { type: "done", body: new Uint8Array(70_000), failed: false, isOpen: true };
+    order.type === "end" ? null : { type: "done", reply: replyOf(" ".repeat(70_000)), isOpen: true };
   expect(await leader.send("SELECT 1", baton)).toHaveLength(70_000);
   expect(await leader.send("SELECT 1", baton)).toContain("ANSWER_TOO_LONG");
   expect(await leader.send("SELECT 2", baton)).toContain("this baton was used before");
@@ -44,8 +44,7 @@ test("the answers of transactions that have ended take a limited memory", async 
     order.type === "run" && new TextDecoder().decode(order.request.body).includes("COMMIT");
   const begin = leader.answer;
   const answer = "x".repeat(60_000);
-  leader.answer = (order) =>
-    isCommit(order) ? { type: "done", body: encoder.encode(answer), failed: false, isOpen: false } : begin(order);
+  leader.answer = (order) => (isCommit(order) ? { type: "done", reply: replyOf(answer), isOpen: false } : begin(order));
   for (let transactions = 0; transactions < 100; transactions++) {
     const baton = await leader.send("BEGIN");
     batons.push(baton);
@@ -107,7 +106,7 @@ test("a COMMIT is not called failed if the rest of its request fails as a whole"
   const baton = await leader.send("BEGIN");
   leader.answer = (order) => {
     if (order.type === "run") return { type: "commit", body: new Uint8Array(1) };
-    return order.type === "end" ? null : { type: "done", body: encoder.encode("too big"), failed: true, isOpen: false };
+    return order.type === "end" ? null : { type: "done", reply: replyOf("too big", true), isOpen: false };
   };
   expect(await leader.send("COMMIT; SELECT * FROM t", baton)).toContain("ANSWER_LOST");
 });
@@ -119,8 +118,7 @@ test("the next leader knows what was committed after a refused COMMIT of the sam
   leader.commitReply = refusedCommit;
   leader.answer = (order) => {
     if (order.type === "end") return null;
-    if (order.type === "resume" && order.error === null)
-      return { type: "done", body: encoder.encode("over"), failed: false, isOpen: false };
+    if (order.type === "resume" && order.error === null) return { type: "done", reply: replyOf("over"), isOpen: false };
     if (order.type === "resume") leader.commitReply = committed;
     return { type: "commit", body: new Uint8Array(1) };
   };
@@ -142,8 +140,7 @@ test("the transaction that may write can end before the node stops", async () =>
   leader.pass(4_000);
   const next = await leader.send("SELECT 1", writer);
   expect([next, hasEnded]).toEqual([expect.stringMatching(/^1\./), false]);
-  leader.answer = (order) =>
-    order.type === "end" ? null : { type: "done", body: encoder.encode("over"), failed: false, isOpen: false };
+  leader.answer = (order) => (order.type === "end" ? null : { type: "done", reply: replyOf("over"), isOpen: false });
   expect(await leader.send("COMMIT", next)).toBe("over");
   await end;
   expect(await waiting).toContain("the leader has changed");
@@ -154,13 +151,13 @@ test("a COMMIT that is repeated while the node stops gets its answer", async () 
   const leader = new Leader();
   const baton = await leader.send("BEGIN CONCURRENT");
   const reply = await leader.commitReply;
-  let committed: (answer: StatementReply) => void = () => undefined;
+  let committed: (answer: Reply) => void = () => undefined;
   leader.commitReply = new Promise((resolve) => {
     committed = resolve;
   });
   leader.answer = (order) => {
     if (order.type === "run") return { type: "commit", body: new Uint8Array(1) };
-    return order.type === "end" ? null : { type: "done", body: encoder.encode("over"), failed: false, isOpen: false };
+    return order.type === "end" ? null : { type: "done", reply: replyOf("over"), isOpen: false };
   };
   const first = leader.send("COMMIT", baton);
   while (leader.commits.length === 0) await Promise.resolve();
@@ -295,7 +292,7 @@ test("the limits are those of the flags, and each end is counted", async () => {
   const open = await leader.send("BEGIN IMMEDIATE");
   leader.answer = (order) => {
     if (order.type === "run") return { type: "commit", body: encoder.encode("the writes") };
-    return order.type === "end" ? null : { type: "done", body: encoder.encode("{}"), failed: false, isOpen: false };
+    return order.type === "end" ? null : { type: "done", reply: replyOf("{}"), isOpen: false };
   };
   await leader.send("COMMIT", open);
   const { transactions } = leader.host.metrics;
@@ -309,9 +306,7 @@ test("temporary objects outlive transactions, but not an idle stream or its lead
   const leader = new Leader({ openMax: 1 });
   const restingIn = (order: SessionOrder): string => (order.type === "run" ? (order.request.restingBaton ?? "") : "");
   leader.answer = (order) =>
-    order.type === "end"
-      ? null
-      : { type: "done", body: encoder.encode(restingIn(order)), failed: false, isOpen: false, isResting: true };
+    order.type === "end" ? null : { type: "done", reply: replyOf(restingIn(order)), isOpen: false, isResting: true };
   const first = await leader.send("CREATE TEMP TABLE t(x)");
   expect(first).toMatch(/^2\./);
   expect(await leader.send("BEGIN")).toContain("TRANSACTION_BUSY");
@@ -341,7 +336,7 @@ test("each transaction of a stream with temporary objects is counted by its own 
     if (order.type === "run") resting = order.request.restingBaton ?? "";
     const isCommit = order.type === "run" && new TextDecoder().decode(order.request.body).includes("COMMIT");
     if (isCommit) return { type: "commit", body: encoder.encode("w") };
-    return { type: "done", body: encoder.encode(resting), failed: false, isOpen: false, isResting: true };
+    return { type: "done", reply: replyOf(resting), isOpen: false, isResting: true };
   };
   const first = await leader.send("BEGIN /* COMMIT */");
   // It is rolled back in the same request.
@@ -363,8 +358,8 @@ test("a transaction that began after a COMMIT in the same request is counted and
   leader.answer = (order) => {
     if (order.type === "run") next = order.request.nextBaton;
     if (order.type === "run") return { type: "commit", body: encoder.encode("w") };
-    const open = { failed: false, isOpen: true, isNext: true } as const;
-    return order.type === "end" ? null : { type: "done", body: encoder.encode(next), ...open };
+    const open = { isOpen: true, isNext: true } as const;
+    return order.type === "end" ? null : { type: "done", reply: replyOf(next), ...open };
   };
   const second = await leader.send("COMMIT; BEGIN", first);
   expect(await leader.send("COMMIT; BEGIN", second)).toBe(next);
@@ -397,9 +392,7 @@ test("a client's busy_timeout shortens its wait for the lock", async () => {
   await leader.send("BEGIN IMMEDIATE");
   leader.answer = (order) => {
     if (order.type === "run") return { type: "lock", waitMsMax: 50 };
-    return order.type === "end"
-      ? null
-      : { type: "done", body: encoder.encode(JSON.stringify(order)), failed: false, isOpen: true };
+    return order.type === "end" ? null : { type: "done", reply: replyOf(JSON.stringify(order)), isOpen: true };
   };
   const second = leader.send("BEGIN IMMEDIATE", '0.0.0.0.[["busy_timeout","50"]]');
   await expect.poll(() => leader.orders.length).toBe(2);
@@ -414,7 +407,7 @@ test("a client that gives up waiting for the lock leaves no transaction", async 
   leader.answer = (order) => {
     if (order.type !== "run") return null;
     const isOpen = new TextDecoder().decode(order.request.body).includes("BEGIN");
-    return { type: "done", body: encoder.encode(""), failed: false, isOpen };
+    return { type: "done", reply: replyOf(""), isOpen };
   };
   await leader.send("ROLLBACK", first);
   await gone;
@@ -431,9 +424,7 @@ test("the engine commits, and the answer comes afterwards", async () => {
   const body = encoder.encode("the writes");
   leader.answer = (order) => {
     if (order.type === "run") return { type: "commit", body };
-    return order.type === "end"
-      ? null
-      : { type: "done", body: encoder.encode("committed"), failed: false, isOpen: false };
+    return order.type === "end" ? null : { type: "done", reply: replyOf("committed"), isOpen: false };
   };
   expect(await leader.send("COMMIT", baton)).toBe("committed");
   expect(leader.commits).toMatchObject([{ format: "commit", body }]);
@@ -464,7 +455,7 @@ test("a statement after a transaction needs no lock, but a node that leads", asy
   leader.answer = (order) => {
     if (order.type === "run") return { type: "snapshot" };
     return order.type === "resume"
-      ? { type: "done", body: encoder.encode(order.error?.message ?? "ran"), failed: false, isOpen: true }
+      ? { type: "done", reply: replyOf(order.error?.message ?? "ran"), isOpen: true }
       : null;
   };
   leader.indexEnd = { type: "refused", reason: "failed to verify leader" };
@@ -522,8 +513,7 @@ test("a baton of a transaction that has ended here is not blamed on the leader",
   leader.become(4);
   leader.host.commit(12);
   const baton = await leader.send("BEGIN");
-  leader.answer = (order) =>
-    order.type === "end" ? null : { type: "done", body: encoder.encode("{}"), failed: false, isOpen: false };
+  leader.answer = (order) => (order.type === "end" ? null : { type: "done", reply: replyOf("{}"), isOpen: false });
   await leader.send("ROLLBACK", baton);
   expect(await leader.send("SELECT 1", baton)).toContain("expired due to inactivity");
 });
@@ -533,7 +523,7 @@ test("a client of rqlite's API hears that it has committed, whatever it sends ne
   const baton = await leader.send("BEGIN");
   leader.answer = (order) => {
     if (order.type === "run") return { type: "commit", body: encoder.encode("w") };
-    return order.type === "end" ? null : { type: "done", body: encoder.encode("{}"), failed: false, isOpen: false };
+    return order.type === "end" ? null : { type: "done", reply: replyOf("{}"), isOpen: false };
   };
   await leader.send("COMMIT", baton);
   leader.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", message: "" });
@@ -562,8 +552,7 @@ test("the next leader takes no COMMIT for one of an earlier transaction of the s
   let baton = "";
   leader.answer = (order) => {
     if (order.type === "end") return null;
-    if (order.type === "resume")
-      return { type: "done", body: encoder.encode(baton), failed: false, isOpen: true, isNext: true };
+    if (order.type === "resume") return { type: "done", reply: replyOf(baton), isOpen: true, isNext: true };
     baton = order.type === "run" ? order.request.nextBaton : "";
     return { type: "commit", body: encoder.encode("w") };
   };

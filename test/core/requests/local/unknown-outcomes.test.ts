@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { refusalReply } from "../../../../src/core/requests/local/refusal-reply.ts";
 import { encodeAnswers } from "../../../../src/core/storage/log/mod.ts";
-import { Leader, workOf } from "./leader-double.ts";
+import { Leader, replyOf, workOf } from "./leader-double.ts";
 
 const encoder = new TextEncoder();
 
@@ -39,7 +39,7 @@ test("a COMMIT of unknown outcome is not called failed if the rest of its reques
   leader.commitReply = { type: "error", message: "leadership lost" };
   leader.answer = (order) => {
     if (order.type === "run") return { type: "commit", body: new Uint8Array(1) };
-    return order.type === "end" ? null : { type: "done", body: encoder.encode("too big"), failed: true, isOpen: false };
+    return order.type === "end" ? null : { type: "done", reply: replyOf("too big", true), isOpen: false };
   };
   expect(await leader.send("COMMIT; SELECT * FROM t", baton)).toContain("OUTCOME_UNKNOWN");
 });

@@ -4,18 +4,18 @@ import { createMetrics } from "../../../../src/core/metrics/mod.ts";
 import { ForwardedWrite, WriteKeys } from "../../../../src/core/requests/forwarding/forwarded-write.ts";
 import type { LeaderOutcome } from "../../../../src/core/requests/forwarding/leader-retry.ts";
 import { BatchWriter } from "../../../../src/core/requests/queue/batch-writer.ts";
-import type { StatementCall, StatementReply } from "../../../../src/core/service/mod.ts";
+import type { Reply, StatementCall } from "../../../../src/core/service/mod.ts";
 import { joinBatch, notBegun, splitBatch } from "../../../../src/core/sql/request/mod.ts";
 import { bytesOf, textOf } from "../../peers/transport/network-world.ts";
 
-const json = (text: string, servedBy: string | null): LeaderOutcome<StatementReply> => ({
+const json = (text: string, failed = false): LeaderOutcome<Reply> => ({
   type: "done",
-  value: { type: "json", body: bytesOf(text), servedBy, statements: 1 },
+  value: { type: "json", body: bytesOf(text), failed },
 });
-const written = json('[["no such table: t",[1]]]', "n1:4001");
+const written = json('[["no such table: t",[1]]]');
 
 /** Writes a batch whose errands end like this, one after the other; `keys`: under which each was run. */
-async function write(...ends: readonly LeaderOutcome<StatementReply>[]) {
+async function write(...ends: readonly LeaderOutcome<Reply>[]) {
   const stop = new AbortController();
   const metrics = createMetrics();
   const log: string[] = [];
@@ -25,7 +25,7 @@ async function write(...ends: readonly LeaderOutcome<StatementReply>[]) {
   const given = new WriteKeys({ fill: (into) => into.fill(1) });
   const forwarder = {
     newWrite: () => new ForwardedWrite(given, logIndex(1)),
-    write: async (call: StatementCall, one: ForwardedWrite): Promise<LeaderOutcome<StatementReply>> => {
+    write: async (call: StatementCall, one: ForwardedWrite): Promise<LeaderOutcome<Reply>> => {
       bodies.push(splitBatch(call.body)?.map(textOf).join());
       const { key } = one.token(0);
       if (!used.includes(key)) used.push(key);
@@ -47,8 +47,8 @@ test("what may have been written is asked for again under the same key; what sur
     { type: "no-leader" },
     { type: "unknown", reason: "in any words", code: "leadership-lost" },
     { type: "failed", reason: "not leader" },
-    json('{"results":[],"error":"no room for the log: ENOSPC"}', null),
-    json('{"results":[],"error":"no room for the log: ENOSPC"}', null),
+    json('{"results":[],"error":"no room for the log: ENOSPC"}', true),
+    json('{"results":[],"error":"no room for the log: ENOSPC"}', true),
     { type: "done", value: { type: "text", status: 503, message: "too many requests under way" } },
     written,
   );
@@ -66,18 +66,14 @@ test("what may have been written is asked for again under the same key; what sur
 });
 
 test("writes for which their database had no time are sent again, until all have run", async () => {
-  const left = (...places: number[]) => json(JSON.stringify([[notBegun, places]]), "n1:4001");
-  const { end, keys, bodies } = await write(
-    json(`[["x",[0]],["${notBegun}",[1,2]]]`, "n1:4001"),
-    left(2),
-    json('[["x",[2]]]', "n1:4001"),
-  );
+  const left = (...places: number[]) => json(JSON.stringify([[notBegun, places]]));
+  const { end, keys, bodies } = await write(json(`[["x",[0]],["${notBegun}",[1,2]]]`), left(2), json('[["x",[2]]]'));
   expect(end).toEqual({ type: "written", faults: new Map([["x", [0, 2]]]) });
   expect([keys, bodies]).toEqual([
     [0, 1, 2],
     ["a,b,c", ",b,c", ",,c"],
   ]);
-  const slow = await write(...Array.from({ length: 20 }, () => left(2)), json("[]", "n1:4001"));
+  const slow = await write(...Array.from({ length: 20 }, () => left(2)), json("[]"));
   expect([slow.end, slow.keys.length]).toEqual([{ type: "written", faults: new Map() }, 21]);
 });
 
@@ -87,13 +83,13 @@ test("where nobody can know any more, the queue goes on", async () => {
 });
 
 test("a batch that was carried out, but whose answer is lost, is not taken for one without faults", async () => {
-  const { end, keys } = await write(json("null", "n1:4001"), written);
+  const { end, keys } = await write(json("null"), written);
   expect(end).toEqual({ type: "lost", reason: "what failed in its batch is not remembered" });
   expect(keys).toEqual([0]);
 });
 
 test("a leader that will never take it is not asked again", async () => {
-  const value: StatementReply = { type: "text", status: 401, message: "remote Execute not authorized" };
+  const value: Reply = { type: "text", status: 401, message: "remote Execute not authorized" };
   const { end } = await write({ type: "done", value }, written);
   expect(end).toEqual({ type: "refused", reason: "remote Execute not authorized" });
 });

@@ -2,30 +2,30 @@ import { expect, test } from "vitest";
 import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
 import { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
 import { noConfiguration } from "../../../../src/core/consensus/raft/mod.ts";
-import type { Reply } from "../../../../src/core/requests/local/mod.ts";
+import type { LocalReply } from "../../../../src/core/requests/local/mod.ts";
 import { NamedDatabases } from "../../../../src/core/server/answers/mod.ts";
 import { encodeSettings, firstSettings } from "../../../../src/core/storage/log/mod.ts";
 import { SettingsHistory } from "../../../../src/core/storage/threads/mod.ts";
 import { VirtualTime } from "../../backup/log/virtual-time.ts";
 
 const self = nodeId("n1");
-const answer = (needsSweep: boolean): Reply => ({
+const answer = (needsSweep: boolean): LocalReply => ({
   type: "json",
   body: new TextEncoder().encode(JSON.stringify({ needsSweep })),
-  servedBy: "here",
+  failed: false,
   statements: 0,
 });
 
 test("a leader sweeps until nothing is left: when it is elected, after an order, and again after a failure", async () => {
   const [time, cluster] = [new VirtualTime(), new ClusterState(self, noConfiguration)];
   const history = new SettingsHistory([], logIndex(0));
-  const replies: Reply[] = [
+  const replies: LocalReply[] = [
     answer(true),
     { type: "error", message: "the disk is full" },
     ...[true, false, false].map(answer),
   ];
   const onlyFrees: boolean[] = [];
-  const statements = ({ body }: { body: Uint8Array }): Reply =>
+  const statements = ({ body }: { body: Uint8Array }): LocalReply =>
     replies[onlyFrees.push(JSON.parse(new TextDecoder().decode(body)).onlyFrees) - 1] ?? answer(true);
   const context = {
     host: { cluster, store: { settings: history } },

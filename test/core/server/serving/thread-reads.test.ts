@@ -21,7 +21,7 @@ function sendView(): void {
   const bounds = { sqlBytesMax: 1e6, resultBytesMax: 1e6 };
   const memory = new SqlMemory(1 << 29).share();
   const data = { folder, extensions: { packs: [], files: [] }, memory, foreignKeys: false, bounds, slowMs: 1e9 };
-  const start = main.through < 0 ? { data, base, servedBy: "here" } : null;
+  const start = main.through < 0 ? { data, base } : null;
   const frames = node.frames.filter(({ index }) => index > main.through);
   expect(main.isAsked).toBe(true);
   Object.assign(main, { isAsked: false, through: newest });

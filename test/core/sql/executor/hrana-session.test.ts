@@ -71,7 +71,7 @@ class Client {
     if (step.type !== "done") return step.type;
     this.isOpen = step.isOpen;
     this.isResting = step.isResting === true;
-    return decoder.decode(step.body);
+    return decoder.decode(step.reply.body);
   }
 
   close(): void {

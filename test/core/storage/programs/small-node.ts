@@ -19,11 +19,11 @@ import {
   queueCancelToken,
   type SessionOrder,
   type StatementRequest,
-  type StatementResult,
   stopCancelToken,
   type ToBackground,
   type ToEngine,
   type ToReader,
+  type UnpackedResult,
   unpackResults,
 } from "../../../../src/core/storage/work/mod.ts";
 import { files as realFiles } from "../../../../src/runtime/node/files.ts";
@@ -154,19 +154,19 @@ export class SmallNode {
     stopCancelToken(this.cells, request.cancelToken);
   }
 
-  execute(...asks: Ask[]): Promise<StatementResult[]> {
+  execute(...asks: Ask[]): Promise<UnpackedResult[]> {
     return this.#write(asks.map((ask) => this.request(ask)));
   }
 
   /** Changes the list of named databases. */
-  order(...orders: DatabaseOrder[]): Promise<StatementResult[]> {
+  order(...orders: DatabaseOrder[]): Promise<UnpackedResult[]> {
     return this.#write(
       orders.map((order) => ({ ...this.request({ sql: JSON.stringify(order) }), format: "databases" })),
     );
   }
 
   /** Commits the changes of an open transaction, in one group with a request whose client is gone. */
-  async commit(changes: Uint8Array<ArrayBuffer>, options: DatabaseChoice = {}): Promise<StatementResult | undefined> {
+  async commit(changes: Uint8Array<ArrayBuffer>, options: DatabaseChoice = {}): Promise<UnpackedResult | undefined> {
     const gone = this.request({ sql: ["DROP TABLE everything"] });
     this.stopRequest(gone);
     const commit = { ...this.request({ sql: [], options }), format: "commit" as const, body: changes };
@@ -174,7 +174,7 @@ export class SmallNode {
     return results[1];
   }
 
-  async #write(requests: readonly StatementRequest[]): Promise<StatementResult[]> {
+  async #write(requests: readonly StatementRequest[]): Promise<UnpackedResult[]> {
     this.engine.post({
       type: "run-group",
       ticket: ++this.#ticket,
@@ -255,9 +255,9 @@ export class SmallNode {
   }
 
   /** Reads the latest committed snapshot, or an older one. */
-  async read(reader: Reader, requests: readonly StatementRequest[], at = this.committed): Promise<StatementResult[]> {
+  async read(reader: Reader, requests: readonly StatementRequest[], at = this.committed): Promise<UnpackedResult[]> {
     reader.post({ type: "read", frames: this.#news(reader), at, requests: packRequests(requests).packed });
-    const results: StatementResult[] = [];
+    const results: UnpackedResult[] = [];
     for (let isDone = false; !isDone; ) {
       const message = await reader.next("results");
       results.push(...unpackResults(message.results));

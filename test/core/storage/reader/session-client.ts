@@ -50,7 +50,7 @@ export class SessionClient {
       if (step.type === "done") {
         this.isResting = step.isResting === true;
         if (!step.isOpen) this.#at = null;
-        return decoder.decode(step.body);
+        return decoder.decode(step.reply.body);
       }
       const next = await this.#next(step);
       this.#at = null;

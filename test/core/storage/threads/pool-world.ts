@@ -17,8 +17,8 @@ import {
   ResultPacker,
   SqlMemory,
   type StatementRequest,
-  type StatementResult,
   type ToReader,
+  type UnpackedResult,
   unpackRequests,
 } from "../../../../src/core/storage/work/mod.ts";
 import { ReportedCalls } from "../../../../src/core/storage/work/watched-calls.ts";
@@ -93,9 +93,9 @@ export class ThreadDouble {
   }
 
   /** Answers some of its batch. */
-  answer(results: readonly StatementResult[], done: boolean): void {
+  answer(results: readonly UnpackedResult[], done: boolean): void {
     const packer = new ResultPacker();
-    for (const result of results) packer.add(result);
+    for (const result of results) packer.add(result.id, result);
     if (done) this.#batch = [];
     this.say({ type: "results", results: packer.take(), done });
   }
@@ -106,14 +106,14 @@ export class ThreadDouble {
     if (first === undefined) return;
     const { id } = first;
     const answer = { type: "json", id, body: text("{}"), failed: false, statements: 1 } as const;
-    const result: StatementResult = this.isStopped(id) ? { type: "stopped", id } : answer;
+    const result: UnpackedResult = this.isStopped(id) ? { type: "stopped", id } : answer;
     this.#batch = rest;
     this.answer([result], rest.length === 0);
   }
 
   /** Runs its whole batch as the real one does, in no time; what it had begun it ends. */
   work(): void {
-    const results = this.#batch.map(({ id, cancelToken }): StatementResult => {
+    const results = this.#batch.map(({ id, cancelToken }): UnpackedResult => {
       if (!beginCancelToken(this.#cells, cancelToken) && isStopped(this.#cells, cancelToken))
         return { type: "stopped", id };
       return { type: "json", id, body: text(`answer ${id}`), failed: false, statements: 1 };
@@ -141,7 +141,7 @@ export class ReadDouble implements ReadJob {
     this.work = work;
   }
 
-  result(result: StatementResult): void {
+  result(result: UnpackedResult): void {
     this.told.push(result.type);
   }
   chunk(bytes: Uint8Array): void {

@@ -38,7 +38,7 @@ test("a session's snapshot stays pinned until the thread has ended it, which may
 });
 
 test.each<SessionStep>([
-  { type: "done", body: new Uint8Array(0), failed: false, isOpen: false, isResting: true },
+  { type: "done", reply: { type: "json", body: new Uint8Array(0), failed: false }, isOpen: false, isResting: true },
   { type: "snapshot" },
 ])("a session pins no snapshot between two transactions: $type", (step) => {
   const world = poolOf();

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { requestId } from "../../../../src/core/base/mod.ts";
-import { noResults, ResultPacker, type StatementResult, unpackResults } from "../../../../src/core/storage/work/mod.ts";
+import { noResults, ResultPacker, type UnpackedResult, unpackResults } from "../../../../src/core/storage/work/mod.ts";
 
 const bytes = (text: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(text);
 
-const results: readonly StatementResult[] = [
+const results: readonly UnpackedResult[] = [
   { type: "json", id: requestId(1), body: bytes('{"results":[]}'), failed: false, statements: 3 },
   { type: "json", id: requestId(2), body: bytes('{"error":"no"}'), failed: true, statements: 0 },
   { type: "stream", id: requestId(3), body: bytes('{"results":['), statements: 1 },
@@ -16,7 +16,7 @@ const results: readonly StatementResult[] = [
 
 test("every kind of result comes out as it went in", () => {
   const packer = new ResultPacker();
-  for (const result of results) packer.add(result);
+  for (const result of results) packer.add(result.id, result);
   const packed = packer.take();
   expect([...unpackResults(structuredClone(packed, { transfer: [packed.heads.buffer, packed.bytes.buffer] }))]).toEqual(
     results,
@@ -29,9 +29,9 @@ test("every kind of result comes out as it went in", () => {
 test("one body is not copied, unless it is part of something bigger", () => {
   const packer = new ResultPacker();
   const body = bytes("a long answer");
-  packer.add({ type: "stream", id: requestId(1), body, statements: 1 });
+  packer.add(requestId(1), { type: "stream", body, statements: 1 });
   expect(packer.take().bytes).toBe(body);
-  packer.add({ type: "stream", id: requestId(1), body: body.subarray(2, 6), statements: 1 });
+  packer.add(requestId(1), { type: "stream", body: body.subarray(2, 6), statements: 1 });
   const { bytes: part } = packer.take();
   expect(new TextDecoder().decode(part)).toBe("long");
   expect(part.buffer.byteLength).toBe(4);

@@ -10,7 +10,7 @@ import {
   queueCancelToken,
   stopCancelToken,
 } from "../../../../src/core/storage/work/cancel-tokens.ts";
-import { type StatementRequest, type StatementResult, unpackResults } from "../../../../src/core/storage/work/mod.ts";
+import { type StatementRequest, type UnpackedResult, unpackResults } from "../../../../src/core/storage/work/mod.ts";
 import { type GroupOutcome, GroupRunner } from "../../../../src/core/storage/writer/group-runner.ts";
 import { RowCapture } from "../../../../src/core/storage/writer/row-capture.ts";
 import { Writer } from "../../../../src/core/storage/writer/writer.ts";
@@ -96,7 +96,7 @@ export class GroupEngine {
     return outcome;
   }
 
-  runRequests(requests: readonly StatementRequest[]): StatementResult[] {
+  runRequests(requests: readonly StatementRequest[]): UnpackedResult[] {
     return [...unpackResults(this.runGroup(requests).results)];
   }
 
@@ -153,7 +153,7 @@ export class GroupEngine {
 }
 
 /** Returns a response as one line. */
-export function resultText(result: StatementResult): string {
+export function resultText(result: UnpackedResult): string {
   if (result.type === "json") return new TextDecoder().decode(result.body);
   if (result.type === "move") return "not-read-only";
   return result.type === "text" ? `${result.status} ${result.message}` : result.type;

@@ -1,0 +1,31 @@
+/** The forms of a `Reply` that the executor makes. They reach the protocol as they are. */
+import type { HranaError } from "./fault.ts";
+import { hranaFailure } from "./hrana-error.ts";
+
+/** The complete body of a response. */
+export interface JsonReply {
+  readonly type: "json";
+  readonly body: Uint8Array<ArrayBuffer>;
+  /** True if the request has failed as a whole, and the body has that error. */
+  readonly failed: boolean;
+  /** Number of statements in the request, for metrics. Absent: they were not counted. */
+  readonly statements?: number;
+  /** Address of the node that has run the request (http-api §11.3). Absent: this node. */
+  readonly servedBy?: string;
+}
+
+/** A plain-text error (http-api §1.4) without the final newline. */
+export interface TextReply {
+  readonly type: "text";
+  readonly status: 400 | 401 | 404 | 408 | 409 | 500 | 503;
+  readonly message: string;
+  /** Address of the node whose thread has given a 500 (http-api §5.2). Absent: no header names a node. */
+  readonly servedBy?: string;
+}
+
+/** Returns the reply to a request of libSQL's clients, or of an open transaction, that has failed as a whole. */
+export const failedReply = (error: HranaError): JsonReply => ({
+  type: "json",
+  body: hranaFailure(error),
+  failed: true,
+});
