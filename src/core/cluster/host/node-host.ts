@@ -218,7 +218,7 @@ export class NodeHost implements RequestContext {
     );
     this.disk = this.#replication.disk;
     this.packer = new FilePacker((message, transfer) => this.toBackground(message, transfer));
-    this.sizes = new DataFolderSizes(ports, (ticket) => this.toBackground({ type: "measure", ticket }));
+    this.sizes = new DataFolderSizes(ports, () => this.toBackground({ type: "measure" }));
   }
 
   // For requests and the service
@@ -396,7 +396,7 @@ export class NodeHost implements RequestContext {
         else task.receive(message);
       },
       packed: ({ id, bytes }) => this.packer.packed(id, bytes),
-      measured: ({ ticket, sizes }) => this.sizes.measured(ticket, sizes),
+      measured: ({ sizes }) => this.sizes.measured(sizes),
       failed: ({ reason }) => this.#lifeCycle.fail(reason),
     };
   }

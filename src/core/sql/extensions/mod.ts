@@ -2,13 +2,11 @@
 export { type ModuleDescription, ModuleThread } from "./module-thread.ts";
 export {
   addedFunctions,
-  describeModule,
   type ExtensionFile,
   type ExtensionPack,
   type Extensions,
   extensionFunctions,
   type FunctionCalls,
-  runScripts,
   type ScriptPlace,
 } from "./packs.ts";
 export type {
@@ -21,3 +19,6 @@ export type {
 } from "./registry.ts";
 export type { ScriptThreadData } from "./script-program.ts";
 export { endChannel } from "./thread-channel.ts";
+
+// Only the threads for users' modules load this program.
+export const importScriptProgram = (): Promise<typeof import("./script-program.ts")> => import("./script-program.ts");

@@ -1,6 +1,5 @@
 import type { ExtensionPack } from "../../config/mod.ts";
 import type { AddedFunction, SqlAggregate, SqlFunction } from "../sqlite/mod.ts";
-import type { ModuleDescription } from "./module-thread.ts";
 import type { RunScript, ScriptFunctions, ScriptModule } from "./script.ts";
 import type { ScriptThreadData } from "./script-program.ts";
 
@@ -103,16 +102,4 @@ export async function addedFunctions(
 ): Promise<readonly AddedFunction[]> {
   const scripts = files.map(({ module }) => module).filter(isScript);
   return [...(await extensionFunctions(packs)), ...(await scriptFunctions(scripts, place))];
-}
-
-/** Imports a user's module for another thread, which needs to know its functions. */
-export async function describeModule(url: string): Promise<ModuleDescription> {
-  const program = await import("./script-program.ts");
-  return program.describeModule(url);
-}
-
-/** Runs the functions of users' modules for another thread (`ScriptPlace`). Never returns. */
-export async function runScripts(data: ScriptThreadData): Promise<never> {
-  const program = await import("./script-program.ts");
-  return program.runScripts(data);
 }

@@ -299,6 +299,8 @@ export interface ConnectionOptions {
    * only.
    */
   readonly isShort?: boolean;
+  /** Called after each page that SQLite reads from a store that is not nested. It may end the statement by an exception. */
+  readonly onPageRead?: () => void;
   /**
    * Set to check a database from elsewhere by `PRAGMA quick_check`. The connection has no virtual tables. Any collation
    * exists, but can't sort. These unknown functions return NULL.

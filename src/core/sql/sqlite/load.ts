@@ -17,12 +17,11 @@ import { DatabaseConfig, FunctionFlag, LimitId, OpenFlag, ResultCode } from "./c
 import { Connection } from "./connection.ts";
 import { Heap, ScratchBuffer, type WasmInstance } from "./heap.ts";
 import type { InstanceState } from "./instance-state.ts";
-import { ReaderFile, WriterFile } from "./page-file.ts";
+import { type PageFile, ReaderFile, WriterFile } from "./page-file.ts";
 import { isShortFunction, scalarFunctions, shortExpressionDepthMax, shortValueBytesMax } from "./short-statements.ts";
 import { SqlFunctions } from "./sql-functions.ts";
 import { bindScratchBytes } from "./statement.ts";
 import { Vfs } from "./vfs.ts";
-import type { VfsFile } from "./vfs-file.ts";
 import { builtInModules } from "./virtual-table.ts";
 import type { WasmExports } from "./wasm-exports.ts";
 import { installFunction } from "./wasm-functions.ts";
@@ -241,10 +240,11 @@ class Instance implements Sqlite {
     this.#set(connection, sql, isShort === true ? "run" : "runWithoutSchema");
   }
 
-  #open(file: VfsFile, flags: number, isWriter: boolean, options: ConnectionOptions): Connection {
+  #open(file: PageFile, flags: number, isWriter: boolean, options: ConnectionOptions): Connection {
     const heap = this.#heap;
     const { exports } = heap;
     const { outPointer } = this.#shared;
+    file.onPageRead = options.onPageRead;
     const bytes = new TextEncoder().encode(`${this.#vfs.add(file)}\0`);
     const namePointer = this.#shared.bindScratch.take(bytes.length);
     heap.bytes.set(bytes, namePointer);

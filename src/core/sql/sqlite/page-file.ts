@@ -21,7 +21,9 @@ const noVersion = 0xfe;
 const lockShared = 1;
 
 /** A database file over a page store. */
-abstract class PageFile implements VfsFile {
+export abstract class PageFile implements VfsFile {
+  /** See `ConnectionOptions`. */
+  onPageRead: (() => void) | undefined;
   protected readonly heap: Heap;
   readonly #store: PageStore;
   /** The same store, or null if the file can't be written. */
@@ -104,6 +106,7 @@ abstract class PageFile implements VfsFile {
 
   #readPage(pgno: number, into: Uint8Array): void {
     this.#store.readPage(pgno, into);
+    if (this.#store.isNested !== true) this.onPageRead?.();
     if (pgno !== 1) return;
     this.#counter ??= new Uint8Array(counterBytes);
     this.#counter.set(into.subarray(changeCounterAt, changeCounterAt + counterBytes));

@@ -119,7 +119,7 @@ export class BackgroundProgram {
         this.#rows.remove();
         break;
       case "measure":
-        this.#ports.post({ type: "measured", ticket: message.ticket, sizes: this.#measure() });
+        this.#ports.post({ type: "measured", sizes: this.#measure() });
         break;
       default:
         unreachable(message);

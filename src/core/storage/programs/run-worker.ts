@@ -82,6 +82,8 @@ export function prepareWorker(): void {
   Promise.all([sqlite, importEngineProgram()]).catch(() => undefined);
 }
 
+const importScriptProgram = async () => (await import("../../sql/extensions/mod.ts")).importScriptProgram();
+
 /** Functions that start a thread. Each loads only its own program. The main thread loads none. */
 const programs: Record<StorageRole, (scope: WorkerScope, ports: WorkerPorts, post: Post) => Promise<Outcome<Receive>>> =
   {
@@ -92,10 +94,10 @@ const programs: Record<StorageRole, (scope: WorkerScope, ports: WorkerPorts, pos
       done(await (await import("../../auth/mod.ts")).startPasswordProgram(post)),
     files: async (_scope, { files }, post) => done(startFilesProgram(files, post)),
     modules: async (_scope, _ports, post) => {
-      const { describeModule } = await import("../../sql/extensions/mod.ts");
+      const { describeModule } = await importScriptProgram();
       return done(async (url: string) => post(await describeModule(url)));
     },
-    scripts: async ({ data }) => (await import("../../sql/extensions/mod.ts")).runScripts(data as ScriptThreadData),
+    scripts: async ({ data }) => (await importScriptProgram()).runScripts(data as ScriptThreadData),
   };
 
 /** Functions of users run in a thread that can be ended: one of their own, or a reader. */

@@ -4,11 +4,10 @@ import { DirectRunner } from "../../sql/executor/mod.ts";
 import { parseBody } from "../../sql/request/mod.ts";
 import { type DirectRow, type JsonReply, type Move, move } from "../../sql/results/mod.ts";
 import { type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
-import { PageVersions } from "../files/mod.ts";
+import { PageVersions, SnapshotPages } from "../files/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 import type { StatementRequest, StatementSettings } from "../work/mod.ts";
 import { DeadlineExceeded, KnownSlowStatements, RunCounter, type RunCounts, StatementDeadline } from "../work/mod.ts";
-import { DeadlinePages } from "./deadline-pages.ts";
 import { type SnapshotConnection, SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
 const cacheBytes = 4 * 1024 * 1024;
@@ -65,8 +64,8 @@ export class InlineReader {
     this.#limit = new StatementDeadline(ports.clock);
     this.#direct = new DirectRunner(ports.clock);
     const bounds = { ...options.bounds, resultBytesMax: Math.min(resultBytesMax, options.bounds.resultBytesMax) };
-    const openPages = (): DeadlinePages => new DeadlinePages(this.#versions, this.#limit);
-    const short = { cacheBytes, isShort: true };
+    const openPages = (): SnapshotPages => new SnapshotPages(this.#versions);
+    const short = { cacheBytes, isShort: true, onPageRead: this.#limit.onPageRead };
     this.#connections = new SnapshotConnections(sqlite, ports.clock, { ...options, bounds }, 1, openPages, short);
   }
 
@@ -164,11 +163,12 @@ export class InlineReader {
 
   #openDirect(at: LogIndex): Pick<SnapshotConnection, "pages" | "connection"> {
     if (this.#directOpen !== null) return this.#directOpen;
-    const pages = new DeadlinePages(this.#versions, this.#limit);
+    const pages = new SnapshotPages(this.#versions);
     pages.target(at);
     const { sqlBytesMax } = this.#options.bounds;
+    const { onPageRead } = this.#limit;
     // Direct reads keep foreign keys (`foreignKeysOf`), which `PRAGMA foreign_keys` shows.
-    const connection = this.#sqlite.openReader(pages, { foreignKeys: true, sqlBytesMax });
+    const connection = this.#sqlite.openReader(pages, { foreignKeys: true, sqlBytesMax, onPageRead });
     connection.setInterrupt(() => this.#limit.stopReason() !== null);
     this.#directOpen = { pages, connection };
     return this.#directOpen;

@@ -50,7 +50,7 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
   readonly #settings: StatementSettings;
   readonly #connectionsMax: number;
   readonly #openPages: () => Pages;
-  readonly #options: Pick<ConnectionOptions, "cacheBytes" | "isShort">;
+  readonly #options: Partial<ConnectionOptions>;
   readonly #idle: SnapshotConnection<Pages>[] = [];
   #taken = 0;
   #era = 0;
@@ -62,7 +62,7 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     settings: StatementSettings,
     connectionsMax: number,
     openPages: () => Pages,
-    options: Pick<ConnectionOptions, "cacheBytes" | "isShort"> = {},
+    options: Partial<ConnectionOptions> = {},
   ) {
     this.#sqlite = sqlite;
     this.#clock = clock;

@@ -11,15 +11,14 @@ const ageMsMax = 1000;
 export class DataFolderSizes {
   readonly #clock: Clock;
   readonly #timers: Timers;
-  readonly #measure: (ticket: number) => void;
+  readonly #measure: () => void;
   newest: FolderSizes = { folderBytes: 0, databaseBytes: 0, databaseModifiedMs: 0, logBytes: 0, changeBytes: 0 };
   #measuredMs = Number.NEGATIVE_INFINITY;
-  #lastTicket = 0;
   /** Callers of `current`. All wait for the same measurement. */
   readonly #waiting: (() => void)[] = [];
 
   /** `measure` starts a measurement, whose result goes to `measured`. */
-  constructor({ clock, timers }: Pick<RuntimePorts, "clock" | "timers">, measure: (ticket: number) => void) {
+  constructor({ clock, timers }: Pick<RuntimePorts, "clock" | "timers">, measure: () => void) {
     this.#clock = clock;
     this.#timers = timers;
     this.#measure = measure;
@@ -35,12 +34,11 @@ export class DataFolderSizes {
       };
       const cancel = this.#timers.after(Number.isFinite(this.#measuredMs) ? waitMsMax : firstWaitMsMax, answer);
       this.#waiting.push(answer);
-      if (this.#waiting.length === 1) this.#measure(++this.#lastTicket);
+      if (this.#waiting.length === 1) this.#measure();
     });
   }
 
-  measured(ticket: number, sizes: FolderSizes): void {
-    if (ticket !== this.#lastTicket) return;
+  measured(sizes: FolderSizes): void {
     this.newest = sizes;
     this.#measuredMs = this.#clock.monotonicMs();
     for (const answer of this.#waiting.splice(0)) answer();

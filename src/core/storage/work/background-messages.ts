@@ -92,7 +92,7 @@ export type ToBackground =
   /** Removes the archive, because row changes are not recorded any more. No answer. */
   | { readonly type: "drop-rows" }
   /** Measures the file sizes for `/status`. */
-  | { readonly type: "measure"; readonly ticket: number };
+  | { readonly type: "measure" };
 
 export type FromBackground =
   | StartScripts
@@ -137,5 +137,5 @@ export type FromBackground =
   | { readonly type: "rows-read"; readonly id: number; readonly found: FoundPieces | LaterPieces }
   /** Some row changes can't be had from this node any more. */
   | { readonly type: "rows-lost"; readonly reason: string }
-  | { readonly type: "measured"; readonly ticket: number; readonly sizes: FolderSizes }
+  | { readonly type: "measured"; readonly sizes: FolderSizes }
   | { readonly type: "failed"; readonly reason: string };

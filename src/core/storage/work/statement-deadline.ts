@@ -43,8 +43,8 @@ export class StatementDeadline implements RunLimit {
     return this.#hasStopped ? "stopped" : null;
   }
 
-  /** Called after each read page. Throws DeadlineExceeded. */
-  pageRead(): void {
+  /** See `ConnectionOptions`. Throws DeadlineExceeded. */
+  readonly onPageRead = (): void => {
     if (this.stopReason() !== null) throw new DeadlineExceeded();
-  }
+  };
 }

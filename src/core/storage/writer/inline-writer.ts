@@ -2,7 +2,7 @@ import { AssertionError, assert, failed, type LogIndex, present, type Term } fro
 import { type Entropy, FileError } from "../../ports/mod.ts";
 import { DirectRunner, type DirectWrite } from "../../sql/executor/mod.ts";
 import { foreignKeysOf, type ParsedBody, parseBody } from "../../sql/request/mod.ts";
-import type { ChangeCounters, SqlConnection, Sqlite, WritablePageStore } from "../../sql/sqlite/mod.ts";
+import type { ChangeCounters, SqlConnection, Sqlite } from "../../sql/sqlite/mod.ts";
 import {
   EntryAppender,
   EntryLog,
@@ -384,9 +384,9 @@ export class InlineWriter {
     const { clock } = this.#ports;
     this.#limit.begin(clock.monotonicMs() + openingMs, questionsMin);
     if (state.writer === null) {
-      const store = withDeadline(state.appender.writerStore, this.#limit);
+      const options = { foreignKeys, cacheBytes, isShort: true, onPageRead: this.#limit.onPageRead };
       const capture = new RowCapture(state.appender.pendingRows, this.#catalog);
-      state.writer = new Writer(sqlite, store, { foreignKeys, cacheBytes, isShort: true }, bounds, clock, capture);
+      state.writer = new Writer(sqlite, state.appender.writerStore, options, bounds, clock, capture);
       if (state.counters !== null) state.writer.connection.restoreCounters(state.counters);
     }
     return state.writer;
@@ -411,19 +411,3 @@ function canBePrepared(connection: SqlConnection, { statements }: ParsedBody): b
     return prepared.ok;
   });
 }
-
-/** Returns the writer's pages. Reading them stops at the deadline. */
-const withDeadline = (store: WritablePageStore, limit: StatementDeadline): WritablePageStore => ({
-  get pageSize() {
-    return store.pageSize;
-  },
-  get pageCount() {
-    return store.pageCount;
-  },
-  readPage(pgno, into) {
-    store.readPage(pgno, into);
-    limit.pageRead();
-  },
-  writePage: (pgno, bytes) => store.writePage(pgno, bytes),
-  truncate: (pageCount) => store.truncate(pageCount),
-});

@@ -190,12 +190,12 @@ describe("uploads", () => {
     const disk = new FaultyFiles();
     const background = startBackground(disk);
     background.post({ type: "upload-begin", id: requestId(++lastId) });
-    background.post({ type: "measure", ticket: 1 });
+    background.post({ type: "measure" });
     await background.next("measured");
     disk.failAt = disk.calls + 1;
     background.post({ type: "upload-chunk", id: requestId(lastId), bytes: new Uint8Array(10) });
     expect((await background.next("failed")).reason).toMatch(/^EIO/);
-    background.post({ type: "measure", ticket: 2 });
+    background.post({ type: "measure" });
     expect(background.takeAll()).toEqual([]);
   });
 });
@@ -210,9 +210,8 @@ test("measures the data folder", async () => {
     writeFileSync(join(folder, name), text);
   }
   const background = startBackground();
-  background.post({ type: "measure", ticket: 5 });
+  background.post({ type: "measure" });
   expect(await background.next("measured")).toMatchObject({
-    ticket: 5,
     sizes: { folderBytes: 12, databaseBytes: 4, logBytes: 7 },
   });
 });
