@@ -195,8 +195,8 @@ export const table: Readonly<Record<string, Room>> = {
     ],
   },
   "requests/forwarding": {
-    rooms: ["base", "base/streams", "sql/results", "peers/wire", "peers/transport", "requests/local"],
-    types: ["ports", "metrics", "consensus/raft", "consensus/node", "service"],
+    rooms: ["base", "base/streams", "ports", "sql/results", "peers/wire", "peers/transport", "requests/local"],
+    types: ["metrics", "consensus/raft", "consensus/node", "service"],
   },
   "requests/queue": {
     rooms: ["base", "sql/results", "sql/request", "requests/local"],
@@ -269,8 +269,8 @@ export const table: Readonly<Record<string, Room>> = {
   },
   cdc: { rooms: ["base", "ports", "sql/results", "storage/rows"], types: ["service"] },
   "api/http": {
-    rooms: ["base", "base/streams", "metrics", "sql/results"],
-    types: ["ports", "auth", "service"],
+    rooms: ["base", "base/streams", "ports", "metrics", "sql/results"],
+    types: ["auth", "service"],
     packages: ["hono"],
   },
   "api/hrana": {

@@ -24,6 +24,7 @@ export { friendlySize } from "./friendly-size.ts";
 export { freeBytes, garbage } from "./garbage.ts";
 export { formatGoDuration, parseGoDuration } from "./go-duration.ts";
 export { goDuration, goTime } from "./go-time.ts";
+export { hexOf } from "./hex.ts";
 export { joinBytes } from "./join-bytes.ts";
 export { MemberReader, type Members, membersOf, parseMembers } from "./json-members.ts";
 export { isJsonObject, type JsonObject } from "./json-object.ts";

@@ -1,3 +1,4 @@
+import { hexOf } from "../base/mod.ts";
 import { bytesOfBase64 } from "../sql/results/mod.ts";
 import { type EncodedStatement, type HranaValue, unfit } from "./values.ts";
 
@@ -40,6 +41,6 @@ function literalOf(value: HranaValue): string {
       return `(unistr(${quoted.replaceAll("\\", "\\\\").replaceAll("\0", "\\0000")}))`;
     }
     case "blob":
-      return `(x'${Array.from(bytesOfBase64(value.base64), (byte) => byte.toString(16).padStart(2, "0")).join("")}')`;
+      return `(x'${hexOf(bytesOfBase64(value.base64))}')`;
   }
 }

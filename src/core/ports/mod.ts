@@ -45,6 +45,7 @@ export type {
 } from "./peers.ts";
 export { folderInUse, goName, interfacesOf, type Process, type Program, programNamed } from "./process.ts";
 export { type Profiler, sampleCpu } from "./profiler.ts";
+export { randomHex, randomInteger } from "./random.ts";
 export type { RuntimePorts } from "./runtime-ports.ts";
 export {
   type ReceivedHostKey,

@@ -7,6 +7,7 @@ import {
   FileError,
   type Files,
   type Logger,
+  randomInteger,
   readText,
   replaceText,
   type Timers,
@@ -101,9 +102,7 @@ export class Maintenance {
       [optimize, config.autoOptimizeIntervalMs],
     ] as const;
     this.#intervals = all.filter(([, intervalMs]) => intervalMs > 0);
-    const randomBytes = new Uint8Array(1);
-    ports.entropy.fill(randomBytes);
-    this.#jitter = (randomBytes[0] ?? 0) / 256;
+    this.#jitter = randomInteger(ports.entropy, 1) / 256;
   }
 
   /** Runs until the signal aborts. */

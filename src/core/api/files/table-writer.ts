@@ -1,6 +1,7 @@
 import { waitingPrefix } from "../../base/mod.ts";
+import { randomHex } from "../../ports/mod.ts";
 import { FileFault, insertOf, type Plan, rowsOf, type TableColumn } from "../../tabular/reading/mod.ts";
-import { hexOf, literal } from "../../tabular/writing/mod.ts";
+import { literal } from "../../tabular/writing/mod.ts";
 import { type HttpConfig, textError } from "../http/mod.ts";
 import { type ImportBudget, ImportEnd } from "./import-budget.ts";
 import type { Failure, ImportRequests, Span } from "./import-requests.ts";
@@ -57,9 +58,7 @@ export class TableWriter {
     if (await this.#addValues(plan, null))
       return this.#commit(creation, async (suspects) => void (await this.#addValues(plan, suspects)));
     requests.clear();
-    const random = new Uint8Array(4);
-    this.#config.entropy.fill(random);
-    const waiting = `${waitingPrefix}${Math.floor(this.#config.clock.nowMs())}_${hexOf(random)}`;
+    const waiting = `${waitingPrefix}${Math.floor(this.#config.clock.nowMs())}_${randomHex(this.#config.entropy, 4)}`;
     const drop = `DROP TABLE IF EXISTS ${waiting}`;
     try {
       const all = await this.#fill(waiting, plan).catch((error: unknown) => {

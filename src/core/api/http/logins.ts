@@ -1,4 +1,4 @@
-import type { HttpRequest } from "../../ports/mod.ts";
+import { type HttpRequest, randomHex } from "../../ports/mod.ts";
 import type { HttpConfig } from "./config.ts";
 import { type PageGuard, portOf } from "./page-guard.ts";
 
@@ -40,9 +40,7 @@ export class Logins {
   /** Replaces the request's login. Returns the header `Set-Cookie`. */
   begin(headers: Headers, authorization: string): string {
     this.end(headers);
-    const bytes = new Uint8Array(keyBytes);
-    this.#config.entropy.fill(bytes);
-    const key = Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+    const key = randomHex(this.#config.entropy, keyBytes);
     const [oldest] = this.#logins.keys();
     if (oldest !== undefined && this.#logins.size >= loginsMax) this.#logins.delete(oldest);
     this.#logins.set(key, { authorization, endMs: this.#config.clock.monotonicMs() + loginMsMax });

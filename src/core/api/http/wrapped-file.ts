@@ -1,3 +1,5 @@
+import { hexOf } from "../../base/mod.ts";
+
 /** Wrappers that a node does not unpack, by their first bytes in hex. */
 const wrappers: readonly (readonly [start: RegExp, name: string])[] = [
   [/^504b0304/, "a zip archive"],
@@ -15,7 +17,7 @@ export function wrappedFileError(head: Uint8Array): string | null {
   const start = head.subarray(0, markEndBytes);
   if (/^--\S+\r\nContent-Disposition: form-data/i.test(new TextDecoder().decode(start)))
     return "the body is a form (multipart/form-data). Send the file itself: curl --data-binary @FILE, not -F";
-  const hex = Array.from(start, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  const hex = hexOf(start);
   const name = wrappers.find(([mark]) => mark.test(hex))?.[1];
   return name === undefined ? null : `the file is ${name}. Unpack it, and send what it holds, plain or with gzip`;
 }

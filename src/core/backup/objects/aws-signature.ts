@@ -1,3 +1,5 @@
+import { hexOf } from "../../base/mod.ts";
+
 /** Keys of an AWS user or role. */
 export interface AwsKeys {
   readonly accessKeyId: string;
@@ -72,5 +74,4 @@ async function hmac(key: Uint8Array<ArrayBuffer> | ArrayBuffer, text: string): P
   return crypto.subtle.sign("HMAC", imported, encoder.encode(text));
 }
 
-const hex = (bytes: ArrayBuffer): string =>
-  Array.from(new Uint8Array(bytes), (byte) => byte.toString(16).padStart(2, "0")).join("");
+const hex = (bytes: ArrayBuffer): string => hexOf(new Uint8Array(bytes));

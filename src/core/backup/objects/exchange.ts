@@ -2,6 +2,7 @@ import {
   delay,
   HttpClientError,
   type HttpClientRequest,
+  randomInteger,
   readResponse,
   SftpError,
   withTimeLimit,
@@ -111,7 +112,5 @@ export const isTransient = (error: unknown): boolean =>
 
 /** Returns half of a time up to all of it, at random. */
 function jittered({ entropy }: StorePorts, timeMs: number): number {
-  const random = new Uint8Array(1);
-  entropy.fill(random);
-  return (timeMs * (256 + (random[0] ?? 0))) / 512;
+  return (timeMs * (256 + randomInteger(entropy, 1))) / 512;
 }

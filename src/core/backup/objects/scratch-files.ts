@@ -1,3 +1,4 @@
+import { randomHex } from "../../ports/mod.ts";
 import type { StorePorts } from "./object-store.ts";
 
 const prefix = ".upload-";
@@ -15,9 +16,7 @@ export class ScratchFiles {
   }
 
   newName(): string {
-    const random = new Uint8Array(8);
-    this.#ports.entropy.fill(random);
-    return `${prefix}${Array.from(random, (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
+    return `${prefix}${randomHex(this.#ports.entropy, 8)}`;
   }
 
   /** Tells whether a search for interrupted uploads is due. Each folder has one a day, as a large one takes time. */

@@ -11,7 +11,7 @@ import {
 } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import { type Configuration, configuration, type Member } from "../../consensus/raft/mod.ts";
-import { type Entropy, type Files, readText, replaceText } from "../../ports/mod.ts";
+import { type Entropy, type Files, randomHex, readText, replaceText } from "../../ports/mod.ts";
 import { forcedClusterId } from "./cluster-id.ts";
 import { memberObjects, parseMembers } from "./peers-file.ts";
 
@@ -144,11 +144,7 @@ function readStored(files: Files, path: string): Outcome<StoredIdentity | null> 
 const hexOf = (value: unknown): string | null =>
   typeof value === "string" && /^[0-9a-f]{16}$/.test(value) ? value : null;
 
-function makeNonce(entropy: Entropy): string {
-  const randomBytes = new Uint8Array(8);
-  entropy.fill(randomBytes);
-  return Array.from(randomBytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
-}
+const makeNonce = (entropy: Entropy): string => randomHex(entropy, 8);
 
 /** Chooses the node's ID. A folder keeps its ID for ever, even if it was the node's address at first. */
 function chooseId(config: Config, stored: NodeId | null): Outcome<{ id: NodeId; notices: string[] }> {

@@ -4,7 +4,7 @@ import { ClusterNode, ClusterState, type NodeEffect, type NodeEvent } from "../.
 import type { Message } from "../../consensus/raft/mod.ts";
 import type { Metrics, Registry } from "../../metrics/mod.ts";
 import type { EntryPayload, Network } from "../../peers/transport/mod.ts";
-import type { Logger, RuntimePorts, Workers } from "../../ports/mod.ts";
+import { type Logger, type RuntimePorts, randomInteger, type Workers } from "../../ports/mod.ts";
 import {
   PendingCommits,
   type RecentWrites,
@@ -434,11 +434,9 @@ export class NodeHost implements RequestContext {
 
   #recover(recovered: RecoveredStore): Extract<NodeEvent, { type: "recovered" }> | null {
     const { configuration, configurationIndex: index, forced } = this.#identity;
-    const randomBytes = new Uint8Array(4);
-    this.#options.ports.entropy.fill(randomBytes);
     const isForced = forced !== null;
     const known = { configuration, index: isForced ? recovered.lastIndex : index, isForced };
-    const node = toRecoveredNode(recovered, known, new DataView(randomBytes.buffer).getUint32(0));
+    const node = toRecoveredNode(recovered, known, randomInteger(this.#options.ports.entropy, 4));
     if (!node.ok) {
       this.#lifeCycle.fail(node.error);
       return null;

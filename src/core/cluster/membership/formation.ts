@@ -1,6 +1,7 @@
 import type { Config } from "../../config/mod.ts";
 import { configuration, isOtherFolder, memberOf } from "../../consensus/raft/mod.ts";
 import type { ReasonCode } from "../../peers/wire/mod.ts";
+import { randomInteger } from "../../ports/mod.ts";
 import type { ClusterEnd } from "../../requests/local/mod.ts";
 import { registerMs } from "../discovery/mod.ts";
 import { type Founder, foundedClusterId } from "../host/mod.ts";
@@ -209,9 +210,7 @@ export class Formation {
 
   /** Returns a random number from 0 to 1. It keeps nodes that start together out of step. */
   #random(): number {
-    const randomBytes = new Uint8Array(2);
-    this.#ports.entropy.fill(randomBytes);
-    return new DataView(randomBytes.buffer).getUint16(0) / 0xffff;
+    return randomInteger(this.#ports.entropy, 2) / 0xffff;
   }
 
   // Founding with others

@@ -1,7 +1,7 @@
 import type { LogIndex, Term } from "../../base/mod.ts";
 import type { CallResult } from "../../peers/transport/mod.ts";
 import type { IdempotencyToken, NodeAddress, ReasonCode } from "../../peers/wire/mod.ts";
-import type { Entropy } from "../../ports/mod.ts";
+import { type Entropy, randomInteger } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import type { IdempotentOutcome } from "../local/mod.ts";
 import { attemptOf, type ReplyMapping } from "./leader-replies.ts";
@@ -14,9 +14,7 @@ export class WriteKeys {
   #last = 0;
 
   constructor(entropy: Entropy) {
-    const bytes = new Uint8Array(4);
-    entropy.fill(bytes);
-    this.#process = BigInt(new DataView(bytes.buffer).getUint32(0)) << 32n;
+    this.#process = BigInt(randomInteger(entropy, 4)) << 32n;
   }
 
   next(): bigint {

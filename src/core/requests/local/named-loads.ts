@@ -1,4 +1,4 @@
-import type { ConnectionInfo, Entropy } from "../../ports/mod.ts";
+import { type ConnectionInfo, type Entropy, randomInteger } from "../../ports/mod.ts";
 import { fileTooLarge, listedDatabase, listQuery, noSuchDatabase } from "../../sql/request/mod.ts";
 import { plainOptions } from "../../sql/results/mod.ts";
 import { encodeNamedCommit } from "../../storage/work/mod.ts";
@@ -34,9 +34,7 @@ export class NamedLoads {
 
   /** Replaces a database by a file, if this node leads. */
   async load(database: string, file: ReadableStream<Uint8Array>, caller: ConnectionInfo): Promise<UploadEnd> {
-    const bytes = new Uint8Array(6);
-    this.#entropy.fill(bytes);
-    const key = bytes.reduce((sum, byte) => sum * 256 + byte, 0);
+    const key = randomInteger(this.#entropy, 6);
     // A sweep that lacks the key comes before the first piece.
     this.#keys.add(key);
     const held = await this.#receive(database, file, caller);

@@ -1,6 +1,6 @@
 import { andThen, type LogIndex, logIndex, type Term } from "../../base/mod.ts";
 import type { TransactionLimits } from "../../config/mod.ts";
-import type { ConnectionInfo, RuntimePorts } from "../../ports/mod.ts";
+import { type ConnectionInfo, type RuntimePorts, randomHex } from "../../ports/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import { committedResponse } from "../../sql/executor/mod.ts";
 import type { RequestOutline } from "../../sql/request/mod.ts";
@@ -188,7 +188,7 @@ export class Transactions {
       this.#host.node.commitIndex,
       user,
     );
-    const id = this.#newId();
+    const id = randomHex(this.#ports.entropy, idBytes);
     const counts = { commits: 0, isCounted: false, isNew: true };
     const origin = caller.remoteAddress;
     const place = { term, database, reach: reachOf(work) };
@@ -220,12 +220,6 @@ export class Transactions {
     let own = 0;
     for (const stream of this.#open.values()) if (stream.database === database) own++;
     return 2 * own < this.#limits.openMax - this.#open.size;
-  }
-
-  #newId(): string {
-    const bytes = new Uint8Array(idBytes);
-    this.#ports.entropy.fill(bytes);
-    return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
   }
 
   async #continue(baton: string, work: StatementWork, caller: Caller, user: string | null): Promise<LocalReply> {
@@ -269,7 +263,7 @@ export class Transactions {
     const { transaction, id } = stream;
     const { commitIndex } = this.#host.node;
     if (work.format === "transaction") stream.isOfOwnApi = true;
-    stream.nextId = this.#newId();
+    stream.nextId = randomHex(this.#ports.entropy, idBytes);
     transaction.number++;
     const baton = `1.${id}.${transaction.number}.${transaction.since}`;
     const next = `${stream.nextId}.0.${commitIndex}`;

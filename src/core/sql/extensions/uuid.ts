@@ -1,3 +1,4 @@
+import { hexOf } from "../../base/mod.ts";
 import { type FunctionContext, type SqlArgument, type SqlFunction, StorageClass } from "../sqlite/mod.ts";
 import { define, textAt } from "./define.ts";
 
@@ -7,8 +8,6 @@ const secondsMax = 281_474_976_710;
 const forms = /^(?:\{(.+)\}|urn:uuid:(.+)|(.+))$/i;
 const dashed = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i;
 const plain = /^[\da-f]{32}$/i;
-
-const hexOf = (bytes: Uint8Array): string => Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 
 const written = (hex: string): string =>
   [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20), hex.slice(20)].join("-");

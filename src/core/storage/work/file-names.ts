@@ -1,5 +1,5 @@
 import type { RequestId } from "../../base/mod.ts";
-import type { Entropy, FileHandle, Files } from "../../ports/mod.ts";
+import { type Entropy, type FileHandle, type Files, randomHex } from "../../ports/mod.ts";
 
 /**
  * Name of a database file during its upload. It is not valid before its check. The engine deletes leftovers at the next
@@ -15,9 +15,7 @@ export function openNameless(
   { files, entropy }: { readonly files: Files; readonly entropy: Entropy },
   folder: string,
 ): FileHandle {
-  const randomBytes = new Uint8Array(8);
-  entropy.fill(randomBytes);
-  const path = `${folder}/temporary-${Array.from(randomBytes, (byte) => byte.toString(16).padStart(2, "0")).join("")}.tmp`;
+  const path = `${folder}/temporary-${randomHex(entropy, 8)}.tmp`;
   const file = files.open(path, "create-private");
   files.remove(path);
   return file;
