@@ -11,7 +11,6 @@ import {
   type RequestContext,
   RequestTable,
   type Task,
-  UploadTask,
   WriteLock,
   WriterShares,
 } from "../../requests/local/mod.ts";
@@ -59,6 +58,7 @@ import { type NodeTimerEvent, NodeTimers } from "./node-timers.ts";
 import { OpenStore, type RecoveredStore } from "./open-store.ts";
 import { raftSettings } from "./raft-settings.ts";
 import { toRecoveredNode } from "./recovered-event.ts";
+import { uploadHandlers } from "./upload-messages.ts";
 
 /**
  * Start of a node's threads. `atStart`: all start with the node. `soon`: some start shortly after it. `onDemand`: readers start when
@@ -380,31 +380,17 @@ export class NodeHost implements RequestContext {
   #backgroundHandlers(): StorageThreadsEvents["fromBackground"] {
     return {
       ...this.#replication.fromBackground,
+      ...uploadHandlers(this.#requests, this.#options.log, (message) => this.toBackground(message)),
       "checkpoint-done": () => this.dispatch({ type: "checkpoint-copied" }),
       "checkpoint-failed": ({ reason }) => {
         this.metrics.store.num_snapshots_failed++;
         this.#options.log.log("store", `checkpoint failed: ${reason}`);
         this.dispatch({ type: "checkpoint-failed", reason });
       },
-      "upload-credit": (message) => this.#upload(message.id)?.receive(message),
-      "upload-refused": (message) => this.#upload(message.id)?.receive(message),
-      "upload-checked": (message) => {
-        const { warning } = message;
-        if (warning !== null) this.#options.log.log("store", `a database file to load: ${warning}`);
-        const task = this.#upload(message.id);
-        if (task === null) this.toBackground({ type: "image-drop", file: message.image.file });
-        else task.receive(message);
-      },
       packed: ({ id, bytes }) => this.packer.packed(id, bytes),
       measured: ({ sizes }) => this.sizes.measured(sizes),
       failed: ({ reason }) => this.#lifeCycle.fail(reason),
     };
-  }
-
-  /** Returns null if the upload has ended. */
-  #upload(id: RequestId): UploadTask | null {
-    const task = this.#requests.get(id);
-    return task instanceof UploadTask ? task : null;
   }
 
   #open(recovered: RecoveredStore): void {
