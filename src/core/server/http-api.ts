@@ -45,7 +45,7 @@ export interface HttpApiOptions {
 export interface ClientListener {
   readonly server: HttpServer;
   /** Null: the main thread serves the clients. */
-  readonly threads: Pick<ServingThreads, "sendMemberUrls"> | null;
+  readonly threads: Pick<ServingThreads, "count" | "sendMemberUrls"> | null;
   /** `127.0.0.1:4001` */
   readonly boundAddress: string;
 }

@@ -1,5 +1,6 @@
 import { andThen } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
+import type { SharedSettings } from "../../cluster/settings/mod.ts";
 import { shownCommand } from "../../config/mod.ts";
 import { unlessAborted } from "../../ports/mod.ts";
 import type { Forwarder, LeaderWatch, StatementForwarder } from "../../requests/forwarding/mod.ts";
@@ -65,6 +66,7 @@ interface NodeServices {
   readonly forwarder: Forwarder;
   readonly statementForwarder: StatementForwarder;
   readonly databases: NamedDatabases;
+  readonly settings: SharedSettings;
   readonly leaderWatch: LeaderWatch;
   readonly subscriptions: Subscriptions;
   readonly clusterWatch: ClusterWatch;
