@@ -248,7 +248,7 @@ export class ClientService implements Service {
   }
 
   usesDatabases(): boolean {
-    return this.#open?.settings.current.databases ?? false;
+    return this.#open?.host.store.settings.current.databases ?? false;
   }
 
   async leader(call: ProbeCall): Promise<LeaderReply> {

@@ -33,7 +33,7 @@ type Value = number | string | Uint8Array | null;
 
 /**
  * Reads and writes named databases through a connection to the first one, in its open transaction. Calls may come from within
- * a statement of another connection. Throws SqliteCrash if SQL fails or a row is damaged: that may have ended the transaction
+ * a statement of another connection. Throws UnusableDatabase if SQL fails or a row is damaged: that may have ended the transaction
  * below, and the connection above must not go on.
  */
 export class DatabaseRows {
@@ -121,7 +121,20 @@ export class DatabaseRows {
   }
 }
 
-export const unusable = (reason: string): SqliteCrash => new SqliteCrash(`a named database can't be used: ${reason}`);
+/** The writer takes it as a crash. SQLite itself is sound, so a reader fails only the request. */
+export class UnusableDatabase extends SqliteCrash {}
+
+export const unusable = (reason: string): Error => new UnusableDatabase(`a named database can't be used: ${reason}`);
+
+/** Returns the result of `run`, or that of `failed` if a named database can't be used. */
+export function orUnusable<T>(run: () => T, failed: (message: string) => T): T {
+  try {
+    return run();
+  } catch (error) {
+    if (error instanceof UnusableDatabase) return failed(error.message);
+    throw error;
+  }
+}
 
 /** Returns bytes that are valid until the next call. A new buffer for each name would take as long as the search for it. */
 function utf8Of(text: string): Uint8Array {

@@ -3,7 +3,7 @@ import type { Files } from "../../ports/mod.ts";
 import { SqlDump } from "../../sql/dump/mod.ts";
 import type { RunLimit } from "../../sql/results/mod.ts";
 import type { SnapshotStore, SqlConnection, Sqlite } from "../../sql/sqlite/mod.ts";
-import { pagesOf } from "../databases/mod.ts";
+import { pagesOf, UnusableDatabase } from "../databases/mod.ts";
 import type { PageSource } from "../pages/mod.ts";
 import type { BackupOrder } from "../work/mod.ts";
 import { pageStream } from "./page-stream.ts";
@@ -78,6 +78,7 @@ function vacuum(sqlite: Sqlite, scratch: ScratchPages, limit: RunLimit): Outcome
     return outcome.ok ? outcome : failed(outcome.error.message);
   } catch (error) {
     sqlite.abandon();
+    if (error instanceof UnusableDatabase) return failed(error.message);
     throw error;
   }
 }

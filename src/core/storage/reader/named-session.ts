@@ -45,7 +45,7 @@ export class NamedSession {
   static open(name: string, at: LogIndex, parts: NamedSessionParts): NamedSession | null {
     const snapshot = begin(parts.connections, at);
     if (snapshot === null) throw new NoMemoryError("opening the first database");
-    const below = pagesOf(snapshot.named.rows, name);
+    const below = pagesIn(snapshot, name, parts.connections);
     if (below !== null) return new NamedSession(name, below, snapshot, at, parts);
     parts.connections.give(snapshot);
     return null;
@@ -136,7 +136,7 @@ export class NamedSession {
     if (snapshot === null) return noMemory;
     const moves: { readonly pages: NamedSessionPages; readonly below: DatabasePages; readonly keeps: boolean }[] = [];
     for (const pages of this.#all()) {
-      const below = pagesOf(snapshot.named.rows, pages.name);
+      const below = pagesIn(snapshot, pages.name, connections);
       const keeps = below !== null && isKept(pages, below);
       if (below === null || (!keeps && (pages.isPinned || !equalBytes(layoutOf(below), layoutOf(pages))))) {
         connections.give(snapshot);
@@ -174,4 +174,14 @@ function begin(connections: SnapshotConnections, at: LogIndex): SnapshotConnecti
   const snapshot = connections.take(at);
   snapshot?.connection.run("BEGIN");
   return snapshot;
+}
+
+/** Returns null if there is no such database. Gives the connection back if it throws. */
+function pagesIn(snapshot: SnapshotConnection, name: string, connections: SnapshotConnections): DatabasePages | null {
+  try {
+    return pagesOf(snapshot.named.rows, name);
+  } catch (error) {
+    connections.give(snapshot);
+    throw error;
+  }
 }

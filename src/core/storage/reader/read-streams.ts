@@ -1,5 +1,6 @@
 import { assert, type RequestId } from "../../base/mod.ts";
 import type { ReadRun, ReadStep } from "../../sql/results/mod.ts";
+import { orUnusable } from "../databases/mod.ts";
 import type { FromReader, RequestLimit } from "../work/mod.ts";
 
 /** A long result or a backup that is produced chunk by chunk. Call `close` once, also before the end. */
@@ -8,6 +9,7 @@ export type ChunkSource = Pick<ReadRun, "next" | "close">;
 /** One long answer in progress. */
 export interface ReadStream {
   readonly source: ChunkSource;
+  readonly database: string | undefined;
   /** Approximate size of each chunk. */
   readonly chunkBytes: number;
   readonly limit: RequestLimit;
@@ -24,6 +26,13 @@ export class ReadStreams {
     this.#post = post;
   }
 
+  /** Returns whether a database may have another one, of `countMax` for all. A named one leaves as many as it has. */
+  hasRoomFor(database: string | undefined, countMax: number): boolean {
+    if (database === undefined) return true;
+    const own = [...this.#streams.values()].filter((stream) => stream.database === database);
+    return this.#streams.size + own.length < countMax;
+  }
+
   /** Adds an answer whose first bytes have been sent. */
   begin(id: RequestId, stream: ReadStream): void {
     assert(!this.#streams.has(id), "a request has one stream");
@@ -36,7 +45,10 @@ export class ReadStreams {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
     stream.limit.resume();
-    const step = stream.source.next(stream.chunkBytes);
+    const step = orUnusable<ReadStep>(
+      () => stream.source.next(stream.chunkBytes),
+      (reason) => ({ type: "broken", reason }),
+    );
     stream.limit.pause();
     this.#send(id, step);
   }

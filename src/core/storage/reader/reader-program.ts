@@ -24,7 +24,7 @@ import { backedUp, openBackup, openVacuumedBackup } from "./backup-source.ts";
 import type { ChunkSource } from "./read-streams.ts";
 import { ReadStreams } from "./read-streams.ts";
 import { SessionProgram } from "./session-program.ts";
-import { type SnapshotConnection, SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
+import { orDamage, type SnapshotConnection, SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 import { runWatched } from "./watched-reads.ts";
 
 /** Largest result in a single message. Longer ones come in chunks of about this size. */
@@ -33,6 +33,8 @@ const chunkBytes = 256 * 1024;
 const pageChunkBytes = 512 * 1024;
 /** Longest time that finished results wait for others of their batch. */
 const gatherMs = 2;
+
+type BackupMessage = Extract<ToReader, { type: "backup" }>;
 
 /** The surroundings of a reader's program. */
 interface ReaderPorts extends ProgramPorts<FromReader> {
@@ -139,7 +141,9 @@ export class ReaderProgram {
         continue;
       }
       const taken = snapshot;
-      const result = this.#orCrash(request, () => this.#start(request, taken));
+      const start = (): ThreadResult => this.#start(request, taken);
+      const fail = (message: string): ThreadResult => failedRequest(request, "SQLITE_ERROR", message, null);
+      const result = this.#orCrash(request, () => orDamage(taken, start, fail));
       this.#packer.add(request.id, result);
       // A long answer keeps the connection.
       if (result.type === "stream") snapshot = null;
@@ -196,17 +200,25 @@ export class ReaderProgram {
     const first = run.next(chunkBytes);
     this.#slow.ran(parsed.value, limit);
     if (first.type === "stream") {
+      if (!this.#hasRoomFor(options.database)) {
+        run.close();
+        return tooManyStreams;
+      }
       const ended = (): void => {
         this.#packer.counter.tally("query", run.tally);
         this.#connections.give(snapshot);
       };
-      this.#streams.begin(id, { source: run, chunkBytes, limit, ended });
+      this.#streams.begin(id, { source: run, database: options.database, chunkBytes, limit, ended });
       return { type: "stream", body: first.body, statements };
     }
     this.#packer.counter.tally("query", run.tally);
     run.close();
     assert(first.type !== "chunk" && first.type !== "broken", "a body has a beginning");
     return first.type === "json" ? { ...first, statements } : first;
+  }
+
+  #hasRoomFor(database: string | undefined): boolean {
+    return this.#streams.hasRoomFor(database, this.#data.memory.sizes.longAnswersMax);
   }
 
   #answerAsk({ id, at, ask }: Extract<ToReader, { type: "snapshot-ask" }>): void {
@@ -218,16 +230,26 @@ export class ReaderProgram {
     this.#ports.post({ type: "snapshot-chunk", id, bytes }, [bytes.buffer]);
   }
 
-  #backup({ id, at, order, cancelToken }: Extract<ToReader, { type: "backup" }>, sqlite: Sqlite | null): ThreadResult {
-    const snapshot = this.#connections.take(at);
+  #backup(message: BackupMessage, sqlite: Sqlite | null): ThreadResult {
+    const { at, order } = message;
+    const snapshot = this.#hasRoomFor(order.database) ? this.#connections.take(at) : null;
     if (snapshot === null) return tooManyStreams;
+    const begin = (): ThreadResult => this.#beginBackup(message, snapshot, sqlite);
+    const result = orDamage(snapshot, begin, (text): ThreadResult => ({ type: "text", status: 500, message: text }));
+    if (result.type !== "stream") this.#connections.give(snapshot);
+    return result;
+  }
+
+  #beginBackup(
+    { id, order, cancelToken }: BackupMessage,
+    snapshot: SnapshotConnection,
+    sqlite: Sqlite | null,
+  ): ThreadResult {
     const { files, clock } = this.#ports;
     const { cells, folder } = this.#data;
     const limit = new RequestLimit(cells, cancelToken, clock, 0);
-    const fail = (message: string, status: 404 | 500 = 500): ThreadResult => {
-      this.#connections.give(snapshot);
-      return limit.stopReason() === "stopped" ? { type: "stopped" } : { type: "text", status, message };
-    };
+    const fail = (message: string, status: 404 | 500 = 500): ThreadResult =>
+      limit.stopReason() === "stopped" ? { type: "stopped" } : { type: "text", status, message };
     if (!beginCancelToken(cells, cancelToken)) return fail("stopped");
     const database = backedUp(snapshot, order);
     if (database === null) return fail(noSuchDatabase(order.database ?? "").message, 404);
@@ -245,6 +267,7 @@ export class ReaderProgram {
     const source: ChunkSource = first.state === "done" ? { next: noMoreBytes, close: () => backup.close() } : backup;
     this.#streams.begin(id, {
       source,
+      database: order.database,
       chunkBytes: pageChunkBytes,
       limit,
       ended: () => this.#connections.give(snapshot),

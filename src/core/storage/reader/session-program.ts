@@ -7,7 +7,7 @@ import {
   type Sqlite,
   type TransactionStore,
 } from "../../sql/sqlite/mod.ts";
-import { timeoutMsOf } from "../databases/mod.ts";
+import { orUnusable, timeoutMsOf } from "../databases/mod.ts";
 import { type PageVersions, PendingPages, PendingRows, SnapshotPages, TransactionPages } from "../files/mod.ts";
 import type { FromReader, ProgramPorts, ReaderData, SessionOrder } from "../work/mod.ts";
 import { beginCancelToken, RequestLimit, transactionName } from "../work/mod.ts";
@@ -66,6 +66,13 @@ export class SessionProgram {
 
   /** Carries out an order. `at` is the snapshot for statements that begin no transaction before they read. */
   receive(id: number, at: LogIndex, order: SessionOrder): void {
+    orUnusable(
+      () => this.#carryOut(id, at, order),
+      (message) => this.#post(id, failedStep({ code: "SQLITE_ERROR", message })),
+    );
+  }
+
+  #carryOut(id: number, at: LogIndex, order: SessionOrder): void {
     const open = this.#sessions.get(id);
     if (order.type === "run" || order.type === "locked") this.#isCapturing = order.isCapturing;
     // SQLite compares only the version number of the schema, and both databases may have the same.

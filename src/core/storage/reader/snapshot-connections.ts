@@ -3,7 +3,7 @@ import type { Clock } from "../../ports/mod.ts";
 import { StatementRunner } from "../../sql/executor/mod.ts";
 import type { StatementOptions } from "../../sql/results/mod.ts";
 import { type ConnectionOptions, NoMemoryError, type SnapshotStore, type Sqlite } from "../../sql/sqlite/mod.ts";
-import { DatabaseRows, NamedConnection, type ShownDatabase } from "../databases/mod.ts";
+import { DatabaseRows, NamedConnection, orUnusable, type ShownDatabase } from "../databases/mod.ts";
 import type { SnapshotPages } from "../files/mod.ts";
 import type { StatementSettings } from "../work/mod.ts";
 
@@ -34,6 +34,13 @@ export function showDatabase(
   if (shown !== null) named.begin(isConfined === true);
   return shown;
 }
+
+/** Does the same as `orUnusable`. After a failure, the connection that shows named databases is opened anew. */
+export const orDamage = <T>({ named }: SnapshotConnection, run: () => T, failed: (message: string) => T): T =>
+  orUnusable(run, (message) => {
+    named.close();
+    return failed(message);
+  });
 
 function close({ named, connection }: SnapshotConnection): void {
   named.close();

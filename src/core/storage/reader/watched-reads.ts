@@ -5,7 +5,7 @@ import { errorBody, type RunLimit } from "../../sql/results/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
 import { type RecordedPages, sizeFieldOffsets } from "../files/mod.ts";
 import type { StatementRequest, ThreadResult, WatchedResult } from "../work/mod.ts";
-import { type SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
+import { orDamage, type SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
 /** Longest result of one query. */
 const resultBytesMax = 1024 * 1024;
@@ -41,24 +41,27 @@ export function runWatched(
       isRefused,
       tookMs: clock.monotonicMs() - beganMs,
     });
+    const refuse = (message: string): WatchedResult => finish(entryOf(errorBody(message, options, null)), true);
     // The last query's named database has pinned the pages.
     showDatabase(snapshot, {});
     pages.begin();
-    const shown = showDatabase(snapshot, options);
-    if (shown === null)
-      return finish(entryOf(errorBody(noSuchDatabase(options.database ?? "").message, options, null)), true);
-    const { runner, limits } = shown;
-    const limit = createLimit(timeoutMsOf(options, limits, false));
-    if (!parsed.ok) return finish(entryOf(errorBody(parsed.error, options, null)), true);
-    const read = runner.startRead("request", parsed.value, options, limit);
-    const isRefused = "to" in read;
-    // A second run, as a query, for the error.
-    const run = isRefused ? runner.startRead("query", parsed.value, options, limit) : read;
-    if ("to" in run) return finish(tooLong(), true);
-    const first = run.next(resultBytesMax);
-    run.close();
-    if (first.type === "json") return finish(entryOf(first.body), isRefused || first.failed);
-    return first.type === "stream" ? finish(tooLong(), false) : null;
+    const run = (): WatchedResult | null => {
+      const shown = showDatabase(snapshot, options);
+      if (shown === null) return refuse(noSuchDatabase(options.database ?? "").message);
+      const { runner, limits } = shown;
+      const limit = createLimit(timeoutMsOf(options, limits, false));
+      if (!parsed.ok) return refuse(parsed.error);
+      const read = runner.startRead("request", parsed.value, options, limit);
+      const isRefused = "to" in read;
+      // A second run, as a query, for the error.
+      const started = isRefused ? runner.startRead("query", parsed.value, options, limit) : read;
+      if ("to" in started) return finish(tooLong(), true);
+      const first = started.next(resultBytesMax);
+      started.close();
+      if (first.type === "json") return finish(entryOf(first.body), isRefused || first.failed);
+      return first.type === "stream" ? finish(tooLong(), false) : null;
+    };
+    return orDamage(snapshot, run, refuse);
   };
   const firstPage = hasher.hash64(steadyFirstPage(pages));
   const results: WatchedResult[] = [];
