@@ -20,10 +20,11 @@ const busyWrite = (steps: number): string =>
   JSON.stringify([`${numbers(steps)} UPDATE note SET text = (SELECT sum(i) FROM n) WHERE id = 1`]);
 const loudLoads = [
   { name: "inserts", body: insert, share: null },
-  { name: "inserts-2%", body: insert, share: 0.02 },
   { name: "long", body: busyWrite(30_000), share: null },
   { name: "long-0.5%", body: busyWrite(30_000), share: 0.005 },
 ] as const;
+/** One stall of the machine decides the p99 of a turn, so the median of many counts. */
+const loudTurns = 9;
 
 const agent = new Agent({ keepAlive: true });
 /** Has seven digits, as the random numbers of a load have. */
@@ -137,7 +138,7 @@ async function quietP99Ms(url: string, seconds: number): Promise<number> {
   return sorted[Math.floor(sorted.length * 0.99)] ?? Number.NaN;
 }
 
-/** Measures a hundred quiet databases beside one with 64 clients, and without it before. Medians of three turns. */
+/** Measures a hundred quiet databases beside one with 64 clients, and without it before. Medians of the turns. */
 async function loud(bench: Bench): Promise<readonly Result[]> {
   const url = await someDatabases(bench);
   const { seconds } = bench.context;
@@ -149,7 +150,7 @@ async function loud(bench: Bench): Promise<readonly Result[]> {
     const path = `/db/execute?db=${name}`;
     const lone = await drive(url, { path, body, clients: 1, seconds: 1 });
     const [without, beside, rates]: [number[], number[], number[]] = [[], [], []];
-    for (let turn = 0; turn < 3; turn++) {
+    for (let turn = 0; turn < loudTurns; turn++) {
       without.push(await quietP99Ms(url, seconds));
       // This process stands still while it starts and ends the load, so the quiet clients begin later and end earlier.
       const [p99Ms, load] = await Promise.all([

@@ -2,12 +2,14 @@ import type { Clock, Timers } from "../../ports/mod.ts";
 import type { WriterUse } from "../../storage/work/mod.ts";
 import type { WriteTurn } from "./write-lock.ts";
 
-/** Part of the writer's time for a database without `writerShare`. Two busy ones then still keep the writer busy. */
-const shareDefault = 0.5;
+/** Databases without `writerShare` get equal parts of the time, as if so many wrote at most. */
+const writersMax = 10;
 /** Time after a write during which its database counts as one that writes. */
 const activeMs = 1_000;
-/** Work that one database may have before the writer, while others write and while none does. One request always may go. */
-const sliceMs = { shared: 0.5, alone: 20 } as const;
+/** Work that a database may have before the writer: its share of this while others write. One request always may go. */
+const sliceMs = { shared: 4, alone: 20 } as const;
+/** Time of a request outside of the writer, mostly for HTTP. It is five times that of a short insert. */
+const overheadMs = 0.05;
 /** Assumed time of a request until one was measured. */
 const costMsDefault = 0.1;
 /** Rests that are shorter add up first, because timers are no finer. */
@@ -24,6 +26,8 @@ interface Account {
   running: number;
   /** Expected time of the next request. */
   costMs: number;
+  /** Its `writerShare` at its last write. */
+  share: number | undefined;
   /** Monotonic time from which it has used no more than its share. */
   dueMs: number;
   /** True while a timer or a running loop will let the waiting writes go. */
@@ -38,10 +42,8 @@ export class WriterShares {
   readonly #ports: { readonly clock: Clock; readonly timers: Timers };
   readonly #accounts = new Map<string, Account>();
   #accountsMax = accountsKept;
-  /** The database and time of the last write, and the time of the last one in another database. */
-  #last: string | undefined;
-  #lastMs = Number.NEGATIVE_INFINITY;
-  #otherMs = Number.NEGATIVE_INFINITY;
+  /** The databases of the latest writes and their times, oldest first. Undefined stands for the first database. */
+  readonly #writers = new Map<string | undefined, number>();
 
   constructor(ports: { readonly clock: Clock; readonly timers: Timers }) {
     this.#ports = ports;
@@ -77,31 +79,40 @@ export class WriterShares {
 
   /** Takes the writer's report of a group. Comes before the group's writes leave. */
   used(uses: readonly WriterUse[]): void {
-    for (const { name, ms, requests, share = shareDefault } of uses) {
+    const nowMs = this.#ports.clock.monotonicMs();
+    for (const { name, ms, requests, share } of uses) {
       const account = this.#accountOf(name);
-      account.costMs = Math.max(ms / requests, account.costMs / 2);
-      if (!this.#isShared(name)) continue;
-      const nowMs = this.#ports.clock.monotonicMs();
-      account.dueMs = Math.min(nowMs + restMsMax, Math.max(account.dueMs, nowMs - ms) + ms / share);
+      const usedMs = ms + requests * overheadMs;
+      account.costMs = Math.max(usedMs / requests, account.costMs / 2);
+      account.share = share;
+      const writers = this.#writersBeside(name, nowMs) + 1;
+      if (writers === 1) continue;
+      const dueMs = Math.max(account.dueMs, nowMs - usedMs) + usedMs / (share ?? 1 / writers);
+      // Without a limit of its own, one long write such as a migration does not lock a database out for many times as long.
+      const restMs = share === undefined ? Math.max(usedMs, activeMs) : restMsMax;
+      account.dueMs = Math.min(dueMs, nowMs + Math.min(restMs, restMsMax));
     }
   }
 
   /** Notes a write that is never held back. Undefined stands for the first database. */
   note(name: string | undefined): void {
     if (this.#accounts.size === 0) return;
-    if (name !== this.#last) this.#otherMs = this.#lastMs;
-    this.#last = name;
-    this.#lastMs = this.#ports.clock.monotonicMs();
+    const writers = this.#writers;
+    if (!writers.delete(name) && writers.size === writersMax) writers.delete(writers.keys().next().value);
+    writers.set(name, this.#ports.clock.monotonicMs());
   }
 
-  #isShared(name: string): boolean {
-    return this.#ports.clock.monotonicMs() - (name === this.#last ? this.#otherMs : this.#lastMs) < activeMs;
+  #writersBeside(name: string, nowMs: number): number {
+    let others = 0;
+    for (const [other, wroteMs] of this.#writers) if (other !== name && nowMs - wroteMs < activeMs) others++;
+    return Math.min(others, writersMax - 1);
   }
 
   #advance(name: string, account: Account): void {
     if (account.waiting.size === 0 || account.isHeld) return;
-    const isShared = this.#isShared(name);
-    const restMs = isShared ? account.dueMs - this.#ports.clock.monotonicMs() : 0;
+    const nowMs = this.#ports.clock.monotonicMs();
+    const writers = this.#writersBeside(name, nowMs) + 1;
+    const restMs = writers > 1 ? account.dueMs - nowMs : 0;
     if (restMs >= restMsMin) {
       account.isHeld = true;
       this.#ports.timers.after(Math.min(restMs, activeMs), () => {
@@ -112,8 +123,9 @@ export class WriterShares {
     }
     // Writes that are refused at once leave within this loop. The flag keeps them from nesting it.
     account.isHeld = true;
+    const ownMs = writers > 1 ? sliceMs.shared * (account.share ?? 1 / writers) : sliceMs.alone;
     for (const start of account.waiting) {
-      if (account.running > 0 && (account.running + 1) * account.costMs > sliceMs[isShared ? "shared" : "alone"]) break;
+      if (account.running > 0 && (account.running + 1) * account.costMs > ownMs) break;
       account.waiting.delete(start);
       start();
     }
@@ -130,7 +142,14 @@ export class WriterShares {
         if (waiting.size === 0 && running === 0 && dueMs <= nowMs) accounts.delete(other);
       this.#accountsMax = Math.max(accountsKept, 2 * accounts.size);
     }
-    const account = { waiting: new Set<() => void>(), running: 0, costMs: costMsDefault, dueMs: 0, isHeld: false };
+    const account: Account = {
+      waiting: new Set(),
+      running: 0,
+      costMs: costMsDefault,
+      share: undefined,
+      dueMs: 0,
+      isHeld: false,
+    };
     accounts.set(name, account);
     return account;
   }

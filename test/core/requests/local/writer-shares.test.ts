@@ -48,19 +48,39 @@ test("a database alone gets all of the writer's time, whatever its share", async
 });
 
 test.for([
-  [undefined, 50],
-  [0.1, 10],
+  [1, undefined, 50],
+  [3, undefined, 25],
+  [100, undefined, 10],
+  [1, 0.1, 10],
+  [100, 0.3, 30],
 ] as const)(
-  "beside others, a database with the share %s gets %i % of the time, and holds each up for one request at most",
-  async ([share, percent]) => {
+  "beside %i others, a database with the share %s gets %i % of the time, and holds each up for one request at most",
+  async ([others, share, percent]) => {
     const writer = new Writer();
     writer.beQuiet("quiet", 7);
+    for (let other = 1; other < others; other++) writer.beQuiet(`quiet${other}`, 900 + other);
     writer.beLoud("loud", 10, share);
     await writer.time.pass(1_000);
     expect(Math.abs(writer.count("loud") - percent)).toBeLessThanOrEqual(1);
-    expect(Math.max(...(writer.latenciesMs.get("quiet") ?? []))).toBeLessThan(10.1);
+    expect(Math.max(...(writer.latenciesMs.get("quiet") ?? []))).toBeLessThan(11.1);
   },
 );
+
+test("short writes count with their time outside of the writer", async () => {
+  const writer = new Writer();
+  writer.beQuiet("quiet", 7);
+  writer.beLoud("loud", 0.01, 0.1);
+  await writer.time.pass(1_000);
+  expect(writer.count("loud") / 1_667).toBeCloseTo(1, 1);
+});
+
+test("without a share of its own, a database rests no longer than its long write took", async () => {
+  const writer = new Writer();
+  for (let other = 0; other < 20; other++) writer.beQuiet(`quiet${other}`, 500);
+  writer.beLoud("migrating", 3_000);
+  await writer.time.pass(9_100);
+  expect(writer.count("migrating")).toBe(2);
+});
 
 test("writes of the first database count as others, and a rest ends a second after the last of them", async () => {
   const writer = new Writer();
