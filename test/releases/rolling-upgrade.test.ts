@@ -49,6 +49,8 @@ test("a cluster is upgraded node by node under load", { timeout: 400_000 }, asyn
   const clients = await CheckedClients.start(cluster);
 
   await upgrade(n2);
+  // On a busy machine n1 may have lost its majority meanwhile.
+  await handOver(cluster, n1);
   const { nodes } = JSON.parse((await ask(n2, "/cluster")).text);
   expect(nodes).toMatchObject([{ role: "leader", writes: null }, { writes: 0 }, { role: "follower", writes: null }]);
   // A new node joins through an old follower, and fetches from an old leader.
