@@ -22,11 +22,13 @@ export function shortcutTo(
   table: RouteTable,
   { service, config, bodyMemory, targets, recorder, guard, logins }: Api,
 ): HttpApp["shortcut"] {
-  const routes: Record<string, ShortcutRoute> = {};
+  /** By method, then by path. */
+  const routes = new Map<string, Map<string, ShortcutRoute>>();
   // Hono takes the body out of an answer to HEAD.
   for (const [path, methods] of Object.entries(table))
     for (const [method, route] of Object.entries(methods))
-      if ("answer" in route && method !== "HEAD") routes[`${method} ${path}`] = route;
+      if ("answer" in route && method !== "HEAD")
+        routes.set(method, (routes.get(method) ?? new Map()).set(path, route));
   const standardHeaders = { ...standardHeadersOf(config), "Content-Type": contentTypes.json };
   /** All headers of an answer, keyed by its own headers. Servers cache the text that they make of each object. */
   const complete = new WeakMap<HttpAnswer["headers"], HttpAnswer["headers"]>();
@@ -34,7 +36,7 @@ export function shortcutTo(
   return (request, connection) => {
     const { method } = request;
     const target = targets.read(request.url);
-    const route = routes[`${method} ${target.route}`];
+    const route = routes.get(method)?.get(target.route);
     if (route === undefined || !target.parameters.ok) return null;
     if (strayDatabaseWord(target.parameters.value, request.headers) !== null) return null;
     const page = guard.pageAtPort(request.headers);
