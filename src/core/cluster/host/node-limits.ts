@@ -119,14 +119,14 @@ export function replicationLimits(
   };
 }
 
-/** Readers that may be started because all others are stuck. */
+/** Readers that may be started because all others are stuck. Fewer on small nodes: one with a long text takes 60 MB. */
 const extraReadersMax = 16;
 /**
- * Memory below which a node starts only one extra reader, and runs no SQL on its main thread. Each instance of SQLite
+ * Memory below which a node runs no SQL on its main thread. Each instance of SQLite
  * takes 15 MB.
  */
 const smallNodeBytes = 256 * 1024 * 1024;
-/** Memory below which a node has none of them, so that long reads hold up others. */
+/** Memory below which a node starts no extra readers, so that long reads hold up others. */
 const tinyNodeBytes = 192 * 1024 * 1024;
 
 /** Returns whether the main thread runs short statements itself. They are quicker there than in another thread. */
@@ -134,7 +134,7 @@ export const runsInline = ({ memoryBytesMax }: Config): boolean => memoryBytesMa
 
 /** Returns the number of readers at the start and the largest number. */
 export function poolLimits({ readers, readOnlyConnectionsMax, memoryBytesMax }: Config) {
-  const extraMax = memoryBytesMax >= smallNodeBytes ? extraReadersMax : memoryBytesMax >= tinyNodeBytes ? 1 : 0;
+  const extraMax = memoryBytesMax < tinyNodeBytes ? 0 : memoryShare(memoryBytesMax, extraReadersMax, 1);
   const connectionsMax = readOnlyConnectionsMax === 0 ? Number.POSITIVE_INFINITY : readOnlyConnectionsMax;
   return { readersMin: readers, readersMax: Math.max(readers, Math.min(readers + extraMax, connectionsMax)) };
 }

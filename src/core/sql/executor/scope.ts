@@ -1,11 +1,11 @@
-import { garbage, type Outcome } from "../../base/mod.ts";
+import type { Outcome } from "../../base/mod.ts";
 import {
   type HranaError,
   isConstraint,
   isSqlError,
   type StatementError,
   type StopReason,
-  statementsPerCollection,
+  collectAfter,
 } from "../results/mod.ts";
 import type { PreparedText, SqlConnection, SqlError, SqlStatement } from "../sqlite/mod.ts";
 import type { TransactionMode, TransactionVerb } from "../words/mod.ts";
@@ -50,8 +50,7 @@ export class Scope {
   pausedMs = 0;
   protected mode: TransactionMode = "deferred";
   #areKeysOff = false;
-  /** Number of the current statement in its text. */
-  #place = 0;
+  #preparedCount = 0;
 
   constructor(context: RunContext, kind: Scope["kind"], mayWrite: boolean) {
     this.context = context;
@@ -74,8 +73,7 @@ export class Scope {
 
   /** Prepares a text's next statement, as the connection does. */
   prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError> {
-    this.#place = from === 0 ? 1 : this.#place + 1;
-    if (this.#place % statementsPerCollection === 0) garbage.collect("young");
+    collectAfter(++this.#preparedCount);
     const prepared = this.connection.prepare(sql, from);
     const { dumpLoad } = this.context;
     return prepared.ok || dumpLoad === null ? prepared : dumpLoad.runRefused(sql, from, prepared.error);

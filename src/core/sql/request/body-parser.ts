@@ -1,10 +1,10 @@
-import { assert, done, failed, garbage, type Outcome } from "../../base/mod.ts";
+import { assert, done, failed, type Outcome } from "../../base/mod.ts";
 import {
   type BodyFormat,
   type HranaFormat,
   isHrana,
   notUtf8,
-  statementsPerCollection,
+  collectAfter,
   toUtf8,
   utf16Of,
 } from "../results/mod.ts";
@@ -169,7 +169,7 @@ class JsonBody {
 
   next(): ParsedStatement | null {
     const scanner = this.scanner;
-    if (++this.#count % statementsPerCollection === 0) garbage.collect("young");
+    collectAfter(++this.#count);
     if (this.#count === 1) {
       if (!scanner.take(0x5b)) return this.#refuseToken();
       if (scanner.take(0x5d)) return this.#end("no statements");

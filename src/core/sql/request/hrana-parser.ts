@@ -1,5 +1,5 @@
 import { done, failed, isJsonObject, type JsonObject, type Outcome } from "../../base/mod.ts";
-import { bytesOfBase64 } from "../results/mod.ts";
+import { bytesOfBase64, collectAfter } from "../results/mod.ts";
 import { StorageClass } from "../sqlite/mod.ts";
 import type { HranaBody, HranaCondition, HranaRequest, HranaStatement, HranaStep } from "./hrana-body.ts";
 import { decodeBaton, type HranaStream, newStream } from "./hrana-stream.ts";
@@ -63,7 +63,7 @@ class HranaParser {
     const first = this.#requests(body, stream);
     const requests = isLong ? { [Symbol.iterator]: () => new HranaParser(form).#requests(body, stream) } : [...first];
     let length = 0;
-    if (isLong) for (const _ of statementsOf(first)) length++;
+    if (isLong) for (const _ of statementsOf(first)) collectAfter(++length);
     if (this.#fault !== null) return failed(this.#fault);
     const statements = isLong
       ? { length, [Symbol.iterator]: () => statementsOf(requests) }

@@ -1,4 +1,4 @@
-import { assert } from "../../base/mod.ts";
+import { assert, freeBytes } from "../../base/mod.ts";
 import type { SharedMemory } from "../sqlite/mod.ts";
 
 const startBytes = 16 * 1024;
@@ -30,9 +30,15 @@ export class ByteOutput {
   /** Makes room for `count` more bytes. */
   reserve(count: number): void {
     const needed = this.length + count;
-    if (needed <= this.bytes.length) return;
-    // `transfer` frees the old bytes at once. As garbage, those of many large responses could fill the memory.
-    this.bytes = new Uint8Array(this.bytes.buffer.transfer(this.#capacityFor(needed)));
+    if (needed > this.bytes.length) this.#grow(needed);
+  }
+
+  /** The unused part of a new buffer takes no memory. `transfer` would fill it with zeros. */
+  #grow(needed: number): void {
+    const old = this.bytes;
+    this.bytes = new Uint8Array(this.#capacityFor(needed));
+    this.bytes.set(old);
+    freeBytes(old);
   }
 
   /** Makes room for `count` more bytes. Returns false if the output exceeds `bytesMax` or there is no memory. */
@@ -106,10 +112,11 @@ export class ByteOutput {
     else if (!this.#shortDecimal(value)) this.ascii(String(value));
   }
 
-  /** Returns a copy of all bytes and empties the buffer. */
+  /** Returns all bytes and empties the buffer. Many bytes are the first part of a buffer that belongs to the caller. */
   take(): Uint8Array<ArrayBuffer> {
-    const isBig = this.bytes.length > keptBytesMax;
-    const taken = isBig ? new Uint8Array(this.bytes.buffer.transfer(this.length)) : this.bytes.slice(0, this.length);
+    const { bytes, length } = this;
+    const taken = length > keptBytesMax ? bytes.subarray(0, length) : bytes.slice(0, length);
+    if (length <= keptBytesMax && bytes.length > keptBytesMax) freeBytes(bytes);
     this.clear();
     this.takes++;
     return taken;

@@ -47,7 +47,7 @@ export {
   type RunResult,
   type RunTally,
   type StopReason,
-  statementsPerCollection,
+  collectAfter,
   type TransactionScope,
 } from "./run.ts";
 export { isUtf8, markLength, notUtf8, toUtf8, utf16Of } from "./text-encoding.ts";

@@ -1,4 +1,5 @@
 /** Input and result of running one request's statements. */
+import { garbage } from "../../base/mod.ts";
 import type { JsonReply, TextReply } from "./reply.ts";
 
 /** Reason to end a run: its `db_timeout` is over, or no client waits for it any more. */
@@ -26,11 +27,15 @@ export type TransactionScope = "group" | "alone";
 /** The reply of the executor. `stopped`: no client waits for one, and the caller must undo the changes so far. */
 export type RunResult = JsonReply | TextReply | { readonly type: "stopped" };
 
+const statementsPerCollection = 16 * 1024;
+
 /**
- * Statements of one request after which their garbage is collected. Bun waits until the garbage is some times as large as
- * the body, which it counts as a part of its heap. A body of 4 MB takes Node 172 MB instead of 194.
+ * Collects garbage within a very long request, when `count` of its statements are parsed or have run. Runtimes wait until it is
+ * several times as large as the body. A body of 10 MB takes the single file 42 MB instead of 110.
  */
-export const statementsPerCollection = 16 * 1024;
+export function collectAfter(count: number): void {
+  if (count % statementsPerCollection === 0) garbage.collect("young");
+}
 
 /** Room that the entry of a statement without rows usually needs. */
 export const entryBytes = 1024;

@@ -8,6 +8,12 @@ const statementsMax = 256;
 const bytesMax = 1024 * 1024;
 /** Limit for cached texts. Longer texts are seldom sent twice, and hashing them costs as much as preparing them. */
 export const cachedTextBytesMax = 8 * 1024;
+/**
+ * After so many misses in a row, only one statement of `admittedEvery` is added. Statements that pass through the cache outlive
+ * collections of young garbage: 20 MB of different texts took 250 MB.
+ */
+const missesMax = 4 * statementsMax;
+const admittedEvery = 61;
 
 interface Entry<S> {
   readonly statement: S;
@@ -23,6 +29,8 @@ interface Entry<S> {
 export class StatementCache<S extends CachedStatement> {
   readonly #entries = new Map<number, Entry<S>>();
   #bytes = 0;
+  /** Statements that were put since the last hit. */
+  #missCount = 0;
   /** The entry that was taken last. Its statement usually returns next. */
   #taken: Entry<S> | null = null;
 
@@ -30,6 +38,7 @@ export class StatementCache<S extends CachedStatement> {
   take(sql: Uint8Array, from: number): S | null {
     const found = this.#entries.get(hash(sql, from));
     if (found === undefined || !found.isIdle || !sameText(found.statement.text, sql, from)) return null;
+    this.#missCount = 0;
     found.isIdle = false;
     found.wasUsed = true;
     this.#taken = found;
@@ -43,6 +52,7 @@ export class StatementCache<S extends CachedStatement> {
       return none;
     }
     this.#taken = null;
+    if (++this.#missCount > missesMax && this.#missCount % admittedEvery !== 0) return [statement];
     const key = hash(statement.text, 0);
     const known = this.#entries.get(key);
     if (known?.isIdle === true) return [statement];

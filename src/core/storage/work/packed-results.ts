@@ -28,6 +28,10 @@ export interface WriterUse {
 const kinds = { json: 0, failed: 1, stream: 2, other: 3 } as const;
 const headLength = 5;
 
+/** Returns whether a body may be transferred. A long one may have unused room behind it, see `ByteOutput.take`. */
+const isOwn = ({ buffer, byteOffset, length }: Uint8Array): boolean =>
+  length === buffer.byteLength || (byteOffset === 0 && length > 1024 * 1024);
+
 /** Collects results. `take` returns them and starts again. */
 export class ResultPacker {
   readonly counter = new RunCounter();
@@ -57,7 +61,7 @@ export class ResultPacker {
     const [first] = this.#bodies;
     // A single long body is passed on without a copy.
     const bytes =
-      this.#bodies.length === 1 && first?.buffer.byteLength === this.#byteLength ? first : joinBytes(this.#bodies);
+      this.#bodies.length === 1 && first !== undefined && isOwn(first) ? first : joinBytes(this.#bodies);
     const packed = { heads: Float64Array.from(this.#heads), bytes, others: this.#others, counts: this.counter.take() };
     this.#heads = [];
     this.#bodies = [];
