@@ -95,14 +95,22 @@ export class MemoryGuard {
   #wait(take: WaitingRequest["take"]): Promise<Response> {
     return new Promise((answer) => {
       this.#waiting.push({ endMs: this.#ports.clock.monotonicMs() + waitMsMax, take, answer });
-      if (!this.#isLooking) this.#look();
+      this.#lookSoon();
     });
   }
 
+  #lookSoon(): void {
+    if (this.#isLooking) return;
+    this.#isLooking = true;
+    this.#ports.timers.after(checkIntervalMs, () => this.#look());
+  }
+
+  /** Watches the memory while requests wait or run. Those that run leave garbage, also when no more arrive. */
   #look(): void {
+    this.#checkFull();
     for (let begun = 0; begun < begunAtOnceMax && this.#settleFirst(); begun++);
-    this.#isLooking = this.#waiting.length > 0;
-    if (this.#isLooking) this.#ports.timers.after(checkIntervalMs, () => this.#look());
+    this.#isLooking = false;
+    if (this.#waiting.length + this.#requests > 0) this.#lookSoon();
   }
 
   /** Begins the oldest waiting request if there is memory, or refuses it if it has waited too long. Returns false if neither. */
@@ -124,6 +132,7 @@ export class MemoryGuard {
   #count<T>(answer: T | Promise<T>): T | Promise<T> {
     if (answer instanceof Promise) {
       this.#requests++;
+      this.#lookSoon();
       answer.then(this.#answered, this.#answered);
     }
     return answer;

@@ -80,6 +80,14 @@ test("garbage is collected before a lone request, too, and it is taken in any ca
   expect(collectedInThreads).toBe(1);
 });
 
+test("garbage is collected while a request runs, though no other arrives", async () => {
+  use(700);
+  send();
+  use(900);
+  await time.pass(20);
+  expect(collectedInThreads).toBe(1);
+});
+
 test("other threads collect theirs if that is not enough", async () => {
   use(900);
   garbageKb = 50;
@@ -106,11 +114,11 @@ test("slow collections that free too little are seldom repeated", async () => {
 test("requests are taken again once there is memory, and where the system does not tell", async () => {
   send();
   expect(send()).toBeInstanceOf(Promise);
-  await time.pass(1_000);
   use(900);
-  expect(send()).toEqual(refused);
   await time.pass(1_000);
+  expect(send()).toEqual(refused);
   use(700);
+  await time.pass(1_000);
   expect(send()).toBeInstanceOf(Promise);
 });
 

@@ -119,8 +119,10 @@ export function replicationLimits(
   };
 }
 
-/** Readers that may be started because all others are stuck. Fewer on small nodes: one with a long text takes 60 MB. */
+/** Readers that may be started because all others are stuck. */
 const extraReadersMax = 16;
+/** Memory of a node for each of them. A reader with a text of 8 MB takes 120 MB, of which `-sql-memory-max` counts a fifth. */
+const extraReaderBytes = 192 * 1024 * 1024;
 /**
  * Memory below which a node runs no SQL on its main thread. Each instance of SQLite
  * takes 15 MB.
@@ -134,7 +136,8 @@ export const runsInline = ({ memoryBytesMax }: Config): boolean => memoryBytesMa
 
 /** Returns the number of readers at the start and the largest number. */
 export function poolLimits({ readers, readOnlyConnectionsMax, memoryBytesMax }: Config) {
-  const extraMax = memoryBytesMax < tinyNodeBytes ? 0 : memoryShare(memoryBytesMax, extraReadersMax, 1);
+  const fitting = Math.floor((memoryBytesMax - smallNodeBytes) / extraReaderBytes);
+  const extraMax = memoryBytesMax < tinyNodeBytes ? 0 : Math.max(1, Math.min(extraReadersMax, fitting));
   const connectionsMax = readOnlyConnectionsMax === 0 ? Number.POSITIVE_INFINITY : readOnlyConnectionsMax;
   return { readersMin: readers, readersMax: Math.max(readers, Math.min(readers + extraMax, connectionsMax)) };
 }

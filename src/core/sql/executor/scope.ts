@@ -1,11 +1,11 @@
 import type { Outcome } from "../../base/mod.ts";
 import {
+  collectAfter,
   type HranaError,
   isConstraint,
   isSqlError,
   type StatementError,
   type StopReason,
-  collectAfter,
 } from "../results/mod.ts";
 import type { PreparedText, SqlConnection, SqlError, SqlStatement } from "../sqlite/mod.ts";
 import type { TransactionMode, TransactionVerb } from "../words/mod.ts";

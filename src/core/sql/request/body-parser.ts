@@ -1,13 +1,5 @@
 import { assert, done, failed, type Outcome } from "../../base/mod.ts";
-import {
-  type BodyFormat,
-  type HranaFormat,
-  isHrana,
-  notUtf8,
-  collectAfter,
-  toUtf8,
-  utf16Of,
-} from "../results/mod.ts";
+import { type BodyFormat, collectAfter, type HranaFormat, isHrana, notUtf8, toUtf8, utf16Of } from "../results/mod.ts";
 import { type BatchPart, splitBatch } from "./batch.ts";
 import { disallowedPragma, isDisallowedPragma } from "./disallowed-pragma.ts";
 import type { HranaBody } from "./hrana-body.ts";

@@ -38,6 +38,7 @@ export { type EntryKind, ResponseWriter } from "./response-writer.ts";
 export { firstStepOnly, ignoredRows, type ResultSink } from "./result-sink.ts";
 export { RowsWriter } from "./rows-writer.ts";
 export {
+  collectAfter,
   entryBytes,
   type GroupRunResult,
   type Move,
@@ -47,7 +48,6 @@ export {
   type RunResult,
   type RunTally,
   type StopReason,
-  collectAfter,
   type TransactionScope,
 } from "./run.ts";
 export { isUtf8, markLength, notUtf8, toUtf8, utf16Of } from "./text-encoding.ts";

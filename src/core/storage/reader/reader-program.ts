@@ -207,6 +207,7 @@ export class ReaderProgram {
       const ended = (): void => {
         this.#packer.counter.tally("query", run.tally);
         this.#connections.give(snapshot);
+        freeBody(request);
       };
       this.#streams.begin(id, { source: run, database: options.database, chunkBytes, limit, ended });
       return { type: "stream", body: first.body, statements };

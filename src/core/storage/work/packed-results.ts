@@ -60,8 +60,7 @@ export class ResultPacker {
   take(): PackedResults {
     const [first] = this.#bodies;
     // A single long body is passed on without a copy.
-    const bytes =
-      this.#bodies.length === 1 && first !== undefined && isOwn(first) ? first : joinBytes(this.#bodies);
+    const bytes = this.#bodies.length === 1 && first !== undefined && isOwn(first) ? first : joinBytes(this.#bodies);
     const packed = { heads: Float64Array.from(this.#heads), bytes, others: this.#others, counts: this.counter.take() };
     this.#heads = [];
     this.#bodies = [];

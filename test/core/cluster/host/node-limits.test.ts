@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { nodeOptions, nodeSizes } from "../../../../src/core/cluster/host/node-limits.ts";
+import { nodeOptions, nodeSizes, poolLimits } from "../../../../src/core/cluster/host/node-limits.ts";
 import { raftSettings } from "../../../../src/core/cluster/host/raft-settings.ts";
 import { configOf } from "./config-fixture.ts";
 
@@ -25,4 +25,15 @@ test.each([
 ])("with %d MiB of free disk a log segment has %d MiB", (freeMib, segmentMib) => {
   expect(nodeSizes(configOf([]), freeMib * mib).segmentBytes).toBe(segmentMib * mib);
   expect(nodeSizes(configOf(["-raft-log-segment=3145728"]), freeMib * mib).segmentBytes).toBe(3 * mib);
+});
+
+test.each([
+  [128, 1],
+  [300, 2],
+  [512, 2],
+  [1024, 5],
+  [4096, 17],
+])("a node with %d MiB has %d readers at most", (mebibytes, readersMax) => {
+  const config = { ...configOf(["-readers=1"]), memoryBytesMax: mebibytes * 1024 * 1024 };
+  expect(poolLimits(config).readersMax).toBe(readersMax);
 });
