@@ -8,7 +8,10 @@ import { peerCalls } from "./peers.ts";
 
 /** Deno's parsers keep the memory of the longest head that they have refused, and it would keep a thousand of them. */
 const idleParsersMax = 16;
-/** Refused data after which garbage is collected. Deno has copied it several times, and doesn't see all of that as garbage. */
+/**
+ * Refused data after which garbage is collected. Deno has copied it several times, and doesn't see all of that as garbage.
+ * A thousand heads of 60 KB take a node to 145 MB instead of 166.
+ */
 const refusedBytesMax = 4 * 1024 * 1024;
 let refusedBytes = 0;
 
