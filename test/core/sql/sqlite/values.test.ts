@@ -73,7 +73,7 @@ test("bytes are a view that is right also after memory has grown", () => {
   const statement = prepare(writer, "SELECT a, hex(a) FROM v ORDER BY id");
   for (let at = 0; at < 3; at += 1) {
     rows(writer, "SELECT length(zeroblob(?))", 1);
-    rows(writer, "SELECT hex(randomblob(?))", 20_000_000 * (at + 1));
+    rows(writer, "SELECT length(hex(zeroblob(?)))", 20_000_000 * (at + 1));
     expect(statement.step()).toBe("row");
     expect(statement.columnBytes(0).length).toBe(1_000_000);
     expect(statement.columnBytes(1).length).toBe(2_000_000);
