@@ -22,7 +22,9 @@ export function unknownParameterLog({ notice }: Pick<HttpConfig, "notice">): (ta
   };
 }
 
-const isForDatabase = (name: string): boolean => /^(?:db|db_?name|database|namespace)$/i.test(name);
+/** Also finds `queue?db`, where a second `?` stands in place of `&`. */
+const isForDatabase = (name: string): boolean =>
+  /(?:^|\?)(?:(?:db|database)(?:[_-]?name)?|namespace)$/i.test(name.trim());
 
 /** Returns the parameter or header with which a request tries to name a database, if it has no `db`. */
 export function strayDatabaseWord(

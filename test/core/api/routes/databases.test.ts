@@ -32,6 +32,8 @@ test("another word for db= is ignored until a named database exists, and is refu
     expect.stringMatching(/^400 "DB" .*db=NAME/),
     expect.stringMatching(/^"x-namespace" .*db=NAME/),
   ]);
+  for (const word of ["queue?db", "db-name", "database_name", "db%20"])
+    expect(await ask("POST", `/db/execute?${word}=x`, ["SELECT 1"])).toMatch(/^400 .*db=NAME/);
   expect(await ask("POST", "/db/execute?database=x&db=x", ["SELECT 1"])).toMatch(/^200 /);
   await db.databases.drop("x");
 });
