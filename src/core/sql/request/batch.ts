@@ -14,8 +14,11 @@ export interface BatchPart {
 /** Error messages, each with the positions of the requests that failed with it. */
 export type BatchFaults = ReadonlyMap<string, readonly number[]>;
 
-/** The error of the last requests of a batch that has used up its database's time limit. The queue sends them again. */
-export const notBegun = "queued writes before this one have used up the time limit of the database";
+/**
+ * Marks the last requests of a batch that has used up its database's time limit. The queue sends them again. SQL can't raise this
+ * error, because SQLite's messages end at a NUL.
+ */
+export const notBegun = "\0not begun";
 
 const encoder = new TextEncoder();
 const lengthBytes = 4;
@@ -60,18 +63,18 @@ export function splitBatch(batch: Uint8Array): readonly Uint8Array[] | null {
 
 /**
  * Encodes errors as JSON, such as `[["no such table: t",[0,2]]]`. If they exceed `bytesMax`, messages are omitted, but
- * all positions are kept.
+ * all positions and `notBegun` are kept.
  */
 export function encodeFaults(faults: BatchFaults, bytesMax = sentBytesMax): Uint8Array<ArrayBuffer> {
   const whole = encode(faults);
   if (whole.length <= bytesMax) return whole;
   const all = [...faults.values()].flat();
-  let left = bytesMax - encode(new Map([[omittedMessage, all]])).length;
+  let left = bytesMax - encode(new Map([[omittedMessage, all]]).set(notBegun, [])).length;
   const short = new Map<string, readonly number[]>();
   const others: number[] = [];
   for (const [message, places] of faults) {
     const bytes = encoder.encode(JSON.stringify(message)).length + bracketsBytes;
-    if (bytes <= left) {
+    if (bytes <= left || message === notBegun) {
       left -= bytes;
       short.set(message, places);
     } else for (const place of places) others.push(place);

@@ -67,7 +67,11 @@ test("what may have been written is asked for again under the same key; what sur
 
 test("writes for which their database had no time are sent again, until all have run", async () => {
   const left = (...places: number[]) => json(JSON.stringify([[notBegun, places]]));
-  const { end, keys, bodies } = await write(json(`[["x",[0]],["${notBegun}",[1,2]]]`), left(2), json('[["x",[2]]]'));
+  const { end, keys, bodies } = await write(
+    json(`[["x",[0]],[${JSON.stringify(notBegun)},[1,2]]]`),
+    left(2),
+    json('[["x",[2]]]'),
+  );
   expect(end).toEqual({ type: "written", faults: new Map([["x", [0, 2]]]) });
   expect([keys, bodies]).toEqual([
     [0, 1, 2],

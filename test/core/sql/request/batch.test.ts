@@ -1,5 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { type BatchFaults, decodeFaults, encodeFaults, shortenFaults } from "../../../../src/core/sql/request/mod.ts";
+import {
+  type BatchFaults,
+  decodeFaults,
+  encodeFaults,
+  notBegun,
+  shortenFaults,
+} from "../../../../src/core/sql/request/mod.ts";
 
 const faultsOf = (count: number, message: (place: number) => string): BatchFaults =>
   new Map(Array.from({ length: count }, (_, place) => [message(place), [place]]));
@@ -22,6 +28,14 @@ describe("what went wrong in a batch", () => {
     expect(short?.get("no such table: a_table_with_a_name_of_its_own_0")).toEqual([0]);
     const few = encodeFaults(faultsOf(2, String));
     expect(shortenFaults(few)).toBe(few);
+  });
+
+  test("tells the writes that have not begun in the log's copy, too", () => {
+    for (let length = 1; length < 40; length++) {
+      const many = new Map(faultsOf(100, (place) => `${place}`.padEnd(length))).set(notBegun, [100, 101]);
+      const bytes = shortenFaults(encodeFaults(many));
+      expect([decodeFaults(bytes)?.get(notBegun), bytes.length <= 1000]).toEqual([[100, 101], true]);
+    }
   });
 
   test("has a bound, however long SQL makes its messages", () => {

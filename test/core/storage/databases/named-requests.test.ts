@@ -1,4 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
+import { hexOf } from "../../../../src/core/base/mod.ts";
 import { decodeFaults, joinBatch, notBegun } from "../../../../src/core/sql/request/mod.ts";
 import { sqlite } from "../writer/group-fixture.ts";
 import { ask, DatabasesEngine, fill } from "./databases-fixture.ts";
@@ -14,6 +15,7 @@ beforeEach(() => {
 });
 
 const counts = (): unknown[] => names.flatMap((name) => engine.values(name, "SELECT count(*) FROM t")).flat();
+const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 const attachBoth = ["ATTACH 'b' AS b", "ATTACH c AS c"];
 const everywhere = ["main", "b", "c"].map((name) => `INSERT INTO ${name}.t VALUES(1)`);
 
@@ -78,12 +80,25 @@ test("a request beyond its database's time fails alone", () => {
 
 test("a database's time holds for each queued write, and those that a batch has no time for are left to the next", () => {
   engine.order({ type: "change", name: "a", limits: { timeoutMs: 0.05 } });
-  const writes = Array.from({ length: 100 }, (_, at) => new TextEncoder().encode(`["INSERT INTO t VALUES(${at})"]`));
+  const writes = Array.from({ length: 100 }, (_, at) => encode(`["INSERT INTO t VALUES(${at})"]`));
   const request = { ...engine.request({ sql: [], options: { database: "a" } }), body: joinBatch(writes) };
   const [result] = engine.runRequests([{ ...request, format: "batch" }]);
   const faults = result?.type === "json" ? decodeFaults(result.body) : null;
   expect([...(faults?.keys() ?? [])]).toEqual([notBegun]);
   expect(counts()).toEqual([faults?.get(notBegun)?.[0], 0, 0]);
+});
+
+test("an error of SQL never looks like a queued write that has not begun, which would run again", () => {
+  engine.in(
+    "a",
+    `CREATE TRIGGER x AFTER INSERT ON t BEGIN SELECT RAISE(FAIL, CAST(x'${hexOf(encode(notBegun))}' AS TEXT)); END`,
+  );
+  const request = engine.request({ sql: [], options: { database: "a" } });
+  const [result] = engine.runRequests([
+    { ...request, format: "batch", body: joinBatch([encode('["INSERT INTO t VALUES(1)"]')]) },
+  ]);
+  const faults = result?.type === "json" ? decodeFaults(result.body) : null;
+  expect([faults?.size, faults?.has(notBegun), counts()]).toEqual([1, false, [1, 0, 0]]);
 });
 
 test("a write that the log refuses does not fail those of other databases", () => {
