@@ -251,7 +251,11 @@ export class QueuedWrites {
         this.#continue(lane);
       };
       const waiting = { write, settle };
-      const cancel = this.#ports.timers.after(Math.max(0, write.timeoutMs), () => settle(false));
+      const cancel = this.#ports.timers.after(Math.max(0, write.timeoutMs), () => {
+        settle(false);
+        // A shorter write behind this one may have room.
+        this.#release(lane, 0, 0);
+      });
       lane.waiting.add(waiting);
       this.#crowded.add(lane);
     });

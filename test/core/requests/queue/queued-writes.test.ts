@@ -222,6 +222,15 @@ describe("a database whose batch does not end", () => {
     for (const database of "dbbaaa") await world.written({}, database);
     expect(world.batches.flat().slice(4)).toEqual(["b/2", "a/2", "a/3"]);
   });
+  test("does not keep a write that has room behind one that has given up", async () => {
+    const world = new World("-write-queue-timeout=-1s", "-memory-max=134217728");
+    const long = "x".repeat(400_000);
+    for (const name of [`a/${long}`, `b/${long}`, `c/${long}`]) world.add(name, { timeoutMs: 100 });
+    const short = world.add("c/1");
+    await world.run(101);
+    expect(world.batches.at(-1)).toEqual(["c/1"]);
+    expect(await short).toMatchObject({ type: "queued" });
+  });
   test("leaves bytes to others, in the queue and before it", async () => {
     const world = new World("-write-queue-timeout=-1s", "-memory-max=134217728");
     const long = "x".repeat(4 * 1024 * 1024);
