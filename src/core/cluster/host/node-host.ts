@@ -256,8 +256,8 @@ export class NodeHost implements RequestContext {
     return this.#requests.size;
   }
 
-  admit<T extends Task>(make: (id: RequestId, token: CancelToken) => T): T | null {
-    const task = this.#requests.add(make);
+  admit<T extends Task>(make: (id: RequestId, token: CancelToken) => T, database?: string): T | null {
+    const task = this.#requests.add(make, database);
     if (task !== null) this.#timers.startChecks();
     return task;
   }

@@ -81,9 +81,9 @@ export class LeaderClient {
   }
 
   /** Registers a request. Returns null if too many are in progress. */
-  admit(caller: Caller | null): ForwardTask | null {
+  admit(caller: Caller | null, database?: string): ForwardTask | null {
     const signal = new StopSwitch();
-    const task = this.host.admit((id, token) => new EventTask(id, token, caller, signal.stop));
+    const task = this.host.admit((id, token) => new EventTask(id, token, caller, signal.stop), database);
     return task && { task, signal };
   }
 

@@ -94,7 +94,7 @@ export class StatementForwarder {
     const statements = { call, caller, write, isRepeated, counter: new ForwardCounter(metrics, endpoint) };
     const leader = cluster.leaderMember;
     if (leader === null || leader.id === cluster.id || call.body.buffer.detached) return this.#retry(statements, null);
-    const task = this.#client.admit(caller);
+    const task = this.#client.admit(caller, call.terms.options.database);
     return task === null ? Promise.resolve(fullReply) : this.#callOnce(statements, leader, task);
   }
 

@@ -103,6 +103,7 @@ export class IdempotentWrites {
     };
     const task = host.admit(
       (id, cancelToken) => new StatementTask(host, id, cancelToken, write, callersTogether, ended),
+      work.terms.options.database,
     );
     if (task === null) ended(refusalReply("full"), "refused");
     else task.begin(null);

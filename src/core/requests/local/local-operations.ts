@@ -97,7 +97,10 @@ export class LocalOperations {
     const answer = new Deferred<LocalReply>();
     const ended = (reply: LocalReply): void => answer.resolve(reply);
     const beginTask = (): void => {
-      const task = host.admit((id, token) => new StatementTask(host, id, token, work, caller, ended));
+      const task = host.admit(
+        (id, token) => new StatementTask(host, id, token, work, caller, ended),
+        work.terms.options.database,
+      );
       if (task === null) ended(full);
       else task.begin(null, outline);
     };
@@ -142,7 +145,10 @@ export class LocalOperations {
       cancelTimer();
       answer.resolve(reply);
     };
-    const task = host.admit((id, token) => new StatementTask(host, id, token, work, caller, ended));
+    const task = host.admit(
+      (id, token) => new StatementTask(host, id, token, work, caller, ended),
+      work.terms.options.database,
+    );
     if (task === null) return full;
     const signal = new StopSwitch();
     task.indexWait = signal;
@@ -162,7 +168,10 @@ export class LocalOperations {
     const host = this.#host;
     host.metrics.store.num_backups++;
     return new Promise((reply) => {
-      const task = host.admit((id, token) => new BackupTask(host, id, token, work, caller, reply, this.#backedUp));
+      const task = host.admit(
+        (id, token) => new BackupTask(host, id, token, work, caller, reply, this.#backedUp),
+        work.database,
+      );
       const read = { level: work.noleader ? "none" : "weak", freshnessMs: 0, freshnessStrict: false } as const;
       if (task === null) reply(full);
       else host.dispatch({ type: "read", request: task.id, ...read, nowMs: host.nowMs() });

@@ -39,8 +39,8 @@ export interface RequestContext {
   nowMs(): number;
   /** Returns whether a read may run on the newest snapshot at once. A leader that was suspended steps down first. */
   mayReadNow(terms: ReadTerms): boolean;
-  /** Registers a request. Returns null if too many are in progress. */
-  admit<T extends Task>(make: (id: RequestId, token: CancelToken) => T): T | null;
+  /** Registers a request. Returns null if too many are in progress, in all or for this named database. */
+  admit<T extends Task>(make: (id: RequestId, token: CancelToken) => T, database?: string): T | null;
   /** Passes an event to the node and carries out the effects. */
   dispatch(event: NodeEvent): void;
   toBackground(message: ToBackground, transfer?: readonly ArrayBuffer[]): void;

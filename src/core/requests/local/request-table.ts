@@ -1,12 +1,14 @@
 import { type RequestId, requestId } from "../../base/mod.ts";
 import type { CancelTokenPool } from "../../storage/threads/mod.ts";
-import type { CancelToken } from "../../storage/work/mod.ts";
+import { type CancelToken, cancelTokensMax } from "../../storage/work/mod.ts";
 import type { Task } from "./task.ts";
 
 /** Requests in progress, each with a cancel token. */
 export class RequestTable {
   readonly #cancelTokens: CancelTokenPool;
   readonly #tasks = new Map<RequestId, Task>();
+  /** Number of requests of each named database that has any. */
+  readonly #counts = new Map<string, number>();
   #lastId = 0;
 
   constructor(cancelTokens: CancelTokenPool) {
@@ -25,17 +27,27 @@ export class RequestTable {
     return this.#tasks.has(task.id);
   }
 
-  /** Returns null if all cancel tokens are in use. */
-  add<T extends Task>(make: (id: RequestId, token: CancelToken) => T): T | null {
+  /** Returns null if all cancel tokens are in use, or if the named database has as many as are free. */
+  add<T extends Task>(make: (id: RequestId, token: CancelToken) => T, database?: string): T | null {
+    const count = database === undefined ? 0 : (this.#counts.get(database) ?? 0);
+    if (count > 0 && count >= cancelTokensMax - this.#tasks.size) return null;
     const token = this.#cancelTokens.take();
     if (token === null) return null;
     const task = make(requestId(++this.#lastId), token);
+    task.namedDatabase = database;
+    if (database !== undefined) this.#counts.set(database, count + 1);
     this.#tasks.set(task.id, task);
     return task;
   }
 
   remove(task: Task): void {
-    if (this.#tasks.delete(task.id)) this.#cancelTokens.release(task.cancelToken);
+    if (!this.#tasks.delete(task.id)) return;
+    this.#cancelTokens.release(task.cancelToken);
+    const database = task.namedDatabase;
+    if (database === undefined) return;
+    const count = this.#counts.get(database) ?? 0;
+    if (count > 1) this.#counts.set(database, count - 1);
+    else this.#counts.delete(database);
   }
 
   /**

@@ -149,8 +149,7 @@ export class StatementTask extends ReadTask {
         this.#share = begun;
         this.#lock();
       });
-      if (share === null) this.refused("full");
-      else if (share.isWaiting) this.#share = share;
+      if (share.isWaiting) this.#share = share;
     }
   }
 

@@ -21,6 +21,8 @@ export abstract class Task {
   readonly connection: ConnectionInfo | null;
   /** Whether the request was already there at the last check of connections. */
   isOld = false;
+  /** The named database among whose requests it counts. Set by the table of requests. */
+  namedDatabase: string | undefined;
 
   constructor(id: RequestId, token: CancelToken, connection: ConnectionInfo | null) {
     this.id = id;

@@ -15,8 +15,6 @@ const costMsDefault = 0.1;
 /** Rests that are shorter add up first, because timers are no finer. */
 const restMsMin = 2;
 const restMsMax = 60_000;
-/** Most waiting writes of one database: three quarters of the requests that a node has room for. */
-const waitingMax = 12_288;
 /** Idle accounts are removed when there are so many, or twice as many as after the last removal. */
 const accountsKept = 1_024;
 
@@ -49,10 +47,9 @@ export class WriterShares {
     this.#ports = ports;
   }
 
-  /** Calls `begin` when a write may go on, perhaps at once. Returns null if too many wait. It may leave more than once. */
-  enter(name: string, begin: (turn: WriteTurn) => void): WriteTurn | null {
+  /** Calls `begin` when a write may go on, perhaps at once. It may leave more than once. */
+  enter(name: string, begin: (turn: WriteTurn) => void): WriteTurn {
     const account = this.#accountOf(name);
-    if (account.waiting.size >= waitingMax) return null;
     this.note(name);
     let isRunning = false;
     const start = (): void => {

@@ -43,6 +43,19 @@ test("a request has a cancel token until it is removed, once", () => {
   expect([table.size, table.has(task), table.get(task.id), tokens.inUse]).toEqual([0, false, undefined, 0]);
 });
 
+test("a named database has as many requests as all leave free, and the first one may have the rest", () => {
+  const table = new RequestTable(new CancelTokenPool());
+  const fill = (database?: string): readonly TestTask[] =>
+    Array.from(
+      { length: 20_000 },
+      () => table.add((id, token) => new TestTask(id, token, null), database) ?? [],
+    ).flat();
+  const loud = fill("a");
+  expect([loud.length, fill("b").length, fill().length]).toEqual([8_192, 4_096, 4_096]);
+  for (const task of [...loud, ...loud]) table.remove(task);
+  expect(fill("a").length).toBe(4_096);
+});
+
 test("the request of a client that disconnected is cancelled at the second look", () => {
   const connection = new TestConnection();
   const { table, task } = tableWith(connection);

@@ -92,13 +92,12 @@ test("writes of the first database count as others, and a rest ends a second aft
   expect(writer.count("loud")).toBeGreaterThan(40);
 });
 
-test("the waiting writes of a database have a bound of their own, and may leave", () => {
+test("the waiting writes of a database may leave", () => {
   const { shares } = new Writer();
   let begun = 0;
   const turns = Array.from({ length: 13_000 }, () => shares.enter("loud", () => begun++));
-  expect(turns.filter((turn) => turn?.isWaiting).length).toBe(12_288);
-  expect([turns.at(-1), shares.enter("quiet", () => {})?.isWaiting]).toEqual([null, false]);
+  expect([turns.at(-1)?.isWaiting, shares.enter("quiet", () => {}).isWaiting]).toEqual([true, false]);
   const before = begun;
-  for (const turn of turns.toReversed()) turn?.leave();
-  expect([begun, shares.enter("loud", () => {})?.isWaiting]).toEqual([before, false]);
+  for (const turn of turns.toReversed()) turn.leave();
+  expect([begun, shares.enter("loud", () => {}).isWaiting]).toEqual([before, false]);
 });
