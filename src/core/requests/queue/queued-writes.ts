@@ -196,6 +196,8 @@ export class QueuedWrites {
   #hasRoomFor(lane: Lane, write: QueuedWrite): boolean {
     const { writes, bytes } = this.#used;
     if (writes === 0) return true;
+    // A body for the first database may be longer than the queue, and must not wait until all others are idle.
+    if (lane.database === undefined && lane.writes === 0) return writes < this.#itemsMax;
     const reserve = this.#reserveOf(lane);
     return (
       writes + reserve.writes < this.#itemsMax && bytes + reserve.bytes + this.#bytesOf(write) <= this.#bodyBytesMax

@@ -231,6 +231,13 @@ describe("a database whose batch does not end", () => {
     expect(world.batches.at(-1)).toEqual(["c/1"]);
     expect(await short).toMatchObject({ type: "queued" });
   });
+  test("does not keep out a body for the first database that is longer than the queue", async () => {
+    const world = new World("-write-queue-timeout=-1s", "-memory-max=134217728");
+    const long = "x".repeat(2_000_000);
+    for (const name of ["a/1", long, long, long]) world.add(name);
+    await world.run(0);
+    expect([world.answered.length, world.batches.length]).toEqual([3, 2]);
+  });
   test("leaves bytes to others, in the queue and before it", async () => {
     const world = new World("-write-queue-timeout=-1s", "-memory-max=134217728");
     const long = "x".repeat(4 * 1024 * 1024);
