@@ -171,6 +171,30 @@ async function serveInThreads(ports: RuntimePorts, home: string): Promise<void> 
   await member.expectPortsFree();
 }
 
+/** Checks that one of two nodes gets a port, though the other one starts before its threads listen. */
+async function raceForPort(ports: RuntimePorts, home: string): Promise<void> {
+  const first = await Member.create(ports, join(home, "race-first"));
+  const second = await Member.create(ports, join(home, "race-second"), first.http);
+  const rival = second.create(ports, ["-http-threads=1"]);
+  const rivalStart = Promise.withResolvers<NodeOutcome>();
+  const workers: Workers = {
+    start(role, data, events) {
+      const thread = ports.workers.start(role, data, events);
+      const post: WorkerHandle["post"] = (message, transfer) => {
+        if (role !== "serving" || !JSON.stringify(message).includes('"listen"')) return thread.post(message, transfer);
+        rivalStart.resolve(rival.start());
+        setTimeout(() => thread.post(message, transfer), 2_000);
+      };
+      return { post, terminate: () => thread.terminate() };
+    },
+  };
+  const node = first.create({ ...ports, workers }, ["-http-threads=1"]);
+  const starts = await Promise.all([node.start(), rivalStart.promise]);
+  await Promise.all([node.stop(), rival.stop()]);
+  assert.ok(starts[0].ok);
+  assert.equal(failureOf(starts[1]), "address");
+}
+
 /** Checks that a serving thread learns the members' pages without having relayed a request. */
 async function admitMembersPage(ports: RuntimePorts, home: string): Promise<void> {
   const members = await Promise.all(["a", "b"].map((name) => Member.create(ports, join(home, `pages-${name}`))));
@@ -248,6 +272,9 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
   },
   "serving threads share a port with no other node, see writes and passwords, and come back": async () => {
     if (ports.process.os === "linux") await serveInThreads(ports, home);
+  },
+  "of two nodes that start at once, one gets the port": async () => {
+    if (ports.process.os === "linux") await raceForPort(ports, home);
   },
   "a serving thread takes the WebSocket of another member's page": async () => {
     if (ports.process.os === "linux") await admitMembersPage(ports, home);

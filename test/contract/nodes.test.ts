@@ -9,5 +9,5 @@ test.concurrent.for(runtimes)("nodes inside a program on %s, which ends by itsel
   const verdicts = readVerdicts(child.out);
   for (const { name, error } of verdicts) expect.soft(error, name).toBeNull();
   expect(code, child.error).toBe(0);
-  expect(verdicts.length).toBe(9);
+  expect(verdicts.length).toBe(10);
 });

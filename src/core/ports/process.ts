@@ -54,6 +54,11 @@ export interface Process {
    */
   lockFolder(folder: string): Outcome<() => void>;
   /**
+   * Locks a name against all processes that share this one's network. Resolves to a function that unlocks it, or to null if it is
+   * taken. Only Linux has such locks. Where there are none, every name is free.
+   */
+  lockName(name: string): Promise<(() => void) | null>;
+  /**
    * Writes synchronously, so nothing is lost if the process ends right after. Waits for a slow reader. Returns false if there is
    * none any more.
    */

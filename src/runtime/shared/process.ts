@@ -14,7 +14,15 @@ export interface ProcessCalls {
   readonly own: {
     cpuUsage(): { readonly user: number; readonly system: number };
     getBuiltinModule(name: "node:tls"): { getCACertificates(type: "default" | "system"): readonly string[] };
+    getBuiltinModule(name: "node:net"): { createServer(accept: (socket: { destroy(): unknown }) => void): NameServer };
   };
+}
+
+/** A server of `node:net` on a Unix socket. */
+interface NameServer {
+  listen(path: string, opened: () => void): unknown;
+  on(event: "error", listener: (error: Error & { readonly code?: string }) => void): unknown;
+  close(): unknown;
 }
 
 type CommonProcess = Pick<
@@ -22,6 +30,7 @@ type CommonProcess = Pick<
   | "machineMemoryBytes"
   | "resolvePath"
   | "lockFolder"
+  | "lockName"
   | "writeOut"
   | "writeError"
   | "cpuMs"
@@ -45,6 +54,13 @@ export function commonProcess(
     machineMemoryBytes: os.totalmem(),
     resolvePath: (name) => path.resolve(name),
     lockFolder: (folder) => locks.take(folder),
+    // An abstract socket needs no file, and ends with its process.
+    lockName: (name) =>
+      new Promise((resolve) => {
+        const server = own.getBuiltinModule("node:net").createServer((socket) => socket.destroy());
+        server.on("error", ({ code }) => resolve(code === "EADDRINUSE" ? null : () => undefined));
+        server.listen(`\0${name}`, () => resolve(() => void server.close()));
+      }),
     writeOut: (text) => out.say(text),
     writeError: (text) => void error.say(text),
     cpuMs() {

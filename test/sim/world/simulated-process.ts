@@ -193,6 +193,7 @@ export class SimulatedProcess {
       runtimeBytes: 0,
       env: () => undefined,
       resolvePath: (name) => name,
+      lockName: async () => () => undefined,
       lockFolder: () => ({ ok: true, value: () => undefined }),
       writeOut: () => {
         if (this.#signals.length === 0) this.#world.fail(new Error("it speaks before it can be told to stop"));

@@ -1,7 +1,14 @@
 import type { NodeCredentials } from "../../auth/mod.ts";
 import { type LogIndex, messageOf } from "../../base/mod.ts";
 import type { NodeHost, OtherReaders } from "../../cluster/host/mod.ts";
-import type { ClosingTimes, HttpServer, PortSharing, RuntimePorts, ServerTls } from "../../ports/mod.ts";
+import {
+  type ClosingTimes,
+  delay,
+  type HttpServer,
+  type PortSharing,
+  type RuntimePorts,
+  type ServerTls,
+} from "../../ports/mod.ts";
 import type { BaseShape } from "../../storage/pages/mod.ts";
 import { createCells } from "../../storage/work/mod.ts";
 import { type ApiSettings, type ListenSettings, readsCell, type ServingData, usersCell } from "./messages.ts";
@@ -9,7 +16,7 @@ import { type ServedNode, ServingThread } from "./serving-thread.ts";
 
 /** The node, and the settings of its serving threads. */
 export interface ServingThreadsParts extends ServedNode, Pick<ServingData, "polls" | "wasm"> {
-  readonly ports: Pick<RuntimePorts, "timers" | "workers" | "peers">;
+  readonly ports: Pick<RuntimePorts, "timers" | "workers" | "peers" | "process">;
   readonly credentials: NodeCredentials;
   readonly count: number;
   readonly api: ApiSettings;
@@ -27,6 +34,23 @@ const retryMs = 1_000;
 const answerMsMax = 1_000;
 /** Number of lines of the API that are remembered. Each thread writes such a line once, and the log needs only the first. */
 const noticesMax = 1_024;
+
+/** Interval between attempts to lock the port's number, and their number. */
+const lockIntervalMs = 50;
+const lockAttemptsMax = 200;
+
+/**
+ * Keeps other nodes from claiming the port until this one's threads listen. Returns the function that ends this. A process that
+ * keeps the lock only delays the start.
+ */
+async function lockPort({ ports, listen }: ServingThreadsParts): Promise<() => void> {
+  for (let attempt = 0; attempt < lockAttemptsMax; attempt++) {
+    const unlock = await ports.process.lockName(`quolite-http-${listen.port}`);
+    if (unlock !== null) return unlock;
+    await delay(ports.timers, lockIntervalMs);
+  }
+  return () => undefined;
+}
 
 /** Threads that all listen on the port for clients. The system spreads the connections over them. */
 export class ServingThreads implements HttpServer, OtherReaders {
@@ -76,8 +100,13 @@ export class ServingThreads implements HttpServer, OtherReaders {
     try {
       const started = Array.from({ length: parts.count }, (_, place) => threads.#startThread(place));
       await Promise.all(started.map(({ link }) => link.call("ready", undefined)));
-      await threads.#claimPort();
-      await Promise.all(started.map((thread, place) => threads.#open(thread, place)));
+      const unlock = await lockPort(parts);
+      try {
+        await threads.#claimPort();
+        await Promise.all(started.map((thread, place) => threads.#open(thread, place)));
+      } finally {
+        unlock();
+      }
       threads.#isRunning = true;
       return threads;
     } catch (error) {
