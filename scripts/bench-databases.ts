@@ -23,7 +23,7 @@ const loudLoads = [
   { name: "long", body: busyWrite(30_000), share: null },
   { name: "long-0.5%", body: busyWrite(30_000), share: 0.005 },
 ] as const;
-/** One stall of the machine decides the p99 of a turn, so the median of many counts. */
+/** Many short turns spread the machine's own stalls over both sides. */
 const loudTurns = 9;
 
 const agent = new Agent({ keepAlive: true });
@@ -125,8 +125,8 @@ async function copy(bench: Bench): Promise<readonly Result[]> {
   return [{ name: "databases-copy", value: median(tookMs), unit: "ms", note: "50 MB, changed before each copy" }];
 }
 
-/** Returns the 99th percentile of writes to the quiet databases. */
-async function quietP99Ms(url: string, seconds: number): Promise<number> {
+/** Returns the times of writes to the quiet databases. */
+async function quietMs(url: string, seconds: number): Promise<readonly number[]> {
   const answers: Promise<number>[] = [];
   const timer = setInterval(() => {
     const target = `${url}/db/execute?db=${nameOf((answers.length % quietDatabases) + 1)}`;
@@ -134,37 +134,45 @@ async function quietP99Ms(url: string, seconds: number): Promise<number> {
   }, quietIntervalMs);
   await new Promise((resolve) => setTimeout(resolve, seconds * 1000));
   clearInterval(timer);
-  const sorted = (await Promise.all(answers)).sort((one, other) => one - other);
-  return sorted[Math.floor(sorted.length * 0.99)] ?? Number.NaN;
+  return Promise.all(answers);
 }
 
-/** Measures a hundred quiet databases beside one with 64 clients, and without it before. Medians of the turns. */
+const percentile = (turns: readonly (readonly number[])[], percent: number): number => {
+  const sorted = turns.flat().sort((one, other) => one - other);
+  return sorted[Math.floor((sorted.length * percent) / 100)] ?? Number.NaN;
+};
+
+/** Measures a hundred quiet databases beside one with 64 clients, and without it, in turns. */
 async function loud(bench: Bench): Promise<readonly Result[]> {
   const url = await someDatabases(bench);
   const { seconds } = bench.context;
   const name = nameOf(spread - 1);
   const results: Result[] = [];
-  await quietP99Ms(url, 2);
+  await quietMs(url, 2);
   for (const { name: kind, body, share } of loudLoads) {
     await send("PATCH", `${url}/databases/${name}`, JSON.stringify({ limits: { writer_share: share } }));
     const path = `/db/execute?db=${name}`;
-    const lone = await drive(url, { path, body, clients: 1, seconds: 1 });
-    const [without, beside, rates]: [number[], number[], number[]] = [[], [], []];
+    const [without, beside]: [(readonly number[])[], (readonly number[])[]] = [[], []];
+    const rates: number[] = [];
     for (let turn = 0; turn < loudTurns; turn++) {
-      without.push(await quietP99Ms(url, seconds));
+      without.push(await quietMs(url, seconds));
       // This process stands still while it starts and ends the load, so the quiet clients begin later and end earlier.
-      const [p99Ms, load] = await Promise.all([
-        quietP99Ms(url, 1).then(() => quietP99Ms(url, seconds)),
+      const [tookMs, load] = await Promise.all([
+        quietMs(url, 1).then(() => quietMs(url, seconds)),
         drive(url, { path, body, clients: 64, seconds: seconds + 2 }),
       ]);
-      beside.push(p99Ms);
+      beside.push(tookMs);
       rates.push(load.requests / load.seconds);
       // The node notices only after a moment that the loud clients have gone.
       await send("POST", `${url}${path}`, insert);
     }
-    const loudOne = `${median(rates).toFixed(1)} writes a second, each ${lone.p50Ms.toFixed(1)} ms alone`;
-    const note = `p99 of the quiet ones; ${median(without).toFixed(1)} ms without the loud one, which makes ${loudOne}`;
-    results.push({ name: `databases-loud-${kind}`, value: median(beside), unit: "ms", note });
+    const pairs = [50, 90, 99].map((percent) => {
+      const [before, after] = [without, beside].map((turns) => percentile(turns, percent).toFixed(1));
+      return `p${percent} ${before} to ${after} ms`;
+    });
+    const note = `${pairs.join(", ")}; the loud one makes ${median(rates).toFixed(1)} writes a second`;
+    const value = percentile(beside, 99) / percentile(without, 99);
+    results.push({ name: `databases-loud-${kind}`, value, unit: "times", note });
   }
   return results;
 }

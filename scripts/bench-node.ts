@@ -6,7 +6,7 @@ import { bigTableSql, deviceWrittenBytes, hasSqlite3, makeBigDatabase } from "./
 import { drive, type Load } from "./bench-load.ts";
 import { type RuntimeName, ServerProcess } from "./server-process.ts";
 
-export type Unit = "per second" | "ms" | "MB" | "MB per second" | "% of a core" | "writes";
+export type Unit = "per second" | "ms" | "MB" | "MB per second" | "% of a core" | "writes" | "times";
 
 /** One number of the table. */
 export interface Result {
