@@ -44,10 +44,11 @@ const lockAttemptsMax = 200;
  * keeps the lock only delays the start.
  */
 async function lockPort({ ports, listen }: ServingThreadsParts): Promise<() => void> {
+  const { process: system, timers } = ports;
   for (let attempt = 0; attempt < lockAttemptsMax; attempt++) {
-    const unlock = await ports.process.lockName(`quolite-http-${listen.port}`);
+    const unlock = await system.lockName(`quolite-http-${listen.port}`);
     if (unlock !== null) return unlock;
-    await delay(ports.timers, lockIntervalMs);
+    await delay(timers, lockIntervalMs);
   }
   return () => undefined;
 }
