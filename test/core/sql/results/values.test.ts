@@ -82,7 +82,7 @@ describe("values by storage class and declared type (http-api §7.2)", () => {
   });
 
   test("U+0000, nested quotes, characters beyond the BMP", () => {
-    expect(database.query([["SELECT ? AS x", 'a\u0000b"\\😀']])).toContain(String.raw`[["a\u0000b\"\\😀"]]`);
+    expect(database.query([["SELECT ? AS x", 'a\u0000b"\\😀']])).toContain('[["a\\u0000b\\"\\\\😀"]]');
   });
 
   test("an infinity fails its statement, and undoes it", () => {
