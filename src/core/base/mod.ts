@@ -37,6 +37,7 @@ export { plainMessage } from "./plain-message.ts";
 export { Prng } from "./prng.ts";
 export { resultLimitMax } from "./result-limit.ts";
 export { sameSecret } from "./same-secret.ts";
+export { takeOut } from "./take-out.ts";
 export { codeOf, isError, messageOf } from "./thrown.ts";
 export { batonOf, decodeContinuation, encodeContinuation, tokenOf } from "./transaction-token.ts";
 export { waitingPrefix } from "./waiting-table.ts";

@@ -30,5 +30,4 @@ export interface RuntimePorts {
   readonly profiler: Profiler;
   /** For the shell. */
   readonly openTerminal: OpenTerminal;
-  /** For the main thread. */
 }

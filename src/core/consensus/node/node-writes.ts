@@ -1,4 +1,4 @@
-import type { RequestId } from "../../base/mod.ts";
+import { type RequestId, takeOut } from "../../base/mod.ts";
 import type { Admission } from "../raft/mod.ts";
 import { GroupCommitDelay } from "./group-commit-delay.ts";
 import { GroupHalves } from "./group-halves.ts";
@@ -7,7 +7,6 @@ import type { NodeEffect, RefusalReason } from "./node-effect.ts";
 import type { WriteEvent } from "./node-event.ts";
 import type { NodeLog } from "./node-log.ts";
 import type { NodeRole } from "./node-role.ts";
-import { takeOut } from "./take-out.ts";
 import { type WriteLimits, WriteQueue } from "./write-queue.ts";
 
 /** Limits for writes. */

@@ -82,7 +82,7 @@ export class WriterShares {
       const usedMs = ms + requests * overheadMs;
       account.costMs = Math.max(usedMs / requests, account.costMs / 2);
       account.share = share;
-      const writers = this.#writersBeside(name, nowMs) + 1;
+      const writers = this.#countWriters(name, nowMs);
       if (writers === 1) continue;
       const dueMs = Math.max(account.dueMs, nowMs - usedMs) + usedMs / (share ?? 1 / writers);
       // Without a limit of its own, one long write such as a migration does not lock a database out for many times as long.
@@ -99,16 +99,17 @@ export class WriterShares {
     writers.set(name, this.#ports.clock.monotonicMs());
   }
 
-  #writersBeside(name: string, nowMs: number): number {
-    let others = 0;
-    for (const [other, wroteMs] of this.#writers) if (other !== name && nowMs - wroteMs < activeMs) others++;
-    return Math.min(others, writersMax - 1);
+  /** Returns the number of databases that write, this one included. */
+  #countWriters(name: string, nowMs: number): number {
+    let writers = 1;
+    for (const [other, wroteMs] of this.#writers) if (other !== name && nowMs - wroteMs < activeMs) writers++;
+    return Math.min(writers, writersMax);
   }
 
   #advance(name: string, account: Account): void {
     if (account.waiting.size === 0 || account.isHeld) return;
     const nowMs = this.#ports.clock.monotonicMs();
-    const writers = this.#writersBeside(name, nowMs) + 1;
+    const writers = this.#countWriters(name, nowMs);
     const restMs = writers > 1 ? account.dueMs - nowMs : 0;
     if (restMs >= restMsMin) {
       account.isHeld = true;

@@ -1,4 +1,4 @@
-import type { LogIndex, RequestId } from "../../base/mod.ts";
+import { type LogIndex, type RequestId, takeOut } from "../../base/mod.ts";
 import type { Clock, Timers, Workers } from "../../ports/mod.ts";
 import type { BaseShape, PageList, PageRequest } from "../pages/mod.ts";
 import { createSlowMarks, type SqlMemory } from "../work/mod.ts";
@@ -379,9 +379,3 @@ export class ReaderPool {
 }
 
 const mayYield = ({ lane, work }: ReadJob): boolean => lane === "fresh" && !isBackup(work);
-
-function takeOut<T>(list: T[], one: T): boolean {
-  const place = list.indexOf(one);
-  if (place >= 0) list.splice(place, 1);
-  return place >= 0;
-}
