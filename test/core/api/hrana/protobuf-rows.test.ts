@@ -4,6 +4,7 @@ import { jsonToProtobuf } from "../../../../src/core/api/hrana/protobuf-encoder.
 import { cursorEntry, pipelineResponse } from "../../../../src/core/api/hrana/protobuf-schema.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { goldenCases } from "../../../process/golden-cases.ts";
+import { anyCharacter } from "../../characters.ts";
 import { startSqlite, TestDatabase } from "../../sql/executor/database.ts";
 
 const database = new TestDatabase(await startSqlite());
@@ -61,7 +62,7 @@ test("any value has the same bytes", () => {
     fc.maxSafeInteger().map(String),
     fc.double({ noNaN: true, noDefaultInfinity: true }).map(String),
     fc.uint8Array({ maxLength: 300, size: "max" }).map((bytes) => `x'${Buffer.from(bytes).toString("hex")}'`),
-    fc.string({ unit: "binary" }).map((text) => `CAST(x'${Buffer.from(text).toString("hex")}' AS TEXT)`),
+    fc.string({ unit: anyCharacter }).map((text) => `CAST(x'${Buffer.from(text).toString("hex")}' AS TEXT)`),
   );
   const check = (values: readonly string[]): void => expectSameBytes(`SELECT ${values.join()}`);
   fc.assert(fc.property(fc.array(literal, { minLength: 1 }), check), { seed: 30, numRuns: 60 });

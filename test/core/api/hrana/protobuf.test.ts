@@ -10,6 +10,7 @@ import {
   pipelineResponse,
   serverMessage,
 } from "../../../../src/core/api/hrana/protobuf-schema.ts";
+import { anyCharacter } from "../../characters.ts";
 import { messageOf } from "./protobuf-library.ts";
 
 const mebibyte = 1024 * 1024;
@@ -29,7 +30,7 @@ const value = fc.oneof(
   fc.constant({ type: "null" }),
   fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).map((integer) => ({ type: "integer", value: `${integer}` })),
   fc.double({ noNaN: true, noDefaultInfinity: true }).map((float) => ({ type: "float", value: float + 0 })),
-  fc.string({ unit: "binary" }).map((text) => ({ type: "text", value: text })),
+  fc.string({ unit: anyCharacter }).map((text) => ({ type: "text", value: text })),
   fc.uint8Array({ maxLength: 200 }).map((blob) => ({ type: "blob", base64: Buffer.from(blob).toString("base64") })),
 );
 const int32 = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 });

@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { emptyEnvelope } from "../../../../src/core/api/http/envelope.ts";
 import { compareByBytes, writeJson, writeString } from "../../../../src/core/api/http/json-text.ts";
 import type { PlainValue } from "../../../../src/core/service/plain-value.ts";
+import { anyCharacter } from "../../characters.ts";
 
 const value = fc.letrec<{ value: PlainValue }>((tie) => ({
   value: fc.oneof(
@@ -10,9 +11,9 @@ const value = fc.letrec<{ value: PlainValue }>((tie) => ({
     fc.constant(null),
     fc.boolean(),
     fc.double({ noNaN: true, noDefaultInfinity: true }),
-    fc.string({ unit: "binary" }),
+    fc.string({ unit: anyCharacter }),
     fc.array(tie("value"), { maxLength: 4 }),
-    fc.dictionary(fc.string({ unit: "binary", maxLength: 4 }), tie("value"), { maxKeys: 4 }),
+    fc.dictionary(fc.string({ unit: anyCharacter, maxLength: 4 }), tie("value"), { maxKeys: 4 }),
   ),
 })).value;
 
@@ -36,7 +37,7 @@ describe("any value", () => {
     );
   });
   test("differs from pretty text only in white space", () => {
-    const withoutObjects = fc.array(fc.oneof(fc.string({ unit: "binary" }), fc.integer(), fc.array(fc.integer())));
+    const withoutObjects = fc.array(fc.oneof(fc.string({ unit: anyCharacter }), fc.integer(), fc.array(fc.integer())));
     fc.assert(
       fc.property(withoutObjects, (any) => {
         expect(writeJson(any, false)).toBe(reference(JSON.stringify(any)));
@@ -53,7 +54,7 @@ describe("any value", () => {
       }
       return left.length - right.length;
     };
-    const text = fc.string({ unit: "binary" });
+    const text = fc.string({ unit: anyCharacter });
     fc.assert(
       fc.property(text, text, (left, right) => {
         expect(Math.sign(compareByBytes(left, right))).toBe(

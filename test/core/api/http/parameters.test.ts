@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Parameters, parseParameters } from "../../../../src/core/api/http/parameters.ts";
 import { parseQueryString } from "../../../../src/core/api/http/query-string.ts";
+import { anyCharacter } from "../../characters.ts";
 
 function parsed(query: string): Parameters {
   const parameters = parseParameters(query);
@@ -52,7 +53,7 @@ describe("parsing, by Go's rules", () => {
   });
 
   test("decodes encoded parameters, the first of each name", () => {
-    const text = fc.string({ unit: "binary", maxLength: 8 });
+    const text = fc.string({ unit: anyCharacter, maxLength: 8 });
     fc.assert(
       fc.property(fc.array(fc.tuple(text, text), { maxLength: 6 }), fc.boolean(), (pairs, form) => {
         const encode = (part: string): string =>

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { JsonOutput } from "../../../../src/core/sql/results/json-output.ts";
 import { sequenceLength } from "../../../../src/core/sql/results/utf8.ts";
+import { anyCharacter } from "../../characters.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -49,7 +50,7 @@ describe("strings (http-api §5.2)", () => {
 
   test("any text, short or long", () => {
     fc.assert(
-      fc.property(fc.string({ unit: "binary" }), fc.nat(2), (text, exponent) => {
+      fc.property(fc.string({ unit: anyCharacter }), fc.nat(2), (text, exponent) => {
         const repeated = text.repeat(10 ** exponent);
         expect(string(encoder.encode(repeated))).toBe(reference(repeated));
       }),

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { afterAll, describe, expect, test } from "vitest";
+import { anyCharacter } from "../../characters.ts";
 import { bodyOf, type Options, startSqlite, TestDatabase } from "../executor/database.ts";
 
 const database = new TestDatabase(await startSqlite());
@@ -48,7 +49,7 @@ describe("value_max", () => {
     const bytesOf = (text: string): number => Buffer.byteLength(text);
     fc.assert(
       fc.property(
-        fc.string({ unit: "binary", minLength: 9 }),
+        fc.string({ unit: anyCharacter, minLength: 9 }),
         fc.integer({ min: 1, max: 8 }),
         (text, valueBytesMax) => {
           let start = "";

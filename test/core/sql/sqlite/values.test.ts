@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
 import type { SqlConnection } from "../../../../src/core/sql/sqlite/mod.ts";
+import { anyCharacter } from "../../characters.ts";
 import { bind, database, prepare, rows, startSqlite, utf8, type Value } from "./sqlite-fixture.ts";
 
 let writer: SqlConnection;
@@ -16,7 +17,7 @@ const value: fc.Arbitrary<Value> = fc.oneof(
     .bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })
     .map((big) => (big >= -(2n ** 53n) + 1n && big < 2n ** 53n ? Number(big) : big)),
   fc.double({ noNaN: true }).filter((real) => !Number.isInteger(real)),
-  fc.string({ unit: "grapheme", maxLength: 50 }),
+  fc.string({ unit: anyCharacter, maxLength: 50 }),
   fc.uint8Array({ maxLength: 100 }),
 );
 

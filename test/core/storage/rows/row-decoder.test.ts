@@ -17,6 +17,7 @@ import {
 } from "fast-check";
 import { describe, expect, test } from "vitest";
 import { RecordKind, RowDecoder, RowEncoder, type RowValue } from "../../../../src/core/storage/rows/mod.ts";
+import { anyCharacter } from "../../characters.ts";
 
 const wide = bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).map((value) =>
   Number.isSafeInteger(Number(value)) ? Number(value) : value,
@@ -33,7 +34,7 @@ const value = oneof(
   constant({ type: "null" as const }),
 );
 const table = record({
-  name: string({ unit: "grapheme" }),
+  name: string({ unit: anyCharacter }),
   hasRowIds: boolean(),
   isInternal: boolean(),
   columns: array(record({ name: string(), isVirtual: boolean(), isReal: constant(false), keyPosition: nat(300) }), {
