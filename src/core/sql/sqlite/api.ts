@@ -56,6 +56,9 @@ export interface SqlError {
 /** SQLite's numbers for the five storage classes. */
 export const StorageClass = { integer: 1, real: 2, text: 3, blob: 4, null: 5 } as const;
 
+/** A function that replaces the encoded form of a value by the value, which is never longer. It returns the new length. */
+export type Decode = (bytes: Uint8Array) => number;
+
 /**
  * A prepared statement. Column values are valid after `step` returned "row", until the next `step` or `reset`. Read the
  * number, names and types of columns after the first `step`: if the schema has changed, SQLite prepares the statement
@@ -82,9 +85,9 @@ export interface SqlStatement {
   bindNull(index: number): void;
   bindInteger(index: number, value: number | bigint): void;
   bindReal(index: number, value: number): void;
-  /** Copies the UTF-8 bytes. */
-  bindText(index: number, utf8: Uint8Array): void;
-  bindBlob(index: number, bytes: Uint8Array): void;
+  /** Copies the UTF-8 bytes. `decode` works on the copy, so a value with escapes needs no further memory. */
+  bindText(index: number, utf8: Uint8Array, decode?: Decode): void;
+  bindBlob(index: number, bytes: Uint8Array, decode?: Decode): void;
   /** Runs the statement to its next row. After "done" or an error, call `reset` before the next run. */
   step(): "row" | "done" | SqlError;
   reset(): void;

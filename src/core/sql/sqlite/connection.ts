@@ -10,10 +10,9 @@ import {
   SqliteCrash,
   type SqlStatement,
   type TransactionStore,
-  type WriteObserver,
 } from "./api.ts";
 import { Attachments } from "./attachments.ts";
-import { authorizeAction, changesNamedDatabases, isRestricted } from "./authorizer.ts";
+import { type AuthorizerContext, actionRefusal, changesNamedDatabases } from "./authorizer.ts";
 import {
   Action,
   LimitId,
@@ -24,11 +23,12 @@ import {
   Verdict,
 } from "./codes.ts";
 import { Settings } from "./connection-settings.ts";
-import type { Heap, ScratchBuffer } from "./heap.ts";
+import type { Heap } from "./heap.ts";
 import { InnerTableGuard } from "./inner-tables.ts";
 import type { InstanceState } from "./instance-state.ts";
-import { ObservedWrites } from "./observed-writes.ts";
+import type { ObservedWrites } from "./observed-writes.ts";
 import { ParsedSchema } from "./parsed-schema.ts";
+import { pragmaRules } from "./pragma-rules.ts";
 import {
   allowsShortRead,
   allowsShortWrite,
@@ -56,6 +56,7 @@ const pragmaBytesMax = 100;
 /** Prefixes that match every name. */
 const everyPrefix = [""];
 
+const noText = new Uint8Array(0);
 const noMemory: SqlError = { code: ResultCode.noMemory, message: outOfMemory };
 
 type Prepared = PreparedText & { readonly statement: Statement | null };
@@ -63,17 +64,17 @@ type Prepared = PreparedText & { readonly statement: Statement | null };
 /** A `sqlite3` object, opened and configured by `loadSqlite`. */
 export class Connection implements SqlConnection {
   readonly heap: Heap;
-  /** Buffer of `bindScratchBytes`, from which SQLite copies bound values. */
-  readonly bindScratch: ScratchBuffer;
-  /** Pointer to `sqlite3_free` as a C function. */
-  readonly freeFunction: number;
   readonly memory: SharedMemory | null;
   readonly settings: Settings;
-  readonly #shared: InstanceState;
-  readonly #database: number;
-  readonly #number: number;
+  readonly shared: InstanceState;
+  /** Pointer to the `sqlite3`, and the number by which the C callbacks identify the connection. */
+  readonly database: number;
+  readonly number: number;
+  closed = false;
+  /** Null if this connection has no observer. */
+  observed: ObservedWrites | null = null;
   readonly #options: ConnectionOptions;
-  readonly #isWriter: boolean;
+  readonly #rights: AuthorizerContext;
   readonly #window: SqlWindow;
   readonly #schema: ParsedSchema;
   readonly #guard: InnerTableGuard;
@@ -83,10 +84,8 @@ export class Connection implements SqlConnection {
   /** Pointers of all statements that are not yet finalized. */
   readonly #statements = new Set<number>();
   readonly #attachments: Attachments;
-  #closed = false;
   /** True while SQL of quolite itself is running: the authorizer allows everything. */
   #trusted = false;
-  #vacuuming = false;
   /** The authorizer's reason for a refusal. SQLite's own message is only "not authorized". */
   #refusal: string | null = null;
   /** True if the statement being prepared sets a PRAGMA of the connection. */
@@ -103,49 +102,24 @@ export class Connection implements SqlConnection {
   /** Added to SQLite's own number for `total_changes()`. */
   #totalChangesBefore = 0;
   #interruptCheck: (() => boolean) | null = null;
-  #observed: ObservedWrites | null = null;
 
-  /** The C callbacks receive `number` to identify the connection. */
   constructor(shared: InstanceState, database: number, number: number, isWriter: boolean, options: ConnectionOptions) {
     this.heap = shared.heap;
-    this.bindScratch = shared.bindScratch;
-    this.freeFunction = shared.freeFunction;
     this.memory = shared.memory;
-    this.#shared = shared;
-    this.#database = database;
-    this.#number = number;
+    this.shared = shared;
+    this.database = database;
+    this.number = number;
     this.#options = options;
     this.settings = new Settings(this, options.foreignKeys);
     this.#attachments = new Attachments(this, options.attach);
-    this.#isWriter = isWriter;
+    this.#rights = { isWriter, vacuuming: false, isNamed: options.attach !== undefined };
     this.#window = new SqlWindow(shared.heap);
-    this.#schema = new ParsedSchema(this, database, shared.outPointer);
-    this.#guard = new InnerTableGuard(this, this.#schema, shared.heap, shared.extensions !== null);
-  }
-
-  get closed(): boolean {
-    return this.#closed;
-  }
-
-  /** Null if this connection has no observer. */
-  get observed(): ObservedWrites | null {
-    return this.#observed;
-  }
-
-  /** Begins to report changes. No statement that writes may be prepared before, because it might delete rows unseen. */
-  observe(observer: WriteObserver): void {
-    const { heap, outPointer, writeHooks } = this.#shared;
-    this.#observed = new ObservedWrites(this, heap, this.#database, outPointer, observer);
-    writeHooks.add(this.#database, this.#number);
+    this.#schema = new ParsedSchema(this);
+    this.#guard = new InnerTableGuard(this, this.#schema);
   }
 
   reportChanges(isOn: boolean): void {
-    if (this.#observed === null || this.#observed.isOn === isOn) return;
-    const { heap, writeHooks, authorizerFunction } = this.#shared;
-    this.#observed.isOn = isOn;
-    writeHooks.reportRows(this.#database, this.#number, isOn);
-    // SQLite then prepares all statements again. Older statements might delete rows unseen.
-    heap.exports.sqlite3_set_authorizer(this.#database, authorizerFunction, this.#number);
+    this.observed?.report(isOn);
   }
 
   prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError> {
@@ -153,14 +127,15 @@ export class Connection implements SqlConnection {
     if (cacheable) {
       const idle = this.#cache.take(sql, from);
       if (idle !== null) {
-        if (this.#mayReuse(idle)) return done({ statement: idle, tail: from + idle.length });
+        if (this.#mayReuse(idle)) return done({ statement: idle, tail: from + idle.facts.length });
         this.#finalize(idle);
       }
     }
     const first = this.#prepare(sql, from, cacheable);
     if (first.ok) {
       const { statement } = first.value;
-      if (statement === null || !this.#guard.suspects(statement.guardedChanges)) return first;
+      if (statement === null || statement.readonly || !this.#guard.suspects(statement.facts.guardedChanges))
+        return first;
       // The changes may be those of a module, which prepares its own statements at a virtual table's first use.
       this.#finalize(statement);
     } else if (first.error.code === ResultCode.error) {
@@ -168,8 +143,8 @@ export class Connection implements SqlConnection {
       this.#schema.update();
     } else return first;
     const second = this.#prepare(sql, from, cacheable);
-    if (!second.ok || second.value.statement === null) return second;
-    const refusal = this.#guard.refusal(second.value.statement.guardedChanges);
+    if (!second.ok || second.value.statement?.readonly !== false) return second;
+    const refusal = this.#guard.refusal(second.value.statement.facts.guardedChanges);
     if (refusal === null) return second;
     this.#finalize(second.value.statement);
     return failed(refusal);
@@ -189,7 +164,7 @@ export class Connection implements SqlConnection {
   ): Outcome<T | null, SqlError> {
     const { running } = this.heap;
     this.#trusted = true;
-    if (this.#observed !== null) this.#observed.isPaused = true;
+    if (this.observed !== null) this.observed.isPaused = true;
     try {
       let statement = this.#nested.get(sql);
       if (statement === undefined) {
@@ -205,7 +180,7 @@ export class Connection implements SqlConnection {
       return typeof step === "object" ? failed(step) : done(value);
     } finally {
       this.#trusted = false;
-      if (this.#observed !== null) this.#observed.isPaused = false;
+      if (this.observed !== null) this.observed.isPaused = false;
       this.heap.running = running;
     }
   }
@@ -225,9 +200,9 @@ export class Connection implements SqlConnection {
   runWithoutSchema(sql: string): Outcome<null, SqlError> {
     const { exports } = this.heap;
     // With `writable_schema`, SQLite skips the objects that it can't parse. This limit makes that nearly all of them.
-    const sqlBytesMax = exports.sqlite3_limit(this.#database, LimitId.sqlLength, pragmaBytesMax);
+    const sqlBytesMax = exports.sqlite3_limit(this.database, LimitId.sqlLength, pragmaBytesMax);
     const result = this.run(`PRAGMA writable_schema=ON; ${sql}`);
-    exports.sqlite3_limit(this.#database, LimitId.sqlLength, sqlBytesMax);
+    exports.sqlite3_limit(this.database, LimitId.sqlLength, sqlBytesMax);
     this.forgetSchema();
     return result;
   }
@@ -238,10 +213,9 @@ export class Connection implements SqlConnection {
       if (!prepared.ok) return prepared;
       const { statement } = prepared.value;
       if (statement === null) return done(null);
-      let step = statement.step();
-      for (; step === "row"; step = statement.step()) onRow(statement);
+      const result = this.#runToEnd(statement, onRow);
       this.#finalize(statement);
-      return step === "done" ? done(null) : failed(step);
+      return result;
     });
   }
 
@@ -259,28 +233,28 @@ export class Connection implements SqlConnection {
   }
 
   get inTransaction(): boolean {
-    return this.heap.exports.sqlite3_get_autocommit(this.#database) === 0;
+    return this.heap.exports.sqlite3_get_autocommit(this.database) === 0;
   }
 
   counters(): ChangeCounters {
     return {
-      lastInsertRowid: this.heap.exports.sqlite3_last_insert_rowid(this.#database),
+      lastInsertRowid: this.heap.exports.sqlite3_last_insert_rowid(this.database),
       changes: this.changes(),
     };
   }
 
   /** Returns the same number as SQL's `changes()`. */
   changes(): number {
-    return this.#changesShown ?? this.heap.exports.sqlite3_changes(this.#database);
+    return this.#changesShown ?? this.heap.exports.sqlite3_changes(this.database);
   }
 
   restoreCounters(counters: ChangeCounters): void {
-    this.heap.exports.sqlite3_set_last_insert_rowid(this.#database, counters.lastInsertRowid);
+    this.heap.exports.sqlite3_set_last_insert_rowid(this.database, counters.lastInsertRowid);
     this.#changesShown = counters.changes;
   }
 
   get totalChanges(): number {
-    return this.#totalChangesBefore + Number(this.heap.exports.sqlite3_total_changes64(this.#database));
+    return this.#totalChangesBefore + Number(this.heap.exports.sqlite3_total_changes64(this.database));
   }
 
   set totalChanges(total: number) {
@@ -288,20 +262,14 @@ export class Connection implements SqlConnection {
   }
 
   isShadowName(module: string | null, ending: string): boolean {
-    return this.#shared.extensions?.isShadowName(module, ending) === true;
+    return this.shared.extensions?.isShadowName(module, ending) === true;
   }
 
   get hasDeferredViolations(): boolean {
-    const { outPointer } = this.#shared;
-    const code = this.heap.exports.sqlite3_db_status(
-      this.#database,
-      statusDeferredForeignKeys,
-      outPointer,
-      outPointer + 4,
-      0,
-    );
+    const { heap, outPointer: out } = this.shared;
+    const code = heap.exports.sqlite3_db_status(this.database, statusDeferredForeignKeys, out, out + 4, 0);
     assert(code === ResultCode.ok, `SQLite knows this counter: ${code}`);
-    return this.heap.word(outPointer) !== 0;
+    return heap.word(out) !== 0;
   }
 
   setForeignKeys(isOn: boolean | null): void {
@@ -311,9 +279,9 @@ export class Connection implements SqlConnection {
   setInterrupt(due: (() => boolean) | null): void {
     if (due === null && this.#interruptCheck === null) return;
     if ((due === null) !== (this.#interruptCheck === null)) {
-      const handler = due === null ? 0 : this.#shared.progressFunction;
+      const handler = due === null ? 0 : this.shared.progressFunction;
       const steps = this.#options.isShort === true ? stepsPerCheckOfShort : stepsPerCheck;
-      this.heap.exports.sqlite3_progress_handler(this.#database, steps, handler, this.#number);
+      this.heap.exports.sqlite3_progress_handler(this.database, steps, handler, this.number);
     }
     this.#interruptCheck = due;
   }
@@ -336,21 +304,21 @@ export class Connection implements SqlConnection {
     this.mustRun("PRAGMA locking_mode=NORMAL; PRAGMA schema_version");
     if (this.#options.isShort !== true) this.#followSchema();
     this.mustRun("PRAGMA locking_mode=EXCLUSIVE");
-    return this.heap.exports.sqlite3_txn_state(this.#database, 0) === 0;
+    return this.heap.exports.sqlite3_txn_state(this.database, 0) === 0;
   }
 
   close(): void {
-    if (this.#closed) return;
-    this.#closed = true;
+    if (this.closed) return;
+    this.closed = true;
     if (this.heap.broken) return;
     const { exports } = this.heap;
     // `sqlite3_next_stmt` would also return statements that belong to virtual tables, which finalize them themselves.
     for (const statement of this.#statements) exports.sqlite3_finalize(statement);
     this.#statements.clear();
     this.#window.free();
-    this.#shared.extensions?.closing(this.#database);
-    exports.sqlite3_close_v2(this.#database);
-    this.#shared.onClosed(this);
+    this.shared.extensions?.closing(this.database);
+    exports.sqlite3_close_v2(this.database);
+    this.shared.onClosed(this.number);
     this.heap.rethrow();
   }
 
@@ -363,7 +331,7 @@ export class Connection implements SqlConnection {
     const isRefused = (code & 0xff) === ResultCode.auth || code === ResultCode.cantOpen;
     if (refusal !== null && isRefused) return { code, message: refusal };
     if ((code & 0xff) === ResultCode.noMemory) return noMemory;
-    return { code, message: this.heap.string(this.heap.exports.sqlite3_errmsg(this.#database)) };
+    return { code, message: this.heap.string(this.heap.exports.sqlite3_errmsg(this.database)) };
   }
 
   /** Returns the pages of a database that a running ATTACH opens, or null. */
@@ -379,76 +347,74 @@ export class Connection implements SqlConnection {
    * that writes.
    */
   beforeStep(statement: Statement): void {
-    if (statement.kind === "vacuum") this.#vacuuming = true;
-    this.#observed?.beforeStep(statement);
+    if (statement.kind === "vacuum") this.#rights.vacuuming = true;
+    this.observed?.beforeStep(statement);
   }
 
   /** Called after the same steps. `ended` is true if the step returned no row. */
   afterStep(statement: Statement, ended: boolean): void {
-    if (statement.kind === "vacuum") this.#vacuuming = false;
+    if (statement.kind === "vacuum") this.#rights.vacuuming = false;
     else if (ended && statement.countsChanges) this.#changesShown = null;
     else if (statement.kind === "attach" && !this.#attachments.update()) throw new SqliteCrash(outOfMemory);
-    if (ended) this.#observed?.ended(statement);
+    if (ended) this.observed?.ended(statement);
   }
 
   /** Caches or finalizes a statement that is idle again. */
   releaseStatement(statement: Statement): void {
     statement.reset();
     statement.clearBindings();
-    for (const out of statement.kept ? this.#cache.put(statement) : [statement]) this.#finalize(out);
+    for (const out of statement.text.length > 0 ? this.#cache.put(statement) : [statement]) this.#finalize(out);
   }
 
   /** Answers SQLite's authorizer callback. */
   authorize(action: number, first: number, second: number, database: number, trigger: number): Verdict {
     if (this.#trusted) return Verdict.ok;
-    if (this.#observed?.hides(first) === true) {
-      this.#refusal ??= `no such table: ${savepointTable}`;
-      return Verdict.deny;
-    }
-    if (this.#options.attach === undefined && !this.#vacuuming && changesNamedDatabases(this.heap, action, first)) {
-      this.#refusal ??= `table ${this.#argument(first)} may not be modified: it holds the named databases`;
-      return Verdict.deny;
-    }
+    const { heap } = this;
+    const rights = this.#rights;
+    if (this.observed?.hides(first) === true) return this.#refuse(`no such table: ${savepointTable}`);
+    if (!rights.isNamed && !rights.vacuuming && changesNamedDatabases(heap, action, first))
+      return this.#refuse(`table ${heap.string(first)} may not be modified: it holds the named databases`);
     if (this.#options.isShort === true) {
       // SQLite has no other interrupt check while it prepares a statement, and foreign keys may add any number of
       // statements.
       if (this.shouldInterrupt()) return Verdict.deny;
-      const name = (): string => this.#argument(action === Action.call ? second : first) ?? "";
-      const isAllowed = this.#isWriter
+      const name = (): string => heap.stringOrNull(action === Action.call ? second : first) ?? "";
+      const isAllowed = this.#rights.isWriter
         ? trigger === 0 &&
-          allowsShortWrite(action, name, () => this.#argument(database), this.#innerPrefixes ?? everyPrefix)
+          allowsShortWrite(action, name, () => heap.stringOrNull(database), this.#innerPrefixes ?? everyPrefix)
         : allowsShortRead(action, name);
       return isAllowed ? Verdict.ok : Verdict.deny;
     }
     this.#guard.note(action, first, second);
-    if (!isRestricted(action)) return Verdict.ok;
-    const decision = authorizeAction(
-      { refusesTemporary: this.#isWriter, vacuuming: this.#vacuuming, isNamed: this.#options.attach !== undefined },
-      action,
-      this.#argument(first),
-      this.#argument(second),
-      this.#argument(database),
-    );
-    switch (decision.type) {
-      case "allowed":
-        return Verdict.ok;
-      case "sets":
-        this.settings.arguments.set(decision.pragma, decision.argument);
-        this.#setsPragma = true;
-        return Verdict.ok;
-      case "answered":
-        this.#answer = decision.query;
-        // A table-valued function such as `pragma_journal_mode` reads the value itself.
-        return second === 0 ? Verdict.ok : Verdict.ignore;
-      case "refused":
-        this.#refusal ??= decision.why;
-        return Verdict.deny;
+    if (action === Action.pragma) return this.#authorizePragma(heap.string(first).toLowerCase(), second);
+    const refusal = actionRefusal(heap, rights, action, first, database);
+    return refusal === null ? Verdict.ok : this.#refuse(refusal);
+  }
+
+  /** `argument` is a pointer, or 0. */
+  #authorizePragma(name: string, argument: number): Verdict {
+    const rule = pragmaRules[name];
+    if (rule?.kind === "refused") return this.#refuse(`PRAGMA ${name} is not supported: ${rule.why}`);
+    if (rule?.kind === "constant") this.#answer = `SELECT '${rule.value}' AS ${name}`;
+    // A table-valued function such as `pragma_journal_mode` reads the value itself.
+    if (argument === 0) return Verdict.ok;
+    if (rule?.kind === "reading") return this.#refuse(`PRAGMA ${name} can't be set: ${rule.why}`);
+    if (rule?.kind === "fixed" && rule.returnsValue) this.#answer = `PRAGMA ${name}`;
+    if (rule?.kind === "setting") {
+      this.settings.arguments.set(name, this.heap.string(argument));
+      this.#setsPragma = true;
     }
+    return rule?.kind === "fixed" || rule?.kind === "constant" ? Verdict.ignore : Verdict.ok;
+  }
+
+  #refuse(why: string): Verdict {
+    this.#refusal ??= why;
+    return Verdict.deny;
   }
 
   /** Answers SQLite's progress handler. Returns true to interrupt the statement. */
   shouldInterrupt(): boolean {
-    if (this.#interruptCheck === null || (this.#observed?.isPaused === true && this.#options.isShort !== true))
+    if (this.#interruptCheck === null || (this.observed?.isPaused === true && this.#options.isShort !== true))
       return false;
     return this.#interruptCheck();
   }
@@ -458,7 +424,7 @@ export class Connection implements SqlConnection {
    * guard can't tell its changes from those of a module.
    */
   #mayReuse(statement: Statement): boolean {
-    return statement.readonly || statement.schemaChanges === this.#schemaChanges;
+    return statement.readonly || statement.facts.schemaChanges === this.#schemaChanges;
   }
 
   /** Reads the schema again if another connection may have changed it. */
@@ -470,17 +436,12 @@ export class Connection implements SqlConnection {
     this.#schema.update();
   }
 
-  #argument(pointer: number): string | null {
-    return pointer === 0 ? null : this.heap.string(pointer);
-  }
-
   #prepare(sql: Uint8Array, from: number, cacheable: boolean): Outcome<Prepared, SqlError> {
-    const { heap } = this;
-    const { outPointer } = this.#shared;
+    const { heap, outPointer } = this.shared;
     if (this.#options.isShort === true && !this.#trusted) {
-      const isShort = this.#isWriter ? isShortWrite(sql, from) : isShortRead(sql, from);
+      const isShort = this.#rights.isWriter ? isShortWrite(sql, from) : isShortRead(sql, from);
       if (!isShort) return failed({ code: ResultCode.auth, message: notShort });
-      if (this.#isWriter) this.#innerPrefixes ??= this.#readColumn(innerTablePrefixes);
+      if (this.#rights.isWriter) this.#innerPrefixes ??= this.#readColumn(innerTablePrefixes);
     }
     const kind = statementKind(sql, from);
     const refusal = kind === "vacuum" ? this.#options.vacuumRefusal?.(this) : null;
@@ -493,21 +454,16 @@ export class Connection implements SqlConnection {
       this.#setsPragma = false;
       this.#answer = null;
       const flags = kept ? preparePersistent : 0;
-      heap.running = this;
       this.#guard.begin();
-      let code: number;
-      try {
-        code = heap.exports.sqlite3_prepare_v3(this.#database, place, -1, flags, outPointer, outPointer + 4);
-      } catch (error) {
-        throw heap.markBroken(error);
-      }
+      const code = heap.enter(this, () =>
+        heap.exports.sqlite3_prepare_v3(this.database, place, -1, flags, outPointer, outPointer + 4),
+      );
       const guardedChanges = this.#guard.end();
       const pointer = heap.word(outPointer);
       const length = heap.word(outPointer + 4) - place;
-      heap.rethrow();
       const whole = this.#window.end === sql.length;
       if (code !== ResultCode.ok) {
-        const offset = heap.exports.sqlite3_error_offset(this.#database);
+        const offset = heap.exports.sqlite3_error_offset(this.database);
         const error = offset < 0 ? this.failure(code) : { ...this.failure(code), offset: from + offset };
         // The error may come from the end of the window, in the middle of the text. If a longer window gives the same
         // error, the text is wrong.
@@ -527,7 +483,7 @@ export class Connection implements SqlConnection {
         const answer = this.#trust(() => this.#prepare(query, 0, false));
         return answer.ok ? done({ statement: answer.value.statement, tail: from + length }) : answer;
       }
-      this.#window.advance(from + length);
+      this.#window.advance(from, from + length);
       this.#statements.add(pointer);
       // The guard must see each change of the schema.
       const changesSchema = kind === "other" && heap.exports.sqlite3_stmt_readonly(pointer) === 0;
@@ -535,7 +491,7 @@ export class Connection implements SqlConnection {
       const statement = new Statement(this, {
         pointer,
         kind,
-        text: kept && !changesSchema ? sql.slice(from) : null,
+        text: kept && !changesSchema ? sql.slice(from) : noText,
         length,
         outsideTransaction: kind === "transaction" || kind === "vacuum" || kind === "attach" || this.#setsPragma,
         guardedChanges,
@@ -565,21 +521,19 @@ export class Connection implements SqlConnection {
       const { statement, tail } = prepared.value;
       if (statement === null) return done(null);
       const result = this.#runToEnd(statement);
-      if (result.ok && from === 0 && tail === bytes.length && statement.kept && this.#own.size < ownStatementsMax) {
-        this.#own.set(sql, statement);
-      } else this.#finalize(statement);
+      const isWhole = tail === bytes.length && statement.text.length === bytes.length;
+      if (result.ok && isWhole && this.#own.size < ownStatementsMax) this.#own.set(sql, statement);
+      else this.#finalize(statement);
       if (!result.ok) return result;
       from = tail;
     }
   }
 
-  #runToEnd(statement: Statement): Outcome<null, SqlError> {
-    for (;;) {
-      const result = statement.step();
-      if (result === "row") continue;
-      statement.reset();
-      return result === "done" ? done(null) : failed(result);
-    }
+  #runToEnd(statement: Statement, onRow?: (row: SqlStatement) => void): Outcome<null, SqlError> {
+    let step = statement.step();
+    for (; step === "row"; step = statement.step()) onRow?.(statement);
+    statement.reset();
+    return step === "done" ? done(null) : failed(step);
   }
 
   /** Runs SQL that fails only for lack of memory. */

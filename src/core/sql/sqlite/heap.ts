@@ -1,14 +1,8 @@
 import { assert } from "../../base/mod.ts";
 import { SqliteCrash, type TransactionStore } from "./api.ts";
+import { ResultCode } from "./codes.ts";
 import type { WasmExports } from "./wasm-exports.ts";
-
-/** A started WASM instance. */
-export interface WasmInstance {
-  readonly exports: WasmExports;
-  readonly memory: Pick<WebAssembly.Memory, "buffer">;
-  /** Makes `callback` callable from C and returns its pointer. `signature` is, for example, `i(pij)`. */
-  installFunction(signature: string, callback: (...values: never[]) => unknown): number;
-}
+import { wasmFunction } from "./wasm-functions.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -19,7 +13,7 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
  */
 export class Heap {
   readonly exports: WasmExports;
-  readonly #memory: WasmInstance["memory"];
+  readonly memory: WebAssembly.Memory;
   #buffer: ArrayBufferLike;
   #bytes: Uint8Array;
   #words: Int32Array;
@@ -28,12 +22,12 @@ export class Heap {
   #thrown: { readonly error: unknown } | null = null;
   #broken = false;
 
-  constructor(instance: WasmInstance) {
-    this.exports = instance.exports;
-    this.#memory = instance.memory;
-    this.#buffer = instance.memory.buffer;
-    this.#bytes = new Uint8Array(instance.memory.buffer);
-    this.#words = new Int32Array(instance.memory.buffer);
+  constructor(exports: WasmExports, memory: WebAssembly.Memory) {
+    this.exports = exports;
+    this.memory = memory;
+    this.#buffer = memory.buffer;
+    this.#bytes = new Uint8Array(memory.buffer);
+    this.#words = new Int32Array(memory.buffer);
   }
 
   /** All of WASM memory. A detached view has length 0; testing that is cheaper than getting the memory's buffer. */
@@ -78,6 +72,10 @@ export class Heap {
     return decoder.decode(this.text(pointer));
   }
 
+  stringOrNull(pointer: number): string | null {
+    return pointer === 0 ? null : this.string(pointer);
+  }
+
   /** Returns a pointer to `length` new bytes, or 0 if there is no memory. */
   allocate(length: number): number {
     return this.exports.sqlite3_malloc(length);
@@ -99,6 +97,41 @@ export class Heap {
     assert(pointer !== 0, "there is memory for a few words");
     for (let at = 0; at < count; at++) this.setWord(pointer + at * 4, values[at] ?? 0);
     return pointer;
+  }
+
+  /** Makes `callback` callable from C and returns its pointer. `signature` is, for example, `i(pij)`. */
+  install(signature: string, callback: (...values: never[]) => unknown): number {
+    const table = this.exports.__indirect_function_table;
+    const pointer = table.grow(1);
+    table.set(pointer, wasmFunction(signature.replace(/[()]/g, ""), callback));
+    return pointer;
+  }
+
+  /**
+   * Does the same for a callback that may throw (`keepError`). C then gets `errorCode`, and "ok" if there is no result. The
+   * arguments are named, because a list of them would be garbage for each row and page.
+   */
+  installGuarded(signature: string, errorCode: number, callback: (...values: never[]) => unknown): number {
+    return this.install(signature, (a, b, c, d, e, f, g) => {
+      try {
+        return callback(a, b, c, d, e, f, g) ?? ResultCode.ok;
+      } catch (error) {
+        return this.keepError(error, errorCode);
+      }
+    });
+  }
+
+  /** Calls a function of SQLite that may call back, and returns its result code. */
+  enter(connection: Heap["running"], call: () => number): number {
+    this.running = connection;
+    let code: number;
+    try {
+      code = call();
+    } catch (error) {
+      throw this.markBroken(error);
+    }
+    this.rethrow();
+    return code;
   }
 
   /**
@@ -135,9 +168,9 @@ export class Heap {
   }
 
   #refresh(): void {
-    this.#buffer = this.#memory.buffer;
-    this.#bytes = new Uint8Array(this.#memory.buffer);
-    this.#words = new Int32Array(this.#memory.buffer);
+    this.#buffer = this.memory.buffer;
+    this.#bytes = new Uint8Array(this.memory.buffer);
+    this.#words = new Int32Array(this.memory.buffer);
   }
 }
 
@@ -162,6 +195,15 @@ export class ScratchBuffer {
     this.#pointer = this.#heap.allocate(wanted);
     if (this.#pointer !== 0) this.#length = wanted;
     return this.#pointer;
+  }
+
+  /** Returns a pointer to the bytes with a zero behind them, or 0 if there is no memory. */
+  takeText(utf8: Uint8Array): number {
+    const pointer = this.take(utf8.length + 1);
+    if (pointer === 0) return 0;
+    this.#heap.bytes.set(utf8, pointer);
+    this.#heap.bytes[pointer + utf8.length] = 0;
+    return pointer;
   }
 
   free(): void {

@@ -7,7 +7,7 @@
 import { done, type Outcome } from "../../base/mod.ts";
 import type { SqlConnection, SqlError } from "./api.ts";
 import { Action, ResultCode } from "./codes.ts";
-import type { Heap } from "./heap.ts";
+import type { Connection } from "./connection.ts";
 import type { ParsedSchema } from "./parsed-schema.ts";
 import { textRows } from "./text-rows.ts";
 import { innerEndings, moduleOf } from "./virtual-table.ts";
@@ -56,18 +56,14 @@ export function isInnerTable(
 
 /** Finds the changes of inner tables among those that the authorizer reports while a statement is prepared. */
 export class InnerTableGuard {
-  readonly #connection: SqlConnection;
+  readonly #connection: Connection;
   readonly #schema: ParsedSchema;
-  readonly #heap: Heap;
-  readonly #hasExtensions: boolean;
   #isWatching = false;
   /** Pointer to the name of the last changed table. */
   #lastName = 0;
   #changes: TableChange[] | null = null;
 
-  constructor(connection: SqlConnection, schema: ParsedSchema, heap: Heap, hasExtensions: boolean) {
-    this.#heap = heap;
-    this.#hasExtensions = hasExtensions;
+  constructor(connection: Connection, schema: ParsedSchema) {
     this.#connection = connection;
     this.#schema = schema;
   }
@@ -86,9 +82,10 @@ export class InnerTableGuard {
     // An UPDATE has a call for each column.
     if (verb === null || name === this.#lastName) return;
     this.#lastName = name;
+    const { heap, extensions } = this.#connection.shared;
     // Decoding every name would make the preparation of a short write a third slower.
-    if (!this.#hasExtensions && !hasTypicalEnding(this.#heap.bytes, name)) return;
-    const table = this.#heap.string(name);
+    if (extensions === null && !hasTypicalEnding(heap.bytes, name)) return;
+    const table = heap.string(name);
     if (this.#changes?.some((change) => change.table === table)) return;
     const isNamedSo = splits(table).some(([, ending]) => typicalColumns.has(ending) || this.#isExtensions(ending));
     if (isNamedSo) this.#changes = [...(this.#changes ?? []), { table, verb }];

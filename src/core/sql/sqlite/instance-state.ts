@@ -1,4 +1,4 @@
-import type { ExtensionLoader, SharedMemory, SqlConnection } from "./api.ts";
+import type { ExtensionLoader, SharedMemory } from "./api.ts";
 import type { Heap, ScratchBuffer } from "./heap.ts";
 import type { WriteHooks } from "./write-hooks.ts";
 
@@ -6,14 +6,17 @@ import type { WriteHooks } from "./write-hooks.ts";
 export interface InstanceState {
   readonly memory: SharedMemory | null;
   readonly heap: Heap;
+  /** Buffer from which SQLite copies bound values and names. */
   readonly bindScratch: ScratchBuffer;
   /** Pointer to two words for results that C functions return by pointer. */
   readonly outPointer: number;
+  /** Pointers to C functions. */
   readonly freeFunction: number;
   readonly authorizerFunction: number;
   readonly progressFunction: number;
-  readonly writeHooks: WriteHooks;
+  /** Makes the hooks at its first call. */
+  writeHooks(): WriteHooks;
   /** Null: no extensions were loaded. */
   readonly extensions: ExtensionLoader | null;
-  onClosed(connection: SqlConnection): void;
+  onClosed(number: number): void;
 }

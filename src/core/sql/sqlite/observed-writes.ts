@@ -1,6 +1,7 @@
-import type { SqlConnection, WriteObserver } from "./api.ts";
+import { assert } from "../../base/mod.ts";
+import type { WriteObserver } from "./api.ts";
 import { ResultCode } from "./codes.ts";
-import type { Heap } from "./heap.ts";
+import type { Connection } from "./connection.ts";
 import { HookedRow } from "./row-change.ts";
 import type { Statement } from "./statement.ts";
 import { savepointTable } from "./write-hooks.ts";
@@ -13,8 +14,7 @@ const joinTransaction = `DELETE FROM ${savepointTable} WHERE 0`;
 
 /** Reports a connection's writes to its observer. */
 export class ObservedWrites {
-  readonly #connection: SqlConnection;
-  readonly #heap: Heap;
+  readonly #connection: Connection;
   readonly observer: WriteObserver;
   readonly #row: HookedRow;
   /** True if SQLite reports the savepoints of the open transaction. */
@@ -22,25 +22,41 @@ export class ObservedWrites {
   /** The client's statement that is running, or null. */
   #running: Statement | null = null;
   /** False while no reports are needed. */
-  isOn = true;
+  #isOn = true;
   /** True while the observer, or this class, runs statements itself. They are not reported. */
   isPaused = false;
 
-  /** `outPointer` points to a word for results of C functions. */
-  constructor(connection: SqlConnection, heap: Heap, database: number, outPointer: number, observer: WriteObserver) {
+  /** No statement that writes may be prepared before, because it might delete rows unseen. */
+  constructor(connection: Connection, observer: WriteObserver) {
     this.#connection = connection;
-    this.#heap = heap;
     this.observer = observer;
-    this.#row = new HookedRow(heap, database, outPointer);
+    this.#row = new HookedRow(connection);
+    const { heap, database, number, shared } = connection;
+    const { preupdate, rollback, name, module } = shared.writeHooks();
+    heap.exports.sqlite3_preupdate_hook(database, preupdate, number);
+    heap.exports.sqlite3_rollback_hook(database, rollback, number);
+    const code = heap.exports.sqlite3_create_module(database, name, module, number);
+    assert(code === ResultCode.ok, `SQLite takes the module: ${code}`);
+  }
+
+  /** Begins or ends reports. SQLite is faster without. */
+  report(isOn: boolean): void {
+    if (this.#isOn === isOn) return;
+    this.#isOn = isOn;
+    const { heap, database, number, shared } = this.#connection;
+    heap.exports.sqlite3_preupdate_hook(database, isOn ? shared.writeHooks().preupdate : 0, number);
+    // SQLite then prepares all statements again. Older statements might delete rows unseen.
+    heap.exports.sqlite3_set_authorizer(database, shared.authorizerFunction, number);
   }
 
   /** Returns whether a name, which may be null, is that of the virtual table. Clients can't use it. */
   hides(name: number): boolean {
-    return name !== 0 && this.#heap.bytes[name] === savepointInitial && this.#heap.string(name) === savepointTable;
+    const { heap } = this.#connection;
+    return name !== 0 && heap.bytes[name] === savepointInitial && heap.string(name) === savepointTable;
   }
 
   beforeStep(statement: Statement): void {
-    if (!this.isOn || this.isPaused || this.#running !== null || statement.readonly) return;
+    if (!this.#isOn || this.isPaused || this.#running !== null || statement.readonly) return;
     this.#running = statement;
     this.isPaused = true;
     if (!this.#isJoined && this.#connection.inTransaction) {
@@ -64,14 +80,14 @@ export class ObservedWrites {
     if (!this.#connection.inTransaction) this.observer.commit();
   }
 
-  // Calls of `WriteHooks`.
+  // Calls of the `WriteHooks`.
 
   /** `databaseName` and `tableName` are pointers. */
   rowChanges(operation: number, databaseName: number, tableName: number, oldRowId: bigint, newRowId: bigint): void {
     if (this.isPaused) return;
-    const { attached } = this.#connection;
-    const name = attached.size === 0 ? null : this.#heap.string(databaseName);
-    const isMain = name === null ? this.#heap.bytes[databaseName] === mainInitial : name === "main";
+    const { attached, heap } = this.#connection;
+    const name = attached.size === 0 ? null : heap.string(databaseName);
+    const isMain = name === null ? heap.bytes[databaseName] === mainInitial : name === "main";
     if (!isMain && (name === null || !attached.has(name))) return;
     this.#row.alias = isMain ? null : name;
     this.#row.set(operation, tableName, oldRowId, newRowId);

@@ -31,7 +31,7 @@ export abstract class PageFile implements VfsFile {
   /** Buffer for pages that can't be used in WASM memory. */
   #page: Uint8Array<ArrayBuffer> = new Uint8Array(0);
   /** The change counter as the store has it. Null: page 1 was never read. */
-  #counter: Uint8Array | null = null;
+  protected counter: Uint8Array | null = null;
 
   constructor(heap: Heap, store: PageStore, written: WritablePageStore | null) {
     this.heap = heap;
@@ -39,11 +39,8 @@ export abstract class PageFile implements VfsFile {
     this.#written = written;
   }
 
-  abstract lock(level: number): void;
-  abstract unlock(level: number): void;
-  abstract close(): void;
   /** Replaces the fields of page 1 that SQLite must not see as they are stored. */
-  protected abstract adjustFirstPage(firstPage: Uint8Array): void;
+  protected adjustFirstPage?(firstPage: Uint8Array): void;
 
   read(into: number, length: number, offset: number): number {
     const { pageSize, pageCount } = this.#store;
@@ -82,11 +79,11 @@ export abstract class PageFile implements VfsFile {
     const { pageSize } = store;
     assert(length === pageSize && offset % pageSize === 0, "SQLite writes whole pages");
     let page = this.heap.view(from, length);
-    if (offset === 0 && this.#counter !== null) {
+    if (offset === 0 && this.counter !== null) {
       this.#buffer().set(page);
       page = this.#page;
-      page.set(this.#counter, changeCounterAt);
-      page.set(this.#counter, versionValidForAt);
+      page.set(this.counter, changeCounterAt);
+      page.set(this.counter, versionValidForAt);
     }
     return store.writePage(offset / pageSize + 1, page) ? ResultCode.ok : ResultCode.full;
   }
@@ -108,12 +105,12 @@ export abstract class PageFile implements VfsFile {
     this.#store.readPage(pgno, into);
     if (this.#store.isNested !== true) this.onPageRead?.();
     if (pgno !== 1) return;
-    this.#counter ??= new Uint8Array(counterBytes);
-    this.#counter.set(into.subarray(changeCounterAt, changeCounterAt + counterBytes));
+    this.counter ??= new Uint8Array(counterBytes);
+    this.counter.set(into.subarray(changeCounterAt, changeCounterAt + counterBytes));
     // The file may come from a database in WAL mode. There is no WAL here, and SQLite would refuse to open the file.
     into[writeVersionAt] = 1;
     into[readVersionAt] = 1;
-    this.adjustFirstPage(into);
+    this.adjustFirstPage?.(into);
   }
 }
 
@@ -136,15 +133,9 @@ export class WriterFile extends PageFile {
     return ResultCode.ok;
   }
 
-  lock(): void {}
-
   unlock(level: number): void {
     if (level < lockShared) this.#isOutdated = true;
   }
-
-  close(): void {}
-
-  protected adjustFirstPage(): void {}
 }
 
 /**
@@ -154,8 +145,9 @@ export class WriterFile extends PageFile {
 export class ReaderFile extends PageFile {
   readonly #store: SnapshotStore;
   #pinned = false;
-  /** The part of page 1 that SQLite compares, as last read; null before the first read. */
-  #version: Uint8Array | null = null;
+  /** The part of page 1 that SQLite compares, as last read. */
+  readonly #version = new Uint8Array(versionBytes);
+  readonly #versionFields = new DataView(this.#version.buffer);
 
   /** An open transaction gives its store as `written`, too. */
   constructor(heap: Heap, store: SnapshotStore, written: WritablePageStore | null = null) {
@@ -166,18 +158,17 @@ export class ReaderFile extends PageFile {
   override read(into: number, length: number, offset: number): number {
     if (!this.#pinned) return this.#readHeader(into, length);
     const isVersion = offset === changeCounterAt && length === versionBytes;
-    return isVersion && this.#version !== null && this.#store.pageCount > 0
-      ? this.#readVersion(this.#version, into)
-      : super.read(into, length, offset);
+    const isKnown = isVersion && this.counter !== null && this.#store.pageCount > 0;
+    return isKnown ? this.#readVersion(into) : super.read(into, length, offset);
   }
 
   /**
    * Answers SQLite's check of its page cache without reading page 1. With an equal stamp the other bytes are equal too,
    * and with a different stamp SQLite ignores them. That saves 6 % of a point read's SQL, even if page 1 is in memory.
    */
-  #readVersion(version: Uint8Array, into: number): number {
-    putNumber(version, 0, this.#store.stamp);
-    this.heap.bytes.set(version, into);
+  #readVersion(into: number): number {
+    this.#versionFields.setUint32(0, this.#store.stamp);
+    this.heap.bytes.set(this.#version, into);
     return ResultCode.ok;
   }
 
@@ -213,25 +204,14 @@ export class ReaderFile extends PageFile {
     this.unlock(0);
   }
 
-  protected adjustFirstPage(firstPage: Uint8Array): void {
+  protected override adjustFirstPage(firstPage: Uint8Array): void {
     const { stamp } = this.#store;
     // SQLite trusts the page count in the header only if both numbers are equal. Keep them equal or different, as
     // stored.
-    let agree = true;
-    for (let byte = 0; byte < 4; byte += 1) {
-      if (firstPage[changeCounterAt + byte] !== firstPage[versionValidForAt + byte]) agree = false;
-    }
-    putNumber(firstPage, changeCounterAt, stamp);
-    putNumber(firstPage, versionValidForAt, agree ? stamp : ~stamp);
-    this.#version ??= new Uint8Array(versionBytes);
+    const fields = new DataView(firstPage.buffer, firstPage.byteOffset);
+    const agree = fields.getUint32(changeCounterAt) === fields.getUint32(versionValidForAt);
+    fields.setUint32(changeCounterAt, stamp);
+    fields.setUint32(versionValidForAt, agree ? stamp : ~stamp);
     this.#version.set(firstPage.subarray(changeCounterAt, changeCounterAt + versionBytes));
   }
-}
-
-/** Writes 32 bits, big-endian. */
-function putNumber(page: Uint8Array, at: number, value: number): void {
-  page[at] = value >>> 24;
-  page[at + 1] = value >>> 16;
-  page[at + 2] = value >>> 8;
-  page[at + 3] = value;
 }

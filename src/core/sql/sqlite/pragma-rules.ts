@@ -3,10 +3,6 @@
  * caches.
  */
 export type PragmaRule =
-  /** Allowed in every form: reads, or has no lasting effect on the connection. */
-  | { readonly kind: "plain" }
-  /** Allowed: sets a value in the database file, within the transaction. */
-  | { readonly kind: "database" }
   /** Allowed outside of transactions: changes the connection until `resetState` restores `initial`. */
   | { readonly kind: "setting"; readonly initial: string }
   /**
@@ -21,8 +17,6 @@ export type PragmaRule =
   /** Fails in every form with the reason `why`. */
   | { readonly kind: "refused"; readonly why: string };
 
-const plain: PragmaRule = { kind: "plain" };
-const database: PragmaRule = { kind: "database" };
 const setting = (initial: string): PragmaRule => ({ kind: "setting", initial });
 const silent: PragmaRule = { kind: "fixed", returnsValue: false };
 const answering: PragmaRule = { kind: "fixed", returnsValue: true };
@@ -32,10 +26,9 @@ export const foreignKeysPragma = "foreign_keys";
 /** Restored to the value in the database file, not to the value in the table. */
 export const autoVacuumPragma = "auto_vacuum";
 
-/** Rules by lower-case name, for `encoding` and every PRAGMA that `PRAGMA pragma_list` returns. SQLite ignores all other names. */
+/** Rules by lower-case name. All other PRAGMAs are allowed: they read, or change the database file within the transaction. */
 export const pragmaRules: Readonly<Record<string, PragmaRule>> = {
   analysis_limit: setting("0"),
-  application_id: database,
   auto_vacuum: setting("NONE"),
   automatic_index: setting("1"),
   busy_timeout: setting("0"),
@@ -44,29 +37,16 @@ export const pragmaRules: Readonly<Record<string, PragmaRule>> = {
   case_sensitive_like: setting("0"),
   cell_size_check: setting("0"),
   checkpoint_fullfsync: setting("0"),
-  collation_list: plain,
-  compile_options: plain,
   count_changes: setting("0"),
-  data_version: plain,
-  database_list: plain,
   defer_foreign_keys: setting("0"),
   empty_result_callbacks: setting("0"),
   // SQLite's WASM build doesn't know it, but tools ask for it.
   encoding: { kind: "constant", value: "UTF-8" },
-  foreign_key_check: plain,
-  foreign_key_list: plain,
   foreign_keys: setting("0"),
-  freelist_count: plain,
   full_column_names: setting("0"),
   fullfsync: setting("0"),
-  function_list: plain,
   hard_heap_limit: answering,
   ignore_check_constraints: setting("0"),
-  incremental_vacuum: database,
-  index_info: plain,
-  index_list: plain,
-  index_xinfo: plain,
-  integrity_check: plain,
   // As in WAL mode, reads and writes don't wait for each other. Programs check that they got this mode.
   journal_mode: { kind: "constant", value: "wal" },
   journal_size_limit: answering,
@@ -74,30 +54,20 @@ export const pragmaRules: Readonly<Record<string, PragmaRule>> = {
   locking_mode: answering,
   max_page_count: answering,
   mmap_size: answering,
-  module_list: plain,
-  optimize: plain,
-  page_count: plain,
   page_size: silent,
-  pragma_list: plain,
   query_only: { kind: "reading", why: "whether a request may write is decided by where it is sent" },
-  quick_check: plain,
   read_uncommitted: setting("0"),
   recursive_triggers: setting("0"),
   reverse_unordered_selects: setting("0"),
   schema_version: silent,
   secure_delete: setting("0"),
   short_column_names: setting("1"),
-  shrink_memory: plain,
   soft_heap_limit: answering,
   synchronous: silent,
-  table_info: plain,
-  table_list: plain,
-  table_xinfo: plain,
   temp_store: silent,
   temp_store_directory: silent,
   threads: setting("0"),
   trusted_schema: setting("1"),
-  user_version: database,
   wal_autocheckpoint: answering,
   wal_checkpoint: { kind: "refused", why: "the Raft log is this database's journal" },
   // Only `runOnSchema` writes to the schema table.

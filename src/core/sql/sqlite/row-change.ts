@@ -1,5 +1,6 @@
 import type { ChangedValue, RowChange } from "./api.ts";
 import { Action, ResultCode } from "./codes.ts";
+import type { Connection } from "./connection.ts";
 import type { Heap } from "./heap.ts";
 
 const operations: Readonly<Record<number, RowChange["operation"]>> = {
@@ -26,10 +27,10 @@ export class HookedRow implements RowChange, ChangedValue {
   #nameBytes = new Uint8Array(0);
   #nameText = "";
 
-  constructor(heap: Heap, database: number, outPointer: number) {
+  constructor({ heap, database, shared }: Connection) {
     this.#heap = heap;
     this.#database = database;
-    this.#outPointer = outPointer;
+    this.#outPointer = shared.outPointer;
   }
 
   /** Begins with the next row. The arguments are those of the hook. */

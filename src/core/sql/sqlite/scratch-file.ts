@@ -1,44 +1,36 @@
-import type { ScratchDisk } from "./api.ts";
+import type { ScratchDisk, SqlitePorts } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { Heap } from "./heap.ts";
 import type { VfsFile } from "./vfs-file.ts";
 
 const chunkBytes = 64 * 1024;
 
-export interface ScratchLimits {
-  readonly bytesMax: number;
-  /** Bytes of `bytesMax` that may be in memory. The rest goes to disk files. */
-  readonly memoryBytesMax: number;
-  /**
-   * Creates a disk file, or returns null if the disk is full. Is null if there is no disk: all bytes are in memory
-   * then.
-   */
-  readonly openDisk: (() => ScratchDisk | null) | null;
-}
+const bytesMaxDefault = 1024 * 1024 * 1024;
+/** Most transactions and sorts need less. */
+const memoryBytesMaxDefault = 8 * 1024 * 1024;
+
+export type ScratchLimits = Pick<SqlitePorts, "scratchBytesMax" | "scratchMemoryBytesMax" | "openScratchDisk">;
 
 /** Limits the total size of an instance's temporary files. */
 export class ScratchBudget {
-  readonly #limits: ScratchLimits;
-  #bytes = 0;
+  readonly limits: ScratchLimits;
+  /** Size of all files, and of their part in memory. */
+  bytes = 0;
   #memoryBytes = 0;
   /** A zeroed chunk of a closed file. Each write to a named database opens a journal, and a new chunk takes a quarter of its time. */
   spare: Uint8Array | null = null;
 
   constructor(limits: ScratchLimits) {
-    this.#limits = limits;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
+    this.limits = limits;
   }
 
   /** Returns a zeroed chunk, "disk" for a chunk that must be on disk, or null if the limit is reached. */
   allocate(): Chunk | null {
-    const { bytesMax, memoryBytesMax, openDisk } = this.#limits;
-    if (this.#bytes + chunkBytes > bytesMax) return null;
-    const isInMemory = openDisk === null || this.#memoryBytes + chunkBytes <= memoryBytesMax;
-    this.#bytes += chunkBytes;
-    if (!isInMemory) return "disk";
+    const { scratchBytesMax = bytesMaxDefault, scratchMemoryBytesMax = memoryBytesMaxDefault } = this.limits;
+    if (this.bytes + chunkBytes > scratchBytesMax) return null;
+    this.bytes += chunkBytes;
+    const isMemoryFull = this.#memoryBytes + chunkBytes > scratchMemoryBytesMax;
+    if (isMemoryFull && this.limits.openScratchDisk !== undefined) return "disk";
     this.#memoryBytes += chunkBytes;
     const { spare } = this;
     this.spare = null;
@@ -46,13 +38,8 @@ export class ScratchBudget {
   }
 
   free(chunks: readonly Chunk[]): void {
-    this.#bytes -= chunks.length * chunkBytes;
+    this.bytes -= chunks.length * chunkBytes;
     for (const chunk of chunks) if (chunk !== "disk") this.#memoryBytes -= chunkBytes;
-  }
-
-  /** Returns null if there is no disk or no space on it. */
-  openDisk(): ScratchDisk | null {
-    return this.#limits.openDisk?.() ?? null;
   }
 }
 
@@ -107,7 +94,7 @@ export class ScratchFile implements VfsFile {
       const part = Math.min(length - done, chunkBytes - at);
       const chunk = this.#chunks[(offset + done - at) / chunkBytes];
       if (chunk === "disk") {
-        this.#disk ??= this.#budget.openDisk();
+        this.#disk ??= this.#budget.limits.openScratchDisk?.() ?? null;
         const source = bytes.subarray(from + done, from + done + part);
         if (this.#disk?.writeAt(source, offset + done) !== true) return ResultCode.full;
       } else if (chunk !== undefined) copyBytes(bytes, from + done, chunk, at, part);
@@ -134,10 +121,6 @@ export class ScratchFile implements VfsFile {
   sizeBytes(): number {
     return this.#sizeBytes;
   }
-
-  lock(): void {}
-
-  unlock(): void {}
 
   close(): void {
     const [first] = this.#chunks;

@@ -1,69 +1,85 @@
-import { type SqlAggregate, StorageClass } from "./api.ts";
-import { FunctionFlag, ResultCode } from "./codes.ts";
-import type { Heap, WasmInstance } from "./heap.ts";
+/** The C functions of aggregates. */
+import {
+  type FunctionContext,
+  type GroupStep,
+  type SqlAggregate,
+  type SqlArgument,
+  type SqlGroup,
+  type SqlGroupFunction,
+  type SqlResult,
+  StorageClass,
+} from "./api.ts";
+import { ResultCode } from "./codes.ts";
+import type { Heap } from "./heap.ts";
 
-/** Numbers in an aggregate's state. */
+/** Pointers to the C functions of an aggregate. One that does not work in windows has 0 as `inverse` and `value`. */
+export type GroupCalls = Readonly<Record<GroupStep, number>>;
+
+/** Numbers in the state of an aggregate of numbers. */
 const stateLength = 3;
-const stateBytes = stateLength * Float64Array.BYTES_PER_ELEMENT;
 
 /**
- * Makes aggregates of numbers callable from SQL. Their state is in SQLite's memory, which also frees it. As `SqlGroups` they would
- * take 10 to 40 % longer.
+ * Returns the calls for aggregates of numbers, whose state is in SQLite's memory. With `groupCalls` they would take 10 to 40 %
+ * longer. `find` returns the aggregate that SQLite calls with a context.
  */
-export class SqlAggregates {
-  readonly #heap: Heap;
-  readonly #find: (context: number) => SqlAggregate;
-  readonly #step: number;
-  readonly #inverse: number;
-  readonly #value: number;
-
-  /** `find` returns the aggregate that SQLite calls with a context. */
-  constructor(heap: Heap, instance: WasmInstance, find: (context: number) => SqlAggregate) {
-    this.#heap = heap;
-    this.#find = find;
-    const change = (apply: "add" | "remove"): number =>
-      instance.installFunction("v(pip)", (context: number, _: number, values: number): void => {
-        const number = this.#number(heap.word(values));
-        if (number === null) return;
-        const state = this.#state(context, stateBytes);
-        if (state === null) heap.exports.sqlite3_result_error_code(context, ResultCode.noMemory);
-        else find(context)[apply](state, number);
-      });
-    this.#step = change("add");
-    this.#inverse = change("remove");
-    this.#value = instance.installFunction("v(p)", (context: number): void => {
-      const state = this.#state(context, 0);
-      const result = state === null ? null : this.#find(context).result(state);
-      if (result !== null) heap.exports.sqlite3_result_double(context, result);
+export function numberCalls(heap: Heap, find: (context: number) => SqlAggregate): GroupCalls {
+  const { exports } = heap;
+  /** With 0 bytes the state is null if the group has no numbers, otherwise if memory is exhausted. */
+  const stateOf = (context: number, bytes: number): Float64Array | null => {
+    const pointer = exports.sqlite3_aggregate_context(context, bytes);
+    return pointer === 0 ? null : new Float64Array(heap.bytes.buffer, pointer, stateLength);
+  };
+  const change = (apply: "add" | "remove"): number =>
+    heap.install("v(pip)", (context: number, _: number, values: number): void => {
+      const type = exports.sqlite3_value_numeric_type(heap.word(values));
+      if (type !== StorageClass.integer && type !== StorageClass.real) return;
+      const number = exports.sqlite3_value_double(heap.word(values));
+      const state = stateOf(context, stateLength * Float64Array.BYTES_PER_ELEMENT);
+      if (state === null) exports.sqlite3_result_error_code(context, ResultCode.noMemory);
+      else find(context)[apply](state, number);
     });
-  }
+  const value = heap.install("v(p)", (context: number): void => {
+    const state = stateOf(context, 0);
+    const result = state === null ? null : find(context).result(state);
+    if (result !== null) exports.sqlite3_result_double(context, result);
+  });
+  return { step: change("add"), inverse: change("remove"), value, final: value };
+}
 
-  /** Adds an aggregate to a connection. Returns SQLite's result code. */
-  add(database: number, name: number, userData: number): number {
-    return this.#heap.exports.sqlite3_create_window_function(
-      database,
-      name,
-      1,
-      FunctionFlag.builtIn | FunctionFlag.deterministic,
-      userData,
-      this.#step,
-      this.#value,
-      this.#value,
-      this.#inverse,
-      0,
+/** Uses a group with the arguments that SQLite has given. */
+type Use = (called: SqlGroupFunction, values: readonly SqlArgument[], services: FunctionContext) => SqlResult;
+
+/**
+ * Returns the calls for aggregates whose groups are objects. SQLite keeps only a group's number. `run` returns a result to SQLite,
+ * or an exception as the statement's error.
+ */
+export function groupCalls(
+  heap: Heap,
+  run: (context: number, count: number, values: number, use: Use) => void,
+): GroupCalls {
+  const groups = new Map<number, SqlGroup>();
+  let lastGroup = 0;
+  /** Returns the group that SQLite means, and forgets it after its last step. A group without rows is new even then. */
+  const groupOf = (called: SqlGroupFunction, step: GroupStep, context: number): SqlGroup => {
+    const bytes = step === "step" || step === "inverse" ? Int32Array.BYTES_PER_ELEMENT : 0;
+    const place = heap.exports.sqlite3_aggregate_context(context, bytes);
+    const number = place === 0 ? 0 : heap.word(place);
+    const group = groups.get(number) ?? called.begin();
+    if (step === "final") groups.delete(number);
+    else if (number === 0 && place !== 0) {
+      heap.setWord(place, ++lastGroup);
+      groups.set(lastGroup, group);
+    }
+    return group;
+  };
+  const install = (signature: string, step: GroupStep): number =>
+    heap.install(signature, (context = 0, count = 0, values = 0): void =>
+      run(context, count, values, (called, given, services) => groupOf(called, step, context)(step, given, services)),
     );
-  }
-
-  /** Returns null for a value that is no number. */
-  #number(value: number): number | null {
-    const { exports } = this.#heap;
-    const type = exports.sqlite3_value_numeric_type(value);
-    return type === StorageClass.integer || type === StorageClass.real ? exports.sqlite3_value_double(value) : null;
-  }
-
-  /** Returns the group's state. With 0 bytes it is null if the group has no numbers, otherwise if memory is exhausted. */
-  #state(context: number, bytes: number): Float64Array | null {
-    const pointer = this.#heap.exports.sqlite3_aggregate_context(context, bytes);
-    return pointer === 0 ? null : new Float64Array(this.#heap.bytes.buffer, pointer, stateLength);
-  }
+  return {
+    step: install("v(pip)", "step"),
+    inverse: install("v(pip)", "inverse"),
+    value: install("v(p)", "value"),
+    final: install("v(p)", "final"),
+  };
 }

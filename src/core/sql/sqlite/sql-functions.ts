@@ -1,17 +1,8 @@
 import { assert, messageOf, present } from "../../base/mod.ts";
-import type {
-  AddedFunction,
-  CFunction,
-  FunctionContext,
-  SqlArgument,
-  SqlFunction,
-  SqlResult,
-  WasmImports,
-} from "./api.ts";
+import type { AddedFunction, CFunction, FunctionContext, SqlArgument, SqlResult, WasmImports } from "./api.ts";
 import { FunctionFlag, ResultCode, transientDestructor } from "./codes.ts";
-import { type Heap, ScratchBuffer, type WasmInstance } from "./heap.ts";
-import { SqlAggregates } from "./sql-aggregates.ts";
-import { SqlGroups } from "./sql-groups.ts";
+import { type Heap, ScratchBuffer } from "./heap.ts";
+import { type GroupCalls, groupCalls, numberCalls } from "./sql-aggregates.ts";
 
 /** Bytes of arguments between two interrupt checks. SQLite itself counts only the steps of its VM. */
 const bytesPerCheck = 64 * 1024;
@@ -22,6 +13,27 @@ const messageLengthMax = 500;
 const lengthBytes = 4;
 
 const encoder = new TextEncoder();
+
+/** A function as SQLite takes it. */
+export interface Definition {
+  /** Pointer to the name. */
+  readonly name: number;
+  /** Number of arguments; -1: any. */
+  readonly parameters: number;
+  readonly isDeterministic: boolean;
+  /** Pointer to the C function, or to those of an aggregate. */
+  readonly calls: number | GroupCalls;
+}
+
+/** Adds a function to a connection. `data` is for `sqlite3_user_data`. Returns SQLite's result code. */
+export function define({ exports }: Heap, database: number, definition: Definition, data: number): number {
+  const { name, parameters, isDeterministic, calls } = definition;
+  const flags = FunctionFlag.builtIn | (isDeterministic ? FunctionFlag.deterministic : 0);
+  const head = [database, name, parameters, flags, data] as const;
+  return typeof calls === "number"
+    ? exports.sqlite3_create_function_v2(...head, calls, 0, 0, 0)
+    : exports.sqlite3_create_window_function(...head, calls.step, calls.final, calls.value, calls.inverse, 0);
+}
 
 /** Ends a function whose statement has to stop. */
 class Interrupted extends Error {}
@@ -57,16 +69,11 @@ class Argument implements SqlArgument {
 
 /** Makes functions written in TypeScript callable from SQL (`SqlitePorts.functions`). */
 export class SqlFunctions {
-  /** Pointers to the names, in the functions' order. */
-  readonly #names: readonly number[];
+  readonly definitions: readonly Definition[];
   readonly #heap: Heap;
   readonly #functions: readonly AddedFunction[];
-  readonly #aggregates: SqlAggregates;
-  readonly #groups: SqlGroups;
   readonly #services: FunctionContext;
   readonly #result: ScratchBuffer;
-  /** Pointers to the C functions. Their user data is a connection's number and a function's place. */
-  readonly #calls: readonly number[];
   #uncheckedBytes = 0;
   readonly #count = (length: number): void => {
     this.#uncheckedBytes += length;
@@ -80,14 +87,12 @@ export class SqlFunctions {
   /** `shouldInterrupt` gets the number of the connection that runs the statement. */
   constructor(
     heap: Heap,
-    instance: WasmInstance,
     functions: readonly AddedFunction[],
     nowMs: () => number,
     shouldInterrupt: (connection: number) => boolean,
   ) {
     this.#heap = heap;
     this.#functions = functions;
-    this.#names = functions.map(({ name }) => heap.permanentString(name));
     this.#result = new ScratchBuffer(heap, keptResultBytesMax);
     const random = heap.allocate(randomBytesMax);
     this.#services = {
@@ -100,12 +105,12 @@ export class SqlFunctions {
         if (shouldInterrupt(this.#connection)) throw new Interrupted();
       },
     };
-    this.#aggregates = new SqlAggregates(heap, instance, (context) => {
+    const numbers = numberCalls(heap, (context) => {
       const called = this.#called(context);
       assert("add" in called, "each function has its own calls");
       return called;
     });
-    this.#groups = new SqlGroups(heap, instance, (context, count, values, use) => {
+    const windows = groupCalls(heap, (context, count, values, use) => {
       const called = this.#called(context);
       assert("begin" in called, "each function has its own calls");
       this.#run(context, called.name, () => use(called, this.#read(count, values), this.#services));
@@ -115,44 +120,25 @@ export class SqlFunctions {
       assert("call" in called, "each function has its own calls");
       this.#run(context, called.name, () => called.call(this.#read(count, values), this.#services));
     };
-    const general = instance.installFunction("v(pip)", call);
-    const free = instance.installFunction("v(p)", (pointer: number): void => heap.exports.sqlite3_free(pointer));
+    const general = heap.install("v(pip)", call);
+    const free = heap.install("v(p)", heap.exports.sqlite3_free);
     const imports: WasmImports = {
-      sqlite: Object.fromEntries([...Object.entries(heap.exports), ["memory", instance.memory]]),
+      sqlite: Object.fromEntries([...Object.entries(heap.exports), ["memory", heap.memory]]),
       call,
       converting: (convert) => this.#converting(convert, free),
     };
-    this.#calls = functions.map((added) =>
-      "call" in added && added.inWasm !== undefined
-        ? instance.installFunction("v(pip)", added.inWasm(imports))
-        : general,
-    );
+    this.definitions = functions.map((added): Definition => {
+      const name = heap.permanentString(added.name);
+      if ("add" in added) return { name, parameters: 1, isDeterministic: true, calls: numbers };
+      const head = { name, parameters: added.parameters ?? -1, isDeterministic: added.isDeterministic };
+      if ("begin" in added) return { ...head, calls: added.isWindow ? windows : { ...windows, inverse: 0, value: 0 } };
+      return { ...head, calls: added.inWasm === undefined ? general : heap.install("v(pip)", added.inWasm(imports)) };
+    });
   }
 
-  /** Adds the functions to a connection. Returns SQLite's result code. */
-  add(database: number, connection: number): number {
-    for (const [at, added] of this.#functions.entries()) {
-      const name = this.#names[at] ?? 0;
-      const userData = connection * this.#functions.length + at;
-      let code: number;
-      if ("add" in added) code = this.#aggregates.add(database, name, userData);
-      else if ("begin" in added) code = this.#groups.add(database, name, userData, added);
-      else code = this.#addScalar(database, name, userData, added, this.#calls[at] ?? 0);
-      if (code !== ResultCode.ok) return code;
-    }
-    return ResultCode.ok;
-  }
-
-  /** Returns the pointers to all names with the numbers of arguments; -1: any. */
-  get signatures(): readonly (readonly [name: number, parameters: number])[] {
-    return this.#functions.map((added, at) => [this.#names[at] ?? 0, "add" in added ? 1 : (added.parameters ?? -1)]);
-  }
-
-  #addScalar(database: number, name: number, userData: number, added: SqlFunction, call: number): number {
-    const flags = FunctionFlag.builtIn | (added.isDeterministic ? FunctionFlag.deterministic : 0);
-    const { exports } = this.#heap;
-    const parameters = added.parameters ?? -1;
-    return exports.sqlite3_create_function_v2(database, name, parameters, flags, userData, call, 0, 0, 0);
+  /** Returns the user data for a connection's function at the place `at` of `definitions`. */
+  userData(connection: number, at: number): number {
+    return connection * this.#functions.length + at;
   }
 
   #converting(convert: (value: SqlArgument) => Uint8Array | null, free: number): CFunction {
@@ -185,23 +171,15 @@ export class SqlFunctions {
 
   /** Returns a function's result to SQLite, or the message of its exception. */
   #run(context: number, name: string, call: () => SqlResult): void {
-    let result: SqlResult;
+    const { exports } = this.#heap;
+    let result: SqlResult = null;
     try {
       result = call();
     } catch (error) {
-      if (error instanceof Interrupted) {
-        this.#heap.exports.sqlite3_result_error_code(context, ResultCode.interrupt);
-        return;
-      }
       const message = `${name}: ${messageOf(error).slice(0, messageLengthMax)}`;
-      this.#returnBytes(context, encoder.encode(message), this.#heap.exports.sqlite3_result_error);
-      return;
+      if (error instanceof Interrupted) exports.sqlite3_result_error_code(context, ResultCode.interrupt);
+      else this.#returnBytes(context, encoder.encode(message), exports.sqlite3_result_error);
     }
-    this.#return(context, result);
-  }
-
-  #return(context: number, result: SqlResult): void {
-    const { exports } = this.#heap;
     if (typeof result === "string") this.#returnText(context, result);
     else if (typeof result === "number") exports.sqlite3_result_double(context, result);
     else if (typeof result === "boolean") exports.sqlite3_result_int(context, result ? 1 : 0);
@@ -214,12 +192,11 @@ export class SqlFunctions {
     const { exports } = this.#heap;
     const bytesMax = text.length * 3;
     const pointer = bytesMax > keptResultBytesMax ? 0 : this.#result.take(keptResultBytesMax);
-    if (pointer === 0) {
-      this.#returnBytes(context, encoder.encode(text), exports.sqlite3_result_text);
-      return;
+    if (pointer === 0) this.#returnBytes(context, encoder.encode(text), exports.sqlite3_result_text);
+    else {
+      const { written } = encoder.encodeInto(text, this.#heap.view(pointer, bytesMax));
+      exports.sqlite3_result_text(context, pointer, written, transientDestructor);
     }
-    const { written } = encoder.encodeInto(text, this.#heap.view(pointer, bytesMax));
-    exports.sqlite3_result_text(context, pointer, written, transientDestructor);
   }
 
   /** Passes a copy of the bytes to one of SQLite's functions for results. */
@@ -228,13 +205,8 @@ export class SqlFunctions {
     bytes: Uint8Array,
     give: (context: number, pointer: number, length: number, destructor: number) => void,
   ): void {
-    // An empty value needs a pointer, too. Otherwise it would be NULL.
-    const pointer = this.#result.take(Math.max(1, bytes.length));
-    if (pointer === 0) {
-      this.#heap.exports.sqlite3_result_error_code(context, ResultCode.noMemory);
-      return;
-    }
-    this.#heap.bytes.set(bytes, pointer);
-    give(context, pointer, bytes.length, transientDestructor);
+    const pointer = this.#result.takeText(bytes);
+    if (pointer === 0) this.#heap.exports.sqlite3_result_error_code(context, ResultCode.noMemory);
+    else give(context, pointer, bytes.length, transientDestructor);
   }
 }

@@ -1,50 +1,47 @@
+import { statementEnd } from "../words/mod.ts";
 import { type Heap, ScratchBuffer } from "./heap.ts";
 
 /** Minimum length of the part that is copied from a long text. */
 const windowBytes = 64 * 1024;
-const growth = 8;
 
 /**
  * The part of a SQL text that is in WASM memory. A text with many statements (a dump) is copied in parts as its
  * statements are prepared, not once per statement.
  */
 export class SqlWindow {
-  readonly #heap: Heap;
   readonly #scratch: ScratchBuffer;
+  /** Offset in the text at which the window ends. A statement that ends exactly here may be cut off. */
+  end = 0;
   #source: Uint8Array | null = null;
   #pointer = 0;
   #start = 0;
-  #end = 0;
   /** Offset of the next statement, if the caller continues with the same text. */
   #next = -1;
 
   constructor(heap: Heap) {
-    this.#heap = heap;
     this.#scratch = new ScratchBuffer(heap, windowBytes + 1);
-  }
-
-  /** Offset in the text at which the window ends. A statement that ends exactly here may be cut off. */
-  get end(): number {
-    return this.#end;
   }
 
   /**
    * Copies the text from `from` on, or its first part, as a C string. Returns its pointer, or 0 if there is no memory.
    */
   place(sql: Uint8Array, from: number): number {
-    const goesOn = sql === this.#source && from === this.#next && from < this.#end;
+    const goesOn = sql === this.#source && from === this.#next && from < this.end;
     return goesOn ? this.#pointer + from - this.#start : this.#fill(sql, from, windowBytes);
   }
 
-  /** Copies a longer part than the last call did. Returns its pointer, or 0 if there is no memory. */
+  /**
+   * Copies a longer part than the last call did, which probably has the whole statement. For a long string that is cut off,
+   * SQLite would make several copies of an error message with all of it. Returns the pointer, or 0 if there is no memory.
+   */
   grow(sql: Uint8Array, from: number): number {
-    const startedHere = this.#start === from;
-    return this.#fill(sql, from, startedHere ? (this.#end - from) * growth : windowBytes);
+    return this.#fill(sql, from, Math.max(statementEnd(sql, from) - from + windowBytes, 2 * (this.end - from)));
   }
 
-  /** Marks `next` as the offset at which the caller may continue with this text. */
-  advance(next: number): void {
+  /** Notes that the text from `from` to `next` is prepared. A long statement needs the window's memory for its run. */
+  advance(from: number, next: number): void {
     this.#next = next;
+    if (next - from > windowBytes) this.free();
   }
 
   free(): void {
@@ -53,17 +50,11 @@ export class SqlWindow {
   }
 
   #fill(sql: Uint8Array, from: number, length: number): number {
-    const end = Math.min(sql.length, from + length);
-    this.#source = null;
-    this.#pointer = this.#scratch.take(end - from + 1);
-    if (this.#pointer === 0) return 0;
-    const bytes = this.#heap.bytes;
-    bytes.set(from === 0 && end === sql.length ? sql : sql.subarray(from, end), this.#pointer);
-    bytes[this.#pointer + end - from] = 0;
-    this.#source = sql;
     this.#start = from;
-    this.#end = end;
+    this.end = Math.min(sql.length, from + length);
     this.#next = -1;
+    this.#source = sql;
+    this.#pointer = this.#scratch.takeText(this.end - from === sql.length ? sql : sql.subarray(from, this.end));
     return this.#pointer;
   }
 }

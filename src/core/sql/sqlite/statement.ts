@@ -1,9 +1,8 @@
-import type { SqlError, SqlStatement } from "./api.ts";
+import type { Decode, SqlError, SqlStatement } from "./api.ts";
 import { ResultCode, statusPreparations, statusScanSteps, transientDestructor } from "./codes.ts";
 import type { Connection } from "./connection.ts";
 import type { Heap } from "./heap.ts";
 import type { TableChange } from "./inner-tables.ts";
-import type { CachedStatement } from "./statement-cache.ts";
 import type { StatementKind } from "./statement-kind.ts";
 import type { WasmExports } from "./wasm-exports.ts";
 
@@ -16,8 +15,8 @@ const nothing = new Uint8Array(0);
 export interface StatementFacts {
   readonly pointer: number;
   readonly kind: StatementKind;
-  /** The statement's text as the cache's key, or null if the statement must not be cached. */
-  readonly text: Uint8Array | null;
+  /** The statement's text as the cache's key. Empty if the statement must not be cached. */
+  readonly text: Uint8Array;
   /** Length of the statement's own text, up to SQLite's tail. */
   readonly length: number;
   readonly outsideTransaction: boolean;
@@ -28,18 +27,15 @@ export interface StatementFacts {
 }
 
 /** A `sqlite3_stmt`. */
-export class Statement implements SqlStatement, CachedStatement {
+export class Statement implements SqlStatement {
+  readonly facts: StatementFacts;
   readonly pointer: number;
   readonly text: Uint8Array;
-  readonly kept: boolean;
-  readonly length: number;
   readonly kind: StatementKind;
   readonly readonly: boolean;
   readonly explain: 0 | 1 | 2;
   readonly returning: boolean;
   readonly outsideTransaction: boolean;
-  readonly guardedChanges: readonly TableChange[] | null;
-  readonly schemaChanges: number;
   readonly countsChanges: boolean;
   readonly parameterCount: number;
   readonly #owner: Connection;
@@ -61,13 +57,10 @@ export class Statement implements SqlStatement, CachedStatement {
     this.#exports = heap.exports;
     this.pointer = pointer;
     this.kind = kind;
-    this.text = facts.text ?? nothing;
-    this.kept = facts.text !== null;
-    this.length = facts.length;
+    this.facts = facts;
+    this.text = facts.text;
     this.outsideTransaction = facts.outsideTransaction;
     this.readonly = heap.exports.sqlite3_stmt_readonly(pointer) !== 0;
-    this.guardedChanges = this.readonly ? null : facts.guardedChanges;
-    this.schemaChanges = facts.schemaChanges;
     const explain = heap.exports.sqlite3_stmt_isexplain(pointer);
     this.explain = explain === 1 || explain === 2 ? explain : 0;
     this.countsChanges = !this.readonly && (kind === "change" || kind === "with");
@@ -83,13 +76,9 @@ export class Statement implements SqlStatement, CachedStatement {
   }
 
   parameterName(index: number): string | null {
-    if (this.#parameterNames === null) {
-      this.#parameterNames = [];
-      for (let at = 1; at <= this.parameterCount; at += 1) {
-        const name = this.#exports.sqlite3_bind_parameter_name(this.pointer, at);
-        this.#parameterNames.push(name === 0 ? null : this.#heap.string(name));
-      }
-    }
+    this.#parameterNames ??= Array.from({ length: this.parameterCount }, (_, at) =>
+      this.#heap.stringOrNull(this.#exports.sqlite3_bind_parameter_name(this.pointer, at + 1)),
+    );
     return this.#parameterNames[index - 1] ?? null;
   }
 
@@ -109,14 +98,12 @@ export class Statement implements SqlStatement, CachedStatement {
     this.#bind(this.#exports.sqlite3_bind_double(this.pointer, index, value));
   }
 
-  bindText(index: number, utf8: Uint8Array): void {
-    const { pointer, destructor } = this.#copyToWasm(utf8);
-    this.#bind(this.#exports.sqlite3_bind_text(this.pointer, index, pointer, utf8.length, destructor));
+  bindText(index: number, utf8: Uint8Array, decode?: Decode): void {
+    this.#bindBytes(this.#exports.sqlite3_bind_text, index, utf8, decode);
   }
 
-  bindBlob(index: number, bytes: Uint8Array): void {
-    const { pointer, destructor } = this.#copyToWasm(bytes);
-    this.#bind(this.#exports.sqlite3_bind_blob(this.pointer, index, pointer, bytes.length, destructor));
+  bindBlob(index: number, bytes: Uint8Array, decode?: Decode): void {
+    this.#bindBytes(this.#exports.sqlite3_bind_blob, index, bytes, decode);
   }
 
   step(): "row" | "done" | SqlError {
@@ -177,13 +164,11 @@ export class Statement implements SqlStatement, CachedStatement {
   }
 
   columnDeclaredType(column: number): string | null {
-    const type = this.#exports.sqlite3_column_decltype(this.pointer, column);
-    return type === 0 ? null : this.#heap.string(type);
+    return this.#heap.stringOrNull(this.#exports.sqlite3_column_decltype(this.pointer, column));
   }
 
   columnTableName(column: number): string | null {
-    const name = this.#exports.sqlite3_column_table_name(this.pointer, column);
-    return name === 0 ? null : this.#heap.string(name);
+    return this.#heap.stringOrNull(this.#exports.sqlite3_column_table_name(this.pointer, column));
   }
 
   columnType(column: number): number {
@@ -209,19 +194,14 @@ export class Statement implements SqlStatement, CachedStatement {
     this.#owner.releaseStatement(this);
   }
 
-  /**
-   * Copies a value to WASM memory. Returns its pointer and a destructor: SQLite copies short values and takes over the
-   * memory of long ones.
-   */
-  #copyToWasm(bytes: Uint8Array): { readonly pointer: number; readonly destructor: number } {
-    if (bytes.length <= bindScratchBytes) {
-      const pointer = this.#owner.bindScratch.take(bindScratchBytes);
-      if (pointer !== 0) this.#heap.bytes.set(bytes, pointer);
-      return { pointer, destructor: transientDestructor };
-    }
-    const pointer = this.#heap.allocate(bytes.length);
-    if (pointer !== 0) this.#heap.bytes.set(bytes, pointer);
-    return { pointer, destructor: this.#owner.freeFunction };
+  /** Copies a value to WASM memory. SQLite copies short values from there, and takes over the memory of long ones. */
+  #bindBytes(bind: WasmExports["sqlite3_bind_blob"], index: number, bytes: Uint8Array, decode?: Decode): void {
+    const { heap, bindScratch, freeFunction } = this.#owner.shared;
+    const isShort = bytes.length <= bindScratchBytes;
+    const pointer = isShort ? bindScratch.take(bindScratchBytes) : heap.allocate(bytes.length);
+    if (pointer !== 0) heap.bytes.set(bytes, pointer);
+    const length = pointer === 0 || decode === undefined ? bytes.length : decode(heap.view(pointer, bytes.length));
+    this.#bind(bind(this.pointer, index, pointer, length, isShort ? transientDestructor : freeFunction));
   }
 
   #bind(code: number): void {

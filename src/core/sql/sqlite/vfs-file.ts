@@ -9,8 +9,8 @@ export interface VfsFile {
   truncate(sizeBytes: number): number;
   sizeBytes(): number;
   /** `level` is one of `SQLITE_LOCK_*`; 1 is SHARED. */
-  lock(level: number): void;
+  lock?(level: number): void;
   /** `level` is the remaining lock: 0 (none) or 1 (SHARED). */
-  unlock(level: number): void;
-  close(): void;
+  unlock?(level: number): void;
+  close?(): void;
 }

@@ -3,6 +3,8 @@
  * is a bigint.
  */
 export interface WasmExports {
+  readonly __indirect_function_table: WebAssembly.Table;
+  __wasm_call_ctors(): void;
   /** Sets C's stack pointer. */
   _emscripten_stack_restore(pointer: number): void;
   emscripten_stack_get_current(): number;

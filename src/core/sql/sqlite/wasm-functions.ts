@@ -25,17 +25,6 @@ export function wasmFunction(types: string, callback: (...values: never[]) => un
   return f;
 }
 
-/** Adds `callback` to the functions that C can call, and returns its pointer. `signature` is, for example, `i(pij)`. */
-export function installFunction(
-  table: WebAssembly.Table,
-  signature: string,
-  callback: (...values: never[]) => unknown,
-): number {
-  const pointer = table.grow(1);
-  table.set(pointer, wasmFunction(signature.replace(/[()]/g, ""), callback));
-  return pointer;
-}
-
 function moduleBytes(types: string): Uint8Array<ArrayBuffer> {
   const [result = "v", ...parameters] = types;
   const codes = (letters: readonly string[]): readonly number[] => letters.map((letter) => typeCodes[letter] ?? 0);

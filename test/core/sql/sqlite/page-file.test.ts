@@ -8,11 +8,7 @@ import { MemorySnapshots, MemoryStore } from "./memory-store.ts";
 
 function bareHeap(): Heap {
   const exports: Partial<WasmExports> = {};
-  return new Heap({
-    exports: exports as WasmExports,
-    memory: { buffer: new ArrayBuffer(64 * 1024) },
-    installFunction: () => 0,
-  });
+  return new Heap(exports as WasmExports, { buffer: new ArrayBuffer(64 * 1024), grow: () => 0 });
 }
 
 /**

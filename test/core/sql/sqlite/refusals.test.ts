@@ -19,10 +19,36 @@ const named = (kind: PragmaRule["kind"]): string[] =>
     .filter(([, rule]) => rule.kind === kind)
     .map(([name]) => name);
 
+/** PRAGMAs without a rule: those that change the database file within the transaction, and those without a lasting effect. */
+const writing = ["application_id", "incremental_vacuum", "user_version"];
+const plain = [
+  "collation_list",
+  "compile_options",
+  "data_version",
+  "database_list",
+  "foreign_key_check",
+  "foreign_key_list",
+  "freelist_count",
+  "function_list",
+  "index_info",
+  "index_list",
+  "index_xinfo",
+  "integrity_check",
+  "module_list",
+  "optimize",
+  "page_count",
+  "pragma_list",
+  "quick_check",
+  "shrink_memory",
+  "table_info",
+  "table_list",
+  "table_xinfo",
+];
+
 describe("PRAGMAs", () => {
-  test("the table has a rule for each one of this build, and for no other", () => {
+  test("each one of this build has a rule or is known to need none, and no other has a rule", () => {
     const known = rows(writer, "SELECT name FROM pragma_pragma_list ORDER BY name").map(([name]) => name);
-    expect(Object.keys(pragmaRules).sort()).toEqual([...known, "encoding"].sort());
+    expect([...Object.keys(pragmaRules), ...writing, ...plain].sort()).toEqual([...known, "encoding"].sort());
   });
 
   for (const name of [...named("fixed"), ...named("constant")]) {
@@ -92,7 +118,7 @@ describe("PRAGMAs", () => {
     });
   }
 
-  for (const name of [...named("plain"), ...named("setting"), ...named("database")]) {
+  for (const name of [...plain, ...named("setting"), ...writing]) {
     test(`${name}: may be read`, () => {
       rows(writer, `PRAGMA ${name}`);
       rows(writer, `PRAGMA main.${name}`);
@@ -100,7 +126,7 @@ describe("PRAGMAs", () => {
     });
   }
 
-  for (const name of named("database")) {
+  for (const name of writing) {
     test(`${name}: set under the transaction, and kept`, () => {
       rows(writer, `PRAGMA ${name}=7`);
       expect(writer.resetState()).toBe(false);

@@ -13,11 +13,7 @@ const chunkBytes = 64 * 1024;
 /** Returns memory without WASM: files only copy bytes in it. */
 function bareHeap(): Heap {
   const exports: Partial<WasmExports> = {};
-  return new Heap({
-    exports: exports as WasmExports,
-    memory: { buffer: new ArrayBuffer(heapBytes) },
-    installFunction: () => 0,
-  });
+  return new Heap(exports as WasmExports, { buffer: new ArrayBuffer(heapBytes), grow: () => 0 });
 }
 
 /** A disk in memory. Like in a file, there is nothing after its end. */
@@ -49,8 +45,7 @@ class DiskDouble implements ScratchDisk {
   }
 }
 
-const budgetOf = (bytesMax: number): ScratchBudget =>
-  new ScratchBudget({ bytesMax, memoryBytesMax: bytesMax, openDisk: null });
+const budgetOf = (bytesMax: number): ScratchBudget => new ScratchBudget({ scratchBytesMax: bytesMax });
 
 type Step =
   | { readonly type: "write"; readonly offset: number; readonly length: number; readonly fill: number }
@@ -69,7 +64,11 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 test.each([0, 1, 3, 100])("it is a file: compared with plain bytes, %i chunks in memory", (chunks) => {
-  const bounds = { bytesMax: 10 * 1024 * 1024, memoryBytesMax: chunks * chunkBytes, openDisk: () => new DiskDouble() };
+  const bounds = {
+    scratchBytesMax: 10 * 1024 * 1024,
+    scratchMemoryBytesMax: chunks * chunkBytes,
+    openScratchDisk: () => new DiskDouble(),
+  };
   fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
       const heap = bareHeap();
@@ -124,8 +123,12 @@ test("the budget is one for all files, and comes back", () => {
 
 test("a journal that had to begin on the disk comes back to memory", () => {
   const heap = bareHeap();
-  const openDisk = () => new DiskDouble();
-  const budget = new ScratchBudget({ bytesMax: 10 * chunkBytes, memoryBytesMax: chunkBytes, openDisk });
+  const openScratchDisk = () => new DiskDouble();
+  const budget = new ScratchBudget({
+    scratchBytesMax: 10 * chunkBytes,
+    scratchMemoryBytesMax: chunkBytes,
+    openScratchDisk,
+  });
   const sorter = new ScratchFile(heap, budget);
   const journal = new ScratchFile(heap, budget);
   sorter.write(0, 100, 0);
@@ -138,7 +141,11 @@ test("a journal that had to begin on the disk comes back to memory", () => {
 });
 
 test("a disk without room for another file is full", () => {
-  const budget = new ScratchBudget({ bytesMax: 10 * chunkBytes, memoryBytesMax: 0, openDisk: () => null });
+  const budget = new ScratchBudget({
+    scratchBytesMax: 10 * chunkBytes,
+    scratchMemoryBytesMax: 0,
+    openScratchDisk: () => null,
+  });
   expect(new ScratchFile(bareHeap(), budget).write(0, 100, 0)).toBe(ResultCode.full);
 });
 

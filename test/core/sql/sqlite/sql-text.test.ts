@@ -102,3 +102,18 @@ test("statements cut anywhere by the window are the statements of the whole text
     { numRuns: 50 },
   );
 });
+
+test("a long statement takes four times its length: the text, and SQLite's three copies of its string", async () => {
+  let reservedBytes = 0;
+  const reserve = (bytes: number): boolean => {
+    reservedBytes += bytes;
+    return true;
+  };
+  const memory = { unsharedBytes: 0, keptBytes: 0, reserve, release: () => undefined };
+  const { writer: own } = database(await startSqlite({ memory }), "CREATE TABLE t(a)");
+  // A little more than 32 MiB: a window that grew blindly would cut the string off just before its end.
+  const length = 34_000_000;
+  const beforeBytes = reservedBytes;
+  rows(own, `UPDATE t SET a = '${"x".repeat(length)}'`);
+  expect((reservedBytes - beforeBytes) / length).toBeLessThan(4.9);
+});
