@@ -6,7 +6,7 @@ import {
   newStream,
   type ParseMemory,
   parseBody,
-  parseRequests,
+  parseHrana,
   restoreCounters,
   stateOf,
 } from "../request/mod.ts";
@@ -110,7 +110,7 @@ export class HranaSession {
       this.#mayRest = false;
       this.#steps = new RqliteScript(scope, endpoint, options).run(parsed.value, limit);
     } else {
-      const parsed = parseRequests(format === "cursor" ? "cursor" : "pipeline", body, this.#memory, this.#stream);
+      const parsed = parseHrana(format === "cursor" ? "cursor" : "pipeline", body, this.#stream, this.#memory);
       if (!parsed.ok) return failedStep({ code: "INVALID_REQUEST", message: parsed.error });
       const { stream, texts, isClosed } = parsed.value;
       if (this.#stream === null) {

@@ -106,10 +106,10 @@ export function bindOne(statement: BoundStatement, index: number, parameter: Par
       statement.bindReal(index, parameter.value);
       break;
     case StorageClass.text:
-      statement.bindText(index, parameter.value);
+      statement.bindText(index, parameter.value, parameter.decode);
       break;
     case StorageClass.blob:
-      statement.bindBlob(index, parameter.value);
+      statement.bindBlob(index, parameter.value, parameter.decode);
       break;
     default:
       statement.bindNull(index);

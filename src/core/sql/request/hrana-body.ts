@@ -1,6 +1,6 @@
 import type { HranaError, HranaFormat } from "../results/mod.ts";
 import type { HranaStream } from "./hrana-stream.ts";
-import type { ParsedStatement, Statements } from "./parsed-body.ts";
+import type { Items, ParsedStatement, Statements } from "./parsed-body.ts";
 
 /** One SQL statement of a client. Names of its parameters may have their prefix character. */
 export interface HranaStatement extends ParsedStatement {
@@ -23,7 +23,7 @@ export interface HranaStep {
 /** A request on a stream. The parser has replaced numbers of stored texts by the texts. */
 export type HranaRequest =
   | { readonly type: "execute"; readonly statement: HranaStatement }
-  | { readonly type: "batch"; readonly steps: Iterable<HranaStep> }
+  | { readonly type: "batch"; readonly steps: Items<HranaStep> }
   | { readonly type: "sequence" | "describe"; readonly sql: Uint8Array }
   | { readonly type: "get_autocommit" | "close" | "close_sql" }
   /** The error of a text that is not stored, or null. */

@@ -12,7 +12,8 @@ export {
   splitBatch,
 } from "./batch.ts";
 export { bindParameters, notEnough } from "./binder.ts";
-export { type ParseMemory, parseBody, parseRequests, refusedBody } from "./body-parser.ts";
+export { parseBody, refusedBody } from "./body-parser.ts";
+export type { ParseMemory } from "./body-reader.ts";
 export {
   isListMissing,
   type ListedDatabase,

@@ -1,14 +1,5 @@
 import type { Parameter } from "./parsed-body.ts";
 
-const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-
-/**
- * Returns the parameter name for a JSON member's name. An empty name gives null, which means a positional parameter.
- */
-export function parameterName(utf8: Uint8Array): string | null {
-  return utf8.length === 0 ? null : decoder.decode(utf8);
-}
-
 /** Returns the statement error of the first name that doesn't begin with a letter, or null. */
 export function nameFault(parameters: readonly Parameter[]): string | null {
   for (const { name } of parameters) {

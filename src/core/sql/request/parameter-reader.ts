@@ -1,16 +1,13 @@
+/** The parameters in rqlite's JSON. */
 import { ByteOutput } from "../results/mod.ts";
 import { StorageClass } from "../sqlite/mod.ts";
 import { isSpace } from "../words/mod.ts";
-import { hexDigit, type JsonKind, type JsonScanner } from "./json-scanner.ts";
-import { parameterName } from "./parameter-name.ts";
+import { type BodyReader, refuse } from "./body-reader.ts";
+import { closeList, closeObject, type JsonKind, openObject } from "./json-scanner.ts";
+import { decodeEscapes, hexNumber, type JsonString, largeInteger, textOf, utf8Of } from "./json-text.ts";
 import type { Parameter } from "./parsed-body.ts";
 
-/** A statement's parameters. `fault` is the text of the response with status 400, for the first invalid parameter. */
-export interface ParameterList {
-  readonly parameters: readonly Parameter[];
-  readonly fault: string | null;
-}
-
+/** The error of a parameter. */
 type Fault = string;
 
 /** Go's type names, which rqlite uses in its messages. */
@@ -24,139 +21,91 @@ const typeNames: Readonly<Record<Exclude<JsonKind, "number">, string>> = {
 };
 const unsupported = (what: string): Fault => `unsupported type ${what}`;
 
-/** Digit limits: integers with more than 19 digits never fit 64 bits, and those with up to 15 are exact as doubles. */
-const int64DigitsMax = 19;
-const safeDigitsMax = 15;
+/** Buffer for the array of bytes that is being read. */
+const blob = new ByteOutput(256);
 
-/** Reader of parameter values. It shares the scanner with the parser of the body. */
-export class ParameterReader {
-  readonly #scanner: JsonScanner;
-  /** Most parameters of one statement. */
-  readonly #countMax: number;
-  /** Buffer for the array of bytes that is being read. */
-  #bytes: ByteOutput | null = null;
-
-  constructor(scanner: JsonScanner, countMax: number) {
-    this.#countMax = countMax;
-    this.#scanner = scanner;
+/** Reads the rest of a statement's list after its SQL. At its end, refuses the first invalid parameter. */
+export function readParameters(json: BodyReader): readonly Parameter[] {
+  const parameters: Parameter[] = [];
+  let fault: Fault | null = null;
+  const add = (parameter: Parameter | Fault): void => {
+    if (typeof parameter === "string") fault ??= parameter;
+    else parameters.push(parameter);
+  };
+  while (json.next(closeList)) {
+    if (json.peek() !== openObject) add(readValue(json, null));
+    else for (const member of readMembers(json)) add(member);
   }
+  return fault === null ? parameters : refuse(fault);
+}
 
-  /**
-   * Reads the rest of a statement's list after its SQL, including the closing bracket. Returns null if it is not JSON.
-   */
-  readRest(): ParameterList | "too many" | null {
-    const scanner = this.#scanner;
-    const parameters: Parameter[] = [];
-    let fault: Fault | null = null;
-    while (!scanner.take(0x5d)) {
-      if (!scanner.take(0x2c)) return null;
-      if (parameters.length >= this.#countMax) return "too many";
-      if (scanner.peek() === 0x7b) {
-        const members = this.#readMembers(this.#countMax - parameters.length);
-        if (members === null || members === "too many") return members;
-        for (const member of members) {
-          if (typeof member === "string") fault ??= member;
-          else parameters.push(member);
-        }
-      } else {
-        const parameter = this.#readValue(null);
-        if (parameter === null) return null;
-        if (typeof parameter === "string") fault ??= parameter;
-        else parameters.push(parameter);
-      }
-    }
-    return { parameters, fault };
+/** Reads an object's members. Of several with the same name, the last counts. An empty name means a positional parameter. */
+function readMembers(json: BodyReader): Iterable<Parameter | Fault> {
+  const members = new Map<string, Parameter | Fault>();
+  for (let more = json.enter(closeObject); more; more = json.next(closeObject)) {
+    const name = textOf(utf8Of(json.readString()));
+    json.readColon();
+    members.set(name, readValue(json, name === "" ? null : name));
   }
+  return members.values();
+}
 
-  /** Reads an object's members. Of several with the same name, the last counts. */
-  #readMembers(countMax: number): MapIterator<Parameter | Fault> | "too many" | null {
-    const scanner = this.#scanner;
-    const members = new Map<string | null, Parameter | Fault>();
-    scanner.skip();
-    if (scanner.take(0x7d)) return members.values();
-    do {
-      const name = scanner.peek() === 0x22 ? scanner.readString() : null;
-      if (name === null || !scanner.take(0x3a)) return null;
-      const key = parameterName(name);
-      const member = this.#readValue(key);
-      if (member === null) return null;
-      if (members.set(key, member).size > countMax) return "too many";
-    } while (scanner.take(0x2c));
-    return scanner.take(0x7d) ? members.values() : null;
+function readValue(json: BodyReader, name: string | null): Parameter | Fault {
+  json.countPart();
+  const kind = json.kind();
+  if (kind === "number") return readNumber(json, name);
+  if (kind === "array") return readBytes(json, name);
+  if (kind === "string") {
+    const text = json.readString();
+    const value = mayBeHex(text) ? hexLiteral(utf8Of(text)) : null;
+    if (value !== null) return { name, class: StorageClass.blob, value };
+    return { name, class: StorageClass.text, value: text.bytes, decode: text.isEscaped ? decodeEscapes : undefined };
   }
+  if (kind === "object") {
+    json.skipValue();
+    return unsupported(typeNames.object);
+  }
+  const value = json.readLiteral(kind);
+  if (value === null) return { name, class: StorageClass.null, value };
+  return { name, class: StorageClass.integer, value: Number(value) };
+}
 
-  #readValue(name: string | null): Parameter | Fault | null {
-    const scanner = this.#scanner;
-    const kind = scanner.kindOf(scanner.peek());
-    switch (kind) {
-      case "string": {
-        const text = scanner.readString();
-        if (text === null) return null;
-        const blob = hexLiteral(text);
-        return blob === null
-          ? { name, class: StorageClass.text, value: text }
-          : { name, class: StorageClass.blob, value: blob };
-      }
-      case "number":
-        return this.#readNumber(name);
-      case "true":
-      case "false":
-        return scanner.readWord(kind) ? { name, class: StorageClass.integer, value: kind === "true" ? 1 : 0 } : null;
-      case "null":
-        return scanner.readWord(kind) ? { name, class: StorageClass.null, value: null } : null;
-      case "array":
-        return this.#readBytes(name);
-      case "object":
-        return scanner.skipValue() ? unsupported(typeNames.object) : null;
-      case null:
-        return null;
+function readNumber(json: BodyReader, name: string | null): Parameter | Fault {
+  const start = json.at;
+  const value = json.readNumber();
+  if (json.isInteger) {
+    const integer = Number.isSafeInteger(value) ? value : largeInteger(json.textFrom(start));
+    if (integer !== null) return { name, class: StorageClass.integer, value: integer };
+  }
+  return Number.isFinite(value) ? { name, class: StorageClass.real, value } : `invalid number ${json.textFrom(start)}`;
+}
+
+/** Reads a BLOB: an array of numbers from 0 to 255. */
+function readBytes(json: BodyReader, name: string | null): Parameter | Fault {
+  let fault: Fault | null = null;
+  blob.clear();
+  for (let more = json.enter(closeList); more; more = json.next(closeList)) {
+    const kind = json.kind();
+    const start = json.at;
+    if (kind === "number") {
+      const byte = json.readNumber();
+      if (!json.isInteger || byte < 0 || byte > 255) fault ??= unsupported(json.textFrom(start));
+      blob.byte(byte);
+    } else {
+      json.skipValue();
+      fault ??= unsupported(typeNames[kind]);
     }
   }
+  const value = blob.take();
+  return fault ?? { name, class: StorageClass.blob, value };
+}
 
-  #readNumber(name: string | null): Parameter | Fault | null {
-    const scanner = this.#scanner;
-    const form = scanner.readNumber();
-    if (form === null) return null;
-    if (form === "exact") {
-      if (scanner.numberLength <= safeDigitsMax) {
-        return { name, class: StorageClass.integer, value: scanner.smallInteger() };
-      }
-      if (scanner.numberLength <= int64DigitsMax + 1) {
-        const value = BigInt(scanner.numberText());
-        if (BigInt.asIntN(64, value) === value) return { name, class: StorageClass.integer, value };
-      }
-    }
-    const value = Number(scanner.numberText());
-    if (!Number.isFinite(value)) return `invalid number ${scanner.numberText()}`;
-    return { name, class: StorageClass.real, value };
-  }
-
-  /** Reads a BLOB: an array of numbers from 0 to 255. */
-  #readBytes(name: string | null): Parameter | Fault | null {
-    const scanner = this.#scanner;
-    this.#bytes ??= new ByteOutput(256);
-    let fault: Fault | null = null;
-    scanner.skip();
-    if (!scanner.take(0x5d)) {
-      do {
-        const kind = scanner.kindOf(scanner.peek());
-        if (kind === null) return null;
-        if (kind !== "number") {
-          if (!scanner.skipValue()) return null;
-          fault ??= unsupported(typeNames[kind]);
-          continue;
-        }
-        const form = scanner.readNumber();
-        if (form === null) return null;
-        const byte = form === "exact" && scanner.numberLength <= safeDigitsMax ? scanner.smallInteger() : -1;
-        if (byte < 0 || byte > 255) fault ??= unsupported(scanner.numberText());
-        this.#bytes.byte(byte);
-      } while (scanner.take(0x2c));
-      if (!scanner.take(0x5d)) return null;
-    }
-    const value = this.#bytes.take();
-    return fault ?? { name, class: StorageClass.blob, value };
-  }
+/** Returns false for nearly all texts with escapes, so that only their beginning is copied. */
+function mayBeHex({ bytes, isEscaped }: JsonString): boolean {
+  if (!isEscaped) return true;
+  // These bytes hold the first eight characters, however they are escaped.
+  const head = utf8Of({ bytes: bytes.subarray(0, 48), isEscaped }).subarray(0, 8);
+  return ((head.find((byte) => !isSpace(byte)) ?? 0x78) | 0x20) === 0x78;
 }
 
 /**
@@ -173,10 +122,9 @@ function hexLiteral(text: Uint8Array): Uint8Array | null {
   if (text[end - 1] !== 0x27 || digits < 0 || digits % 2 !== 0) return null;
   const bytes = new Uint8Array(digits / 2);
   for (let i = 0; i < bytes.length; i++) {
-    const high = hexDigit(text[start + 2 + 2 * i] ?? 0);
-    const low = hexDigit(text[start + 3 + 2 * i] ?? 0);
-    if (high < 0 || low < 0) return null;
-    bytes[i] = high * 16 + low;
+    const byte = hexNumber(text, start + 2 + 2 * i, 2);
+    if (byte < 0) return null;
+    bytes[i] = byte;
   }
   return bytes;
 }

@@ -1,4 +1,4 @@
-import type { StorageClass } from "../sqlite/mod.ts";
+import type { Decode, StorageClass } from "../sqlite/mod.ts";
 import type { BatchPart } from "./batch.ts";
 import type { HranaBody } from "./hrana-body.ts";
 
@@ -6,7 +6,12 @@ import type { HranaBody } from "./hrana-body.ts";
 export type ParameterValue =
   | { readonly class: typeof StorageClass.integer; readonly value: number | bigint }
   | { readonly class: typeof StorageClass.real; readonly value: number }
-  | { readonly class: typeof StorageClass.text | typeof StorageClass.blob; readonly value: Uint8Array }
+  | {
+      readonly class: typeof StorageClass.text | typeof StorageClass.blob;
+      readonly value: Uint8Array;
+      /** Set if `value` still has the escapes or the base64 of the body. */
+      readonly decode?: Decode | undefined;
+    }
   | { readonly class: typeof StorageClass.null; readonly value: null };
 
 /** A parameter of a statement. `name` has no prefix character and is null for a positional parameter. */
@@ -21,10 +26,12 @@ export interface ParsedStatement {
   readonly nameFault: string | null;
 }
 
-/** Statements in their order. Those of a long body are read from its bytes again for each iteration. */
-export interface Statements extends Iterable<ParsedStatement> {
+/** Items of a list. Those of a long body are read from its bytes again for each iteration. */
+export interface Items<T> extends Iterable<T> {
   readonly length: number;
 }
+
+export type Statements = Items<ParsedStatement>;
 
 export interface ParsedBody {
   readonly statements: Statements;
@@ -40,3 +47,13 @@ export interface ParsedBody {
 
 /** Returns whether the body's statements enforce foreign keys; null: as the node is configured. libSQL always does. */
 export const foreignKeysOf = ({ hrana }: ParsedBody): true | null => (hrana === undefined ? null : true);
+
+/** Replaces a text that begins with U+0000. Unlike an empty text, a blank one has an entry in rqlite's response. */
+const blank = new Uint8Array([0x20]);
+
+/** Returns a text up to its first U+0000, where SQLite stops reading. */
+export function upToNul(text: Uint8Array): Uint8Array {
+  const end = text.indexOf(0);
+  if (end < 0) return text;
+  return end === 0 ? blank : text.subarray(0, end);
+}

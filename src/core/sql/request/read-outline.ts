@@ -1,7 +1,8 @@
 import { decodeContinuation } from "../../base/mod.ts";
 import type { BodyFormat } from "../results/mod.ts";
 import { readStatement, type StatementWords } from "../words/mod.ts";
-import { JsonScanner } from "./json-scanner.ts";
+import { closeList, closeObject, openList, openObject } from "./json-scanner.ts";
+import { utf8Of } from "./json-text.ts";
 import { OutlineBuilder, plainWrite, type RequestOutline } from "./outline.ts";
 
 /** The main thread reads no more of a body. The worst text of this length takes about 1 ms. */
@@ -15,7 +16,6 @@ const lastBaton = new RegExp(String.raw`"baton"\s*:\s*"(${statefulBaton})"`);
 const lastVerb = /"(?:sql|type)"\s*:\s*"(?:commit|end|rollback|close)\b/i;
 
 const [quote, backslash, colon] = [0x22, 0x5c, 0x3a];
-const [openList, closeList, openObject, closeObject] = [0x5b, 0x5d, 0x7b, 0x7d];
 /** Depth of a pipeline's requests in its JSON. A text that is their own member is no single statement. */
 const requestDepth = 3;
 const decoder = new TextDecoder();
@@ -177,10 +177,10 @@ function closingBracket(json: Uint8Array, start: number): number {
   return json.length;
 }
 
-/** Returns the text between the two quotes. One that is cut off keeps its escapes. */
+/** Returns the text between the two quotes. An escape that is cut off or invalid becomes any character. */
 function textAt(json: Uint8Array, start: number, end: number): Uint8Array {
   const raw = json.subarray(start + 1, end);
-  return raw.includes(backslash) ? (new JsonScanner(json.subarray(start, end + 1)).readString() ?? raw) : raw;
+  return utf8Of({ bytes: raw, isEscaped: raw.includes(backslash) });
 }
 
 /** Reads the statement between the two quotes. Most begin with their verb, and then their escapes don't matter. */

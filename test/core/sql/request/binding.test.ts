@@ -72,6 +72,10 @@ describe("binding (http-api §4.4)", () => {
   test("long values and many", () => {
     const long = "é".repeat(100_000);
     expect(row("SELECT length(?), ? = ?", long, long, long)).toBe("[100000,1]");
+    const escaped = '"é"\n'.repeat(50_000);
+    expect(row("SELECT length(?1), ?1 = replace(?2, '_', ?3)", escaped, "_".repeat(50_000), '"é"\n')).toBe(
+      "[200000,1]",
+    );
     const many = Array.from({ length: 2000 }, (_, i) => i);
     expect(row(`SELECT sum(column1) FROM (VALUES ${many.map(() => "(?)").join()})`, ...many)).toBe(`[${1000 * 1999}]`);
   });

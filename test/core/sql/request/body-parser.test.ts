@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Parameter, parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { StorageClass } from "../../../../src/core/sql/sqlite/mod.ts";
+import { boundBytes } from "./parameter-bytes.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -9,10 +10,11 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 type Shown = string | [sql: string, ...parameters: unknown[]];
 
 /** Returns a parameter as a plain value that still shows its storage class. */
-function show({ name, class: kind, value }: Parameter): unknown {
+function show(parameter: Parameter): unknown {
+  const { name, class: kind, value } = parameter;
   const shown =
     kind === StorageClass.text
-      ? decoder.decode(value)
+      ? decoder.decode(boundBytes(parameter))
       : kind === StorageClass.real
         ? { real: Object.is(value, -0) ? "-0" : String(value) }
         : kind === StorageClass.blob
@@ -215,6 +217,9 @@ describe("parameters (http-api §4.3)", () => {
     [`"x'0aFF'"`, { blob: [10, 255] }],
     [`"X'41'"`, { blob: [0x41] }],
     [`" \\tx'41'\\n "`, { blob: [0x41] }],
+    [String.raw`"\u0078\u00274a\u0027"`, { blob: [0x4a] }],
+    [String.raw`"x'41'\nx"`, "x'41'\nx"],
+    [`"${"\\u0020".repeat(9)}x'41'"`, { blob: [0x41] }],
     [`"x''"`, { blob: [] }],
     [`"x'0'"`, "x'0'"],
     [`"x'zz'"`, "x'zz'"],

@@ -78,18 +78,19 @@ test("a body keeps no statements once its beginning promises too many", () => {
   expect([isKept([long, ...short]), isKept([...short, long])]).toEqual([true, false]);
 });
 
-test("a libSQL client's body with many statements keeps none of them", () => {
+test("the smallest node takes any number of a libSQL client's steps, and keeps none of them", () => {
   const steps = many(80_000, { stmt: { sql: "SELECT 1" } });
-  const outcome = parseBody("cursor", encode({ batch: { steps } }), { parseBytesMax: 2 ** 26 });
-  expect(outcome.ok && [outcome.value.statements.length, Array.isArray(outcome.value.statements)]).toEqual([
-    80_000,
-    false,
-  ]);
+  const { statements, hrana } = parsed("cursor", encode({ batch: { steps } }));
+  const [batch] = hrana?.requests ?? [];
+  expect([statements.length, batch?.type === "batch" && Array.isArray(batch.steps)]).toEqual([80_000, false]);
+});
+
+test("a pipeline does not keep a copy of the stored texts for each of many batches", () => {
+  const batch = { type: "batch", batch: { steps: many(2, { stmt: { sql: "" } }) } };
+  expect(Array.isArray(parsed("pipeline", encode({ requests: many(20_000, batch) })).hrana?.requests)).toBe(false);
 });
 
 test("a libSQL client's body that is read again gives the same requests, or the same error", () => {
-  // Blanks make each list and object around them long.
-  const blanks = " ".repeat(64 * 1024);
   const stmt = fc.oneof(
     fc.record({ sql: fc.string(), args: fc.array(fc.record({ type: fc.constant("text"), value: fc.string() })) }),
     fc.record({ sql_id: fc.constant(1) }),
@@ -118,20 +119,26 @@ test("a libSQL client's body that is read again gives the same requests, or the 
       const text = JSON.stringify(json);
       const at = place % (text.length + 1);
       const damaged = `${text.slice(0, at)}${added}${text.slice(at)}`;
-      const bytes = new TextEncoder().encode(damaged.replace(/"(?:steps|requests)":\[/g, `$&${blanks}`));
-      const [whole, long] = [parseHrana(format, bytes), parseHrana(format, bytes, null, true)];
-      for (let times = 0; times < 2; times++) expect(plain(long)).toBe(plain(whole));
+      const bytes = new TextEncoder().encode(damaged);
+      const whole = plain(parseHrana(format, bytes, null));
+      // The first keeps nothing, the second only short lists.
+      for (const sharers of [Number.POSITIVE_INFINITY, 1_000]) {
+        const long = parseHrana(format, bytes, null, {}, sharers);
+        for (let times = 0; times < 2; times++) expect(plain(long)).toBe(whole);
+      }
     }),
-    { seed: 30, numRuns: 150 },
+    { numRuns: 500 },
   );
 });
 
 test("values that need more memory than a node has for them are a 503", () => {
   const names = Object.fromEntries(Array.from({ length: 50_000 }, (_, at) => [`a${at}`, 1]));
+  const condition = { type: "and", conds: many(50_000, { type: "is_autocommit" }) };
   const bodies = [
     ["json", encode([["SELECT ?", ...many(50_000, 1)]])],
     ["json", encode([["SELECT :a1", names]])],
-    ["single", encode({ batch: { steps: many(70_000, { stmt: { sql: "SELECT 1" } }) } })],
+    ["single", encode({ stmt: { sql: "SELECT ?", args: many(50_000, { type: "null" }) } })],
+    ["single", encode({ batch: { steps: [{ condition, stmt: { sql: "SELECT 1" } }] } })],
   ] as const;
   for (const [format, body] of bodies) {
     const outcome = parseBody(format, body);

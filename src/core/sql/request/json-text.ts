@@ -1,0 +1,146 @@
+/** Strings of JSON, and the numbers and BLOBs that clients write in them. */
+import { putCodePoint } from "../results/mod.ts";
+
+/** A string as it stands between its quotes: a view of the body. */
+export interface JsonString {
+  readonly bytes: Uint8Array;
+  readonly isEscaped: boolean;
+}
+
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+/** Integers of up to this length are exact as doubles. */
+const safeDigitsMax = 15;
+
+/** Returns a table with the place of each byte among the characters, or -1. */
+const placesIn = (characters: string): Int8Array =>
+  Int8Array.from({ length: 256 }, (_, byte) => characters.indexOf(String.fromCharCode(byte)));
+
+/** The character for the letter of each short escape, or 0. */
+const shortEscapes = Uint8Array.from(placesIn('"\\/bfnrt'), (place) => '"\\/\b\f\n\r\t'.charCodeAt(place));
+const base64Digits = placesIn("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
+const base64Blanks = placesIn(" \t\n\f\r");
+const padding = 0x3d;
+
+export const textOf = (utf8: Uint8Array): string => decoder.decode(utf8);
+
+/** Returns a string's text in UTF-8. That is a copy only if it has escapes. */
+export function utf8Of({ bytes, isEscaped }: JsonString): Uint8Array {
+  if (!isEscaped) return bytes;
+  const copy = new Uint8Array(bytes);
+  return copy.subarray(0, decodeEscapes(copy));
+}
+
+/** Returns the length of the escape at `at`, or 0 if it is invalid. */
+export function escapeLength(bytes: Uint8Array, at: number): 0 | 2 | 6 {
+  const letter = bytes[at + 1] ?? 0;
+  if (letter === 0x75) return hexNumber(bytes, at + 2, 4) >= 0 ? 6 : 0;
+  return shortEscapes[letter] === 0 ? 0 : 2;
+}
+
+/** Replaces valid escapes by their characters, which are never longer. Returns the new length. Lone surrogates become U+FFFD. */
+export function decodeEscapes(bytes: Uint8Array): number {
+  let length = 0;
+  for (let at = 0, end = bytes.length; at < end; ) {
+    const byte = bytes[at++] ?? 0;
+    if (byte !== 0x5c) bytes[length++] = byte;
+    else if (bytes[at] !== 0x75) bytes[length++] = shortEscapes[bytes[at++] ?? 0] ?? 0;
+    else {
+      let code = hexNumber(bytes, at + 1, 4);
+      at += 5;
+      if (code >= 0xd800 && code <= 0xdfff) {
+        const low = bytes[at] === 0x5c && bytes[at + 1] === 0x75 ? hexNumber(bytes, at + 2, 4) : -1;
+        const isPair = code < 0xdc00 && low >= 0xdc00 && low <= 0xdfff;
+        code = isPair ? 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00) : 0xfffd;
+        if (isPair) at += 6;
+      }
+      length = putCodePoint(bytes, length, code);
+    }
+  }
+  return length;
+}
+
+/** Returns whether `atob` would take the text. It may have white space, and may lack its padding. */
+export function isBase64(bytes: Uint8Array): boolean {
+  let digits = 0;
+  while (fourDigits(bytes, digits) >= 0) digits += 4;
+  let pads = 0;
+  for (let at = digits; at < bytes.length; at++) {
+    const byte = bytes[at] ?? 0;
+    if (base64Digits[byte] !== -1 && pads === 0) digits++;
+    else if (byte === padding) pads++;
+    else if (base64Blanks[byte] === -1) return false;
+  }
+  return digits % 4 !== 1 && (pads === 0 || pads === (-digits & 3));
+}
+
+/** Replaces valid base64 by its bytes. Returns their number. */
+export function decodeBase64(bytes: Uint8Array): number {
+  let at = 0;
+  let length = 0;
+  for (let bits = fourDigits(bytes, at); bits >= 0; bits = fourDigits(bytes, at)) {
+    bytes[length++] = bits >> 16;
+    bytes[length++] = bits >> 8;
+    bytes[length++] = bits;
+    at += 4;
+  }
+  for (let bits = 0, bitCount = 0; at < bytes.length; at++) {
+    const digit = digitAt(bytes, at);
+    if (digit < 0) continue;
+    bits = (bits << 6) | digit;
+    bitCount += 6;
+    if (bitCount >= 8) bytes[length++] = bits >> (bitCount & 7);
+    bitCount &= 7;
+  }
+  return length;
+}
+
+const digitAt = (bytes: Uint8Array, at: number): number => base64Digits[bytes[at] ?? 0] ?? -1;
+
+/** Returns the 24 bits of four digits of base64. The number is negative if one of them is none. */
+const fourDigits = (bytes: Uint8Array, at: number): number =>
+  at + 4 > bytes.length
+    ? -1
+    : (digitAt(bytes, at) << 18) |
+      (digitAt(bytes, at + 1) << 12) |
+      (digitAt(bytes, at + 2) << 6) |
+      digitAt(bytes, at + 3);
+
+/** Returns the number of `count` hex digits, or -1. */
+export function hexNumber(bytes: Uint8Array, from: number, count: number): number {
+  let number = 0;
+  for (let at = from; at < from + count; at++) {
+    const byte = bytes[at] ?? 0;
+    const lower = byte | 0x20;
+    if (byte >= 0x30 && byte <= 0x39) number = number * 16 + byte - 0x30;
+    else if (lower >= 0x61 && lower <= 0x66) number = number * 16 + lower - 0x57;
+    else return -1;
+  }
+  return number;
+}
+
+/**
+ * Returns the number of up to 15 digits between two positions, without creating a text. Returns null for anything else. One
+ * division of two exact numbers rounds as `Number` does.
+ */
+export function shortNumber(bytes: Uint8Array, start: number, end: number, mayHavePoint: boolean): number | null {
+  const first = bytes[start] === 0x2d ? start + 1 : start;
+  if (end <= first || end - first > safeDigitsMax) return null;
+  let value = 0;
+  let scale = 0;
+  for (let at = first; at < end; at++) {
+    const byte = bytes[at] ?? 0;
+    if (byte >= 0x30 && byte <= 0x39) {
+      value = value * 10 + byte - 0x30;
+      scale *= 10;
+    } else if (byte === 0x2e && mayHavePoint) scale = 1;
+    else return null;
+  }
+  if (scale > 0) value /= scale;
+  return first === start ? value : -value;
+}
+
+/** Returns the integer of 64 bits that a text spells, or null. */
+export function largeInteger(text: string): bigint | null {
+  const integer = /^-?\d{1,19}$/.test(text) ? BigInt(text) : null;
+  return integer !== null && BigInt.asIntN(64, integer) === integer ? integer : null;
+}
