@@ -106,6 +106,7 @@ export interface ServerPorts {
 export interface Usage {
   readonly cpuMs: number;
   readonly residentBytes: number;
+  readonly peakResidentBytes: number;
   readonly writtenBytes: number;
 }
 
@@ -253,8 +254,10 @@ export class ServerProcess {
   }
 
   usage(): Usage {
-    const residentKiB = Number(this.#read("status").match(/VmRSS:\s+(\d+)/)?.[1] ?? 0);
+    const status = this.#read("status");
+    const bytes = (pattern: RegExp): number => Number(pattern.exec(status)?.[1] ?? 0) * 1024;
+    const [residentBytes, peakResidentBytes] = [bytes(/VmRSS:\s+(\d+)/), bytes(/VmHWM:\s+(\d+)/)];
     const writtenBytes = Number(this.#read("io").match(/^write_bytes: (\d+)/m)?.[1] ?? 0);
-    return { cpuMs: this.#cpuMs("stat"), residentBytes: residentKiB * 1024, writtenBytes };
+    return { cpuMs: this.#cpuMs("stat"), residentBytes, peakResidentBytes, writtenBytes };
   }
 }
