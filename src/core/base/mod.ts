@@ -20,6 +20,7 @@ export { ConfigurationError } from "./configuration-error.ts";
 export { databaseNameFault } from "./database-name.ts";
 export { equalBytes } from "./equal-bytes.ts";
 export { expandEnv } from "./expand-env.ts";
+export { mayTakeMore } from "./fair-share.ts";
 export { friendlySize } from "./friendly-size.ts";
 export { freeBytes, garbage } from "./garbage.ts";
 export { formatGoDuration, parseGoDuration } from "./go-duration.ts";

@@ -1,6 +1,6 @@
 import { friendlySize } from "../../base/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
-import { inspectFolder } from "../../storage/background/mod.ts";
+import { importFolderInspection } from "../../storage/background/mod.ts";
 import { inspectStopped } from "./stopped-folder.ts";
 
 /**
@@ -15,15 +15,16 @@ export function runCheck(ports: RuntimePorts, args: readonly string[]): Promise<
       say(`verdict: damaged; ${reason}`);
       return 1;
     };
-    const opened = await inspectFolder(ports, path);
+    const { inspectFolder, findFolderDamage } = await importFolderInspection();
+    const opened = await inspectFolder(ports.files, path);
     if (!opened.ok) return refuse(opened.error);
-    const { folder, checkDatabase } = opened.value;
+    const folder = opened.value;
     say(`node: ${identity.id}`);
     say(`log: up to entry ${folder.lastIndex}, with ${folder.newEntries} since the last checkpoint`);
     if (folder.cut !== null) say(`log: the next start removes ${folder.cut}`);
-    const { damage, databaseBytes } = await checkDatabase(await system.loadWasm());
+    const damage = await findFolderDamage(folder, await system.loadWasm(), ports);
     if (damage !== null) return refuse(damage);
-    say(`database: ${friendlySize(databaseBytes)}`);
+    say(`database: ${friendlySize(folder.pages.pageCount * folder.pages.pageSize)}`);
     const changes = folder.readChanges();
     if (changes !== null)
       say(`row changes: entries ${changes.after + 1} to ${changes.through}, ${friendlySize(changes.sizeBytes)}`);

@@ -4,7 +4,7 @@ import { createHasher, done, failed, friendlySize, messageOf, type Outcome } fro
 import { flagsText, parseFlags } from "../../config/mod.ts";
 import { blockingFiles, type RuntimePorts } from "../../ports/mod.ts";
 import { storeSources } from "../../server/mod.ts";
-import { extractDatabase, type VerifiedFile, verifyFile } from "../../storage/background/mod.ts";
+import { importFileChecks, type VerifiedFile } from "../../storage/background/mod.ts";
 import { txidText } from "../../storage/ltx/mod.ts";
 import { missingFolder, OutputFile, takenBy } from "./output-file.ts";
 import { type RestoreOrder, restoreOptions, restoreOrder } from "./restore-options.ts";
@@ -84,6 +84,7 @@ async function restoreInto(
   const { handle } = whole?.file ?? output;
   const restored = await reader.restore(target, handle, progress);
   const wasm = await system.loadWasm();
+  const { extractDatabase, verifyFile } = await importFileChecks();
   let written: Outcome<VerifiedFile> = restored.ok ? done({ file: handle, ...restored.value }) : restored;
   if (written.ok && whole !== null)
     written = await extractDatabase(written.value, whole.database, output.handle, wasm, { clock, entropy });

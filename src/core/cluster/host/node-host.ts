@@ -19,7 +19,6 @@ import {
   CancelTokenPool,
   DataFolderSizes,
   FilePacker,
-  logSlowRequest,
   type ReaderPool,
   type ShortReads,
   StorageMetrics,
@@ -371,7 +370,7 @@ export class NodeHost implements RequestContext {
         this.dispatch({ type: "checkpoint-noted", index: base.index, logStart });
       },
       "want-checkpoint": () => this.dispatch({ type: "checkpoint", request: null }),
-      slow: (request) => logSlowRequest(this.#options.log, request),
+      slow: ({ text }) => this.#options.log.log("slow-query", text),
       failed: ({ reason }) => this.#lifeCycle.fail(reason),
       stopped: () => this.#lifeCycle.close(),
     };
@@ -405,7 +404,7 @@ export class NodeHost implements RequestContext {
       dispatch: (event) => this.dispatch(event),
       pagesRead: (ask, bytes) => this.snapshots.pagesRead(ask, bytes),
       ran: (counts) => this.#watch.ran(counts),
-      slow: (request) => logSlowRequest(log, request),
+      slow: ({ text }) => log.log("slow-query", text),
       log: (text) => log.log("store", text),
       failed: (reason) => this.#lifeCycle.fail(reason),
     });

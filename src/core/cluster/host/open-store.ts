@@ -88,14 +88,7 @@ export class OpenStore {
       released: (through) => dispatch({ type: "reader-released", reader: mainReader, through }),
       failed: events.failed,
     });
-    this.pool = new ReaderPool(ports, cancelTokens, this.history, readers, {
-      ...events,
-      readerJoined: (reader, through) => dispatch({ type: "reader-joined", reader, through }),
-      readerLeft: (reader) => dispatch({ type: "reader-left", reader }),
-      readerReleased: (reader, through) => dispatch({ type: "reader-released", reader, through }),
-      pinned: (pin, at) => dispatch({ type: "pinned", pin, at }),
-      unpinned: (pin) => dispatch({ type: "unpinned", pin }),
-    });
+    this.pool = new ReaderPool(ports, cancelTokens, this.history, readers, events);
   }
 
   /** Returns the start data for another instance of SQLite that runs short reads. */

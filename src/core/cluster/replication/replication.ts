@@ -231,11 +231,11 @@ export class Replication {
 
   /** Notes entries that the engine has appended (see `UncommittedItems.logged`). */
   logged({ ticket, frames = [], answers = [], settings = [], rows = [] }: LoggedEntries): void {
-    const history = this.#host.history();
-    history.logged(ticket, frames);
-    this.#host.recent().logged(history.valid(answers));
-    this.#host.settings().logged(history.valid(settings));
-    this.rows.logged(history.valid(rows));
+    const { ahead } = this.#host.history();
+    ahead.logged(ticket, frames);
+    this.#host.recent().logged(ahead.valid(answers));
+    this.#host.settings().logged(ahead.valid(settings));
+    this.rows.logged(ahead.valid(rows));
   }
 
   perform(effect: ReplicationEffect): void {
@@ -297,7 +297,7 @@ export class Replication {
   }
 
   #truncate(ticket: number, from: LogIndex): void {
-    this.#host.history().cut(ticket, from);
+    this.#host.history().ahead.cut(ticket, from);
     this.#host.recent().cut(from);
     this.rows.cut(from);
     this.#host.settings().cut(from);

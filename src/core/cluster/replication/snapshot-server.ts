@@ -85,8 +85,7 @@ export class SnapshotServer implements Snapshots {
   /** See `Snapshots`. */
   open(): Snapshot | null {
     if (this.#isClosed || this.#opened.size >= openMax) return null;
-    const { newest: index, shape, checksum } = this.#host.history();
-    const { pageSize, pageCount } = shape;
+    const { index, pageSize, pageCount, checksum } = this.#host.history().shape;
     const snapshot = this.#pin(index);
     this.#opened.add(snapshot);
     this.#host.watch();

@@ -53,7 +53,7 @@ export class PendingCommits {
     const task = this.#tasks.get(request);
     const { image, hasDatabases } = present(task instanceof UploadTask ? task.held : null, "an image that was checked");
     this.#logged.set(ticket, { requests: [request], results: null });
-    this.#threads.toEngine({ type, ticket, term, request, image, hasDatabases });
+    this.#threads.toEngine({ type, ticket, term, image, hasDatabases });
   }
 
   changeSettings({ type, ticket, term, request }: Of<"append-settings">): void {

@@ -6,23 +6,21 @@ import type { FromBackground, ImageNames, ProgramPorts, ToBackground } from "../
 /** Receives databases from other nodes on the background thread, one at a time. Throws FileError. */
 export class BackgroundFetches {
   readonly #ports: ProgramPorts<FromBackground>;
-  readonly #folder: string;
   readonly #imageNames: ImageNames;
   #current: { readonly id: number; readonly fetch: SnapshotFetch } | null = null;
 
-  constructor(ports: ProgramPorts<FromBackground>, folder: string, imageNames: ImageNames) {
+  constructor(ports: ProgramPorts<FromBackground>, imageNames: ImageNames) {
     this.#ports = ports;
-    this.#folder = folder;
     this.#imageNames = imageNames;
   }
 
   /** `older` is the current database file, whose pages are reused where they are equal. */
   begin(id: number, shape: ImageShape, older: string): void {
+    const { files, folder, hasher } = this.#ports;
     this.drop(true);
     this.#withRoom(id, () => {
-      const fetch = new SnapshotFetch(this.#ports.files, this.#folder, this.#ports.hasher, shape, older);
-      this.#current = { id, fetch };
-      this.#goOn(id, fetch, 0);
+      this.#current = { id, fetch: new SnapshotFetch(files, folder, hasher, shape, older) };
+      this.#goOn(id, this.#current.fetch, 0);
     });
   }
 
@@ -41,7 +39,7 @@ export class BackgroundFetches {
   drop(isNeeded: boolean): void {
     this.#current?.fetch.close();
     this.#current = null;
-    if (!isNeeded) this.#ports.files.remove(`${this.#folder}/${fetchFile}`);
+    if (!isNeeded) this.#ports.files.remove(`${this.#ports.folder}/${fetchFile}`);
   }
 
   #goOn(id: number, fetch: SnapshotFetch, busyMs: number): void {

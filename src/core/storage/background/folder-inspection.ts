@@ -1,53 +1,28 @@
-import { createHasher, done, type Outcome } from "../../base/mod.ts";
-import type { Clock, Entropy, Files } from "../../ports/mod.ts";
-import type { InspectedFolder } from "../inspection/mod.ts";
+import { createHasher, type Outcome } from "../../base/mod.ts";
+import type { Files } from "../../ports/mod.ts";
+import { InspectedFolder, membershipAtCheckpoint } from "../inspection/mod.ts";
 import type { MembershipEntry } from "../log/mod.ts";
-
-/** Result of a database's check. */
-interface DatabaseReport {
-  /** Description of the damage, or null. */
-  readonly damage: string | null;
-  readonly databaseBytes: number;
-}
-
-/** A stopped node's data folder, opened without changing it. */
-export interface FolderInspection {
-  readonly folder: InspectedFolder;
-  /** Reads the whole database: the checksums of all pages, then SQLite's own check. */
-  checkDatabase(wasm: unknown): Promise<DatabaseReport>;
-}
+import { type VerifyPorts, verifyPages } from "./verify-file.ts";
 
 /**
  * Recovers the log of a stopped node's data folder as its start would, but changes nothing. The error says why the node would
  * not start. Throws FileError.
  */
-export async function inspectFolder(
-  ports: { readonly files: Files; readonly clock: Clock; readonly entropy: Entropy },
-  path: string,
-): Promise<Outcome<FolderInspection>> {
-  const [hasher, { InspectedFolder }] = await Promise.all([createHasher(), import("../inspection/mod.ts")]);
-  const opened = InspectedFolder.open(ports.files, path, hasher);
-  if (!opened.ok) return opened;
-  const folder = opened.value;
-  return done({
-    folder,
-    async checkDatabase(wasm) {
-      const damaged = folder.damagedPages();
-      const { pages } = folder;
-      const databaseBytes = pages.pageCount * pages.pageSize;
-      const [first] = damaged.values();
-      if (first !== undefined) {
-        const more = damaged.size > 1 ? `${damaged.size} pages are unusable. The first: ` : "";
-        return { databaseBytes, damage: `${more}${first}` };
-      }
-      const [{ loadSqlite }, { findDamage }] = await Promise.all([
-        import("../../sql/sqlite/mod.ts"),
-        import("./image-findings.ts"),
-      ]);
-      const found = findDamage(await loadSqlite(wasm, ports), pages, { stopReason: () => null });
-      return { databaseBytes, damage: found.ok ? null : `SQLite finds in the database: ${found.error}` };
-    },
-  });
+export async function inspectFolder(files: Files, path: string): Promise<Outcome<InspectedFolder>> {
+  return InspectedFolder.open(files, path, await createHasher());
+}
+
+/** Reads the whole database: the checksums of all pages, then SQLite's own check. Returns the damage, or null. */
+export async function findFolderDamage(
+  folder: InspectedFolder,
+  wasm: unknown,
+  ports: VerifyPorts,
+): Promise<string | null> {
+  const damaged = folder.damagedPages();
+  const [first] = damaged.values();
+  if (first !== undefined) return damaged.size > 1 ? `${damaged.size} pages are unusable. The first: ${first}` : first;
+  const found = await verifyPages(folder.pages, wasm, ports);
+  return found.ok ? null : `SQLite finds in the database: ${found.error}`;
 }
 
 /** The newest membership entry that can be read, or null. */
@@ -59,8 +34,7 @@ export interface KnownMembership {
 
 /** Reads the membership from a stopped node's data folder, and changes nothing. Throws FileError. */
 export async function readMembership(files: Files, path: string): Promise<KnownMembership> {
-  const [hasher, room] = await Promise.all([createHasher(), import("../inspection/mod.ts")]);
-  const opened = room.InspectedFolder.open(files, path, hasher);
+  const opened = await inspectFolder(files, path);
   if (opened.ok) return { membership: opened.value.membership, fault: null };
-  return { membership: room.membershipAtCheckpoint(files, path, hasher), fault: opened.error };
+  return { membership: membershipAtCheckpoint(files, path, await createHasher()), fault: opened.error };
 }

@@ -4,11 +4,12 @@ import type { RunLimit } from "../../sql/results/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { checksumOf, type ImageShape } from "../files/mod.ts";
 import { databaseHeaderBytes, readDatabaseHeader, setRollbackJournal } from "../work/mod.ts";
-import { findDamage, findDatabases, findMissingParts } from "./image-findings.ts";
+import { findDamage, findDatabases, findMissingParts, imageReader } from "./image-findings.ts";
 import { ImagePages } from "./image-pages.ts";
 
 /** The properties of a checked database file. */
-export interface CheckedPages extends ImageShape {
+export interface CheckedPages {
+  readonly shape: ImageShape;
   /** Hashes of its pages (`pageHash`). */
   readonly hashes: BigUint64Array<ArrayBuffer>;
   /** Whether it has the tables of named databases. */
@@ -59,12 +60,13 @@ export function checkImage(
   file.writeAt(header, 0);
 
   const pages = new ImagePages(file, hasher, pageSize, pageCount);
-  const found = findDamage(sqlite, pages, limit, { sqlBytesMax });
+  const readImage = imageReader(sqlite, pages, limit);
+  const found = findDamage(readImage, { sqlBytesMax });
   if (!found.ok) return unsound(found.error);
-  const parts = findMissingParts(sqlite, pages, limit);
+  const parts = readImage(findMissingParts);
   // All of the database is in the `-wal` file then, or there is none. An empty one must not take the place of another.
   if (mayLackChanges && parts.isEmpty) return failed(`the file is empty, ${withoutWal}`);
-  const databases = findDatabases(sqlite, pages, limit);
+  const databases = readImage(findDatabases);
   if (!databases.ok) return databases;
   const warnings = [...found.value, ...parts.warnings];
   // SQLite itself leaves whole pages behind the end.
@@ -72,14 +74,8 @@ export function checkImage(
   if (extraBytes > 0) warnings.push(`bytes after the end of the database were left out: ${extraBytes}`);
   if (mayLackChanges) warnings.push(`the file may lack its newest changes, ${withoutWal}`);
   const hashes = pages.hashes();
-  return done({
-    pageSize,
-    pageCount,
-    checksum: checksumOf(hashes),
-    hashes,
-    hasDatabases: databases.value,
-    warning: listOf(warnings),
-  });
+  const shape = { pageSize, pageCount, checksum: checksumOf(hashes) };
+  return done({ shape, hashes, hasDatabases: databases.value, warning: listOf(warnings) });
 }
 
 function listOf(findings: readonly string[]): string | null {

@@ -19,6 +19,22 @@ const unknownFunction = /^unknown function: (.*)\(\)$/s;
 /** Errors for parts that another application has added to its SQLite. */
 const missingPart = /^(no such (module|tokenizer|collation sequence|function)|unknown function): /;
 
+type ReaderOptions = Pick<ConnectionOptions, "check" | "sqlBytesMax">;
+
+/** Calls `use` with a new connection to an image, and closes it afterwards. */
+type ImageReader = <T>(use: (connection: SqlConnection) => T, options?: ReaderOptions) => T;
+
+/** Returns the reader for these pages. Its statements end with `limit`. */
+export function imageReader(sqlite: Sqlite, pages: SnapshotStore, limit: RunLimit): ImageReader {
+  return (use, options) => {
+    const connection = sqlite.openReader(pages, { foreignKeys: false, ...options });
+    connection.setInterrupt(() => limit.stopReason() !== null);
+    const result = use(connection);
+    connection.close();
+    return result;
+  };
+}
+
 /**
  * Reads the whole database. The error is SQLite's first finding of damage. Returns the other findings, each once.
  * `bounds` are those of the node that will use the database.
@@ -27,20 +43,13 @@ const missingPart = /^(no such (module|tokenizer|collation sequence|function)|un
  * indexes with their tables, which takes ten times as long (6.6 s instead of 0.7 s for 550 MB with two indexes). Such
  * an error makes a query wrong, but not the database unreadable.
  */
-export function findDamage(
-  sqlite: Sqlite,
-  pages: SnapshotStore,
-  limit: RunLimit,
-  bounds: Pick<ConnectionOptions, "sqlBytesMax"> = {},
-): Outcome<readonly string[]> {
+export function findDamage(read: ImageReader, bounds: ReaderOptions = {}): Outcome<readonly string[]> {
   // The connection for the check below lacks modules and has stand-ins, so it may accept what a node can't read.
-  const schema = withReader(sqlite, pages, limit, bounds, (connection) =>
-    connection.run("SELECT 1 FROM sqlite_schema LIMIT 1"),
-  );
+  const schema = read((connection) => connection.run("SELECT 1 FROM sqlite_schema LIMIT 1"), bounds);
   if (!schema.ok) return failed(schema.error.message);
   const unknownFunctions: string[] = [];
   for (;;) {
-    const found = withReader(sqlite, pages, limit, { check: { unknownFunctions } }, quickCheck);
+    const found = read(quickCheck, { check: { unknownFunctions } });
     const unknown = found.ok ? undefined : unknownFunction.exec(found.error)?.[1];
     if (unknown === undefined || unknownFunctions.includes(unknown)) {
       // Values of these functions are not the real ones.
@@ -51,33 +60,25 @@ export function findDamage(
 }
 
 /** Returns whether there are no tables, and warnings about tables that use what this SQLite lacks. */
-export function findMissingParts(
-  sqlite: Sqlite,
-  pages: SnapshotStore,
-  limit: RunLimit,
-): { readonly isEmpty: boolean; readonly warnings: readonly string[] } {
-  return withReader(sqlite, pages, limit, {}, (connection) => {
-    const listed = textRows(connection, "SELECT name, sql FROM sqlite_schema WHERE type = 'table'");
-    const tables = listed.ok ? listed.value : [];
-    const warnings = tables.flatMap(([name = "", sql = ""]) => {
-      const fault = missingPartOf(connection, quotedName(name), moduleOf(sql) === "fts5");
-      return fault === null ? [] : [`table ${name}: ${fault}`];
-    });
-    return { isEmpty: listed.ok && tables.length === 0, warnings };
+export function findMissingParts(connection: SqlConnection): { isEmpty: boolean; warnings: readonly string[] } {
+  const listed = textRows(connection, "SELECT name, sql FROM sqlite_schema WHERE type = 'table'");
+  const tables = listed.ok ? listed.value : [];
+  const warnings = tables.flatMap(([name = "", sql = ""]) => {
+    const fault = missingPartOf(connection, quotedName(name), moduleOf(sql) === "fts5");
+    return fault === null ? [] : [`table ${name}: ${fault}`];
   });
+  return { isEmpty: listed.ok && tables.length === 0, warnings };
 }
 
 /** Returns whether the file has the tables of named databases. The error means that they are not as quolite makes them. */
-export function findDatabases(sqlite: Sqlite, pages: SnapshotStore, limit: RunLimit): Outcome<boolean> {
-  return withReader(sqlite, pages, limit, {}, (connection) => {
-    const names = "'sqlite_databases', 'sqlite_pages', 'sqlite_sweeps'";
-    const types = connection.firstColumn(`SELECT type FROM sqlite_schema WHERE lower(tbl_name) IN (${names})`);
-    if (types.length === 0) return done(false);
-    const columns = "d.id, name, base, settings, p.id, data, s.id, pgno";
-    const read = connection.run(`SELECT ${columns} FROM sqlite_databases d, sqlite_pages p, sqlite_sweeps s LIMIT 0`);
-    const isPlain = types.every((type) => type === "table" || type === "index");
-    return read.ok && isPlain ? done(true) : failed("the tables of its named databases are not those of quolite");
-  });
+export function findDatabases(connection: SqlConnection): Outcome<boolean> {
+  const names = "'sqlite_databases', 'sqlite_pages', 'sqlite_sweeps'";
+  const types = connection.firstColumn(`SELECT type FROM sqlite_schema WHERE lower(tbl_name) IN (${names})`);
+  if (types.length === 0) return done(false);
+  const columns = "d.id, name, base, settings, p.id, data, s.id, pgno";
+  const read = connection.run(`SELECT ${columns} FROM sqlite_databases d, sqlite_pages p, sqlite_sweeps s LIMIT 0`);
+  const isPlain = types.every((type) => type === "table" || type === "index");
+  return read.ok && isPlain ? done(true) : failed("the tables of its named databases are not those of quolite");
 }
 
 /** Prepares statements that need all collations, functions and modules of a table. */
@@ -90,20 +91,6 @@ function missingPartOf(connection: SqlConnection, table: string, isFullText: boo
   // The tokenizer is loaded by the first search.
   const search = isFullText ? connection.run(`SELECT 1 FROM ${table}('x') LIMIT 1`) : done(null);
   return !search.ok && missingPart.test(search.error.message) ? search.error.message : null;
-}
-
-function withReader<T>(
-  sqlite: Sqlite,
-  pages: SnapshotStore,
-  limit: RunLimit,
-  options: Pick<ConnectionOptions, "check" | "sqlBytesMax">,
-  use: (connection: SqlConnection) => T,
-): T {
-  const connection = sqlite.openReader(pages, { foreignKeys: false, ...options });
-  connection.setInterrupt(() => limit.stopReason() !== null);
-  const result = use(connection);
-  connection.close();
-  return result;
 }
 
 /** Rows that break a CHECK are accepted, as SQLite does. */

@@ -1,7 +1,9 @@
 /** storage/background: the background thread's work: checkpoints, images, and checks of databases. */
-export { inspectFolder, readMembership } from "./folder-inspection.ts";
-export { extractDatabase, type VerifiedFile, verifyFile } from "./verify-file.ts";
+export type { VerifiedFile } from "./verify-file.ts";
 
-// Each thread loads only its own program.
+// Each thread and each command loads only its own code.
+export const importFolderInspection = (): Promise<typeof import("./folder-inspection.ts")> =>
+  import("./folder-inspection.ts");
+export const importFileChecks = (): Promise<typeof import("./verify-file.ts")> => import("./verify-file.ts");
 export const importBackgroundProgram = (): Promise<typeof import("./background-program.ts")> =>
   import("./background-program.ts");

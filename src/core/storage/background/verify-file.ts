@@ -1,6 +1,9 @@
 import { createHasher, done, failed, messageOf, type Outcome } from "../../base/mod.ts";
-import type { Clock, Entropy, FileHandle } from "../../ports/mod.ts";
-import type { SnapshotStore, Sqlite } from "../../sql/sqlite/mod.ts";
+import type { FileHandle, RuntimePorts } from "../../ports/mod.ts";
+import { loadSqlite, type SnapshotStore, SqliteCrash } from "../../sql/sqlite/mod.ts";
+import { DatabaseRows, pagesOf } from "../databases/mod.ts";
+import { findDamage, imageReader } from "./image-findings.ts";
+import { ImagePages } from "./image-pages.ts";
 
 /** The file of a database that no node uses. */
 export interface VerifiedFile {
@@ -9,25 +12,26 @@ export interface VerifiedFile {
   readonly pageCount: number;
 }
 
-interface VerifyPorts {
-  readonly clock: Clock;
-  readonly entropy: Entropy;
-}
+/** The ports that an instance of SQLite needs. */
+export type VerifyPorts = Pick<RuntimePorts, "clock" | "entropy">;
 
 /** Bytes that an extraction writes at once. */
 const chunkBytes = 1024 * 1024;
 
-/**
- * Lets SQLite check every page and row of a file, and leaves the file as it is. The error is the first finding of damage. Loads
- * its code when it is called: the main thread of a node does not need it. `wasm`: see `loadSqlite`.
- */
-export async function verifyFile(file: VerifiedFile, wasm: unknown, ports: VerifyPorts): Promise<Outcome<null>> {
-  const { findDamage } = await import("./image-findings.ts");
-  const { sqlite, pages } = await openFile(file, wasm, ports);
-  const found = findDamage(sqlite, pages, { stopReason: () => null });
+const openPages = async ({ file, pageSize, pageCount }: VerifiedFile): Promise<SnapshotStore> =>
+  new ImagePages(file, await createHasher(), pageSize, pageCount);
+
+/** Lets SQLite check every page and row. The error is the first finding of damage. `wasm`: see `loadSqlite`. */
+export async function verifyPages(pages: SnapshotStore, wasm: unknown, ports: VerifyPorts): Promise<Outcome<unknown>> {
+  const sqlite = await loadSqlite(wasm, ports);
+  const found = findDamage(imageReader(sqlite, pages, { stopReason: () => null }));
   sqlite.retire();
-  return found.ok ? done(null) : found;
+  return found;
 }
+
+/** Does the same for a file, and leaves the file as it is. */
+export const verifyFile = async (file: VerifiedFile, wasm: unknown, ports: VerifyPorts): Promise<Outcome<unknown>> =>
+  verifyPages(await openPages(file), wasm, ports);
 
 /** Writes one named database of a file to the empty file `output`. Throws FileError. */
 export async function extractDatabase(
@@ -37,13 +41,9 @@ export async function extractDatabase(
   wasm: unknown,
   ports: VerifyPorts,
 ): Promise<Outcome<VerifiedFile>> {
-  const [{ DatabaseRows, pagesOf }, { SqliteCrash }] = await Promise.all([
-    import("../databases/mod.ts"),
-    import("../../sql/sqlite/mod.ts"),
-  ]);
-  const { sqlite, pages: below } = await openFile(file, wasm, ports);
+  const sqlite = await loadSqlite(wasm, ports);
   try {
-    const connection = sqlite.openReader(below, { foreignKeys: false });
+    const connection = sqlite.openReader(await openPages(file), { foreignKeys: false });
     connection.run("BEGIN");
     const pages = pagesOf(new DatabaseRows(connection), name);
     if (pages === null) return failed(`there is no database ${name} in that state`);
@@ -61,17 +61,4 @@ export async function extractDatabase(
   } finally {
     sqlite.abandon();
   }
-}
-
-async function openFile(
-  { file, pageSize, pageCount }: VerifiedFile,
-  wasm: unknown,
-  ports: VerifyPorts,
-): Promise<{ readonly sqlite: Sqlite; readonly pages: SnapshotStore }> {
-  const [hasher, { loadSqlite }, { ImagePages }] = await Promise.all([
-    createHasher(),
-    import("../../sql/sqlite/mod.ts"),
-    import("./image-pages.ts"),
-  ]);
-  return { sqlite: await loadSqlite(wasm, ports), pages: new ImagePages(file, hasher, pageSize, pageCount) };
 }

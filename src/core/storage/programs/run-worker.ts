@@ -22,8 +22,10 @@ import type {
   FromReader,
   ReaderData,
   SqliteData,
+  StartScripts,
+  ToBackground,
 } from "../work/mod.ts";
-import { ReportedCalls, type SharedCalls } from "../work/mod.ts";
+import { handleMessage, ReportedCalls, type SharedCalls } from "../work/mod.ts";
 import type { InlineWriter, InlineWriterOptions } from "../writer/mod.ts";
 import { importEngineProgram, importInlineWriter } from "../writer/mod.ts";
 import { sqliteLoaders, type WorkerPorts } from "./sqlite-loaders.ts";
@@ -32,7 +34,7 @@ type FromWorker = FromEngine | FromReader | FromBackground | PasswordChecked | F
 type StorageRole = Exclude<WorkerRole, "serving">;
 type Post = (message: FromWorker, transfer?: readonly ArrayBuffer[]) => void;
 /** Handles one message. An error or a rejection ends the thread's work. */
-type Receive = (message: never) => Promise<void> | void;
+type Receive = (message: never) => unknown;
 
 /** Threads without state. The node replaces them and goes on. */
 const replaceable: readonly WorkerRole[] = ["reader", "passwords", "files", "modules", "scripts"];
@@ -57,7 +59,8 @@ export function runWorker(scope: WorkerScope, ports: WorkerPorts, end: (error: u
     scope.onMessage((message) => {
       if (hasFailed) return;
       try {
-        receive(message as never)?.catch(judge);
+        const work = receive(message as never);
+        if (work instanceof Promise) work.catch(judge);
       } catch (error) {
         judge(error);
       }
@@ -103,7 +106,7 @@ const programs: Record<StorageRole, (scope: WorkerScope, ports: WorkerPorts, pos
 /** Functions of users run in a thread that can be ended: one of their own, or a reader. */
 function scriptPlace({ isThread, post }: WorkerScope, shared: SharedCalls | null = null): ScriptPlace {
   if (!isThread) return "here";
-  const send = (message: FromWorker): void => post(message);
+  const send = (message: FromReader | StartScripts): void => post(message);
   return {
     start: (data) => send({ type: "start-scripts", data }),
     calls: shared && new ReportedCalls(shared, () => send({ type: "calls-begin" })),
@@ -117,16 +120,10 @@ async function startEngine(scope: WorkerScope, ports: WorkerPorts, post: Post): 
   // Awaited below.
   loading.catch(() => undefined);
   const [hasher, { EngineProgram, openStorage }] = await Promise.all([createHasher(), importEngineProgram()]);
-  const opened = openStorage({
-    ...ports,
-    ...data,
-    hasher,
-    transactionBytes: data.memory.sizes.transactionBytes,
-    wantSpare: (path, sizeBytes) => post({ type: "want-spare", path, sizeBytes }),
-    wantCheckpoint: () => post({ type: "want-checkpoint" }),
-  });
+  const parts = { ...ports, ...data, hasher, loadSqlite, post };
+  const opened = openStorage(parts);
   if (!opened.ok) return opened;
-  const program = new EngineProgram(await loading, opened.value, { ...ports, hasher, loadSqlite, post }, data);
+  const program = new EngineProgram(await loading, opened.value, parts);
   return done((message) => program.receive(message));
 }
 
@@ -134,17 +131,17 @@ async function startReader(scope: WorkerScope, ports: WorkerPorts, post: Post): 
   const data = scope.data as ReaderData;
   const load = sqliteLoaders(data, ports, scriptPlace(scope, data.calls));
   const [sqlite, hasher, { ReaderProgram }] = await Promise.all([load.reader(), createHasher(), importReaderProgram()]);
-  const programPorts = { ...ports, hasher, loadSqlite: load.reader, loadForVacuum: load.writer, post };
-  const program = new ReaderProgram(sqlite, programPorts, data);
+  const parts = { ...ports, ...data, hasher, loadSqlite: load.reader, loadForVacuum: load.writer, post };
+  const program = new ReaderProgram(sqlite, parts);
   return done((message) => program.receive(message));
 }
 
 async function startBackground(scope: WorkerScope, ports: WorkerPorts, post: Post): Promise<Outcome<Receive>> {
   const data = scope.data as BackgroundData;
-  const [hasher, { BackgroundProgram }] = await Promise.all([createHasher(), importBackgroundProgram()]);
+  const [hasher, { backgroundProgram }] = await Promise.all([createHasher(), importBackgroundProgram()]);
   const loadSqlite = sqliteLoaders(data, ports, scriptPlace(scope)).reader;
-  const program = new BackgroundProgram({ ...ports, hasher, loadSqlite, post }, data);
-  return done((message) => program.receive(message));
+  const handlers = backgroundProgram({ ...ports, ...data, hasher, loadSqlite, post });
+  return done((message: ToBackground) => handleMessage(handlers, message));
 }
 
 const inlineLoader = (data: SqliteData, ports: WorkerPorts): (() => Promise<Sqlite>) =>
@@ -157,7 +154,7 @@ export async function loadInlineReader(
 ): Promise<(base: BaseShape) => InlineReader> {
   const load = inlineLoader(data, ports);
   const [sqlite, hasher, { InlineReader }] = await Promise.all([load(), createHasher(), importInlineReader()]);
-  return (base) => new InlineReader(sqlite, { ...ports, hasher }, data, base);
+  return (base) => new InlineReader(sqlite, { ...ports, ...data, hasher }, base);
 }
 
 /** Loads the writer for short writes on the main thread. `post` gets the messages that the engine would send. */
@@ -167,5 +164,5 @@ export async function loadInlineWriter(
   post: (message: FromEngine) => void,
 ): Promise<InlineWriter> {
   const [hasher, { InlineWriter }] = await Promise.all([createHasher(), importInlineWriter()]);
-  return new InlineWriter({ ...ports, hasher, post, loadSqlite: inlineLoader(data, ports) }, data);
+  return new InlineWriter({ ...ports, ...data, hasher, post, loadSqlite: inlineLoader(data, ports) });
 }

@@ -4,7 +4,6 @@ import { SqlDump } from "../../sql/dump/mod.ts";
 import type { RunLimit } from "../../sql/results/mod.ts";
 import type { SnapshotStore, SqlConnection, Sqlite } from "../../sql/sqlite/mod.ts";
 import { pagesOf, UnusableDatabase } from "../databases/mod.ts";
-import type { PageSource } from "../pages/mod.ts";
 import type { BackupOrder } from "../work/mod.ts";
 import { pageStream } from "./page-stream.ts";
 import type { ChunkSource } from "./read-streams.ts";
@@ -20,28 +19,28 @@ export interface VacuumTools {
   readonly scratchPath: string;
 }
 
-/** One database in a snapshot. */
-interface BackedUp {
-  readonly connection: SqlConnection;
-  readonly pages: SnapshotStore & PageSource;
+/**
+ * Starts a backup, with `tools` a vacuumed one. It uses the connection until its `close`. Returns null if there is no such
+ * database. The error is SQLite's, also if the disk has no room for a vacuumed copy. Throws FileError.
+ */
+export function openBackup(
+  snapshot: SnapshotConnection,
+  { database, format, tables }: BackupOrder,
+  tools: VacuumTools | null,
+  limit: RunLimit,
+): Outcome<ChunkSource> | null {
+  const shown = database === undefined ? snapshot : showDatabase(snapshot, { database, isConfined: true });
+  const pages = database === undefined ? snapshot.pages : pagesOf(snapshot.named.rows, database);
+  if (shown === null || pages === null) return null;
+  if (tools === null && format === "sql") return done(openDump(shown.connection, tables, limit));
+  pages.pin();
+  if (tools !== null) return openVacuumed(tools, pages, limit);
+  return done(pageStream(pages, format === "binary" ? 2 : 1, () => pages.release()));
 }
 
-/** Returns the database of a backup, or null if there is none. */
-export function backedUp(snapshot: SnapshotConnection, { database }: BackupOrder): BackedUp | null {
-  if (database === undefined) return snapshot;
-  const shown = showDatabase(snapshot, { database, isConfined: true });
-  const pages = pagesOf(snapshot.named.rows, database);
-  return shown === null || pages === null ? null : { connection: shown.connection, pages };
-}
-
-/** Starts a backup. It uses the connection until its `close`. */
-export function openBackup({ connection, pages }: BackedUp, order: BackupOrder, limit: RunLimit): ChunkSource {
-  if (order.format !== "sql") {
-    pages.pin();
-    return pageStream(pages, order.format === "binary" ? 2 : 1, () => pages.release());
-  }
+function openDump(connection: SqlConnection, tables: readonly string[], limit: RunLimit): ChunkSource {
   connection.setInterrupt(() => limit.stopReason() !== null);
-  const dump = new SqlDump(connection, order.tables);
+  const dump = new SqlDump(connection, tables);
   return {
     next: (bytesMax) => dump.next(bytesMax),
     close: () => {
@@ -51,12 +50,8 @@ export function openBackup({ connection, pages }: BackedUp, order: BackupOrder, 
   };
 }
 
-/**
- * Creates a vacuumed copy of the snapshot and starts to send it. The error is SQLite's, also if the disk has no room
- * for the copy. Throws FileError.
- */
-export function openVacuumedBackup(tools: VacuumTools, pages: SnapshotStore, limit: RunLimit): Outcome<ChunkSource> {
-  pages.pin();
+/** Creates a vacuumed copy of pinned pages and starts to send it. */
+function openVacuumed(tools: VacuumTools, pages: SnapshotStore, limit: RunLimit): Outcome<ChunkSource> {
   const scratch = new ScratchPages(tools.files, tools.scratchPath, pages);
   const release = (): void => {
     scratch.close();

@@ -6,8 +6,8 @@ import { PageHashes, pageHash } from "../pages/mod.ts";
 import type { DatabaseChanges } from "../work/mod.ts";
 
 /**
- * The pages of an open transaction in one named database. It keeps a hash of each page that it reads: the rows that hold them say
- * nothing, because neighbours share their pages, and copies and sweeps move them.
+ * The pages of an open transaction in one named database. It finds conflicts by a hash of each page that it reads. The pages of
+ * the first database can't show them: neighbours share those pages, and copies and sweeps move rows between them.
  */
 export class NamedSessionPages extends OverlaidPages implements TransactionStore {
   readonly isNested = true;

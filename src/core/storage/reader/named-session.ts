@@ -46,22 +46,19 @@ export class NamedSession {
     const snapshot = begin(parts.connections, at);
     if (snapshot === null) throw new NoMemoryError("opening the first database");
     const below = pagesIn(snapshot, name, parts.connections);
-    if (below !== null) return new NamedSession(name, below, snapshot, at, parts);
-    parts.connections.give(snapshot);
-    return null;
+    if (below === null) {
+      parts.connections.give(snapshot);
+      return null;
+    }
+    const main = new NamedSessionPages(name, below, parts.openPending(0, below.pageSize), parts.hasher);
+    return new NamedSession(main, snapshot, at, parts);
   }
 
-  private constructor(
-    name: string,
-    below: DatabasePages,
-    snapshot: SnapshotConnection,
-    at: LogIndex,
-    parts: NamedSessionParts,
-  ) {
+  private constructor(main: NamedSessionPages, snapshot: SnapshotConnection, at: LogIndex, parts: NamedSessionParts) {
+    this.main = main;
     this.#parts = parts;
     this.#snapshot = snapshot;
     this.#at = at;
-    this.main = new NamedSessionPages(name, below, parts.openPending(0, below.pageSize), parts.hasher);
   }
 
   /** Takes the connection that was opened on `main`. `forgetSchema` makes the session read all schemas again. */

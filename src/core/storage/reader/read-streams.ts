@@ -1,7 +1,7 @@
-import { assert, type RequestId } from "../../base/mod.ts";
+import { assert, mayTakeMore, type RequestId } from "../../base/mod.ts";
 import type { ReadRun, ReadStep } from "../../sql/results/mod.ts";
 import { orUnusable } from "../databases/mod.ts";
-import type { FromReader, RequestLimit } from "../work/mod.ts";
+import type { FromReader, ProgramPorts, RequestLimit } from "../work/mod.ts";
 
 /** A long result or a backup that is produced chunk by chunk. Call `close` once, also before the end. */
 export type ChunkSource = Pick<ReadRun, "next" | "close">;
@@ -20,17 +20,19 @@ export interface ReadStream {
 /** A reader's long answers. Each produces a chunk when it gets credit. */
 export class ReadStreams {
   readonly #streams = new Map<RequestId, ReadStream>();
-  readonly #post: (message: FromReader, transfer?: readonly ArrayBuffer[]) => void;
+  readonly #post: ProgramPorts<FromReader>["post"];
+  readonly #countMax: number;
 
-  constructor(post: (message: FromReader, transfer?: readonly ArrayBuffer[]) => void) {
+  constructor(post: ProgramPorts<FromReader>["post"], countMax: number) {
     this.#post = post;
+    this.#countMax = countMax;
   }
 
-  /** Returns whether a database may have another one, of `countMax` for all. A named one leaves as many as it has. */
-  hasRoomFor(database: string | undefined, countMax: number): boolean {
+  /** Returns whether a database may have another long answer. */
+  hasRoomFor(database: string | undefined): boolean {
     if (database === undefined) return true;
     const own = [...this.#streams.values()].filter((stream) => stream.database === database);
-    return this.#streams.size + own.length < countMax;
+    return mayTakeMore(own.length, this.#countMax - this.#streams.size);
   }
 
   /** Adds an answer whose first bytes have been sent. */

@@ -1,39 +1,32 @@
 import type { LogIndex } from "../../base/mod.ts";
 import { failedStep, HranaSession, type SessionStep } from "../../sql/executor/mod.ts";
-import {
-  type ConnectionOptions,
-  NoMemoryError,
-  type SqlConnection,
-  type Sqlite,
-  type TransactionStore,
-} from "../../sql/sqlite/mod.ts";
+import { NoMemoryError, type SqlConnection } from "../../sql/sqlite/mod.ts";
 import { orUnusable, timeoutMsOf } from "../databases/mod.ts";
-import { type PageVersions, PendingPages, PendingRows, SnapshotPages, TransactionPages } from "../files/mod.ts";
+import { PendingPages, PendingRows, SnapshotPages, TransactionPages } from "../files/mod.ts";
 import type { FromReader, ProgramPorts, ReaderData, SessionOrder } from "../work/mod.ts";
 import { beginCancelToken, RequestLimit, transactionName } from "../work/mod.ts";
 import { RowCapture, TableCatalog } from "../writer/mod.ts";
 import { NamedSession, noMemory } from "./named-session.ts";
-import { SnapshotConnections } from "./snapshot-connections.ts";
+import { type ReaderView, SnapshotConnections } from "./snapshot-connections.ts";
 
 type RunOrder = Extract<SessionOrder, { readonly type: "run" }>;
-type SessionData = Pick<ReaderData, "folder" | "bounds" | "cells" | "foreignKeys" | "memory" | "slowMs">;
+type SessionParts = ReaderData & ProgramPorts<FromReader>;
 
 interface OpenSession {
   readonly session: HranaSession;
   readonly connection: SqlConnection;
   readonly pages: TransactionPages | NamedSession;
+  readonly rows: PendingRows;
+  readonly observer: RowCapture;
   readonly catalog: TableCatalog;
   /** The limit of the current request. It stands still while the session waits. */
   limit: RequestLimit | null;
-  /** Begins or ends recording the changes of rows (`PendingRows`), between transactions or before the first change. */
-  capture(isOn: boolean, isOptional: boolean): void;
 }
 
 /** Open transactions of clients in a reader thread. */
 export class SessionProgram {
-  readonly #versions: PageVersions;
-  readonly #ports: ProgramPorts<FromReader>;
-  readonly #data: SessionData;
+  readonly #view: ReaderView;
+  readonly #parts: SessionParts;
   readonly #sessions = new Map<number, OpenSession>();
   /** Connections to the first database, below the sessions in named ones. */
   readonly #below: SnapshotConnections;
@@ -41,27 +34,11 @@ export class SessionProgram {
   #isCapturing = false;
   /** Tables that earlier sessions have seen. */
   #tables: TableCatalog["tables"] = new Map();
-  /** Opens the connections of new sessions. */
-  #sqlite: Sqlite;
 
-  constructor(sqlite: Sqlite, versions: PageVersions, ports: ProgramPorts<FromReader>, data: SessionData) {
-    this.#sqlite = sqlite;
-    this.#versions = versions;
-    this.#ports = ports;
-    this.#data = data;
-    const openPages = (): SnapshotPages => new SnapshotPages(versions);
-    this.#below = new SnapshotConnections(sqlite, ports.clock, data, Number.POSITIVE_INFINITY, openPages);
-  }
-
-  /** See `SnapshotConnections`. */
-  beginEra(): void {
-    this.#below.beginEra();
-  }
-
-  /** See `SnapshotConnections`. */
-  renew(sqlite: Sqlite): void {
-    this.#sqlite = sqlite;
-    this.#below.renew(sqlite);
+  constructor(view: ReaderView, parts: SessionParts) {
+    this.#view = view;
+    this.#parts = parts;
+    this.#below = new SnapshotConnections(view, SnapshotPages, Number.POSITIVE_INFINITY);
   }
 
   /** Carries out an order. `at` is the snapshot for statements that begin no transaction before they read. */
@@ -81,7 +58,7 @@ export class SessionProgram {
     const error = order.type === "run" || order.type === "resume" ? open?.pages.target(at) : null;
     if (error) this.#post(id, failedStep(error));
     else if (order.type === "run") {
-      if (open?.session.isInTransaction === false) open.capture(true, !order.isCapturing);
+      if (open?.session.isInTransaction === false) this.#capture(open, true, !order.isCapturing);
       const opened = open ?? this.#open(id, at, order);
       if ("session" in opened) this.#run(id, opened, order);
       else this.#post(id, opened);
@@ -97,39 +74,51 @@ export class SessionProgram {
       this.#tables = open.catalog.tables;
       this.#sessions.delete(id);
     } else if (order.type === "resume") {
-      // It has no lock, or no more.
-      open.capture(true, !this.#isCapturing);
+      // The session has no lock, so the cluster may begin to record changes.
+      this.#capture(open, true, !this.#isCapturing);
       this.#answer(id, open, session.resume(order.error));
     } else if (pages.advance(at) || this.#passesGrowth(open, at)) {
-      open.capture(order.isCapturing, false);
+      this.#capture(open, order.isCapturing, false);
       this.#answer(id, open, session.resume(null));
     } else this.#answer(id, open, { type: "outdated" });
+  }
+
+  /** Begins or ends recording the changes of rows (`PendingRows`), between transactions or before the first change. */
+  #capture({ pages, connection, rows, observer }: OpenSession, isOn: boolean, isOptional: boolean): void {
+    // The lock of a named database does not keep the cluster from beginning to record changes.
+    if (pages instanceof NamedSession) rows.capture(true, !this.#isCapturing);
+    else {
+      connection.reportChanges(isOn);
+      rows.clear();
+      rows.capture(isOn, isOptional);
+      // Others may have changed the schema.
+      observer.restart();
+    }
   }
 
   /** Moves a transaction of the first database past changes of its file's size, which named databases cause all the time. */
   #passesGrowth({ pages, session, connection }: OpenSession, at: LogIndex): boolean {
     if (pages instanceof NamedSession || !pages.hasOnlyNewSizesAt(at)) return false;
-    // It reads no page.
+    // This statement reads no page.
     const hasNamed = connection.run("SELECT 1 FROM main.sqlite_databases LIMIT 0").ok;
     return hasNamed && session.beginAgain(() => pages.target(at));
   }
 
   #run(id: number, open: OpenSession, { cancelToken, request, hasLock }: RunOrder): void {
-    const { cells } = this.#data;
-    if (beginCancelToken(cells, cancelToken)) {
+    if (beginCancelToken(this.#parts.cells, cancelToken)) {
       const { pages } = open;
       // The transactions of other databases wait for this thread.
       const timeoutMs =
         pages instanceof NamedSession
           ? timeoutMsOf({ ...request.options, dbTimeoutMs: 0 }, pages.main.limits, true)
           : 0;
-      open.limit = new RequestLimit(cells, cancelToken, this.#ports.clock, timeoutMs);
+      open.limit = new RequestLimit(this.#parts, cancelToken, timeoutMs);
       this.#answer(id, open, open.session.begin(request, hasLock, open.limit));
     } else this.#post(id, { type: "stopped" });
   }
 
   #post(id: number, step: SessionStep): void {
-    this.#ports.post({ type: "session", id, step });
+    this.#parts.post({ type: "session", id, step });
   }
 
   #answer(id: number, { pages, limit }: OpenSession, step: SessionStep): void {
@@ -141,99 +130,53 @@ export class SessionProgram {
   }
 
   /** Returns the last step if the session can't be opened. */
-  #open(id: number, at: LogIndex, order: RunOrder): OpenSession | SessionStep {
-    const { folder, memory } = this.#data;
-    const rows = new PendingRows(
-      this.#ports.files,
-      `${folder}/${transactionName(id)}-rows`,
-      memory.sizes.temporaryBytes,
-    );
-    const { database } = order.request.options;
+  #open(id: number, at: LogIndex, { request, isCapturing, hasLock }: RunOrder): OpenSession | SessionStep {
+    const { files, folder, hasher, memory } = this.#parts;
+    const { versions } = this.#view;
+    const { database, isConfined = false } = request.options;
+    const rows = new PendingRows(files, `${folder}/${transactionName(id)}-rows`, memory.sizes.temporaryBytes);
+    const openPending = (attached: number, pageSize: number): PendingPages =>
+      new PendingPages(files, `${folder}/${transactionName(id, attached)}`, pageSize, memory.sizes.temporaryBytes);
+    let pages: OpenSession["pages"] | null = null;
     try {
-      const opened =
-        database === undefined ? this.#openFirst(id, at, order, rows) : this.#openNamed(id, at, order, rows, database);
-      if (opened === null) return { type: "missing" };
-      // Without the lock, somebody may need the changes before it commits.
-      opened.capture(order.isCapturing || !order.hasLock, !order.isCapturing);
+      pages =
+        database === undefined
+          ? new TransactionPages(versions, at, openPending(0, versions.index.shape(at).pageSize), rows)
+          : NamedSession.open(database, at, { connections: this.#below, hasher, rows, isConfined, openPending });
+      if (pages === null) return { type: "missing" };
+      const opened = this.#connect(pages, rows, request.endpoint === "execute" ? null : true);
+      // Without the lock, the cluster may begin to record changes before the session commits.
+      this.#capture(opened, isCapturing || !hasLock, !isCapturing);
       this.#sessions.set(id, opened);
       return opened;
     } catch (error) {
+      pages?.close();
       if (error instanceof NoMemoryError) return failedStep(noMemory);
       throw error;
     }
   }
 
-  #openFirst(id: number, at: LogIndex, order: RunOrder, rows: PendingRows): OpenSession {
-    const pending = this.#openPending(id, 0, this.#versions.index.shape(at).pageSize);
-    const pages = new TransactionPages(this.#versions, at, pending, rows);
-    const { observer, ...opened } = this.#connect(pages, pages, order, rows, {});
-    const capture = (isOn: boolean, isOptional: boolean): void => {
-      opened.connection.reportChanges(isOn);
-      rows.clear();
-      rows.capture(isOn, isOptional);
-      // Others may have changed the schema.
-      observer.restart();
-    };
-    return { ...opened, capture };
-  }
-
-  /** Returns null if there is no such database. */
-  #openNamed(id: number, at: LogIndex, order: RunOrder, rows: PendingRows, database: string): OpenSession | null {
-    const pages = NamedSession.open(database, at, {
-      connections: this.#below,
-      hasher: this.#ports.hasher,
-      rows,
-      isConfined: order.request.options.isConfined === true,
-      openPending: (attached, pageSize) => this.#openPending(id, attached, pageSize),
-    });
-    if (pages === null) return null;
-    try {
-      const attach: ConnectionOptions["attach"] = (name) => pages.attach(name);
-      const { observer, ...opened } = this.#connect(pages, pages.main, order, rows, { attach });
-      observer.enter(database);
-      pages.connected(opened.connection, () => {
-        opened.session.forgetSchema();
-        observer.restart();
-      });
-      // Its lock does not keep the cluster from beginning to record changes.
-      return { ...opened, capture: () => rows.capture(true, !this.#isCapturing) };
-    } catch (error) {
-      pages.close();
-      throw error;
-    }
-  }
-
-  #openPending(id: number, attached: number, pageSize: number): PendingPages {
-    const { folder, memory } = this.#data;
-    const path = `${folder}/${transactionName(id, attached)}`;
-    return new PendingPages(this.#ports.files, path, pageSize, memory.sizes.temporaryBytes);
-  }
-
-  #connect(
-    pages: OpenSession["pages"],
-    store: TransactionStore,
-    { request }: RunOrder,
-    rows: PendingRows,
-    options: Pick<ConnectionOptions, "attach">,
-  ) {
-    const { bounds, foreignKeys } = this.#data;
+  /** `requestKeys`: see `foreignKeysOf`. */
+  #connect(pages: OpenSession["pages"], rows: PendingRows, requestKeys: true | null): OpenSession {
+    const { bounds, foreignKeys, clock } = this.#parts;
+    const { sqlite } = this.#view;
     const catalog = new TableCatalog(this.#tables);
     const observer = new RowCapture(rows, catalog);
-    const connection = this.#sqlite.openSession(store, {
-      ...options,
-      foreignKeys,
-      sqlBytesMax: bounds.sqlBytesMax,
-      observer,
-    });
-    const session = new HranaSession(
-      connection,
-      this.#ports.clock,
-      bounds.resultBytesMax,
-      request.endpoint === "execute" ? null : true,
-      () => pages.takeChanges(),
-      bounds,
-      () => !(pages instanceof NamedSession) || pages.hasAllLocks,
-    );
-    return { connection, observer, session, pages, catalog, limit: null };
+    const options = { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, observer };
+    const isNamed = pages instanceof NamedSession;
+    const connection = isNamed
+      ? sqlite.openSession(pages.main, { ...options, attach: (name) => pages.attach(name) })
+      : sqlite.openSession(pages, options);
+    const changes = () => pages.takeChanges();
+    const hasLocks = (): boolean => !isNamed || pages.hasAllLocks;
+    const session = new HranaSession(connection, clock, bounds.resultBytesMax, requestKeys, changes, bounds, hasLocks);
+    if (isNamed) {
+      observer.enter(pages.main.name);
+      pages.connected(connection, () => {
+        session.forgetSchema();
+        observer.restart();
+      });
+    }
+    return { connection, observer, rows, session, pages, catalog, limit: null };
   }
 }

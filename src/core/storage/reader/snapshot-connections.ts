@@ -1,11 +1,11 @@
 import type { LogIndex } from "../../base/mod.ts";
-import type { Clock } from "../../ports/mod.ts";
 import { StatementRunner } from "../../sql/executor/mod.ts";
 import type { StatementOptions } from "../../sql/results/mod.ts";
 import { type ConnectionOptions, NoMemoryError, type SnapshotStore, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { DatabaseRows, NamedConnection, orUnusable, type ShownDatabase } from "../databases/mod.ts";
-import type { SnapshotPages } from "../files/mod.ts";
-import type { StatementSettings } from "../work/mod.ts";
+import { PageVersions, type SnapshotPages } from "../files/mod.ts";
+import type { BaseShape, EntryFrames } from "../pages/mod.ts";
+import type { FolderPorts, StatementSettings } from "../work/mod.ts";
 
 /** A reading connection and the snapshot that it shows. */
 export interface SnapshotConnection<Pages extends SnapshotPages = SnapshotPages> extends ShownDatabase {
@@ -50,13 +50,42 @@ function close({ named, connection }: SnapshotConnection): void {
 /** Idle connections that are kept. Their schema is parsed and their cache is warm. */
 const idleMax = 2;
 
-/** A reader's connections: usually one, and one more for each long result in progress. */
+/** The database as one reader has it: the versions of all pages, the instance of SQLite, and the connections to both. */
+export class ReaderView {
+  readonly parts: FolderPorts & StatementSettings;
+  /** Opens new connections. */
+  sqlite: Sqlite;
+  versions: PageVersions;
+  readonly pools: Pick<SnapshotConnections, "beginEra">[] = [];
+
+  constructor(sqlite: Sqlite, parts: FolderPorts & StatementSettings, base: BaseShape) {
+    this.parts = parts;
+    this.sqlite = sqlite;
+    this.versions = new PageVersions(parts.files, parts.folder, parts.hasher, base);
+  }
+
+  /** Adds the frames of committed entries, in order. */
+  add(frames: readonly EntryFrames[]): void {
+    for (const entryFrames of frames) {
+      this.versions.index.add(entryFrames);
+      if (entryFrames.image !== null) this.renew();
+    }
+  }
+
+  /** Replaces all connections as soon as they are idle. An earlier instance is freed with its last connection. */
+  renew(sqlite = this.sqlite): void {
+    this.sqlite = sqlite;
+    for (const pool of this.pools) pool.beginEra();
+  }
+}
+
+type PagesClass<Pages> = new (versions: PageVersions) => Pages;
+
+/** Connections of one kind: usually one, and one more for each long result in progress. */
 export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
-  #sqlite: Sqlite;
-  readonly #clock: Clock;
-  readonly #settings: StatementSettings;
+  readonly #view: ReaderView;
+  readonly #Pages: PagesClass<Pages>;
   readonly #connectionsMax: number;
-  readonly #openPages: () => Pages;
   readonly #options: Partial<ConnectionOptions>;
   readonly #idle: SnapshotConnection<Pages>[] = [];
   #taken = 0;
@@ -64,19 +93,16 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
 
   /** `connectionsMax`: most connections at a time. Each has a page cache in WASM memory. */
   constructor(
-    sqlite: Sqlite,
-    clock: Clock,
-    settings: StatementSettings,
+    view: ReaderView,
+    Pages: PagesClass<Pages>,
     connectionsMax: number,
-    openPages: () => Pages,
     options: Partial<ConnectionOptions> = {},
   ) {
-    this.#sqlite = sqlite;
-    this.#clock = clock;
-    this.#settings = settings;
+    this.#view = view;
+    this.#Pages = Pages;
     this.#connectionsMax = connectionsMax;
-    this.#openPages = openPages;
     this.#options = options;
+    view.pools.push(this);
   }
 
   /** Returns a connection that shows the snapshot `at`. Null if all are in use or there is no memory. */
@@ -104,23 +130,17 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     for (const connection of this.#idle.splice(0)) close(connection);
   }
 
-  /** Opens new connections with this instance. The old one is freed with its last connection. */
-  renew(sqlite: Sqlite): void {
-    this.#sqlite = sqlite;
-    this.beginEra();
-  }
-
   #open(at: LogIndex): SnapshotConnection<Pages> | null {
     if (this.#taken === this.#connectionsMax) return null;
-    const pages = this.#openPages();
+    const { sqlite, versions, parts } = this.#view;
+    const { foreignKeys, bounds, clock } = parts;
+    const pages = new this.#Pages(versions);
     // SQLite may read the schema at once (`ConnectionOptions.cacheBytes`).
     pages.target(at);
-    const { foreignKeys, bounds } = this.#settings;
-    const sqlite = this.#sqlite;
     const open = (store: SnapshotStore, own: Partial<ConnectionOptions>): Omit<ShownDatabase, "limits"> => {
       const options = { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, ...this.#options, ...own };
       const connection = sqlite.openReader(store, options);
-      return { connection, runner: new StatementRunner(connection, this.#clock, bounds.resultBytesMax) };
+      return { connection, runner: new StatementRunner(connection, clock, bounds.resultBytesMax) };
     };
     try {
       const first = open(pages, {});

@@ -2,6 +2,8 @@ import type { LogIndex } from "../../base/mod.ts";
 import { UncommittedItems } from "../../consensus/node/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 
+type DatabaseVersion = Pick<EntryFrames, "index" | "pageSize" | "pageCount" | "checksum">;
+
 /** Returns the frames of the entries after `index`. `frames` are in order. */
 export function framesAfter(frames: readonly EntryFrames[], index: LogIndex): EntryFrames[] {
   let start = frames.length;
@@ -12,10 +14,11 @@ export function framesAfter(frames: readonly EntryFrames[], index: LogIndex): En
 /** The frames of all entries since the last checkpoint, in order. They bring any reader up to date. */
 export class FrameHistory {
   #base: BaseShape;
-  #baseChecksum: bigint;
+  /** The database file with its checksum. */
+  #atBase: DatabaseVersion;
   #committed: EntryFrames[] = [];
   /** Entries in the log that are not committed yet. */
-  readonly #ahead = new UncommittedItems<EntryFrames>();
+  readonly ahead = new UncommittedItems<EntryFrames>();
   #newest: LogIndex;
   /** Number of committed page versions in the log. Every reader has them in its index. */
   #pageVersions = 0;
@@ -23,9 +26,9 @@ export class FrameHistory {
   /** `frames` are those of the log after the checkpoint. */
   constructor(base: BaseShape, baseChecksum: bigint, frames: readonly EntryFrames[]) {
     this.#base = base;
-    this.#baseChecksum = baseChecksum;
+    this.#atBase = { ...base, checksum: baseChecksum };
     this.#newest = base.index;
-    this.#ahead.logged(null, frames);
+    this.ahead.logged(null, frames);
   }
 
   get base(): BaseShape {
@@ -37,9 +40,9 @@ export class FrameHistory {
     return this.#newest;
   }
 
-  /** Size of the newest committed database. */
-  get shape(): { readonly pageSize: number; readonly pageCount: number } {
-    return this.#committed[this.#committed.length - 1] ?? this.#base;
+  /** Size and rolling checksum of the newest committed database. */
+  get shape(): DatabaseVersion {
+    return this.versionAt(this.#newest);
   }
 
   /** Whether no entry of the log has changed the database, committed or not. */
@@ -47,17 +50,9 @@ export class FrameHistory {
     return this.#base.pageCount === 0 && this.all.length === 0;
   }
 
-  /** Rolling checksum of the newest committed database. */
-  get checksum(): bigint {
-    return this.#committed[this.#committed.length - 1]?.checksum ?? this.#baseChecksum;
-  }
-
   /** Returns size and checksum of the committed database at `index`, which must not lie before the last checkpoint. */
-  versionAt(index: LogIndex): Pick<EntryFrames, "index" | "pageSize" | "pageCount" | "checksum"> {
-    const { pageSize, pageCount, checksum } = this.#committed.findLast((entryFrames) => entryFrames.index <= index) ?? {
-      ...this.#base,
-      checksum: this.#baseChecksum,
-    };
+  versionAt(index: LogIndex): DatabaseVersion {
+    const { pageSize, pageCount, checksum } = this.#committed.findLast((one) => one.index <= index) ?? this.#atBase;
     return { index, pageSize, pageCount, checksum };
   }
 
@@ -65,24 +60,9 @@ export class FrameHistory {
     return this.#pageVersions;
   }
 
-  /** See `UncommittedItems.logged`. */
-  logged(ticket: number | null, frames: readonly EntryFrames[]): void {
-    this.#ahead.logged(ticket, frames);
-  }
-
-  /** See `UncommittedItems.valid`. */
-  valid<T extends { readonly index: LogIndex }>(items: readonly T[]): readonly T[] {
-    return this.#ahead.valid(items);
-  }
-
-  /** See `UncommittedItems.cut`. */
-  cut(ticket: number, from: LogIndex): void {
-    this.#ahead.cut(ticket, from);
-  }
-
   commit(through: LogIndex): void {
     this.#newest = through;
-    for (const entryFrames of this.#ahead.take(through)) {
+    for (const entryFrames of this.ahead.take(through)) {
       this.#committed.push(entryFrames);
       this.#pageVersions += entryFrames.pgnos.length;
     }
@@ -95,7 +75,7 @@ export class FrameHistory {
 
   /** The frames of all entries after the checkpoint, committed or not. */
   get all(): readonly EntryFrames[] {
-    return [...this.#committed, ...this.#ahead.items];
+    return [...this.#committed, ...this.ahead.items];
   }
 
   /**
@@ -104,12 +84,12 @@ export class FrameHistory {
    */
   imagePageSize(file: string): number | null {
     const isIt = ({ image }: EntryFrames): boolean => image === file;
-    return (this.#committed.find(isIt) ?? this.#ahead.find(isIt))?.pageSize ?? null;
+    return (this.#committed.find(isIt) ?? this.ahead.find(isIt))?.pageSize ?? null;
   }
 
   /** Forgets the frames of entries that the checkpoint `base` contains. */
   dropThrough(base: BaseShape): void {
-    this.#baseChecksum = this.#committed.findLast(({ index }) => index <= base.index)?.checksum ?? this.#baseChecksum;
+    this.#atBase = { ...base, checksum: this.versionAt(base.index).checksum };
     this.#committed = this.#committed.filter((entryFrames) => entryFrames.index > base.index);
     this.#pageVersions = this.#committed.reduce((total, { pgnos }) => total + pgnos.length, 0);
     this.#base = base;

@@ -2,7 +2,7 @@ import type { Term } from "../../base/mod.ts";
 import type { Clock, Timers } from "../../ports/mod.ts";
 import type { WriteLease } from "../files/mod.ts";
 import type { FromEngine, StatementRequest, ToEngine } from "../work/mod.ts";
-import { mayBeShort } from "../work/mod.ts";
+import { mayBeShortWrite } from "../work/mod.ts";
 import type { DirectWrite, InlineWriter } from "../writer/mod.ts";
 import type { FrameHistory } from "./frame-history.ts";
 import { InlineBudget } from "./inline-budget.ts";
@@ -68,6 +68,9 @@ interface DirectGroup {
   post(): void;
 }
 
+/** Runs a group within `limitMs`. Returns false if the engine thread has to run it. */
+type RunInline = (program: InlineWriteProgram, limitMs: number) => boolean;
+
 /** These messages do not depend on the end of the log, so they do not end a lease. */
 const unrelated: ReadonlySet<ToEngine["type"]> = new Set<ToEngine["type"]>(["spare", "spare-failed", "ping"]);
 
@@ -86,7 +89,8 @@ export class InlineWrites {
   readonly #events: InlineWritesEvents;
   readonly #budget = new InlineBudget();
   #program: InlineWriteProgram | null = null;
-  #loading: "nothing" | "program" | "statements" | "all" | "failed" = "nothing";
+  /** True while the program or SQLite is loaded, and for good if that has failed. */
+  #isLoading = false;
   /** "broken": a write has failed. As in the engine thread this is final, and nothing may be written after it. */
   #lease: "none" | "requested" | "held" | "broken" = "none";
   /** Requests for a lease that have no answer yet. */
@@ -137,7 +141,7 @@ export class InlineWrites {
     const { length } = requests;
     if (this.#requestsMax < requestsMax && this.#clock.monotonicMs() >= this.#smallGroupsUntilMs)
       this.#requestsMax = requestsMax;
-    const mayRun = !this.#isBusy(length) && length <= this.#requestsMax && requests.every(canRunInline);
+    const mayRun = !this.#isBusy(length) && length <= this.#requestsMax && requests.every(mayBeShortWrite);
     return this.#run(length, mayRun, (program, limitMs) => {
       const isDone = program.run(ticket, term, requests, limitMs);
       if (!isDone && length > 1) {
@@ -161,12 +165,12 @@ export class InlineWrites {
 
   #runGroup({ ticket, term, writes }: DirectGroup): boolean {
     const { length } = writes;
-    // Many of the others are in the next groups of the same program.
+    // Many of the other requests are in the next groups of the same program.
     const isBusy = this.#isBusy(length, Math.max(otherRequestsMax, length));
     return this.#run(length, !isBusy, (program, limitMs) => program.runDirect(ticket, term, writes, limitMs), length);
   }
 
-  /** Sends the first group that waits to the engine thread. Returns false if none does. */
+  /** Sends the first group that waits to the engine thread. Returns false if none waits. */
   #postNext(): boolean {
     const group = this.#waiting.shift();
     if (group === undefined) return false;
@@ -177,20 +181,15 @@ export class InlineWrites {
   }
 
   /** `gain`: number of writes that need no message to the engine thread then. */
-  #run(
-    requests: number,
-    mayRun: boolean,
-    write: (program: InlineWriteProgram, limitMs: number) => boolean,
-    gain = 1,
-  ): boolean {
+  #run(requests: number, mayRun: boolean, write: RunInline, gain = 1): boolean {
     if (!mayRun) {
       this.#shortWrites = 0;
       return false;
     }
     this.#shortWrites++;
-    this.#loadMore("all");
-    const program = this.#lease === "held" && this.#loading === "all" ? this.#program : null;
-    if (program === null) return false;
+    this.#loadMore(true);
+    const program = this.#program;
+    if (this.#lease !== "held" || program?.hasSqlite !== true) return false;
     // One group is synced before the next begins, as in the engine thread.
     this.#orBreak(() => program.sync());
     const startedMs = this.#clock.monotonicMs();
@@ -204,8 +203,6 @@ export class InlineWrites {
     }
     // The engine begins the next segment with this group. Then the main thread goes on.
     if (program.isFull) return false;
-    // SQLite has crashed. Another instance is loaded as the first was.
-    if (!program.hasSqlite) this.#loading = "program";
     this.#budget.add(startedMs, this.#clock.monotonicMs());
     this.#shortWrites = 0;
     return false;
@@ -220,7 +217,7 @@ export class InlineWrites {
       if (this.#isBusy(0) || message.bytes.length > entryBytesMax) this.#shortWrites = 0;
       else {
         this.#shortWrites++;
-        this.#loadMore("program");
+        this.#loadMore(false);
         const program = this.#lease === "held" ? this.#program : null;
         if (program !== null && this.#orBreak(() => program.append(message))) {
           this.#writesInLease++;
@@ -242,8 +239,8 @@ export class InlineWrites {
   posted({ type }: ToEngine): void {
     if (type !== "run-group" && type !== "append-entries") return;
     const nowMs = this.#clock.monotonicMs();
-    const isReady = this.#loading === "all" || (type === "append-entries" && this.#program !== null);
-    const isDiskFast = this.#syncMs < syncMsMax && nowMs >= this.#slowDiskUntilMs && this.#heavyWork === 0;
+    const isReady = this.#program !== null && (type === "append-entries" || this.#program.hasSqlite);
+    const isDiskFast = !this.#isDiskSlow(nowMs) && this.#heavyWork === 0;
     if (!isReady || !isDiskFast || this.#shortWrites < this.#writesBefore || this.#budget.isExceeded(nowMs)) return;
     if (this.#history.pageVersions > indexedPagesMax) return;
     this.#lease = "requested";
@@ -251,7 +248,7 @@ export class InlineWrites {
     this.#events.post({ type: "request-write-lease" });
   }
 
-  /** The engine thread or the main thread has synced the log. 0: a sync before included this one. */
+  /** The engine thread or the main thread has synced the log. 0: an earlier report had the time of this sync. */
   synced(syncMs: number): void {
     if (syncMs === 0) return;
     this.#syncMs += (syncMs - this.#syncMs) / 16;
@@ -289,7 +286,7 @@ export class InlineWrites {
         if (group === undefined) break;
         if (this.#runGroup(group)) continue;
         this.#waiting.unshift(group);
-        // Its end may send the engine thread a message, before which all that wait are posted.
+        // The end of the lease may cause a message to the engine thread. All waiting groups are posted before that.
         if (this.#lease === "held") this.#returnLease();
         this.#postNext();
       }
@@ -341,8 +338,11 @@ export class InlineWrites {
     if (this.#lease !== "held") return;
     this.#orBreak(() => program.sync());
     this.#passOnMessages();
-    const isDiskSlow = this.#syncMs >= syncMsMax || this.#clock.monotonicMs() < this.#slowDiskUntilMs;
-    if (isDiskSlow && this.#lease === "held") this.#returnLease();
+    if (this.#lease === "held" && this.#isDiskSlow(this.#clock.monotonicMs())) this.#returnLease();
+  }
+
+  #isDiskSlow(nowMs: number): boolean {
+    return this.#syncMs >= syncMsMax || nowMs < this.#slowDiskUntilMs;
   }
 
   /** Returns whether more than `othersMax` requests would wait for a write of `ownRequests` requests. */
@@ -362,28 +362,18 @@ export class InlineWrites {
     }
   }
 
-  /** Loads the program, and later SQLite, once there are enough short writes for them. */
-  #loadMore(wanted: "program" | "all"): void {
-    if (this.#shortWrites < this.#writesBeforeMin) return;
-    if (this.#loading === "nothing" || (this.#loading === "program" && wanted === "all" && this.#program !== null))
-      void this.#loadNext();
+  /** Loads the program, and later SQLite, once there are enough short writes for them. SQLite is loaded again after a crash. */
+  #loadMore(needsSqlite: boolean): void {
+    const isLoaded = this.#program !== null && (!needsSqlite || this.#program.hasSqlite);
+    // After a failure the engine thread does all the work.
+    if (!isLoaded && !this.#isLoading && this.#shortWrites >= this.#writesBeforeMin)
+      this.#loadNext().catch(() => undefined);
   }
 
   async #loadNext(): Promise<void> {
-    const program = this.#program;
-    this.#loading = program === null ? "program" : "statements";
-    try {
-      if (program === null) this.#program = await this.#load((message) => this.#messages.push(message));
-      else {
-        await program.loadSqlite();
-        this.#loading = "all";
-      }
-    } catch {
-      // The engine thread does without it.
-      this.#loading = "failed";
-    }
+    this.#isLoading = true;
+    if (this.#program === null) this.#program = await this.#load((message) => this.#messages.push(message));
+    else await this.#program.loadSqlite();
+    this.#isLoading = false;
   }
 }
-
-const canRunInline = (request: StatementRequest): boolean =>
-  (request.endpoint === "execute" || request.endpoint === "request") && mayBeShort(request);

@@ -8,6 +8,5 @@ export { ReaderPool } from "./reader-pool.ts";
 export type { ReaderSession, SessionEvents } from "./reader-thread.ts";
 export { SettingsHistory } from "./settings-history.ts";
 export { ShortReads } from "./short-reads.ts";
-export { logSlowRequest } from "./slow-query-log.ts";
 export { StorageMetrics } from "./storage-metrics.ts";
 export { StorageThreads, type StorageThreadsEvents } from "./storage-threads.ts";

@@ -1,4 +1,5 @@
-import type { LogIndex, RequestId } from "../../base/mod.ts";
+import type { RequestId } from "../../base/mod.ts";
+import type { NodeEvent } from "../../consensus/node/mod.ts";
 import type {
   BackupOrder,
   CancelToken,
@@ -19,7 +20,7 @@ export type ReadJobState = "fresh" | "yielding" | "long";
 /** A read for a reader thread. After a result of type "stream", chunks follow until `end` or `broken`. */
 export interface ReadJob {
   readonly id: RequestId;
-  /** The newest attempt's. Changed by the pool for another attempt. */
+  /** The token of the newest attempt. The pool replaces it for another attempt. */
   cancelToken: CancelToken;
   readonly work: StatementRequest | BackupOrder;
   /** Changed by the pool only. */
@@ -43,14 +44,8 @@ export interface ReaderPoolOptions {
 
 /** Reports of a reader pool. The pool numbers its readers and pins. */
 export interface ReaderPoolEvents {
-  /** The reader has versions of pages from after `through` on. */
-  readerJoined(reader: number, through: LogIndex): void;
-  readerLeft(reader: number): void;
-  /** The reader needs no versions of pages up to `through`. */
-  readerReleased(reader: number, through: LogIndex): void;
-  /** The snapshot `at` is read until `unpinned`. */
-  pinned(pin: number, at: LogIndex): void;
-  unpinned(pin: number): void;
+  /** Tells the node which versions of pages and which snapshots the readers need. */
+  dispatch(event: Extract<NodeEvent, { type: `reader-${string}` | "pinned" | "unpinned" }>): void;
   /** Statements that readers have run since the last report. */
   ran(counts: RunCounts): void;
   /** Answers `readPages`. Null: the reader's thread ended before. */

@@ -1,4 +1,4 @@
-import { type LogIndex, type RequestId, takeOut } from "../../base/mod.ts";
+import { type LogIndex, mayTakeMore, type RequestId, takeOut } from "../../base/mod.ts";
 import type { Clock, Timers, Workers } from "../../ports/mod.ts";
 import type { BaseShape, PageList, PageRequest } from "../pages/mod.ts";
 import { createSlowMarks, type SqlMemory } from "../work/mod.ts";
@@ -135,7 +135,7 @@ export class ReaderPool {
     const counts = new Map([...Map.groupBy(reads, databaseOf)].map(([database, { length }]) => [database, length]));
     this.#greedy.clear();
     for (const [database, count] of counts)
-      if (database !== undefined && count >= this.#readersMax - reads.length) this.#greedy.add(database);
+      if (database !== undefined && !mayTakeMore(count, this.#readersMax - reads.length)) this.#greedy.add(database);
     return counts;
   }
 
@@ -193,9 +193,7 @@ export class ReaderPool {
     const thread = readers.find((one) => !one.isKeptFrom(database)) ?? (canGrow ? this.#startReader(true) : readers[0]);
     if (thread === undefined) return null;
     if (thread.isExtra) this.#watch();
-    const id = ++this.#lastSession;
-    thread.openSession(id, events, database);
-    return { order: (order, isNewest) => thread.orderSession(id, order, isNewest) };
+    return thread.openSession(++this.#lastSession, events, database);
   }
 
   /** Reads pages of the snapshot `at`, which stays pinned until `pagesRead` is called. False: no reader is ready. */
@@ -231,13 +229,14 @@ export class ReaderPool {
 
   #startReader(isExtra: boolean): ReaderThread {
     const id = ++this.#lastReader;
-    const { pinned, readerJoined, readerReleased } = this.#events;
+    const { dispatch } = this.#events;
     const { base } = this.#parts.history;
     const reader = new ReaderThread(isExtra, this.#parts, {
       ...this.#events,
       pin: (at) => {
-        pinned(++this.#lastPin, at);
-        return this.#lastPin;
+        const pin = ++this.#lastPin;
+        dispatch({ type: "pinned", pin, at });
+        return () => dispatch({ type: "unpinned", pin });
       },
       calling: () => this.#watch(),
       idle: () => this.dispatch(),
@@ -246,11 +245,11 @@ export class ReaderPool {
         read.cancelToken = this.#parts.cancelTokens.renew(read.cancelToken);
         this.#longReads.push(read);
       },
-      released: (through) => readerReleased(id, through),
+      released: (through) => dispatch({ type: "reader-released", reader: id, through }),
       exited: (error) => this.#exited(id, error),
     });
     this.#readers.set(id, reader);
-    readerJoined(id, base.index);
+    dispatch({ type: "reader-joined", reader: id, through: base.index });
     return reader;
   }
 
@@ -350,7 +349,7 @@ export class ReaderPool {
   #endThread(id: number, reader: ReaderThread): void {
     this.#readers.delete(id);
     reader.terminate();
-    this.#events.readerLeft(id);
+    this.#events.dispatch({ type: "reader-left", reader: id });
   }
 
   #exited(id: number, error: string | null): void {
@@ -360,7 +359,7 @@ export class ReaderPool {
     const reason = `reader thread ended: ${error ?? "terminated"}`;
     this.#queue.push(...reader.takeBack());
     reader.breakReads(reason);
-    this.#events.readerLeft(id);
+    this.#events.dispatch({ type: "reader-left", reader: id });
     const canGoOn = this.#banFunctions() || reader.isExtra || reader.state !== "starting";
     if (canGoOn) this.#events.log(reason);
     else this.#events.failed(reason);
@@ -368,7 +367,7 @@ export class ReaderPool {
     this.dispatch();
   }
 
-  /** Keeps functions of users out of all readers, because one may have ended its thread. Returns false if they were before. */
+  /** Keeps functions of users out of all readers, because one may have ended its thread. Returns false if there were none left. */
   #banFunctions(): boolean {
     const { slowFunctions } = this.#parts;
     if (slowFunctions === null) return false;

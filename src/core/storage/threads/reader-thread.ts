@@ -1,11 +1,13 @@
-import { assert, type LogIndex, type RequestId } from "../../base/mod.ts";
+import { assert, type LogIndex, present, type RequestId } from "../../base/mod.ts";
 import type { Clock, Workers } from "../../ports/mod.ts";
 import type { SessionStep } from "../../sql/executor/mod.ts";
 import type { BaseShape, EntryFrames, PageList, PageRequest } from "../pages/mod.ts";
 import {
   CallWatch,
   type FromReader,
+  handleMessage,
   isStopped,
+  type MessageHandlers,
   packRequests,
   type ReaderData,
   reclaimCancelToken,
@@ -25,13 +27,11 @@ import {
   type ReadJob,
   stuckMs,
 } from "./read-job.ts";
-import { ScriptThread } from "./script-thread.ts";
+import { startSqliteThread } from "./sqlite-thread.ts";
 
 /** Chunks of one stream that may be requested before the client has taken them. One if they are big. */
 const streamWindow = 4;
 const bigChunkBytes = 1 << 20;
-/** Checks after which a call of a user's function is slow or stuck: 1 and 5 seconds. A machine that stands still makes none. */
-const [slowCallChecks, stuckCallChecks] = [20, 100];
 
 /** State that all threads of a pool share. */
 export interface ReaderThreadParts {
@@ -45,10 +45,9 @@ export interface ReaderThreadParts {
 }
 
 /** Reports of a reader thread. */
-export interface ReaderThreadEvents
-  extends Pick<ReaderPoolEvents, "ran" | "slow" | "pagesRead" | "failed" | "unpinned"> {
-  /** Keeps the snapshot `at` readable until `unpinned`. Returns the number of the pin. */
-  pin(at: LogIndex): number;
+export interface ReaderThreadEvents extends Pick<ReaderPoolEvents, "ran" | "slow" | "pagesRead" | "failed"> {
+  /** Keeps the snapshot `at` readable. Returns the function that ends this. */
+  pin(at: LogIndex): () => void;
   /** The thread runs functions of users. Call `checkCalls` at regular intervals while it does. */
   calling(): void;
   /** The thread can run a batch. */
@@ -72,7 +71,7 @@ interface ReadStream extends BoundWork {
   readonly read: ReadJob;
   /** Monotonic time of its beginning. */
   readonly sinceMs: number;
-  readonly pin: number;
+  readonly unpin: () => void;
   /** Chunks that were requested and that the client has not taken. */
   ahead: number;
   /** Chunks that were requested and have not come. */
@@ -83,7 +82,7 @@ interface ReadStream extends BoundWork {
 
 /** An open transaction in a reader thread. */
 export interface ReaderSession {
-  /** See `ReaderThread.orderSession`. */
+  /** Sends an order. With `isNewest`, statements outside of the transaction see the newest snapshot from now on. */
   order(order: SessionOrder, isNewest: boolean): void;
 }
 
@@ -98,9 +97,10 @@ interface OpenSession extends BoundWork {
   readonly events: SessionEvents;
   /** Monotonic time since which it has a pin. */
   sinceMs: number;
-  /** The snapshot for its next order, and its pins. There are none between transactions. */
+  /** The snapshot for its next order. */
   at: LogIndex;
-  pins: number[];
+  /** Functions that end its pins. There are none between transactions. */
+  readonly pins: (() => void)[];
   /** True once it was told to end. It may still read then. */
   isEnding: boolean;
 }
@@ -110,7 +110,6 @@ export class ReaderThread {
   /** Whether it was started because all others were stuck. */
   readonly isExtra: boolean;
   readonly #handle: { post(message: ToReader): void; terminate(): void };
-  readonly #scripts: ScriptThread;
   readonly #calls: CallWatch | null;
   readonly #parts: ReaderThreadParts;
   readonly #events: ReaderThreadEvents;
@@ -123,11 +122,45 @@ export class ReaderThread {
   state: "starting" | "idle" | "busy" | "terminated" = "starting";
   /** Frames up to here have been sent to the thread. */
   #framesThrough: LogIndex;
-  /** Snapshot of the batch, and its pin. 0: no pin. */
-  #at: LogIndex;
-  #pin = 0;
+  /** Snapshot of the batch, and the function that ends its pin. Null between batches. */
+  #snapshot: { readonly at: LogIndex; readonly unpin: () => void } | null = null;
   /** Time of the thread's last result, or at which it became idle. */
   lastActiveMs = 0;
+
+  readonly #handlers: MessageHandlers<FromReader> = {
+    ready: () => this.#becomeIdle(),
+    results: ({ results, done }) => {
+      this.lastActiveMs = this.#parts.clock.monotonicMs();
+      this.#events.ran(results.counts);
+      for (const result of unpackResults(results)) this.#settle(result);
+      if (done) this.#becomeIdle();
+    },
+    chunk: ({ id, bytes, state }) => {
+      const stream = this.streams.get(id);
+      if (stream === undefined) return;
+      stream.chunkBytes = bytes.length;
+      stream.askedMs = --stream.owed > 0 ? this.#parts.clock.monotonicMs() : Infinity;
+      if (bytes.length > 0) stream.read.chunk(bytes);
+      if (state === "done") this.#endStream(id)?.end();
+    },
+    broken: ({ id, reason }) => this.#endStream(id)?.broken(reason),
+    session: ({ id, step }) => {
+      const session = this.sessions.get(id);
+      if (session === undefined) return;
+      session.askedMs = Infinity;
+      if (step.type === "snapshot" || (step.type === "done" && step.isResting === true)) unpinSession(session);
+      if (!session.isEnding) session.events.stepped(step);
+    },
+    "session-ended": ({ id }) => this.#endSession(id),
+    "snapshot-chunk": ({ id, bytes }) => {
+      this.pageRequests.delete(id);
+      this.#events.pagesRead(id, bytes);
+    },
+    slow: (request) => this.#events.slow(request),
+    "calls-begin": () => this.#events.calling(),
+    released: ({ through }) => this.#events.released(through),
+    failed: ({ reason }) => this.#events.failed(reason),
+  };
 
   constructor(isExtra: boolean, parts: ReaderThreadParts, events: ReaderThreadEvents) {
     const { history, options, workers, slowFunctions } = parts;
@@ -136,17 +169,16 @@ export class ReaderThread {
     this.#parts = parts;
     this.#events = events;
     this.#framesThrough = newest;
-    this.#at = newest;
     const memory = options.memory.share();
-    this.#calls = slowFunctions && new CallWatch(slowFunctions, slowCallChecks, stuckCallChecks);
+    this.#calls = slowFunctions && new CallWatch(slowFunctions);
     const calls = this.#calls?.shared ?? null;
     const data: ReaderData = { ...options.data, calls, memory, base, frames: history.since(base.index) };
-    this.#scripts = new ScriptThread(workers);
-    this.#handle = workers.start("reader", data, {
-      message: (message) => this.#receive(message as FromReader),
+    this.#handle = startSqliteThread<FromReader>(workers, "reader", data, {
+      message: (message) => {
+        if (this.state !== "terminated") handleMessage(this.#handlers, message);
+      },
       exit: (error) => {
         options.memory.end(memory);
-        this.#scripts.terminate();
         if (this.state !== "terminated") events.exited(error);
       },
     });
@@ -167,7 +199,7 @@ export class ReaderThread {
     return read?.lane === "long" || this.#parts.clock.monotonicMs() - this.lastActiveMs >= stuckMs ? read : undefined;
   }
 
-  /** Returns whether long work of another database keeps the thread. The thread does its work in the order of asking. */
+  /** Returns whether long work of another database keeps the thread. The thread works in the order of its messages. */
   isKeptFrom(database: string | undefined): boolean {
     const read = this.longRead;
     let oldest: BoundWork = read
@@ -178,21 +210,21 @@ export class ReaderThread {
     return oldest.database !== database;
   }
 
-  /** Returns whether it has a session of another database than the read's; with `askedMs`, one that has waited since then. */
+  /** Returns whether the thread has a session of another database than the read's. With `askedMs` it must have waited since then. */
   hasOtherSession(read: ReadJob, askedMs = Infinity): boolean {
     return [...this.sessions.values()].some((one) => one.database !== databaseOf(read) && one.askedMs <= askedMs);
   }
 
   /** Opens a session on the newest snapshot. It stays pinned until the session ends. */
-  openSession(id: number, events: SessionEvents, database: string | undefined): void {
+  openSession(id: number, events: SessionEvents, database: string | undefined): ReaderSession {
     const at = this.#parts.history.newest;
     const sinceMs = this.#parts.clock.monotonicMs();
     const pins = [this.#events.pin(at)];
     this.sessions.set(id, { events, database, askedMs: Infinity, sinceMs, at, pins, isEnding: false });
+    return { order: (order, isNewest) => this.#orderSession(id, order, isNewest) };
   }
 
-  /** Sends an order. With `isNewest`, statements outside of the transaction see the newest snapshot from now on. */
-  orderSession(id: number, order: SessionOrder, isNewest: boolean): void {
+  #orderSession(id: number, order: SessionOrder, isNewest: boolean): void {
     const session = this.sessions.get(id);
     if (session === undefined || this.state === "terminated") return;
     const frames = this.#newFrames();
@@ -209,14 +241,8 @@ export class ReaderThread {
 
   #endSession(id: number): void {
     const session = this.sessions.get(id);
-    if (session !== undefined) this.#unpinSession(session);
+    if (session !== undefined) unpinSession(session);
     this.sessions.delete(id);
-  }
-
-  #unpinSession(session: OpenSession): void {
-    const { pins } = session;
-    session.pins = [];
-    for (const pin of pins) this.#events.unpinned(pin);
   }
 
   /** Runs a batch of statements, or one backup, at the newest snapshot. */
@@ -225,8 +251,7 @@ export class ReaderThread {
     const at = this.#framesThrough;
     this.state = "busy";
     this.lastActiveMs = this.#parts.clock.monotonicMs();
-    this.#at = at;
-    this.#pin = this.#events.pin(at);
+    this.#snapshot = { at, unpin: this.#events.pin(at) };
     const requests: StatementRequest[] = [];
     for (const { id, cancelToken, work } of reads) {
       if (!isBackup(work)) requests.push(cancelToken === work.cancelToken ? work : { ...work, cancelToken });
@@ -299,13 +324,12 @@ export class ReaderThread {
   terminate(): void {
     this.state = "terminated";
     this.#handle.terminate();
-    this.#scripts.terminate();
   }
 
-  /** Ends all that it had to do, after the thread has exited. */
+  /** Ends all reads, streams and sessions of a thread that has exited. */
   breakReads(reason: string): void {
     this.#unpin();
-    for (const id of this.streams.keys()) this.#continueStream({ type: "broken", id, reason });
+    for (const id of this.streams.keys()) this.#endStream(id)?.broken(reason);
     for (const read of this.batch.values()) read.broken(reason);
     for (const [id, session] of this.sessions) {
       this.#endSession(id);
@@ -314,70 +338,12 @@ export class ReaderThread {
     for (const id of this.pageRequests) this.#events.pagesRead(id, null);
   }
 
-  #receive(message: FromReader): void {
-    if (this.state === "terminated") return;
-    switch (message.type) {
-      case "ready":
-        this.#becomeIdle();
-        break;
-      case "results":
-        this.lastActiveMs = this.#parts.clock.monotonicMs();
-        this.#events.ran(message.results.counts);
-        for (const result of unpackResults(message.results)) this.#settle(result);
-        if (message.done) this.#becomeIdle();
-        break;
-      case "chunk":
-      case "broken":
-        this.#continueStream(message);
-        break;
-      case "session": {
-        const session = this.sessions.get(message.id);
-        const { step } = message;
-        const needsNone = step.type === "snapshot" || (step.type === "done" && step.isResting === true);
-        if (session === undefined) break;
-        session.askedMs = Infinity;
-        if (needsNone) this.#unpinSession(session);
-        if (!session.isEnding) session.events.stepped(step);
-        break;
-      }
-      case "session-ended":
-        this.#endSession(message.id);
-        break;
-      case "slow":
-        this.#events.slow(message);
-        break;
-      case "calls-begin":
-        this.#events.calling();
-        break;
-      case "start-scripts":
-        this.#scripts.start(message);
-        break;
-      case "snapshot-chunk":
-        this.pageRequests.delete(message.id);
-        this.#events.pagesRead(message.id, message.bytes);
-        break;
-      case "released":
-        this.#events.released(message.through);
-        break;
-      case "failed":
-        this.#events.failed(message.reason);
-        break;
-    }
-  }
-
-  #continueStream(message: Extract<FromReader, { type: "chunk" | "broken" }>): void {
-    const stream = this.streams.get(message.id);
-    if (stream === undefined) return;
-    if (message.type === "chunk") {
-      stream.chunkBytes = message.bytes.length;
-      stream.askedMs = --stream.owed > 0 ? this.#parts.clock.monotonicMs() : Infinity;
-      if (message.bytes.length > 0) stream.read.chunk(message.bytes);
-      if (message.state === "more") return;
-    }
-    this.streams.delete(message.id);
-    this.#events.unpinned(stream.pin);
-    if (message.type === "chunk") stream.read.end();
-    else stream.read.broken(message.reason);
+  /** Forgets a stream, and returns its read. Returns null if it has ended before. */
+  #endStream(id: RequestId): ReadJob | null {
+    const stream = this.streams.get(id);
+    this.streams.delete(id);
+    stream?.unpin();
+    return stream?.read ?? null;
   }
 
   #settle(result: UnpackedResult): void {
@@ -389,15 +355,15 @@ export class ReaderThread {
       // The stream began before the thread saw that it should stop, and will not continue.
       if (result.type === "stream") this.#handle.post({ type: "cancel-stream", id: read.id });
       this.#events.yielded(read);
-      return;
-    }
-    if (result.type !== "stream") {
-      read.result(result);
-      return;
-    }
+    } else if (result.type === "stream") this.#beginStream(read, result);
+    else read.result(result);
+  }
+
+  #beginStream(read: ReadJob, result: Extract<UnpackedResult, { type: "stream" }>): void {
+    const unpin = this.#events.pin(present(this.#snapshot, "a batch has a snapshot").at);
     const sinceMs = this.#parts.clock.monotonicMs();
     const chunks = { ahead: 0, owed: 0, askedMs: Infinity, chunkBytes: result.body.length };
-    const stream = { read, database: databaseOf(read), sinceMs, pin: this.#events.pin(this.#at), ...chunks };
+    const stream = { read, database: databaseOf(read), sinceMs, unpin, ...chunks };
     this.streams.set(result.id, stream);
     read.result(result);
     this.#requestChunks(stream);
@@ -420,9 +386,8 @@ export class ReaderThread {
   }
 
   #unpin(): void {
-    if (this.#pin === 0) return;
-    this.#events.unpinned(this.#pin);
-    this.#pin = 0;
+    this.#snapshot?.unpin();
+    this.#snapshot = null;
   }
 
   /** Frames that the thread has not received. */
@@ -433,4 +398,8 @@ export class ReaderThread {
     this.#framesThrough = history.newest;
     return frames;
   }
+}
+
+function unpinSession({ pins }: OpenSession): void {
+  for (const unpin of pins.splice(0)) unpin();
 }

@@ -2,8 +2,8 @@ import { AssertionError, type LogIndex } from "../../base/mod.ts";
 import { failureText, type RuntimePorts } from "../../ports/mod.ts";
 import type { JsonReply } from "../../sql/results/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
-import type { DirectRow, InlineReader, InlineRequest } from "../reader/mod.ts";
-import { mayBeShortRead } from "../work/mod.ts";
+import type { DirectRow, InlineReader } from "../reader/mod.ts";
+import { type InlineRequest, mayBeShortRead } from "../work/mod.ts";
 import type { FrameHistory } from "./frame-history.ts";
 import { InlineBudget } from "./inline-budget.ts";
 

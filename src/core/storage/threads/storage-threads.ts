@@ -16,13 +16,8 @@ import {
 } from "../work/mod.ts";
 import type { CancelTokenPool } from "./cancel-tokens.ts";
 import type { FrameHistory } from "./frame-history.ts";
-import {
-  InlineWrites,
-  type InlineWritesEvents,
-  type InlineWritesPorts,
-  type LoadInlineWriter,
-} from "./inline-writes.ts";
-import { ScriptThread } from "./script-thread.ts";
+import { InlineWrites, type InlineWritesEvents, type LoadInlineWriter } from "./inline-writes.ts";
+import { startSqliteThread } from "./sqlite-thread.ts";
 import type { StorageMetrics } from "./storage-metrics.ts";
 
 /** By this time a statement has stopped, unless it cannot be stopped. */
@@ -40,11 +35,11 @@ const preparations: ReadonlySet<ToBackground["type"]> = new Set<ToBackground["ty
 /** After this much log since the start, the next segment is needed soon. */
 const quietLogBytes = 256 * 1024;
 
-/** Number of the inline writer among those who read the log. Reader threads have numbers from 1. */
+/** Number of the inline writer among the readers of the log. Reader threads have numbers from 1. */
 const inlineWriter = -1;
 
 /** The used ports of the runtime. */
-type InlinePorts = InlineWritesPorts & Pick<RuntimePorts, "entropy" | "files">;
+type InlinePorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files">;
 
 /** The node that owns the log. */
 interface InlineContext {
@@ -55,8 +50,8 @@ interface InlineContext {
 
 /** Handlers for the messages that concern more than the two threads, and reports. */
 export interface StorageThreadsEvents {
-  readonly fromEngine: Omit<MessageHandlers<FromEngine>, "write-lease" | "want-spare" | "start-scripts" | "pong">;
-  readonly fromBackground: Omit<MessageHandlers<FromBackground>, "spare-made" | "spare-failed" | "start-scripts">;
+  readonly fromEngine: Omit<MessageHandlers<FromEngine>, "write-lease" | "want-spare" | "pong">;
+  readonly fromBackground: Omit<MessageHandlers<FromBackground>, "spare-made" | "spare-failed">;
   log(text: string): void;
   exited(thread: "engine" | "background", error: string | null): void;
 }
@@ -73,8 +68,6 @@ export class StorageThreads {
   readonly #backgroundHandlers: MessageHandlers<FromBackground>;
   readonly #metrics: StorageMetrics;
   readonly #engine: WorkerHandle;
-  readonly #engineScripts: ScriptThread;
-  readonly #backgroundScripts: ScriptThread;
   readonly #appendsPosted = createAppendsPosted();
   /** Null until its first message. */
   #background: WorkerHandle | null = null;
@@ -99,8 +92,6 @@ export class StorageThreads {
     const { sqlBytesMax } = engine.bounds;
     this.memory = memory;
     this.#workers = workers;
-    this.#engineScripts = new ScriptThread(workers);
-    this.#backgroundScripts = new ScriptThread(workers);
     this.#engineData = engine;
     this.#backgroundData = { folder, cells, wasm, extensions, memory: this.memory.share(), sqlBytesMax };
     this.#events = events;
@@ -109,12 +100,10 @@ export class StorageThreads {
       ...events.fromEngine,
       "write-lease": ({ lease }) => this.inline?.receiveLease(lease),
       "want-spare": ({ path, sizeBytes }) => this.toBackground({ type: "make-spare", path, sizeBytes }),
-      "start-scripts": (message) => this.#engineScripts.start(message),
       pong: () => this.#cancelPing?.(),
     };
     this.#backgroundHandlers = {
       ...events.fromBackground,
-      "start-scripts": (message) => this.#backgroundScripts.start(message),
       "spare-made": ({ path }) => this.toEngine({ type: "spare", path }),
       "spare-failed": ({ path, reason }) => {
         events.log(`no spare log segment: ${reason}`);
@@ -122,8 +111,8 @@ export class StorageThreads {
       },
     };
     const data: EngineData = { ...engine, memory: this.memory.share(), appendsPosted: this.#appendsPosted };
-    this.#engine = workers.start("engine", data, {
-      message: (message) => this.#fromEngine(message as FromEngine),
+    this.#engine = startSqliteThread<FromEngine>(workers, "engine", data, {
+      message: (message) => this.#fromEngine(message),
       exit: (error) => events.exited("engine", error),
     });
   }
@@ -158,8 +147,8 @@ export class StorageThreads {
       return;
     }
     if (message.type === "checkpoint" || message.type === "make-spare") this.inline?.changeHeavyWork(1);
-    this.#background ??= this.#workers.start("background", this.#backgroundData, {
-      message: (message) => this.#fromBackground(message as FromBackground),
+    this.#background ??= startSqliteThread<FromBackground>(this.#workers, "background", this.#backgroundData, {
+      message: (message) => this.#fromBackground(message),
       exit: (error) => this.#events.exited("background", error),
     });
     this.#background.post(message, transfer);
@@ -195,8 +184,6 @@ export class StorageThreads {
   terminate(): void {
     this.#engine.terminate();
     this.#background?.terminate();
-    this.#engineScripts.terminate();
-    this.#backgroundScripts.terminate();
   }
 
   /** An exception in an inline write fails the node, as it does in the engine thread. */

@@ -5,7 +5,7 @@ import type { LtxHeader } from "../ltx/mod.ts";
 import type { PageRequest } from "../pages/mod.ts";
 import type { RowPosition } from "../rows/mod.ts";
 import type { CancelToken } from "./cancel-tokens.ts";
-import type { SqliteData, StartScripts } from "./thread-data.ts";
+import type { SqliteData } from "./thread-data.ts";
 
 /** Start data of the background thread. */
 export interface BackgroundData extends SqliteData {
@@ -95,7 +95,6 @@ export type ToBackground =
   | { readonly type: "measure" };
 
 export type FromBackground =
-  | StartScripts
   | { readonly type: "spare-made"; readonly path: string }
   /** The disk is full. Nothing is left of the file. */
   | { readonly type: "spare-failed"; readonly path: string; readonly reason: string }

@@ -1,4 +1,4 @@
-import type { LogIndex, RequestId, Term } from "../../base/mod.ts";
+import type { LogIndex, Term } from "../../base/mod.ts";
 import type {
   CheckedImage,
   CheckpointOrder,
@@ -16,7 +16,7 @@ import type { AppendsPosted } from "./appends-posted.ts";
 import type { PackedRequests } from "./packed-requests.ts";
 import type { PackedResults } from "./packed-results.ts";
 import type { SlowRequest } from "./slow-requests.ts";
-import type { StartScripts, ThreadData } from "./thread-data.ts";
+import type { ThreadData } from "./thread-data.ts";
 
 /** Start data of the engine thread. */
 export interface EngineData extends ThreadData {
@@ -30,16 +30,17 @@ export interface EngineData extends ThreadData {
 export const losesDatabases =
   "this file would replace all named databases, and has none: load it into one with db=NAME, load it as SQL text, or drop them first";
 
+/** An order for entries of this node as the leader of `term`. Answered by `executed` with the same ticket. */
+interface OwnEntries {
+  readonly ticket: number;
+  readonly term: Term;
+}
+
 export type ToEngine =
   | { readonly type: "save-hard-state"; readonly ticket: number; readonly term: Term; readonly votedFor: string | null }
   | { readonly type: "append-noop"; readonly term: Term }
-  /** A new configuration of the cluster, encoded by the host (up to `membershipBytesMax`). Answered by `executed`. */
-  | {
-      readonly type: "append-configuration";
-      readonly ticket: number;
-      readonly term: Term;
-      readonly body: Uint8Array<ArrayBuffer>;
-    }
+  /** A new configuration of the cluster, encoded by the host (up to `membershipBytesMax`). */
+  | (OwnEntries & { readonly type: "append-configuration"; readonly body: Uint8Array<ArrayBuffer> })
   /**
    * Removes the entries from here on, none of which is committed (Raft §5.3), and undoes the writer's work. Changes
    * nothing if the log ends before. Answered by `truncated`.
@@ -73,12 +74,7 @@ export type ToEngine =
       readonly bytes: Uint8Array<ArrayBuffer>;
       readonly images: readonly CheckedImage[];
     }
-  | {
-      readonly type: "run-group";
-      readonly ticket: number;
-      readonly term: Term;
-      readonly requests: PackedRequests;
-    }
+  | (OwnEntries & { readonly type: "run-group"; readonly requests: PackedRequests })
   /** Describes a snapshot of the database at this index. Answered by `snapshot-described`. */
   | { readonly type: "describe-snapshot"; readonly ticket: number; readonly at: LogIndex }
   /**
@@ -92,22 +88,13 @@ export type ToEngine =
       readonly snapshot: Omit<SnapshotShape, keyof ImageShape>;
       readonly image: CheckedImage;
     }
-  | {
-      readonly type: "install";
-      readonly ticket: number;
-      readonly term: Term;
-      readonly request: RequestId;
-      readonly image: CheckedImage;
-      /** True if the image has the tables of named databases. Any other is refused while there are some (`losesDatabases`). */
-      readonly hasDatabases?: boolean;
-    }
-  /** Changes the cluster's settings. Answered by `executed` or `install-refused`. */
-  | {
-      readonly type: "append-settings";
-      readonly ticket: number;
-      readonly term: Term;
-      readonly change: SettingsChange;
-    }
+  /**
+   * Replaces the database by an image. May be answered by `install-refused`. `hasDatabases`: the image has the tables of named
+   * databases. Any other image is refused while there are some (`losesDatabases`).
+   */
+  | (OwnEntries & { readonly type: "install"; readonly image: CheckedImage; readonly hasDatabases?: boolean })
+  /** Changes the cluster's settings. May be answered by `install-refused`. */
+  | (OwnEntries & { readonly type: "append-settings"; readonly change: SettingsChange })
   /** Answered by `checkpoint-plan`. */
   | { readonly type: "plan-checkpoint"; readonly upTo: LogIndex }
   /**
@@ -161,7 +148,6 @@ interface Appended {
 
 export type FromEngine =
   | SlowRequest
-  | StartScripts
   | {
       readonly type: "recovered";
       readonly hardState: { readonly term: Term; readonly votedFor: string | null };

@@ -1,14 +1,16 @@
-/** One function for each type of message. */
+import { present } from "../../base/mod.ts";
+
+/** One function for each type of message. A function returns a promise if its work goes on. */
 export type MessageHandlers<Message extends { readonly type: string }> = {
-  readonly [Type in Message["type"]]: (message: Extract<Message, { readonly type: Type }>) => void;
+  readonly [Type in Message["type"]]: (message: Extract<Message, { readonly type: Type }>) => unknown;
 };
 
 /** Calls the function for the message's type. */
 export function handleMessage<Message extends { readonly type: string }>(
   handlers: MessageHandlers<Message>,
   message: Message,
-): void {
+): unknown {
   const type: Message["type"] = message.type;
-  const handle = handlers[type] as (message: Message) => void;
-  handle(message);
+  const handle = present(handlers[type], "a message has a known type") as (message: Message) => unknown;
+  return handle(message);
 }

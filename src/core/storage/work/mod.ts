@@ -53,18 +53,15 @@ export {
   type WriterUse,
 } from "./packed-results.ts";
 export type { BackupOrder, FromReader, ReaderData, SessionOrder, ToReader } from "./reader-messages.ts";
-export { RequestLimit } from "./request-limit.ts";
+export { type LimitParts, RequestLimit } from "./request-limit.ts";
 export { RunCounter, type RunCounts } from "./run-counts.ts";
 export { createCells } from "./shared-cells.ts";
-export { type SlowRequest, SlowRequests } from "./slow-requests.ts";
+export { type SlowParts, type SlowRequest, SlowRequests } from "./slow-requests.ts";
 export { type MemoryShare, memorySizes, SqlMemory, ThreadMemory } from "./sql-memory.ts";
 export { SqliteRecycler } from "./sqlite-recycler.ts";
 export { DeadlineExceeded, StatementDeadline } from "./statement-deadline.ts";
-export type { StatementRequest, ThreadResult } from "./statement-messages.ts";
-export { mayBeShort, mayBeShortRead } from "./statement-messages.ts";
-export type { ProgramPorts, SqliteData, StartScripts, StatementSettings, ThreadData } from "./thread-data.ts";
+export type { InlineRequest, StatementRequest, ThreadResult } from "./statement-messages.ts";
+export { mayBeShortRead, mayBeShortWrite } from "./statement-messages.ts";
+export type * from "./thread-data.ts";
 export { CallWatch, createSlowMarks, ReportedCalls, type SharedCalls } from "./watched-calls.ts";
-export type {
-  WatchedResult,
-  WatchedResults,
-} from "./watched-results.ts";
+export type { WatchedResult, WatchedResults } from "./watched-results.ts";

@@ -37,7 +37,7 @@ export interface NamedLoad {
   readonly through: number;
 }
 
-/** Pages for named databases that come past SQLite: the body of a write in the format `commit` that names a database. */
+/** Pages for named databases that bypass SQLite: the body of a write in the format `commit` that names a database. */
 export type NamedCommit = NamedTransaction | NamedLoad;
 
 const lengthBytes = Uint32Array.BYTES_PER_ELEMENT;
@@ -48,7 +48,7 @@ interface ArrayMark {
   readonly byteLength: number;
 }
 
-/** Encodes it for another thread of the same process: the length of a JSON text, that text, and the bytes of its arrays. */
+/** Encodes a commit for another thread of the same process: the length of a JSON text, that text, and the bytes of its arrays. */
 export function encodeNamedCommit(commit: NamedCommit): Uint8Array<ArrayBuffer> {
   const arrays: Uint8Array[] = [];
   const json = JSON.stringify(commit, (_key, value: unknown) => {

@@ -7,7 +7,7 @@ import type { StatementRequest } from "./statement-messages.ts";
  * each request would cost the main thread several times as much.
  */
 export interface PackedRequests {
-  /** `headLength` numbers for each request. See `ends`. */
+  /** `headLength` numbers for each request. */
   readonly heads: Float64Array<ArrayBuffer>;
   readonly bytes: Uint8Array<ArrayBuffer>;
   /** Bodies too long to be copied. They are transferred. */

@@ -6,7 +6,7 @@ import type { CancelToken } from "./cancel-tokens.ts";
 import type { PackedRequests } from "./packed-requests.ts";
 import type { PackedResults } from "./packed-results.ts";
 import type { SlowRequest } from "./slow-requests.ts";
-import type { StartScripts, ThreadData } from "./thread-data.ts";
+import type { ThreadData } from "./thread-data.ts";
 import type { SharedCalls } from "./watched-calls.ts";
 
 /** Start data of a reader: the database file, and the frames of all later entries. */
@@ -81,7 +81,6 @@ export type ToReader =
 
 export type FromReader =
   | SlowRequest
-  | StartScripts
   /** The thread runs functions of users again. Watch it (`CallWatch`). */
   | { readonly type: "calls-begin" }
   | { readonly type: "ready" }

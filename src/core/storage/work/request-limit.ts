@@ -2,42 +2,47 @@ import type { Clock } from "../../ports/mod.ts";
 import type { RunLimit, StopReason } from "../../sql/results/mod.ts";
 import { type CancelToken, isStopped } from "./cancel-tokens.ts";
 
+/** The parts of a thread that limits use. */
+export interface LimitParts {
+  /** The cells of the cancel tokens. */
+  readonly cells: Int32Array;
+  readonly clock: Clock;
+}
+
 /** The limit of a request: it ends when the main thread cancels it or its `db_timeout` has passed. */
 export class RequestLimit implements RunLimit {
-  readonly #cells: Int32Array;
+  readonly #parts: LimitParts;
   readonly #cancelToken: CancelToken;
-  readonly #clock: Clock;
   readonly #timeoutMs: number;
   readonly #beganMs: number;
-  #dueMs: number;
+  /** Total time of its pauses, and the start of the last one. */
   #pausedMs = 0;
+  #pausedAtMs = 0;
 
   /** Starts the time. `dbTimeoutMs` 0 means no limit. */
-  constructor(cells: Int32Array, cancelToken: CancelToken, clock: Clock, dbTimeoutMs: number) {
-    this.#cells = cells;
+  constructor(parts: LimitParts, cancelToken: CancelToken, dbTimeoutMs = 0) {
+    this.#parts = parts;
     this.#cancelToken = cancelToken;
-    this.#clock = clock;
     this.#timeoutMs = dbTimeoutMs;
-    this.#beganMs = clock.monotonicMs();
-    this.#dueMs = this.#beganMs + dbTimeoutMs;
+    this.#beganMs = parts.clock.monotonicMs();
   }
 
   stopReason(): StopReason | null {
-    if (isStopped(this.#cells, this.#cancelToken)) return "stopped";
-    return this.#timeoutMs > 0 && this.#clock.monotonicMs() >= this.#dueMs ? "timeout" : null;
+    if (isStopped(this.#parts.cells, this.#cancelToken)) return "stopped";
+    return this.#timeoutMs > 0 && this.elapsedMs - this.#pausedMs >= this.#timeoutMs ? "timeout" : null;
   }
 
   /** Time since the request began. */
   get elapsedMs(): number {
-    return this.#clock.monotonicMs() - this.#beganMs;
+    return this.#parts.clock.monotonicMs() - this.#beganMs;
   }
 
   /** Stops the time while a slow client reads. */
   pause(): void {
-    if (this.#timeoutMs > 0) this.#pausedMs = this.#clock.monotonicMs();
+    if (this.#timeoutMs > 0) this.#pausedAtMs = this.elapsedMs;
   }
 
   resume(): void {
-    if (this.#timeoutMs > 0) this.#dueMs += this.#clock.monotonicMs() - this.#pausedMs;
+    if (this.#timeoutMs > 0) this.#pausedMs += this.elapsedMs - this.#pausedAtMs;
   }
 }

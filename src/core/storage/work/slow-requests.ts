@@ -1,49 +1,50 @@
+import { goDuration } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { type ParsedBody, sqlOutline } from "../../sql/request/mod.ts";
 import type { RequestLimit } from "./request-limit.ts";
 
-/** A thread's report of a slow request. */
+/** A thread's line for the log about a request that took longer than `-slow-query`. */
 export interface SlowRequest {
   readonly type: "slow";
-  readonly elapsedMs: number;
-  /** The first statement without its values. */
-  readonly outline: string;
-  readonly statements: number;
-  /** Number of slow requests since the last report. */
-  readonly untold: number;
+  readonly text: string;
+}
+
+/** The parts of a thread that its reports use. */
+export interface SlowParts {
+  /** Shortest reported duration. Infinity turns the reports off. */
+  readonly slowMs: number;
+  readonly clock: Clock;
+  post(message: SlowRequest): void;
 }
 
 /** Shortest time between two reports of a thread. */
 const pauseMs = 1000;
 
-/** Finds requests that take the database long. */
+/** Reports requests that take the database long. */
 export class SlowRequests {
-  readonly #slowMs: number;
-  readonly #clock: Clock;
-  readonly #tell: (slow: SlowRequest) => void;
+  readonly #parts: SlowParts;
   #toldMs = Number.NEGATIVE_INFINITY;
+  /** Number of slow requests since the last report. */
   #untold = 0;
 
-  /** `slowMs` is the shortest reported duration. Infinity turns the reports off. */
-  constructor(slowMs: number, clock: Clock, tell: (slow: SlowRequest) => void) {
-    this.#slowMs = slowMs;
-    this.#clock = clock;
-    this.#tell = tell;
+  constructor(parts: SlowParts) {
+    this.#parts = parts;
   }
 
   /** Called when a request has run to its end or to its first bytes. */
-  ran({ statements }: ParsedBody, limit: RequestLimit): void {
-    if (this.#slowMs === Number.POSITIVE_INFINITY) return;
-    const { elapsedMs } = limit;
-    if (elapsedMs < this.#slowMs) return;
-    const nowMs = this.#clock.monotonicMs();
+  ran({ statements }: ParsedBody, limit: Pick<RequestLimit, "elapsedMs">): void {
+    const { slowMs, clock, post } = this.#parts;
+    if (slowMs === Number.POSITIVE_INFINITY || limit.elapsedMs < slowMs) return;
+    const nowMs = clock.monotonicMs();
     if (nowMs - this.#toldMs < pauseMs) {
       this.#untold++;
       return;
     }
     const [first] = statements;
     const outline = first === undefined ? "" : sqlOutline(first.sql);
-    this.#tell({ type: "slow", elapsedMs, outline, statements: statements.length, untold: this.#untold });
+    const rest = statements.length > 1 ? `, first of ${statements.length} statements` : "";
+    const others = this.#untold === 0 ? "" : ` (${this.#untold} others since the last line)`;
+    post({ type: "slow", text: `${goDuration(Math.round(limit.elapsedMs))}: ${outline}${rest}${others}` });
     this.#toldMs = nowMs;
     this.#untold = 0;
   }

@@ -30,10 +30,11 @@ export type ThreadResult =
 
 const shortBytesMax = 4 * 1024;
 
-type ShortRequest = Pick<StatementRequest, "format" | "body" | "options">;
+/** The parts of a request that affect its result. */
+export type InlineRequest = Pick<StatementRequest, "endpoint" | "format" | "body" | "options">;
 
 /** Returns whether a read may be tried in the thread that has its request. The parsed statements decide the rest. */
-export const mayBeShortRead = ({ format, body, options }: ShortRequest): boolean =>
+export const mayBeShortRead = ({ format, body, options }: Omit<InlineRequest, "endpoint">): boolean =>
   body.length <= shortBytesMax &&
   format !== "batch" &&
   format !== "commit" &&
@@ -41,5 +42,7 @@ export const mayBeShortRead = ({ format, body, options }: ShortRequest): boolean
   options.dbTimeoutMs === 0;
 
 /** Returns the same for a write on the main thread. */
-export const mayBeShort = (request: ShortRequest): boolean =>
-  mayBeShortRead(request) && request.options.database === undefined;
+export const mayBeShortWrite = (request: StatementRequest): boolean =>
+  (request.endpoint === "execute" || request.endpoint === "request") &&
+  request.options.database === undefined &&
+  mayBeShortRead(request);

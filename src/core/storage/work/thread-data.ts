@@ -1,5 +1,5 @@
 import type { Hasher } from "../../base/mod.ts";
-import type { Clock, Files } from "../../ports/mod.ts";
+import type { RuntimePorts } from "../../ports/mod.ts";
 import type { Extensions, ScriptThreadData } from "../../sql/extensions/mod.ts";
 import type { StatementLimits } from "../../sql/results/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
@@ -29,11 +29,14 @@ export interface ThreadData extends SqliteData, StatementSettings {
   readonly cells: Int32Array<SharedArrayBuffer>;
 }
 
-/** The surroundings of a program with SQLite that sends these messages. */
-export interface ProgramPorts<Message> {
-  readonly files: Files;
-  readonly clock: Clock;
+/** The data folder, and the ports through which a program uses it. */
+export interface FolderPorts extends Pick<RuntimePorts, "files" | "clock" | "entropy"> {
+  readonly folder: string;
   readonly hasher: Hasher;
+}
+
+/** The surroundings of a program with SQLite that sends these messages. A program gets them in one object with its start data. */
+export interface ProgramPorts<Message> extends FolderPorts {
   /** Loads an instance, for example because the last one has crashed or grown too large. */
   loadSqlite(): Promise<Sqlite>;
   post(message: Message, transfer?: readonly ArrayBuffer[]): void;

@@ -17,6 +17,8 @@ const Cell = { watched: 0, steps: 1, mark: 2 } as const;
 const cellCount = 3;
 /** Functions beyond this number share their marks with others. */
 const markCount = 1024;
+/** Checks after which a call is slow or stuck: 1 and 5 seconds. A machine that stands still makes no checks. */
+const checksMax = { slow: 20, stuck: 100 };
 
 export const createSlowMarks = (): SharedCalls["slow"] => createCells(markCount);
 
@@ -51,23 +53,18 @@ export class ReportedCalls implements FunctionCalls {
   }
 }
 
-/** The main thread's side. Call `check` at regular intervals from the reader's message on. */
+/** The main thread's side. Call `check` every 50 ms from the reader's message on. */
 export class CallWatch {
   readonly shared: SharedCalls;
-  readonly #slowChecks: number;
-  readonly #stuckChecks: number;
   #steps = 0;
   /** Checks in a row that have found the same call. */
   #checks = 0;
 
-  /** A call that lasts for so many checks is slow, or stuck. */
-  constructor(slow: SharedCalls["slow"], slowChecks: number, stuckChecks: number) {
+  constructor(slow: SharedCalls["slow"]) {
     this.shared = { cells: createCells(cellCount), slow };
-    this.#slowChecks = slowChecks;
-    this.#stuckChecks = stuckChecks;
   }
 
-  /** `idle`: the thread will tell of its next call. `slow`, `stuck`: no reader will begin another call of the function. */
+  /** `idle`: the thread will report its next call. `slow`, `stuck`: no reader will begin another call of the function. */
   check(): "idle" | "calling" | "slow" | "stuck" {
     const { cells, slow } = this.shared;
     const steps = Atomics.load(cells, Cell.steps);
@@ -76,12 +73,12 @@ export class CallWatch {
     if (!isSame) this.#checks = 0;
     else if (steps % 2 === 0) {
       Atomics.store(cells, Cell.watched, 0);
-      // A call that has begun meanwhile believes that it is watched.
+      // A call that has begun meanwhile has found the cell set, and has sent no message.
       if (Atomics.load(cells, Cell.steps) === steps) return "idle";
       Atomics.store(cells, Cell.watched, 1);
-    } else if (++this.#checks >= this.#slowChecks) {
+    } else if (++this.#checks >= checksMax.slow) {
       Atomics.store(slow, cells[Cell.mark] ?? 0, 1);
-      return this.#checks >= this.#stuckChecks ? "stuck" : "slow";
+      return this.#checks >= checksMax.stuck ? "stuck" : "slow";
     }
     return "calling";
   }

@@ -1,15 +1,15 @@
-import { assert, failed, type LogIndex, type Outcome, unreachable } from "../../base/mod.ts";
+import { assert, failed, type LogIndex, type Outcome } from "../../base/mod.ts";
 import { unlessDiskFull } from "../../ports/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { hasNamedDatabases } from "../databases/mod.ts";
 import { removeBase, Storage, sumsNameOf } from "../files/mod.ts";
-import type { EngineData, FromEngine, ProgramPorts, ToEngine } from "../work/mod.ts";
+import type { EngineData, FromEngine, MessageHandlers, ProgramPorts, ToEngine } from "../work/mod.ts";
 import {
+  handleMessage,
   hasMoreAppends,
   isImageName,
   isLeftover,
   losesDatabases,
-  SlowRequests,
   SqliteRecycler,
   unpackRequests,
 } from "../work/mod.ts";
@@ -18,10 +18,10 @@ import { LogReports, type Written } from "./log-reports.ts";
 import { RowCapture } from "./row-capture.ts";
 import { Writer } from "./writer.ts";
 
-type RunGroup = Extract<ToEngine, { type: "run-group" }>;
+type EngineParts = EngineData & ProgramPorts<FromEngine>;
 
 /** A group, and the state of the log at its start. */
-interface BegunGroup extends Pick<RunGroup, "ticket" | "term"> {
+interface BegunGroup extends Pick<Written, "ticket" | "term"> {
   readonly lastIndex: LogIndex;
   readonly wasFull: boolean;
 }
@@ -51,19 +51,25 @@ const passing: ReadonlySet<ToEngine["type"]> = new Set<ToEngine["type"]>([
 ]);
 
 /** Opens the data folder for the program. */
-export const openStorage: typeof Storage.open = (options) => Storage.open(options);
+export const openStorage = (parts: EngineParts): Outcome<Storage> =>
+  Storage.open({
+    ...parts,
+    transactionBytes: parts.memory.sizes.transactionBytes,
+    wantSpare: (path, sizeBytes) => parts.post({ type: "want-spare", path, sizeBytes }),
+    wantCheckpoint: () => parts.post({ type: "want-checkpoint" }),
+  });
 
 /** Program of the engine thread: the only writer and the log's files. It handles one message after another. */
 export class EngineProgram {
-  readonly #ports: ProgramPorts<FromEngine>;
-  readonly #data: EngineData;
+  readonly #parts: EngineParts;
+  readonly #handlers: MessageHandlers<ToEngine>;
   readonly #storage: Storage;
   readonly #writer: Writer;
   readonly #runner: GroupRunner;
   readonly #recycler: SqliteRecycler;
-  /** The first one has entries of the leader, a term or a vote for which the disk has no room. */
+  /** Messages that wait for room on the disk. The first has entries of the leader, a term or a vote. */
   #waiting: ToEngine[] = [];
-  /** The replacement of SQLite that the current message has begun. */
+  /** The replacement of SQLite that is in progress. */
   #repair: Promise<void> | undefined;
   /** Number of `append-entries` received so far. */
   #appends = 0;
@@ -72,25 +78,16 @@ export class EngineProgram {
   readonly #reports: LogReports;
 
   /** Reports the result of the recovery. Throws FileError. */
-  constructor(sqlite: Sqlite, storage: Storage, ports: ProgramPorts<FromEngine>, data: EngineData) {
-    this.#ports = ports;
-    this.#data = data;
+  constructor(sqlite: Sqlite, storage: Storage, parts: EngineParts) {
+    this.#parts = parts;
     this.#storage = storage;
-    this.#reports = new LogReports(ports);
-    this.#writer = new Writer(
-      sqlite,
-      storage.writerStore,
-      { foreignKeys: data.foreignKeys },
-      data.bounds,
-      ports.clock,
-      new RowCapture(storage.pendingRows),
-      { files: ports.files, folder: data.folder, hasher: ports.hasher },
-    );
-    this.#recycler = new SqliteRecycler(sqlite, () => ports.loadSqlite());
-    const slow = new SlowRequests(data.slowMs, ports.clock, (message) => ports.post(message));
-    this.#runner = new GroupRunner(this.#writer, storage, data.cells, ports.clock, slow, data.bounds);
+    this.#reports = new LogReports(parts);
+    this.#writer = new Writer(sqlite, storage.writerStore, new RowCapture(storage.pendingRows), parts);
+    this.#recycler = new SqliteRecycler(sqlite, parts.loadSqlite);
+    this.#runner = new GroupRunner(this.#writer, storage, parts);
+    this.#handlers = this.#createHandlers();
     this.#removeLeftovers();
-    ports.post({
+    parts.post({
       type: "recovered",
       hardState: storage.hardState,
       lastIndex: storage.lastIndex,
@@ -113,19 +110,16 @@ export class EngineProgram {
   receive(message: ToEngine): Promise<void> | undefined {
     if (message.type === "append-entries") this.#appends = (this.#appends + 1) | 0;
     this.#take(message);
-    return this.#takeRepair();
-  }
-
-  #takeRepair(): Promise<void> | undefined {
-    const repair = this.#repair;
-    this.#repair = undefined;
-    return repair;
+    return this.#repair;
   }
 
   #take(message: ToEngine): void {
     if (this.#held !== null) this.#held.push(message);
-    else if (this.#waiting.length === 0 || passing.has(message.type)) this.#do(message);
-    else this.#waiting.push(message);
+    else if (this.#waiting.length > 0 && !passing.has(message.type)) this.#waiting.push(message);
+    else {
+      if (message.type !== "append-entries") this.#reports.sync(this.#storage);
+      handleMessage(this.#handlers, message);
+    }
     assert((this.#held?.length ?? 0) <= waitingMax, "SQLite is replaced before so many messages come");
     assert(this.#waiting.length <= waitingMax, "a follower with a full disk isn't sent more than its window");
   }
@@ -139,111 +133,103 @@ export class EngineProgram {
     this.#waiting = [];
     for (const message of waiting) this.#take(message);
     if (this.#waiting.length > 0) return;
-    if (fullReason === null || room.hasRoom()) this.#ports.post({ type: "disk-free" });
-    else this.#ports.post({ type: "disk-full", reason: fullReason, isWaiting: false });
+    if (fullReason === null || room.hasRoom()) this.#parts.post({ type: "disk-free" });
+    else this.#parts.post({ type: "disk-full", reason: fullReason, isWaiting: false });
   }
 
-  #do(message: ToEngine): void {
+  #createHandlers(): MessageHandlers<ToEngine> {
     const storage = this.#storage;
-    if (message.type !== "append-entries") this.#reports.sync(this.#storage);
-    switch (message.type) {
-      case "run-group":
-        this.#runGroup(message);
-        break;
-      case "append-noop":
-        mustAppend(storage.appendNoop(message.term));
-        this.#executed({ ticket: null, term: message.term });
-        break;
-      case "append-configuration": {
-        const { ticket, term, body } = message;
+    const writer = this.#writer;
+    const { post, files, folder } = this.#parts;
+    return {
+      "run-group": ({ ticket, term, requests }) => {
+        const begun = { ticket, term, lastIndex: storage.lastIndex, wasFull: storage.room.fullReason !== null };
+        const outcome = this.#runner.run(unpackRequests(requests), term);
+        if (outcome === null) this.#repair = this.#resumeGroup(begun);
+        else this.#finishGroup(begun, outcome);
+      },
+      "append-noop": ({ term }) => {
+        mustAppend(storage.appendNoop(term));
+        this.#executed({ ticket: null, term });
+      },
+      "append-configuration": ({ ticket, term, body }) => {
         mustAppend(storage.appendMembership(term, body));
         this.#executed({ ticket, term });
-        break;
-      }
-      case "truncate-from":
-        this.#truncate(message.from);
-        this.#ports.post({ type: "truncated", ticket: message.ticket, ...this.#end() });
-        break;
-      case "share-entries":
-        storage.shareEntries(message.isOn);
-        break;
-      case "keep-differences":
-        storage.writerStore.keepsDifferences = message.isOn;
-        break;
-      case "read-entries":
-        this.#readEntries(message);
-        break;
-      case "append-entries":
-        this.#appendEntries(message);
-        break;
-      case "save-hard-state":
-        this.#saveHardState(message);
-        break;
-      case "install":
-        this.#install(message);
-        break;
-      case "append-settings":
-        this.#changeSettings(message);
-        break;
-      case "describe-snapshot": {
-        const { ticket, at } = message;
-        this.#ports.post({ type: "snapshot-described", ticket, snapshot: storage.describeSnapshot(at) });
-        break;
-      }
-      case "install-snapshot": {
-        this.#writer.close();
-        const { ticket, snapshot, image } = message;
+      },
+      "append-settings": ({ ticket, term, change }) => {
+        const appended = storage.appendSettings(term, change);
+        if (appended.ok) this.#executed({ ticket, term, settings: appended.value });
+        else post({ type: "install-refused", ticket, reason: appended.error });
+      },
+      install: ({ ticket, term, image, hasDatabases = false }) => {
+        const isRefused = !hasDatabases && hasNamedDatabases(writer.connection);
+        writer.close();
+        const appended = isRefused ? failed(losesDatabases) : storage.appendImage(term, image);
+        if (appended.ok) return this.#executed({ ticket, term, frames: [appended.value] });
+        removeBase(files, folder, image.file);
+        post({ type: "install-refused", ticket, reason: appended.error });
+      },
+      "append-entries": (message) => this.#appendEntries(message),
+      "truncate-from": ({ ticket, from }) => {
+        writer.close();
+        storage.truncateFrom(from);
+        post({ type: "truncated", ticket, ...this.#end() });
+      },
+      "install-snapshot": ({ ticket, snapshot, image }) => {
+        writer.close();
         const entryFrames = storage.installSnapshot(snapshot, image);
-        this.#ports.post({ type: "snapshot-installed", ticket, entryFrames, settings: snapshot.settings });
-        break;
-      }
-      case "plan-checkpoint":
-        this.#ports.post({ type: "checkpoint-plan", order: storage.planCheckpoint(message.upTo) });
-        break;
-      case "checkpointed":
-        storage.checkpointed(message.through, message.keepAfter);
-        this.#ports.post({ type: "checkpoint-noted", base: storage.versions.index.base, logStart: storage.logStart });
-        break;
-      case "recycle":
-        storage.recycle(message.through);
-        break;
-      case "spare":
-        storage.addSpare(message.path);
+        post({ type: "snapshot-installed", ticket, entryFrames, settings: snapshot.settings });
+      },
+      // The hard state may wait for room, because nothing is promised before it is saved.
+      "save-hard-state": (message) => {
+        const save = (): FromEngine => {
+          storage.saveHardState(message.term, message.votedFor);
+          return { type: "hard-state-saved", ticket: message.ticket };
+        };
+        post(unlessDiskFull(save, (reason) => this.#waitForRoom(message, `no room for the hard state: ${reason}`)));
+      },
+      "read-entries": ({ ticket, from, through, bytesMax }) => {
+        const read = storage.readEntries(from, through, bytesMax);
+        if (read === "compacted") post({ type: "entries", ticket, entries: null });
+        else post({ type: "entries", ticket, entries: read }, [read.bytes.buffer]);
+      },
+      "describe-snapshot": ({ ticket, at }) =>
+        post({ type: "snapshot-described", ticket, snapshot: storage.describeSnapshot(at) }),
+      "share-entries": ({ isOn }) => storage.shareEntries(isOn),
+      "keep-differences": ({ isOn }) => {
+        storage.writerStore.keepsDifferences = isOn;
+      },
+      "plan-checkpoint": ({ upTo }) => post({ type: "checkpoint-plan", order: storage.planCheckpoint(upTo) }),
+      checkpointed: ({ through, keepAfter }) => {
+        storage.checkpointed(through, keepAfter);
+        post({ type: "checkpoint-noted", base: storage.versions.index.base, logStart: storage.logStart });
+      },
+      recycle: ({ through }) => storage.recycle(through),
+      spare: ({ path }) => {
+        storage.addSpare(path);
         this.#tryAgain();
-        break;
-      case "spare-failed":
-        storage.spareFailed(message.path);
-        break;
-      case "try-again":
-        this.#tryAgain();
-        break;
-      case "request-write-lease":
-        this.#ports.post({ type: "write-lease", lease: storage.grantLease(this.#writer.counters) });
-        break;
-      case "return-write-lease":
-        this.#writer.outdate(message.counters);
+      },
+      "spare-failed": ({ path }) => storage.spareFailed(path),
+      "try-again": () => this.#tryAgain(),
+      "request-write-lease": () => post({ type: "write-lease", lease: storage.grantLease(writer.counters) }),
+      "return-write-lease": (message) => {
+        writer.outdate(message.counters);
         storage.endLease(message);
-        break;
-      case "ping":
-        this.#ports.post({ type: "pong" });
-        break;
-      case "stop":
+      },
+      ping: () => post({ type: "pong" }),
+      stop: () => {
         storage.flush();
-        this.#writer.close();
+        writer.close();
         storage.close();
-        this.#ports.post({ type: "stopped" });
-        break;
-      default:
-        unreachable(message);
-    }
+        post({ type: "stopped" });
+      },
+    };
   }
 
-  #runGroup({ ticket, term, requests }: RunGroup): void {
-    const { lastIndex, room } = this.#storage;
-    const begun = { ticket, term, lastIndex, wasFull: room.fullReason !== null };
-    const outcome = this.#runner.run(unpackRequests(requests), term);
-    if (outcome === null) this.#repair = this.#resumeGroup(begun);
-    else this.#finishGroup(begun, outcome);
+  /** Keeps a message until the disk has room. Returns the report of that. */
+  #waitForRoom(message: ToEngine, reason: string): FromEngine {
+    this.#waiting.push(message);
+    return { type: "disk-full", reason, isWaiting: true };
   }
 
   /** Gives the writer another instance of SQLite, as often as one crashes, and then handles the messages that came meanwhile. */
@@ -254,14 +240,16 @@ export class EngineProgram {
     this.#finishGroup(begun, outcome);
     const held = this.#held;
     this.#held = null;
+    this.#repair = undefined;
     for (const message of held) this.#take(message);
-    await this.#takeRepair();
+    // One of them may have crashed the new instance.
+    await this.#repair;
   }
 
   #finishGroup({ ticket, term, lastIndex, wasFull }: BegunGroup, { frames, answers, results }: GroupOutcome): void {
     const storage = this.#storage;
     const { fullReason } = storage.room;
-    if (fullReason !== null && !wasFull) this.#ports.post({ type: "disk-full", reason: fullReason, isWaiting: false });
+    if (fullReason !== null && !wasFull) this.#parts.post({ type: "disk-full", reason: fullReason, isWaiting: false });
     // The group may have read old data if another node is leader already. A committed entry of its own proves that
     // there was none.
     if (storage.lastIndex === lastIndex && storage.isShared) mustAppend(storage.appendNoop(term));
@@ -281,77 +269,34 @@ export class EngineProgram {
     return { lastIndex, lastTerm };
   }
 
-  #truncate(from: LogIndex): void {
-    this.#writer.close();
-    this.#storage.truncateFrom(from);
-  }
-
-  /** Saves the hard state. It may wait for room, because nothing is promised before it is saved. */
-  #saveHardState(message: Extract<ToEngine, { type: "save-hard-state" }>): void {
-    const save = (): FromEngine => {
-      this.#storage.saveHardState(message.term, message.votedFor);
-      return { type: "hard-state-saved", ticket: message.ticket };
-    };
-    const answer = unlessDiskFull(save, (reason): FromEngine => {
-      this.#waiting.push(message);
-      return { type: "disk-full", reason: `no room for the hard state: ${reason}`, isWaiting: true };
-    });
-    this.#ports.post(answer);
-  }
-
-  #readEntries({ ticket, from, through, bytesMax }: Extract<ToEngine, { type: "read-entries" }>): void {
-    const read = this.#storage.readEntries(from, through, bytesMax);
-    const entries = read === "compacted" ? null : read;
-    this.#ports.post({ type: "entries", ticket, entries }, entries === null ? [] : [entries.bytes.buffer]);
-  }
-
   #appendEntries(message: Extract<ToEngine, { type: "append-entries" }>): void {
     const { ticket, truncateFrom, from, bytes, images } = message;
-    if (truncateFrom !== null) {
-      this.#reports.sync(this.#storage);
-      this.#truncate(truncateFrom);
-    }
+    const storage = this.#storage;
+    const { post, appendsPosted } = this.#parts;
     this.#writer.close();
-    const appended = this.#storage.appendEntries(bytes, from, images);
+    if (truncateFrom !== null) {
+      this.#reports.sync(storage);
+      storage.truncateFrom(truncateFrom);
+    }
+    const appended = storage.appendEntries(bytes, from, images);
     if (!appended.ok) {
-      this.#reports.sync(this.#storage);
+      this.#reports.sync(storage);
       const { error: reason } = appended;
-      if (typeof reason === "string") this.#ports.post({ type: "append-refused", ticket, ...this.#end(), reason });
-      else {
-        this.#waiting.push(message);
-        this.#ports.post({ type: "disk-full", reason: reason.fullDisk, isWaiting: true });
-      }
+      if (typeof reason === "string") post({ type: "append-refused", ticket, ...this.#end(), reason });
+      else post(this.#waitForRoom(message, reason.fullDisk));
       return;
     }
-    const memberships = this.#storage.membershipsFrom(from);
-    const settings = this.#storage.settingsFrom(from);
-    const rows = this.#storage.takeRows();
+    const memberships = storage.membershipsFrom(from);
+    const settings = storage.settingsFrom(from);
+    const rows = storage.takeRows();
     this.#reports.appended({ ticket, ...this.#end(), ...appended.value, memberships, settings, rows });
-    const waits = this.#reports.waiting < unsyncedMax && hasMoreAppends(this.#data.appendsPosted, this.#appends);
-    if (!waits) this.#reports.sync(this.#storage);
-  }
-
-  #install({ ticket, term, image, hasDatabases = false }: Extract<ToEngine, { type: "install" }>): void {
-    const isRefused = !hasDatabases && hasNamedDatabases(this.#writer.connection);
-    this.#writer.close();
-    const appended = isRefused ? failed(losesDatabases) : this.#storage.appendImage(term, image);
-    if (appended.ok) this.#executed({ ticket, term, frames: [appended.value] });
-    else {
-      removeBase(this.#ports.files, this.#data.folder, image.file);
-      this.#ports.post({ type: "install-refused", ticket, reason: appended.error });
-    }
-  }
-
-  #changeSettings({ ticket, term, change }: Extract<ToEngine, { type: "append-settings" }>): void {
-    const appended = this.#storage.appendSettings(term, change);
-    if (appended.ok) this.#executed({ ticket, term, settings: appended.value });
-    else this.#ports.post({ type: "install-refused", ticket, reason: appended.error });
+    const waits = this.#reports.waiting < unsyncedMax && hasMoreAppends(appendsPosted, this.#appends);
+    if (!waits) this.#reports.sync(storage);
   }
 
   /** Deletes files of an ended process: incomplete uploads, vacuumed copies, images without an entry. */
   #removeLeftovers(): void {
-    const { files } = this.#ports;
-    const { folder } = this.#data;
+    const { files, folder } = this.#parts;
     const used = new Set([this.#storage.versions.index.base.file, ...this.#storage.frames.map(({ image }) => image)]);
     const sums = new Set([...used].map((name) => (name === null ? null : sumsNameOf(name))));
     for (const name of files.list(folder)) {

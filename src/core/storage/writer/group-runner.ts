@@ -1,30 +1,15 @@
-import { assert, done, present, type Term } from "../../base/mod.ts";
-import type { Clock } from "../../ports/mod.ts";
-import {
-  encodeFaults,
-  foreignKeysOf,
-  type ParsedBody,
-  type ParseMemory,
-  parseBody,
-  refusedBody,
-} from "../../sql/request/mod.ts";
-import type { TransactionScope } from "../../sql/results/mod.ts";
-import { changedError, type GroupRunResult, type RunResult } from "../../sql/results/mod.ts";
+import { assert, present, type Term } from "../../base/mod.ts";
+import type { ParsedBody } from "../../sql/request/mod.ts";
+import { encodeFaults, foreignKeysOf, parseBody, refusedBody } from "../../sql/request/mod.ts";
+import { changedError, type GroupRunResult, type TransactionScope } from "../../sql/results/mod.ts";
 import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import type { Storage } from "../files/mod.ts";
 import type { EntryAnswers } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
-import type { SlowRequests, StatementRequest } from "../work/mod.ts";
-import {
-  beginCancelToken,
-  failedRequest,
-  freeBody,
-  type PackedResults,
-  RequestLimit,
-  ResultPacker,
-} from "../work/mod.ts";
-import { answersOf, packFinished, stoppedResult, withIndex } from "./finished-request.ts";
-import { type Job, JobRunner } from "./job-runner.ts";
+import type { LimitParts, PackedResults, SlowParts, StatementRequest, StatementSettings } from "../work/mod.ts";
+import { beginCancelToken, failedRequest, freeBody, RequestLimit, ResultPacker } from "../work/mod.ts";
+import { answersOf, createJob, type Job, packJob, settle, stoppedResult, withIndex } from "./job.ts";
+import { JobRunner } from "./job-runner.ts";
 import { commitResult, fullError } from "./named-commits.ts";
 import type { Writer } from "./writer.ts";
 
@@ -40,6 +25,8 @@ export interface GroupOutcome {
 export type GroupStorage = Pick<Storage, "lastIndex" | "takeTransaction" | "appendPending" | "discardPending"> & {
   readonly writerStore: Pick<Storage["writerStore"], "isTouched">;
 };
+
+type GroupParts = LimitParts & SlowParts & Pick<StatementSettings, "bounds">;
 
 /** A group in progress. */
 interface Group {
@@ -79,28 +66,17 @@ const foreignKeysFor = ({ request, body }: Job): boolean | null =>
 export class GroupRunner {
   readonly #writer: Writer;
   readonly #storage: GroupStorage;
-  readonly #cells: Int32Array;
-  readonly #clock: Clock;
+  readonly #parts: GroupParts;
   readonly #jobs: JobRunner;
-  readonly #memory: ParseMemory;
   readonly #packer = new ResultPacker();
   /** Null between two groups. */
   #group: Group | null = null;
 
-  constructor(
-    writer: Writer,
-    storage: GroupStorage,
-    cells: Int32Array,
-    clock: Clock,
-    slow: SlowRequests | null = null,
-    memory: ParseMemory = {},
-  ) {
-    this.#memory = memory;
+  constructor(writer: Writer, storage: GroupStorage, parts: GroupParts) {
     this.#writer = writer;
     this.#storage = storage;
-    this.#cells = cells;
-    this.#clock = clock;
-    this.#jobs = new JobRunner(writer, cells, clock, slow);
+    this.#parts = parts;
+    this.#jobs = new JobRunner(writer, parts);
   }
 
   /**
@@ -108,7 +84,7 @@ export class GroupRunner {
    * can't be written. The engine must stop then.
    */
   run(requests: readonly StatementRequest[], term: Term): GroupOutcome | null {
-    const jobs = this.#admit(requests);
+    const jobs = requests.map((request) => this.#admit(request, requests.length));
     this.#group = { jobs, term, frames: [], answers: [], from: 0, before: noCounters, running: null };
     return this.#finish(this.#group);
   }
@@ -131,7 +107,7 @@ export class GroupRunner {
     }
     this.#group = null;
     for (const job of jobs) {
-      packFinished(this.#packer, job);
+      packJob(this.#packer, job);
       if (job.request.format !== "commit") freeBody(job.request);
     }
     return { frames, answers, results: this.#jobs.withUses(this.#packer.take()) };
@@ -146,7 +122,7 @@ export class GroupRunner {
       const { parts } = running.body;
       const { batchPlace: place } = this.#writer.named.runner ?? this.#writer.runner;
       if (parts === undefined) fail(running, "SQLITE_ERROR", message);
-      // Queued writes of many clients. The others run again.
+      // A batch has the queued writes of many clients. Only the running one fails, and the others run again.
       else if ((parts[place]?.statements.length ?? 0) > 0)
         running.body = { ...running.body, parts: parts.with(place, { statements: [], fault: message }) };
       // No statement is the cause, but their named database. The queue would repeat a batch that fails as a whole.
@@ -155,39 +131,21 @@ export class GroupRunner {
       group.running = null;
       return;
     }
-    // A COMMIT for several requests. By itself each has its own.
+    // The crash came in a COMMIT for several requests. Alone, each has a COMMIT of its own.
     const suspects = jobs.filter((job) => job.limit !== null && !job.final && !job.alone);
     if (suspects.length === 0) throw crash;
     for (const job of suspects) job.alone = true;
   }
 
-  #admit(requests: readonly StatementRequest[]): Job[] {
-    const jobs: Job[] = [];
-    for (const request of requests) {
-      const { endpoint, options } = request;
-      assert(endpoint !== "analyse" && endpoint !== "check", "what runs nothing does not go to the writer");
-      assert(endpoint !== "watch", "live queries do not go to the writer");
-      const isCommit = request.format === "commit";
-      const parsed =
-        isCommit || request.format === "databases"
-          ? done(noStatements)
-          : parseBody(request.format, request.body, this.#memory, requests.length);
-      const job: Job = {
-        request,
-        endpoint,
-        body: parsed.ok ? parsed.value : noStatements,
-        limit: null,
-        mayHaveChanged: false,
-        tally: null,
-        alone: endpoint === "load" || options.dbTimeoutMs > 0 || isCommit,
-        result: stoppedResult,
-        final: false,
-        spentMs: 0,
-      };
-      if (!parsed.ok) settle(job, refusedBody(parsed.error));
-      jobs.push(job);
-    }
-    return jobs;
+  /** `groupSize`: number of requests that share the memory for parsing. */
+  #admit(request: StatementRequest, groupSize: number): Job {
+    const { format, body } = request;
+    const job = createJob(request, noStatements);
+    if (format === "commit" || format === "databases") return job;
+    const parsed = parseBody(format, body, this.#parts.bounds, groupSize);
+    if (parsed.ok) job.body = parsed.value;
+    else settle(job, refusedBody(parsed.error));
+    return job;
   }
 
   /**
@@ -201,8 +159,7 @@ export class GroupRunner {
       return from + 1;
     }
     const { connection } = this.#writer;
-    const before = connection.counters();
-    group.before = before;
+    group.before = connection.counters();
     let isOpen = false;
     let foreignKeys: boolean | null = null;
     let next = from;
@@ -225,7 +182,7 @@ export class GroupRunner {
         if (!outcome.touched && connection.inTransaction) break;
       } else if (job.result.type !== "stopped") continue;
       else job.final = true;
-      this.#undo(before);
+      this.#undo(group.before);
       return from;
     }
     if (isOpen) return this.#commit(group, next) ? next : from;
@@ -282,10 +239,9 @@ export class GroupRunner {
   /** Makes an entry of the pages that an open transaction has changed. */
   #takeTransaction(job: Job, group: Group): void {
     if (this.#begin(job) === null) return;
-    const before = this.#writer.counters ?? noCounters;
-    group.before = before;
-    // The pages come past SQLite.
-    this.#writer.outdate(before);
+    group.before = this.#writer.counters ?? noCounters;
+    // The pages bypass SQLite.
+    this.#writer.outdate(group.before);
     const refusal = this.#storage.takeTransaction(job.request.body);
     if (refusal !== null) {
       this.#storage.discardPending();
@@ -343,20 +299,18 @@ export class GroupRunner {
       // Pages were committed, or written early for lack of memory. SQLite's cache depends on them, and they are to
       // disappear.
       this.#storage.discardPending();
-      this.#writer.reopen(before);
+      this.#writer.close(before);
     } else this.#writer.connection.restoreCounters(before);
   }
 
   /** Begins a request and returns its limit. Returns null if the main thread has cancelled it or taken it back. */
   #begin(job: Job): RequestLimit | null {
-    if (job.limit === null && beginCancelToken(this.#cells, job.request.cancelToken)) {
-      job.limit = new RequestLimit(this.#cells, job.request.cancelToken, this.#clock, job.request.options.dbTimeoutMs);
-    }
-    if (job.limit === null || job.limit.stopReason() === "stopped") {
-      settle(job, stoppedResult);
-      return null;
-    }
-    return job.limit;
+    const { cancelToken, options } = job.request;
+    if (job.limit === null && beginCancelToken(this.#parts.cells, cancelToken))
+      job.limit = new RequestLimit(this.#parts, cancelToken, options.dbTimeoutMs);
+    if (job.limit !== null && job.limit.stopReason() !== "stopped") return job.limit;
+    settle(job, stoppedResult);
+    return null;
   }
 }
 
@@ -364,9 +318,4 @@ export class GroupRunner {
 function fail(job: Job, code: string, message: string): void {
   const elapsedMs = job.request.options.timings ? (job.limit?.elapsedMs ?? null) : null;
   settle(job, failedRequest(job.request, code, message, elapsedMs));
-}
-
-function settle(job: Job, result: RunResult): void {
-  job.result = result;
-  job.final = true;
 }

@@ -1,42 +1,26 @@
-import type { Clock } from "../../ports/mod.ts";
-import { foreignKeysOf, noSuchDatabase, type ParsedBody } from "../../sql/request/mod.ts";
-import type { GroupRunResult, RunResult, RunTally, TransactionScope } from "../../sql/results/mod.ts";
-import { type ShownDatabase, timeoutMsOf } from "../databases/mod.ts";
-import { type PackedResults, RequestLimit, type SlowRequests, type WriterUse } from "../work/mod.ts";
-import type { FinishedRequest } from "./finished-request.ts";
+import type { StatementRunner } from "../../sql/executor/mod.ts";
+import { foreignKeysOf, noSuchDatabase } from "../../sql/request/mod.ts";
+import type { GroupRunResult, TransactionScope } from "../../sql/results/mod.ts";
+import { timeoutMsOf } from "../databases/mod.ts";
+import type { LimitParts, PackedResults, SlowParts, WriterUse } from "../work/mod.ts";
+import { RequestLimit, SlowRequests } from "../work/mod.ts";
+import type { Job } from "./job.ts";
 import type { Writer } from "./writer.ts";
-
-/** A request of the group. A second run replaces its answer unless that is `final`. */
-export interface Job extends FinishedRequest {
-  body: ParsedBody;
-  /** Null until the request begins. */
-  limit: RequestLimit | null;
-  /** Whether it needs a transaction of its own. */
-  alone: boolean;
-  mayHaveChanged: boolean;
-  tally: RunTally | null;
-  result: RunResult;
-  final: boolean;
-  /** Time that it has used of its database's limit before it had to run alone. */
-  spentMs: number;
-}
 
 /** Runs one request of a group in its database, and measures the time that named databases take. */
 export class JobRunner {
   readonly #writer: Writer;
-  readonly #cells: Int32Array;
-  readonly #clock: Clock;
-  readonly #slow: SlowRequests | null;
+  readonly #parts: LimitParts;
+  readonly #slow: SlowRequests;
   readonly #uses = new Map<string, WriterUse>();
 
-  constructor(writer: Writer, cells: Int32Array, clock: Clock, slow: SlowRequests | null) {
+  constructor(writer: Writer, parts: LimitParts & SlowParts) {
     this.#writer = writer;
-    this.#cells = cells;
-    this.#clock = clock;
-    this.#slow = slow;
+    this.#parts = parts;
+    this.#slow = new SlowRequests(parts);
   }
 
-  /** All but statements for the first database need its transaction to be open. */
+  /** Runs a request. The first database must have an open transaction, unless the request has statements for that database. */
   run(job: Job, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
     const { format, body, options } = job.request;
     job.mayHaveChanged = false;
@@ -50,19 +34,17 @@ export class JobRunner {
       job.mayHaveChanged = outcome.type === "done";
       return outcome;
     }
-    const { database } = options;
-    return database === undefined
-      ? this.#runStatements(job, this.#writer, scope, limit)
-      : this.#runNamed(job, database, scope, limit);
+    if (options.database !== undefined) return this.#runNamed(job, options.database, scope, limit);
+    return this.#runStatements(job, this.#writer.runner, scope, limit);
   }
 
   /** See `NamedWriter.commit`. */
   commitNamed(): boolean {
     const { named } = this.#writer;
     const use = this.#uses.get(named.current ?? "");
-    const beganMs = this.#clock.monotonicMs();
+    const beganMs = this.#parts.clock.monotonicMs();
     const isDone = named.commit();
-    if (use !== undefined) use.ms += this.#clock.monotonicMs() - beganMs;
+    if (use !== undefined) use.ms += this.#parts.clock.monotonicMs() - beganMs;
     return isDone;
   }
 
@@ -76,17 +58,17 @@ export class JobRunner {
 
   #runNamed(job: Job, name: string, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
     const { options, cancelToken } = job.request;
-    const beganMs = this.#clock.monotonicMs();
+    const beganMs = this.#parts.clock.monotonicMs();
     const shown = this.#writer.named.enter(name, options.isConfined === true, scope, foreignKeysOf(job.body));
     if (shown === null) return { type: "done", result: noSuchDatabase(name) };
     const timeoutMs = timeoutMsOf(options, shown.limits, true);
-    // Time that it loses when a neighbour's stretch is undone does not count.
+    // A run that is undone because of a neighbour does not count against the limit.
     const leftMs = Math.max(Number.MIN_VALUE, timeoutMs - job.spentMs);
     const isBatch = job.body.parts !== undefined;
     if (isBatch && timeoutMs > 0) job.body = { ...job.body, partMsMax: timeoutMs };
-    const own = timeoutMs === 0 || isBatch ? limit : new RequestLimit(this.#cells, cancelToken, this.#clock, leftMs);
-    const outcome = this.#runStatements(job, shown, scope, own);
-    const tookMs = this.#clock.monotonicMs() - beganMs;
+    const own = timeoutMs === 0 || isBatch ? limit : new RequestLimit(this.#parts, cancelToken, leftMs);
+    const outcome = this.#runStatements(job, shown.runner, scope, own);
+    const tookMs = this.#parts.clock.monotonicMs() - beganMs;
     if (outcome.type === "move") job.spentMs += tookMs;
     const use = this.#uses.get(name) ?? { name, ms: 0, requests: 0, share: shown.limits.writerShare };
     this.#uses.set(name, use);
@@ -96,14 +78,9 @@ export class JobRunner {
     return outcome;
   }
 
-  #runStatements(
-    job: Job,
-    { runner }: Pick<ShownDatabase, "runner">,
-    scope: TransactionScope,
-    limit: RequestLimit,
-  ): GroupRunResult {
+  #runStatements(job: Job, runner: StatementRunner, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
     const outcome = runner.runWrite(job.endpoint, job.body, job.request.options, scope, limit);
-    this.#slow?.ran(job.body, limit);
+    this.#slow.ran(job.body, limit);
     if (outcome.type === "done") {
       job.mayHaveChanged = runner.mayHaveChanged;
       job.tally = runner.tally;

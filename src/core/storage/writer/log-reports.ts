@@ -1,6 +1,6 @@
+import type { LogIndex } from "../../base/mod.ts";
 import type { EntryBatch } from "../files/mod.ts";
-import type { ProgramPorts } from "../work/mod.ts";
-import { buffersOf, type FromEngine, noResults } from "../work/mod.ts";
+import { buffersOf, type FromEngine, noResults, type ProgramPorts } from "../work/mod.ts";
 
 type Report<Type> = Omit<Extract<FromEngine, { type: Type }>, "logBytes" | "syncMs">;
 type Executed = Report<"executed">;
@@ -10,7 +10,7 @@ export type Written = Pick<Executed, "ticket" | "term"> & Partial<Executed>;
 /** Reports of new entries. They wait for the next sync of the log. */
 export class LogReports {
   readonly #ports: ProgramPorts<FromEngine>;
-  #unsynced: ((Executed | Report<"appended">) & { logBytes: number; syncMs: number })[] = [];
+  readonly #unsynced: (Executed | Report<"appended">)[] = [];
 
   constructor(ports: ProgramPorts<FromEngine>) {
     this.#ports = ports;
@@ -21,52 +21,31 @@ export class LogReports {
   }
 
   /** Adds this node's own entries. `entries`: their bytes for other nodes, which are reported at once, or null. */
-  executed(
-    written: Written,
-    lastIndex: Executed["lastIndex"],
-    rows: Executed["rows"],
-    entries: EntryBatch | null,
-  ): void {
+  executed(written: Written, lastIndex: LogIndex, rows: Executed["rows"], entries: EntryBatch | null): void {
     const { ticket, term, frames = [], results = noResults, settings = null } = written;
     let { answers = [] } = written;
     if (entries !== null) {
       this.#ports.post({ type: "logged", ticket, term, entries, answers }, [entries.bytes.buffer]);
       answers = [];
     }
-    const type = "executed";
-    this.#unsynced.push({
-      type,
-      ticket,
-      term,
-      lastIndex,
-      frames,
-      results,
-      answers,
-      settings,
-      rows,
-      logBytes: 0,
-      syncMs: 0,
-    });
+    this.#unsynced.push({ type: "executed", ticket, term, lastIndex, frames, results, answers, settings, rows });
   }
 
   /** Adds entries of another node. */
   appended(report: Omit<Report<"appended">, "type">): void {
-    this.#unsynced.push({ type: "appended", ...report, logBytes: 0, syncMs: 0 });
+    this.#unsynced.push({ type: "appended", ...report });
   }
 
   /** Syncs the log and sends the reports, if any wait. The first report has the figures of all. */
   sync(log: { flush(): number }): void {
-    const reports = this.#unsynced;
-    if (reports[0] === undefined) return;
-    const { clock } = this.#ports;
+    if (this.#unsynced.length === 0) return;
+    const { clock, post } = this.#ports;
     const beganMs = clock.monotonicMs();
-    reports[0].logBytes = log.flush();
-    reports[0].syncMs = clock.monotonicMs() - beganMs;
-    this.#unsynced = [];
-    for (const report of reports)
-      this.#ports.post(
-        report,
-        report.type === "executed" && report.results !== noResults ? buffersOf(report.results) : [],
-      );
+    let cost = { logBytes: log.flush(), syncMs: clock.monotonicMs() - beganMs };
+    for (const report of this.#unsynced.splice(0)) {
+      const transfer = report.type === "executed" && report.results !== noResults ? buffersOf(report.results) : [];
+      post(Object.assign(report, cost), transfer);
+      cost = { logBytes: 0, syncMs: 0 };
+    }
   }
 }

@@ -5,18 +5,20 @@ import { changedError, type HranaError, type RunResult } from "../../sql/results
 import { type DatabasePages, type DatabaseRows, finishLoad, loadEntry, pagesOf, pgnoMax } from "../databases/mod.ts";
 import { hasOnlyNewSizes, openUnlessGone } from "../files/mod.ts";
 import { pageHash } from "../pages/mod.ts";
-import { type DatabaseChanges, type NamedLoad, type NamedTransaction, setPageCount } from "../work/mod.ts";
+import {
+  type DatabaseChanges,
+  type FolderPorts,
+  type NamedLoad,
+  type NamedTransaction,
+  setPageCount,
+} from "../work/mod.ts";
 import type { RowCapture } from "./row-capture.ts";
 
-/** The data folder, from which pages come that are too many for a message. */
-export interface CommitPorts {
-  readonly files: Files;
-  readonly folder: string;
-  readonly hasher: Hasher;
-}
-
-/** The surroundings of a commit. The first database's transaction is open, and must be rolled back after a refusal. */
-export interface CommitPlace extends CommitPorts {
+/**
+ * The surroundings of a commit. Pages that are too many for a message come from the data folder. The first database's transaction
+ * is open, and must be rolled back after a refusal.
+ */
+export interface CommitPlace extends FolderPorts {
   readonly rows: DatabaseRows;
   /** Null while no changes are recorded. */
   readonly capture: RowCapture | null;
@@ -64,11 +66,8 @@ function isCurrent({ firstPage, read, hashes, pgnos }: DatabaseChanges, pages: D
   });
 }
 
-function write(
-  { pgnos, pages, file, pageCount }: DatabaseChanges,
-  store: DatabasePages,
-  files: Files,
-): RunResult | null {
+function write(changes: DatabaseChanges, store: DatabasePages, files: Files): RunResult | null {
+  const { pgnos, pages, file, pageCount } = changes;
   const others = file === null ? null : openUnlessGone(files, file);
   if (file !== null && others === null) return abandoned;
   const { pageSize } = store;

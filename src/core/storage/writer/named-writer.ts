@@ -1,9 +1,9 @@
-import { assert, present } from "../../base/mod.ts";
+import { assert } from "../../base/mod.ts";
 import type { DatabaseOrder } from "../../sql/request/mod.ts";
 import type { GroupRunResult, RunResult, TransactionScope } from "../../sql/results/mod.ts";
 import { carryOut, type NamedConnection, type ShownDatabase } from "../databases/mod.ts";
-import { decodeNamedCommit } from "../work/mod.ts";
-import { type CommitPorts, commitResult, takeLoad, takeTransaction } from "./named-commits.ts";
+import { decodeNamedCommit, type FolderPorts } from "../work/mod.ts";
+import { commitResult, takeLoad, takeTransaction } from "./named-commits.ts";
 import type { RowCapture } from "./row-capture.ts";
 
 /** The database of the last requests. Requests of a group that follow each other share its transaction. */
@@ -18,11 +18,11 @@ interface Entered {
 export class NamedWriter {
   readonly #named: NamedConnection;
   readonly #capture: RowCapture | null;
-  readonly #ports: CommitPorts | null;
+  readonly #ports: FolderPorts;
   #entered: Entered | null = null;
 
-  /** `capture` observes the connection, while changes are recorded. `ports` is null if no commits come to this writer. */
-  constructor(named: NamedConnection, capture: RowCapture | null, ports: CommitPorts | null) {
+  /** `capture` observes the connection, while changes are recorded. */
+  constructor(named: NamedConnection, capture: RowCapture | null, ports: FolderPorts) {
     this.#named = named;
     this.#capture = capture;
     this.#ports = ports;
@@ -82,14 +82,10 @@ export class NamedWriter {
     }
   }
 
-  /** Takes pages that come past SQLite (`NamedCommit`), as the only request of the first database's transaction. */
+  /** Takes pages that bypass SQLite (`NamedCommit`), as the only request of the first database's transaction. */
   takeCommit(body: Uint8Array): GroupRunResult {
     const commit = decodeNamedCommit(body);
-    const place = {
-      ...present(this.#ports, "commits go to the engine"),
-      rows: this.#named.rows,
-      capture: this.#capture,
-    };
+    const place = { ...this.#ports, rows: this.#named.rows, capture: this.#capture };
     const restoreCounters = this.#keepCounters();
     const refusal = commit.type === "load" ? takeLoad(commit, place) : takeTransaction(commit, place);
     restoreCounters();

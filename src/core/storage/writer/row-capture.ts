@@ -125,7 +125,7 @@ export class RowCapture implements WriteObserver {
     if (hasRowIds && operation !== "insert") encoder.rowId(oldRowId);
     if (hasRowIds && operation !== "delete") encoder.rowId(newRowId);
     if (operation !== "insert") this.#writeOld(table, change);
-    if (operation === "insert") this.#writeNew(table, change);
+    else for (let at = 0; at < table.columns.length; at++) this.#writeNewValue(table, change, at);
     if (operation === "update" && !this.#writeChanged(table, change) && oldRowId === newRowId) encoder.truncate(start);
     rows.ended();
   }
@@ -215,10 +215,6 @@ export class RowCapture implements WriteObserver {
     this.#oldStarts[columns.length] = encoder.length;
   }
 
-  #writeNew(table: CatalogTable, change: RowChange): void {
-    for (let at = 0; at < table.columns.length; at++) this.#writeNewValue(table, change, at);
-  }
-
   /** Writes nothing for a virtual column. */
   #writeNewValue({ columns, rowIdColumn }: CatalogTable, change: RowChange, at: number): void {
     if (at === rowIdColumn) this.#rows.encoder.integer(change.newRowId);
@@ -239,7 +235,7 @@ export class RowCapture implements WriteObserver {
     return isChanged;
   }
 
-  /** The value may be missing for lack of memory only. */
+  /** Writes a value. Null: SQLite had no memory for it. */
   #write(value: ChangedValue | null): void {
     const { encoder } = this.#rows;
     switch (value?.type) {

@@ -16,8 +16,8 @@ export interface CatalogTable extends ChangedTable {
 }
 
 /**
- * FTS5 writes these inside of savepoint callbacks, so it can't be told which changes SQLite has undone. Nobody else
- * can read their content.
+ * Inner tables of FTS5 whose changes are not recorded. FTS5 writes them inside of savepoint callbacks, so it is unknown which
+ * changes SQLite has undone. Only FTS5 can read their content.
  */
 const unrecorded = /_(?:data|idx)$/;
 
@@ -28,7 +28,8 @@ const virtualColumn = "2";
 
 /** The schema's tables as SQLite has them. */
 export class TableCatalog {
-  #tables: ReadonlyMap<string, CatalogTable>;
+  /** Replaced by `refresh`, never changed. */
+  tables: ReadonlyMap<string, CatalogTable>;
   /** Value of `PRAGMA schema_version`. */
   version = -1;
   /** The schema's name in SQL, quoted. */
@@ -36,12 +37,8 @@ export class TableCatalog {
 
   /** Tables of another catalog spare describing them again. `alias`: that of an attached database. */
   constructor(known: ReadonlyMap<string, CatalogTable> = new Map(), alias = "main") {
-    this.#tables = known;
+    this.tables = known;
     this.schema = quotedName(alias);
-  }
-
-  get tables(): ReadonlyMap<string, CatalogTable> {
-    return this.#tables;
   }
 
   /** Reads the schema. Tables that have not changed stay the same objects. Returns SQLite's message if that fails. */
@@ -55,7 +52,7 @@ export class TableCatalog {
     const virtual = found.filter(({ isVirtual }) => isVirtual);
     const tables = new Map<string, CatalogTable>();
     for (const { name, sql, isVirtual } of found) {
-      const known = this.#tables.get(name);
+      const known = this.tables.get(name);
       const isInner = virtual.some((table) => isInnerTable(connection, table, name));
       const isWaiting = name.startsWith(waitingPrefix);
       const isInternal = isInner || isWaiting || name.startsWith("sqlite_");
@@ -70,7 +67,7 @@ export class TableCatalog {
       const isRecorded = !isVirtual && !isWaiting && !(isInner && unrecorded.test(name));
       tables.set(name, { name, sql, isVirtual, isInternal, isRecorded, ...described });
     }
-    this.#tables = tables;
+    this.tables = tables;
     return null;
   }
 

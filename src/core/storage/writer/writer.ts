@@ -1,6 +1,4 @@
-import type { Clock } from "../../ports/mod.ts";
 import { StatementRunner } from "../../sql/executor/mod.ts";
-import type { StatementLimits } from "../../sql/results/mod.ts";
 import {
   type ChangeCounters,
   type ConnectionOptions,
@@ -10,9 +8,11 @@ import {
   type WritablePageStore,
 } from "../../sql/sqlite/mod.ts";
 import { DatabaseRows, NamedConnection, vacuumRefusal } from "../databases/mod.ts";
-import type { CommitPorts } from "./named-commits.ts";
+import type { FolderPorts, StatementSettings } from "../work/mod.ts";
 import { NamedWriter } from "./named-writer.ts";
 import type { RowCapture } from "./row-capture.ts";
+
+type WriterParts = FolderPorts & Pick<StatementSettings, "foreignKeys" | "bounds">;
 
 interface Opened {
   readonly connection: SqlConnection;
@@ -22,7 +22,7 @@ interface Opened {
 }
 
 /**
- * The only writing connection, and the way to a fresh one. `close` and `reopen` discard everything that SQLite holds in
+ * The only writing connection, and the way to a fresh one. `close` discards everything that SQLite holds in
  * memory, `outdate` only the pages. A closed connection is opened at its next use, and so is another one when capture is
  * turned on or off: statements that were prepared before would delete rows without a report.
  */
@@ -30,10 +30,8 @@ export class Writer {
   #sqlite: Sqlite;
   readonly #store: WritablePageStore;
   readonly #options: ConnectionOptions;
-  readonly #resultBytesMax: number;
-  readonly #clock: Clock;
-  readonly #capture: RowCapture | null;
-  readonly #commitPorts: CommitPorts | null;
+  readonly #parts: WriterParts;
+  readonly #capture: RowCapture;
   #opened: Opened | null;
   #past: ChangeCounters | null = null;
   #isOutdated = false;
@@ -41,19 +39,15 @@ export class Writer {
   constructor(
     sqlite: Sqlite,
     store: WritablePageStore,
-    options: ConnectionOptions,
-    bounds: StatementLimits,
-    clock: Clock,
-    capture: RowCapture | null = null,
-    commitPorts: CommitPorts | null = null,
+    capture: RowCapture,
+    parts: WriterParts,
+    options: Partial<ConnectionOptions> = {},
   ) {
     this.#sqlite = sqlite;
     this.#store = store;
-    this.#options = { ...options, sqlBytesMax: bounds.sqlBytesMax };
-    this.#resultBytesMax = bounds.resultBytesMax;
-    this.#clock = clock;
+    this.#options = { ...options, foreignKeys: parts.foreignKeys, sqlBytesMax: parts.bounds.sqlBytesMax };
+    this.#parts = parts;
     this.#capture = capture;
-    this.#commitPorts = commitPorts;
     this.#opened = this.#open();
   }
 
@@ -92,15 +86,6 @@ export class Writer {
     this.#isOutdated = true;
   }
 
-  /**
-   * Opens a connection that shows exactly the store's content. `counters` are the values that clients see of earlier
-   * statements.
-   */
-  reopen(counters: ChangeCounters): void {
-    this.close(counters);
-    this.#get();
-  }
-
   /** Uses another instance from now on. Not allowed during a transaction. */
   renew(sqlite: Sqlite): void {
     this.close(this.counters);
@@ -121,24 +106,20 @@ export class Writer {
     const store = this.#store;
     const running = (connection: SqlConnection): Pick<Opened, "connection" | "runner"> => ({
       connection,
-      runner: new StatementRunner(connection, this.#clock, this.#resultBytesMax),
+      runner: new StatementRunner(connection, this.#parts.clock, this.#parts.bounds.resultBytesMax),
     });
-    const first = running(
-      this.#sqlite.openWriter(store, {
-        ...options,
-        vacuumRefusal: (connection) => vacuumRefusal(connection, store.pageCount * store.pageSize),
-      }),
-    );
+    const refusal = (connection: SqlConnection) => vacuumRefusal(connection, store.pageCount * store.pageSize);
+    const first = running(this.#sqlite.openWriter(store, { ...options, vacuumRefusal: refusal }));
     const nested = observer?.nested() ?? null;
     const shared = { ...this.#options, ...(nested && { observer: nested }), isShared: true };
     const named = new NamedConnection(new DatabaseRows(first.connection), (pages, own) =>
       running(this.#sqlite.openSession(pages, { ...shared, ...own })),
     );
-    return { ...first, named: new NamedWriter(named, nested, this.#commitPorts), isCaptured: observer !== null };
+    return { ...first, named: new NamedWriter(named, nested, this.#parts), isCaptured: observer !== null };
   }
 
   get #observer(): RowCapture | null {
-    return this.#capture?.isOn === true ? this.#capture : null;
+    return this.#capture.isOn ? this.#capture : null;
   }
 
   #get(): Opened {

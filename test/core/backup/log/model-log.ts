@@ -124,7 +124,7 @@ export class ModelNode implements ShippedNode {
   /** Learns of entries up to this one, or of all. */
   catchUp(index = this.#log.frames.length): void {
     if (index <= this.#index) return;
-    this.#history.logged(null, this.#log.frames.slice(this.#index, index));
+    this.#history.ahead.logged(null, this.#log.frames.slice(this.#index, index));
     this.#history.commit(logIndex(index));
     this.#index = index;
     this.committedLog.committed();

@@ -25,7 +25,7 @@ beforeEach(() => {
 const delivered = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 function commit(through: number, ...entries: ReturnType<typeof entryFrames>[]): void {
-  history.logged(null, entries);
+  history.ahead.logged(null, entries);
   history.commit(logIndex(through));
   feed.committed();
 }
@@ -78,7 +78,7 @@ describe("a follower", () => {
     const follower = new FollowerDouble();
     commit(3, entryFrames(3));
     const subscription = follow(2, follower);
-    history.logged(null, [entryFrames(5, 1)]);
+    history.ahead.logged(null, [entryFrames(5, 1)]);
     await delivered();
     expect(follower.told).toEqual([3]);
     commit(6);
@@ -108,9 +108,9 @@ describe("a follower", () => {
   test("never hears of an entry that was cut off", async () => {
     const follower = new FollowerDouble();
     follow(2, follower);
-    history.logged(null, [entryFrames(3), entryFrames(4)]);
-    history.cut(1, logIndex(4));
-    history.logged(1, []);
+    history.ahead.logged(null, [entryFrames(3), entryFrames(4)]);
+    history.ahead.cut(1, logIndex(4));
+    history.ahead.logged(1, []);
     commit(4, { ...entryFrames(4), checksum: 44n });
     await delivered();
     expect(follower.entries.map(({ checksum }) => checksum)).toEqual([3n, 44n]);
@@ -252,8 +252,8 @@ test("a database that came from another node has no entries before it", async ()
   follow(20, ahead);
   commit(3, entryFrames(3));
   await delivered();
-  history.cut(1, logIndex(4));
-  history.logged(1, [{ ...entryFrames(10), image: "fetched" }]);
+  history.ahead.cut(1, logIndex(4));
+  history.ahead.logged(1, [{ ...entryFrames(10), image: "fetched" }]);
   feed.installed(logIndex(10));
   commit(10);
   await delivered();

@@ -56,7 +56,7 @@ beforeEach(() => {
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 function commit(index: number, pageCount: number): void {
-  history.logged(null, [{ ...entryFrames(index), pageCount }]);
+  history.ahead.logged(null, [{ ...entryFrames(index), pageCount }]);
   history.commit(logIndex(index));
 }
 

@@ -211,7 +211,7 @@ export class SmallNode {
     const checked = await this.background.receive();
     if (checked.type === "upload-refused") return checked.reason;
     if (checked.type !== "upload-checked") return checked.type;
-    this.engine.post({ type: "install", ticket: ++this.#ticket, term: firstTerm, request: id, image: checked.image });
+    this.engine.post({ type: "install", ticket: ++this.#ticket, term: firstTerm, image: checked.image });
     await this.#executed();
     return null;
   }

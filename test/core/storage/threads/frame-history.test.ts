@@ -11,14 +11,14 @@ describe("the history of notes", () => {
   test("shows what is committed, and no more", () => {
     const history = new FrameHistory(base, 2n, [entryFrames(3), entryFrames(5)]);
     expect(indexes(history, 0)).toEqual([]);
-    expect([history.newest, history.checksum]).toEqual([2, 2n]);
+    expect([history.newest, history.shape.checksum]).toEqual([2, 2n]);
     history.commit(logIndex(4));
     expect(indexes(history, 0)).toEqual([3]);
-    history.logged(null, [entryFrames(6)]);
+    history.ahead.logged(null, [entryFrames(6)]);
     history.commit(logIndex(9));
     expect(indexes(history, 3)).toEqual([5, 6]);
     expect(history.newest).toBe(9);
-    expect([history.shape.pageCount, history.checksum]).toEqual([6, 6n]);
+    expect([history.shape.pageCount, history.shape.checksum]).toEqual([6, 6n]);
   });
 
   test("forgets what a checkpoint has taken in", () => {
@@ -27,8 +27,8 @@ describe("the history of notes", () => {
     history.dropThrough({ ...base, index: logIndex(3), pageCount: 3 });
     expect(indexes(history, 0)).toEqual([5]);
     history.dropThrough({ ...base, index: logIndex(5), pageCount: 5 });
-    expect([history.shape.pageCount, history.checksum]).toEqual([5, 5n]);
+    expect([history.shape.pageCount, history.shape.checksum]).toEqual([5, 5n]);
     history.dropThrough({ ...base, index: logIndex(7), pageCount: 5 });
-    expect(history.checksum).toBe(5n);
+    expect(history.shape.checksum).toBe(5n);
   });
 });

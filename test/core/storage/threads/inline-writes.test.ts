@@ -64,6 +64,7 @@ const program: InlineWriteProgram = {
     return isFull;
   },
   loadSqlite: async () => {
+    await Promise.resolve();
     hasSqlite = true;
   },
   begin: () => told.push("begin"),
@@ -381,7 +382,7 @@ describe("short writes on main", () => {
     lent(null);
     const [pgnos, segments, positions] = [new Uint32Array(50_000), new Uint32Array(50_000), new Float64Array(50_000)];
     const shape = { pageSize: 4096, pageCount: 50_000, checksum: 1n, leaderTimeMs: 0, image: null };
-    history.logged(null, [{ index: logIndex(10), term: term(1), ...shape, pgnos, segments, positions }]);
+    history.ahead.logged(null, [{ index: logIndex(10), term: term(1), ...shape, pgnos, segments, positions }]);
     history.commit(logIndex(10));
     write();
     expect(take()).toEqual(["run-group"]);

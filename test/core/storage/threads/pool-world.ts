@@ -206,13 +206,15 @@ export class PoolWorld {
       this.history,
       { readersMin, readersMax, data, memory: new SqlMemory(1e9) },
       {
-        readerJoined: (reader, through) => this.events.push(`joined ${reader} at ${through}`),
-        readerLeft: (reader) => this.events.push(`left ${reader}`),
-        readerReleased: (reader, through) => this.events.push(`released ${reader} ${through}`),
-        pinned: (pin, at) => this.pins.set(pin, at),
-        unpinned: (pin) => this.pins.delete(pin),
+        dispatch: (event) => {
+          if (event.type === "pinned") this.pins.set(event.pin, event.at);
+          else if (event.type === "unpinned") this.pins.delete(event.pin);
+          else if (event.type === "reader-left") this.events.push(`left ${event.reader}`);
+          else if (event.type === "reader-joined") this.events.push(`joined ${event.reader} at ${event.through}`);
+          else this.events.push(`released ${event.reader} ${event.through}`);
+        },
         ran: () => undefined,
-        slow: ({ outline }) => this.events.push(`slow: ${outline}`),
+        slow: ({ text }) => this.events.push(`slow: ${text}`),
         pagesRead: (ask, bytes) => this.events.push(`pages for ${ask}: ${bytes?.length}`),
         log: (line) => this.events.push(`log: ${line}`),
         failed: (reason) => this.events.push(`failed: ${reason}`),
@@ -275,7 +277,7 @@ export class PoolWorld {
   }
 
   commit(index: number, pages?: number): void {
-    this.history.logged(null, [entryFrames(index, pages)]);
+    this.history.ahead.logged(null, [entryFrames(index, pages)]);
     this.history.commit(logIndex(index));
   }
 }

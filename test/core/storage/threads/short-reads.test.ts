@@ -2,9 +2,10 @@ import { describe, expect, test } from "vitest";
 import { AssertionError, logIndex } from "../../../../src/core/base/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { BaseShape } from "../../../../src/core/storage/pages/mod.ts";
-import type { DirectRow, InlineRequest, InlineResult } from "../../../../src/core/storage/reader/mod.ts";
+import type { DirectRow, InlineResult } from "../../../../src/core/storage/reader/mod.ts";
 import { FrameHistory } from "../../../../src/core/storage/threads/frame-history.ts";
 import { type InlineProgram, ShortReads } from "../../../../src/core/storage/threads/short-reads.ts";
+import type { InlineRequest } from "../../../../src/core/storage/work/mod.ts";
 import { entryFrames } from "./pool-world.ts";
 
 const baseAt = (index: number): BaseShape => ({
@@ -61,7 +62,7 @@ class World implements InlineProgram {
   }
 
   commit(index: number, pages?: number): void {
-    this.history.logged(null, [entryFrames(index, pages)]);
+    this.history.ahead.logged(null, [entryFrames(index, pages)]);
     this.history.commit(logIndex(index));
   }
 

@@ -1,13 +1,16 @@
 import { expect, test } from "vitest";
 import { garbage } from "../../../../src/core/base/mod.ts";
 import { outOfMemory, type Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
+import { PendingRows } from "../../../../src/core/storage/files/mod.ts";
 import { memorySizes, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
 import { ThreadMemory } from "../../../../src/core/storage/work/sql-memory.ts";
 import { SqliteRecycler } from "../../../../src/core/storage/work/sqlite-recycler.ts";
+import { RowCapture } from "../../../../src/core/storage/writer/row-capture.ts";
 import { Writer } from "../../../../src/core/storage/writer/writer.ts";
 import { watchCollections } from "../../collected.ts";
 import { MemoryStore } from "../../sql/sqlite/memory-store.ts";
 import { refusal, rows, startSqlite } from "../../sql/sqlite/sqlite-fixture.ts";
+import { writerParts } from "../writer/group-fixture.ts";
 
 const mib = 1 << 20;
 const clock = { nowMs: () => 0, monotonicMs: () => 0 };
@@ -21,7 +24,8 @@ async function startThread(all: SqlMemory) {
   const load = (): Promise<Sqlite> => startSqlite({ memory });
   const sqlite = await load();
   const bounds = { sqlBytesMax: 1e9, resultBytesMax: 1e9 };
-  const writer = new Writer(sqlite, new MemoryStore(), { foreignKeys: false }, bounds, clock);
+  const capture = new RowCapture(new PendingRows(writerParts.files, "rows", 512));
+  const writer = new Writer(sqlite, new MemoryStore(), capture, { ...writerParts, bounds, clock });
   return { share, writer, roomy: new SqliteRecycler(sqlite, load) };
 }
 

@@ -1,4 +1,4 @@
-import { present, requestId, term } from "../../../../src/core/base/mod.ts";
+import { createHasher, present, requestId, term } from "../../../../src/core/base/mod.ts";
 import type { Clock } from "../../../../src/core/ports/mod.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { plainOptions, type StatementOptions, type StopReason } from "../../../../src/core/sql/results/mod.ts";
@@ -14,6 +14,7 @@ import { type StatementRequest, type UnpackedResult, unpackResults } from "../..
 import { type GroupOutcome, GroupRunner } from "../../../../src/core/storage/writer/group-runner.ts";
 import { RowCapture } from "../../../../src/core/storage/writer/row-capture.ts";
 import { Writer } from "../../../../src/core/storage/writer/writer.ts";
+import { FaultyFiles } from "../../../sim/faulty-files.ts";
 import { entropy, wasm } from "../programs/worker-double.ts";
 import { GroupStorageDouble } from "./group-storage-double.ts";
 
@@ -29,6 +30,19 @@ class StillClock implements Clock {
 }
 
 export const clock: Clock = new StillClock();
+
+/** Settings and ports of a writer that reports nothing. */
+export const writerParts = {
+  files: new FaultyFiles(),
+  folder: "/data",
+  hasher: await createHasher(),
+  clock,
+  entropy,
+  foreignKeys: false,
+  bounds: { sqlBytesMax: 1e9, resultBytesMax: 1 << 29 },
+  slowMs: Number.POSITIVE_INFINITY,
+  post: () => undefined,
+};
 
 let loading: Promise<Sqlite> | null = null;
 /** Returns one instance for a whole test file. Each engine has its own connection. */
@@ -58,15 +72,9 @@ export class GroupEngine {
 
   constructor(sqlite: Sqlite, foreignKeys = false, pageSize = 4096, time = clock) {
     this.storage = new GroupStorageDouble(pageSize);
-    this.writer = new Writer(
-      sqlite,
-      this.storage,
-      { foreignKeys },
-      { sqlBytesMax: 1e9, resultBytesMax: 1 << 29 },
-      time,
-      new RowCapture(this.storage.pendingRows),
-    );
-    this.runner = new GroupRunner(this.writer, this.storage, this.cells, time);
+    const parts = { ...writerParts, foreignKeys, clock: time, cells: this.cells };
+    this.writer = new Writer(sqlite, this.storage, new RowCapture(this.storage.pendingRows), parts);
+    this.runner = new GroupRunner(this.writer, this.storage, parts);
   }
 
   get connection(): SqlConnection {

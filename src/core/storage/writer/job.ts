@@ -2,25 +2,56 @@ import { assert, type LogIndex } from "../../base/mod.ts";
 import { type ParsedBody, shortenFaults } from "../../sql/request/mod.ts";
 import { type RunResult, type RunTally, type StatementEndpoint, withRaftIndex } from "../../sql/results/mod.ts";
 import { encodeAnswers, type LoggedAnswer, noAnswers } from "../log/mod.ts";
-import type { ResultPacker, StatementRequest } from "../work/mod.ts";
+import type { RequestLimit, ResultPacker, StatementRequest } from "../work/mod.ts";
 
-/** A write that ran in a group, with its result. */
-export interface FinishedRequest {
+/** A write of a group. A second run replaces its result unless that is `final`. */
+export interface Job {
   readonly request: StatementRequest;
   readonly endpoint: StatementEndpoint;
-  readonly body: ParsedBody;
-  readonly result: RunResult;
+  body: ParsedBody;
+  result: RunResult;
+  final: boolean;
   /** Whether its changes are in the entry. A failed statement may have changed something, too. */
-  readonly mayHaveChanged: boolean;
+  mayHaveChanged: boolean;
   /** Null if it has not run. */
-  readonly tally: RunTally | null;
+  tally: RunTally | null;
+  /** Null until the request begins in the engine thread. */
+  limit: RequestLimit | null;
+  /** Whether it needs a transaction of its own. */
+  alone: boolean;
+  /** Time that it has used of its database's limit before it had to run alone. */
+  spentMs: number;
 }
 
 /** The result of a request that has not run. */
 export const stoppedResult: RunResult = { type: "stopped" };
 
+/** Returns a job that has not run. */
+export function createJob(request: StatementRequest, body: ParsedBody): Job {
+  const { endpoint, format, options } = request;
+  assert(endpoint !== "analyse" && endpoint !== "check" && endpoint !== "watch", "only writes go to a writer");
+  return {
+    request,
+    endpoint,
+    body,
+    result: stoppedResult,
+    final: false,
+    mayHaveChanged: false,
+    tally: null,
+    limit: null,
+    alone: endpoint === "load" || options.dbTimeoutMs > 0 || format === "commit",
+    spentMs: 0,
+  };
+}
+
+/** Gives a job the result that no other run replaces. */
+export function settle(job: Job, result: RunResult): void {
+  job.result = result;
+  job.final = true;
+}
+
 /** Adds the request's answer and counts its statements. */
-export function packFinished(packer: ResultPacker, { request, endpoint, body, result, tally }: FinishedRequest): void {
+export function packJob(packer: ResultPacker, { request, endpoint, body, result, tally }: Job): void {
   const { id, options } = request;
   const statements = body.statements.length;
   packer.add(id, result, statements);
@@ -33,7 +64,7 @@ export function packFinished(packer: ResultPacker, { request, endpoint, body, re
  * Returns the answers that the entry keeps. A token in the log means that the request was carried out. So a request
  * without changes must not be there.
  */
-export function answersOf(finished: readonly FinishedRequest[]): Uint8Array<ArrayBuffer> {
+export function answersOf(finished: readonly Job[]): Uint8Array<ArrayBuffer> {
   const answers: LoggedAnswer[] = [];
   for (const { request, result, mayHaveChanged } of finished) {
     const { key } = request;
@@ -52,10 +83,7 @@ function responseOf({ format }: StatementRequest, result: RunResult): LoggedAnsw
 }
 
 /** Adds the entry's index to an answer. */
-export function withIndex(
-  { request, result }: Pick<FinishedRequest, "request" | "result">,
-  index: LogIndex,
-): RunResult {
+export function withIndex({ request, result }: Job, index: LogIndex): RunResult {
   if (!request.options.raftIndex || result.type !== "json" || result.failed || index === 0) return result;
   return { ...result, body: withRaftIndex(result.body, request.options.pretty, index) };
 }
