@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Parameter, parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { StorageClass } from "../../../../src/core/sql/sqlite/mod.ts";
+import { anyCharacter } from "../../characters.ts";
 import { boundBytes } from "./parameter-bytes.ts";
 
 const encoder = new TextEncoder();
@@ -268,7 +269,7 @@ describe("parameters (http-api §4.3)", () => {
 });
 
 describe("against JSON.parse", () => {
-  const text = fc.string({ unit: "binary" }).map((value) => value.replaceAll("\0", ""));
+  const text = fc.string({ unit: anyCharacter }).map((value) => value.replaceAll("\0", ""));
   const scalar = fc.oneof(
     text,
     fc.integer(),

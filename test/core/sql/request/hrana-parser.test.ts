@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeBaton, newStream, type Parameter, parseHrana } from "../../../../src/core/sql/request/mod.ts";
 import { StorageClass } from "../../../../src/core/sql/sqlite/mod.ts";
+import { anyCharacter } from "../../characters.ts";
 import { boundBytes } from "./parameter-bytes.ts";
 
 const encoder = new TextEncoder();
@@ -60,7 +61,7 @@ function spelt(json: unknown, roll: () => number): string {
 }
 
 test("every spelling of a body gives the statements that were sent", () => {
-  const text = fc.string({ unit: "binary" });
+  const text = fc.string({ unit: anyCharacter });
   const sql = text.map((any) => any.replaceAll("\0", ""));
   const value = fc.oneof(
     fc.constant({ type: "null" }),

@@ -10,6 +10,7 @@ import {
 } from "../../../../src/core/sql/request/mod.ts";
 import { type BodyFormat, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { loadSqlite, type SharedMemory } from "../../../../src/core/sql/sqlite/mod.ts";
+import { anyCharacter } from "../../characters.ts";
 import { watchCollections } from "../../collected.ts";
 import { bodyOf, show, TestDatabase } from "../executor/database.ts";
 import { MemoryTransaction } from "../sqlite/memory-store.ts";
@@ -46,7 +47,7 @@ function parsed(format: BodyFormat, body: Uint8Array, sharers = 1): ParsedBody {
 
 test("statements that are read again from the bytes are those that would have been kept", () => {
   const value = fc.oneof(fc.string(), fc.integer(), fc.array(fc.nat(255)), fc.dictionary(fc.string(), fc.boolean()));
-  const text = fc.oneof(fc.string({ unit: "grapheme" }), fc.constant("PRAGMA query_only=1"));
+  const text = fc.oneof(fc.string({ unit: anyCharacter }), fc.constant("PRAGMA query_only=1"));
   const statement = fc.oneof(text, fc.tuple(text, value, value));
   fc.assert(
     fc.property(fc.array(statement, { minLength: 1 }), (statements) => {
