@@ -70,7 +70,8 @@ console.log(`${permissions.join(" ")} suffice: served ${tookMs} ms after its sta
 
 rmSync(out, { force: true });
 const included = [...workers, wasm].flatMap((file) => ["--include", file]);
-const compiled = runDeno(["compile", ...permissions, ...included, "--output", out, entry]);
+// `scripts/types.ts` checks the same files with Deno's types in a fraction of the time.
+const compiled = runDeno(["compile", "--no-check", ...permissions, ...included, "--output", out, entry]);
 if (compiled.ok) {
   const readyMs = await tryOut(() => [out]);
   console.log(`dist/quolite-deno: ${(statSync(out).size / 1e6).toFixed(1)} MB, ready ${readyMs} ms after its start`);

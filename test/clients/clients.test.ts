@@ -1,12 +1,12 @@
 /** Tests published clients of rqlite and libSQL as their manuals use them, while the leader dies. */
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { messageOf } from "../../src/core/base/mod.ts";
 import { sharedCluster, threeNodes } from "../cluster/cluster-fixture.ts";
 import { patient } from "../cluster/raft-timeouts.ts";
 import { drawn } from "../drawn.ts";
-import { broughtPackage, type ClientPackage, clientPackages } from "./packages.ts";
+import { broughtPackage, clientPackages } from "./packages.ts";
 
 const clients = drawn(clientPackages, import.meta.url, 3);
 const limitMs = 120_000;
@@ -40,22 +40,11 @@ async function runProgram(command: readonly string[], onLine: (line: string) => 
 
 describe("published clients, on three nodes of which one dies", () => {
   const shared = sharedCluster(threeNodes, patient);
-  const folders = new Map<ClientPackage, Promise<string>>();
-
-  // They are installed one after the other, and used meanwhile.
-  beforeAll(() => {
-    let last: Promise<unknown> = Promise.resolve();
-    for (const client of clients) {
-      const folder = last.then(() => broughtPackage(client));
-      folders.set(client, folder);
-      last = folder.catch(() => undefined);
-    }
-  });
 
   test.for(clients)("$name over $scheme", { timeout: 3 * limitMs }, async (client, { skip }) => {
     let folder = "";
     try {
-      folder = (await folders.get(client)) ?? "";
+      folder = await broughtPackage(client);
     } catch (error) {
       const [command, ...why] = messageOf(error).split("\n");
       const reason = `${client.name} can't be had here: ${[command, ...why.slice(0, 3)].join("; ")}`;

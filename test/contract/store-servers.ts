@@ -81,7 +81,9 @@ const orMissing = (name: string, installed: Promise<string>): Promise<string | n
 const installedMoto = (): Promise<string> =>
   cachedFolder("moto-5.2.1", async (folder) => {
     const packages = ["moto[s3]==5.2.1", "flask==3.1.3", "flask-cors==6.0.2", "werkzeug==3.1.9"];
-    const command = ["python3", "-m", "pip", "install", "--retries", "1", "--target", folder, ...packages];
+    // The server imports few of the modules. To compile all takes longer than the rest of the install.
+    const options = ["--no-compile", "--retries", "1", "--target", folder];
+    const command = ["python3", "-m", "pip", "install", ...options, ...packages];
     await run(command, {}, folder, installMsMax);
   });
 
