@@ -2,7 +2,9 @@
 import { spawnSync } from "node:child_process";
 import { type Browser, chromium } from "playwright-core";
 
-const executablePath = spawnSync("which", ["chromium"], { encoding: "utf8" }).stdout?.trim() ?? "";
+/** The same engine twice. The first starts no windows, tabs or services of a browser around it. */
+const programs = ["chromium-headless-shell", "chromium"];
+const executablePath = spawnSync("which", programs, { encoding: "utf8" }).stdout?.split("\n")[0] ?? "";
 export const hasChromium = executablePath !== "";
 
 /** It resolves no names, so that it reaches this machine only. */
