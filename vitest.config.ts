@@ -1,6 +1,7 @@
 import { defineConfig } from "vitest/config";
-import { isDrawnWhole } from "./test/drawn.ts";
+import { draw, isDrawnWhole } from "./test/drawn.ts";
 import { LongestFirst } from "./test/longest-first.ts";
+import { roomyHeap } from "./test/roomy-heap.ts";
 
 /** Nodes that a test starts without credentials for a store must not search them outside of this machine. */
 const env = {
@@ -11,6 +12,9 @@ const env = {
 
 /** All runtimes load TypeScript themselves. Vite's transforms would cost time for each file, and make each use of an import a call. */
 const experimental = { viteModuleRunner: false, nodeLoader: false };
+
+/** Options of all projects. A worker runs one file after another, so that it loads and optimizes their common code once. */
+const common = { env: { ...env, QUOLITE_DRAW: draw }, experimental, execArgv: [...roomyHeap], isolate: false };
 
 /** Slow tests that compare durations, keep the disk busy, or write generated source that others run. */
 const alone = ["test/process/{release,streaming}.test.ts", "test/cluster/catching-up.test.ts"];
@@ -29,10 +33,9 @@ const leftOut = (mode: string): string[] => long.filter((file) => mode === "shor
 
 /** Options of all tests that start real processes. The limits only end what hangs: a busy machine takes many times as long. */
 const slow = (mode: string) => ({
-  env,
-  experimental,
+  ...common,
   globalSetup: "test/node-program.ts",
-  setupFiles: ["test/failure-logs.ts", ...(mode === "short" ? ["test/short-run.ts"] : [])],
+  setupFiles: ["test/failure-logs.ts", "test/own-environment.ts", ...(mode === "short" ? ["test/short-run.ts"] : [])],
   testTimeout: 300_000,
   hookTimeout: 300_000,
   expect: { poll: { timeout: 60_000 } },
@@ -49,17 +52,14 @@ export default defineConfig(({ mode }) => ({
     projects: [
       {
         test: {
+          ...common,
           name: "quick",
-          env,
-          experimental,
           include: ["test/{core,console,fuzz,house,scenarios,sim,nemesis}/**/*.test.ts", `!${simulator}`],
           globalSetup: "scripts/console-bundle.ts",
           setupFiles: "test/property-seed.ts",
           testTimeout: 120_000,
           expect: { poll: { timeout: 60_000 } },
-          // One after another in as many workers as there are cores, each of which loads the rooms once.
           maxWorkers: "100%",
-          isolate: false,
         },
       },
       {

@@ -17,12 +17,15 @@ const numberFor = (file: string): number =>
     .digest()
     .readUInt16BE();
 
-let draws = 0;
+/** Draws so far by test file. One process runs many files. */
+const draws = new Map<string, number>();
 
 /** Returns `count` of the variants. Successive draws of a test file go round, so that a file with several meets different ones. */
 export function drawn<T>(variants: readonly T[], file: string, count = 1): readonly T[] {
   if (isRelease) return variants;
-  const first = numberFor(file) + count * draws++;
+  const earlier = draws.get(file) ?? 0;
+  draws.set(file, earlier + 1);
+  const first = numberFor(file) + count * earlier;
   return variants.filter((_, place) => (first + place) % variants.length < count);
 }
 

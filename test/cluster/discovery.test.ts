@@ -2,7 +2,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { freePort } from "../../scripts/free-port.ts";
 import { workspace } from "../process/node-fixture.ts";
 import { ask, eventually, expectMembers, idleCluster, later, numberOf, threeNodes, write } from "./cluster-fixture.ts";
@@ -75,7 +75,7 @@ describe("nodes that find each other by themselves, through a registered leader"
   test.each(registries.filter(([mode]) => hasEtcd || mode !== "etcd-kv"))(
     "%s: three nodes started together form one cluster",
     async (mode, start) => {
-      process.env.DISCO_TOKEN = "secret";
+      vi.stubEnv("DISCO_TOKEN", "secret");
       const settings = JSON.stringify(await start());
       const cluster = await idleCluster(
         ["node", "bun", "deno"],
@@ -148,10 +148,7 @@ describe.runIf(canUnshare)("with a name server", () => {
 
 test("the list of a variable stands for the lookup of a name", async () => {
   const cluster = await idleCluster(threeNodes, ["-disco-mode", "dns", "-bootstrap-expect", "3"]);
-  process.env.RQLITE_DISCO_DNS_HOSTS = cluster.nodes.map(({ ports }) => `localhost:${ports.raft}`).join();
-  onTestFinished(() => {
-    delete process.env.RQLITE_DISCO_DNS_HOSTS;
-  });
+  vi.stubEnv("RQLITE_DISCO_DNS_HOSTS", cluster.nodes.map(({ ports }) => `localhost:${ports.raft}`).join());
   await Promise.all(cluster.nodes.map((node) => node.start()));
   const [first] = cluster.nodes;
   if (first === undefined) throw new Error("there are three nodes");

@@ -82,10 +82,7 @@ describe("in S3", () => {
   beforeAll(async () => {
     s3 = await services.openS3();
   }, 300_000);
-  afterAll(() => {
-    services.close();
-    vi.unstubAllEnvs();
-  });
+  afterAll(() => services.close());
 
   test("every change is in the bucket soon, in the layout and with the times that Litestream expects", async ({
     skip,

@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Crowd } from "../../scripts/crowd-clients.ts";
 import { MemoryGroup } from "../../scripts/memory-group.ts";
 import { commandFor, type RuntimeName, ServerProcess } from "../../scripts/server-process.ts";
@@ -28,8 +28,6 @@ async function startWith(runtime: RuntimeName, memoryMb: number): Promise<Starte
 
 /** An option of the user, which comes last and wins. */
 const ownOption = "--max-semi-space-size=8";
-
-afterEach(() => void vi.unstubAllEnvs());
 
 test.each<[runtime: RuntimeName, smallMb: number, ...settings: string[]]>([
   ["compiled", 128, "BUN_JSC_criticalGCMemoryThreshold=1", "BUN_JSC_gcMaxHeapSize=6291456"],

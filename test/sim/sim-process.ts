@@ -1,5 +1,6 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
+import { roomyHeap } from "../roomy-heap.ts";
 import type { SeedRange, SeedResult } from "./seed-runner.ts";
 
 /** Runs seeds in a separate process. Resolves when it has ended. Other output of the process is printed. */
@@ -9,7 +10,7 @@ export function runInProcess(
   hear: (result: SeedResult) => "go on" | "stop",
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [program, "--range", JSON.stringify(range)], {
+    const child = spawn(process.execPath, [...roomyHeap, program, "--range", JSON.stringify(range)], {
       stdio: ["ignore", "pipe", "inherit"],
     });
     let isStopped = false;
