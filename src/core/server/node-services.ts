@@ -93,9 +93,9 @@ export class NodeServices {
     this.membership = new Membership(this, place, raft, ports);
     const waitMsMax = 2 * Math.max(config.heartbeatTimeoutMs, config.electionTimeoutMs);
     this.leaderWatch = new LeaderWatch(host.cluster, clock, timers, waitMsMax);
-    const leader = new LeaderClient(host, this.leaderWatch, clock);
-    this.forwarder = new Forwarder(leader, this.local);
-    this.statementForwarder = new StatementForwarder(leader, this.local, idempotentWrites, ports);
+    const client = new LeaderClient(host, this.leaderWatch);
+    this.forwarder = new Forwarder(client, this.local);
+    this.statementForwarder = new StatementForwarder({ client, local: this.local, idempotentWrites }, ports);
     this.settings = new SharedSettings(this, { clock, timers, log, closing }, options.sizes);
     this.databases = new NamedDatabases(this, options.service, { clock, timers });
     this.local.databases = { use: () => this.settings.useDatabases(), sweep: () => this.databases.sweep() };

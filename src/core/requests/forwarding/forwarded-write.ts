@@ -5,8 +5,7 @@ import { type Entropy, randomInteger } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import type { IdempotentOutcome } from "../local/mod.ts";
 import { attemptOf, type ReplyMapping } from "./leader-replies.ts";
-import type { Attempt } from "./leader-retry.ts";
-import { notLeader } from "./leader-retry.ts";
+import { type Attempt, notLeader } from "./leader-retry.ts";
 
 /** Makes keys for forwarded writes. They differ from those of all other processes. */
 export class WriteKeys {

@@ -1,6 +1,5 @@
 import { nodeId } from "../../base/mod.ts";
-import type { StopSignal } from "../../base/streams/mod.ts";
-import { RetryableBody, StopSwitch } from "../../base/streams/mod.ts";
+import { RetryableBody, type StopSignal, StopSwitch } from "../../base/streams/mod.ts";
 import type { CallName } from "../../peers/wire/mod.ts";
 import type {
   ActionReply,
@@ -25,19 +24,25 @@ import {
   unknownOutcome,
   unsoundReply,
 } from "../local/mod.ts";
-import { type ForwardingHost, type LeaderCall, type LeaderClient, localAttempt } from "./leader-client.ts";
-import type { ReplyMapping } from "./leader-replies.ts";
+import { type ForwardingHost, fullReply, type LeaderCall, type LeaderClient, localAttempt } from "./leader-client.ts";
 import {
+  actionMapping,
   backupMapping,
   type CaptureReply,
   captureMapping,
   databasesMapping,
   loadMapping,
-  removeMapping,
-  stepdownMapping,
+  type ReplyMapping,
 } from "./leader-replies.ts";
-import type { Attempt, LeaderOperation } from "./leader-retry.ts";
-import { notLeader, refusedAttempt } from "./leader-retry.ts";
+import { type Attempt, type LeaderOperation, notLeader, refusedAttempt, retryAtLeader } from "./leader-retry.ts";
+
+/** Counters of forwarded calls. Those of transfers count each attempt, the others only the first. */
+const counters: { readonly [Name in CallName]?: keyof ForwardingHost["metrics"]["proxy"] } = {
+  backup: "remote_backups",
+  load: "remote_loads",
+  remove: "remote_remove_node",
+  stepdown: "remote_stepdowns",
+};
 
 const nameOf = ({ database }: LoadCall) => (database === undefined ? {} : { database });
 
@@ -56,23 +61,14 @@ export class Forwarder {
   backup(call: BackupCall, caller: Caller): Promise<BackupReply> {
     const { format, vacuum, tables } = call;
     const args = { format, vacuum, tables, noleader: false, ...nameOf(call) };
-    const there = this.#there(
-      { name: "backup", args, authorization: caller.authorization },
-      backupMapping,
-      "remote_backups",
-    );
+    const there = this.#there({ name: "backup", args, authorization: caller.authorization }, backupMapping);
     const here = async () => localAttempt(await this.#local.backup(call, caller));
-    return this.#client.run({ here, there }, call, caller, textError);
+    return this.#run({ here, there }, call.timeoutMs, caller, textError);
   }
 
   async loadFile(call: LoadCall, file: ReadableStream<Uint8Array>, caller: Caller): Promise<LoadFileReply> {
     const body = new RetryableBody(file);
-    const { authorization } = caller;
-    const send = this.#there(
-      { name: "load", args: nameOf(call), authorization, body: () => body.open() },
-      loadMapping,
-      "remote_loads",
-    );
+    const sent = { name: "load", args: nameOf(call), authorization: caller.authorization } as const;
     const operation: LeaderOperation<LoadFileReply> = {
       here: async () => {
         const end = await this.#local.load(body.open(), caller, call.database);
@@ -80,26 +76,22 @@ export class Forwarder {
         return isNotLeader && !body.isRead ? notLeader : { type: "done", value: this.#loadReply(end) };
       },
       there: async (leader, leftMs, signal) => {
-        const attempt = await send(leader, leftMs, signal);
+        const attempt = await this.#there({ ...sent, body: body.open() }, loadMapping)(leader, leftMs, signal);
         const isOver = attempt.type === "refused" && body.isRead;
         return isOver ? { type: "done", value: textError(attempt.reason) } : attempt;
       },
     };
-    const reply = await this.#client.run(operation, call, caller, textError);
+    const reply = await this.#run(operation, call.timeoutMs, caller, textError);
     body.cancel();
     return reply;
   }
 
   remove(call: RemoveCall, { authorization }: Caller): Promise<ActionReply> {
     const deadlineMs = this.#host.nowMs() + call.timeoutMs;
-    const there = this.#there(
-      { name: "remove", args: { id: call.id }, authorization },
-      removeMapping,
-      "remote_remove_node",
-    );
+    const there = this.#there({ name: "remove", args: { id: call.id }, authorization }, actionMapping("remove node"));
     const here = async (signal: StopSignal) =>
       this.#changeAttempt(await this.#local.remove(nodeId(call.id), { deadlineMs, signal }));
-    return this.#client.run({ here, there }, call, null, textError);
+    return this.#run({ here, there }, call.timeoutMs, null, textError);
   }
 
   async stepdown(call: StepdownCall, { authorization }: Caller): Promise<ActionReply> {
@@ -108,31 +100,21 @@ export class Forwarder {
     // The leader knows the members best. Without a leader this node reports the faults that it can see.
     const fault = cluster.leader === null ? stepdownFault(cluster, target) : null;
     if (fault !== null) return textError(fault);
-    const there = this.#there(
-      { name: "stepdown", args: { target, wait }, authorization },
-      stepdownMapping,
-      "remote_stepdowns",
-    );
+    const there = this.#there({ name: "stepdown", args: { target, wait }, authorization }, actionMapping("stepdown"));
     const here = async () => this.#changeAttempt(await this.#local.stepDown(call));
-    return this.#client.run({ here, there }, call, null, textError);
+    return this.#run({ here, there }, call.timeoutMs, null, textError);
   }
 
   /** Asks the leader to record row changes. `here` does it on this node. */
   keepCapturing(timeoutMs: number, here: () => Promise<CaptureReply | NotLeader>): Promise<CaptureReply | Refusal> {
-    const there = this.#there({ name: "keep-capturing", args: {}, authorization: null }, captureMapping, null);
-    return this.#client.run(
-      { here: async () => localAttempt(await here()), there },
-      { timeoutMs },
-      null,
-      (message) => message,
-    );
+    const there = this.#there({ name: "keep-capturing", args: {}, authorization: null }, captureMapping);
+    return this.#run({ here: async () => localAttempt(await here()), there }, timeoutMs, null, (message) => message);
   }
 
   /** Asks the leader to allow named databases. `here` does it on this node. A text is the reason why it can't. */
   useDatabases(timeoutMs: number, here: () => Promise<string | null | NotLeader>): Promise<string | null | Refusal> {
-    const there = this.#there({ name: "use-databases", args: {}, authorization: null }, databasesMapping, null);
-    const operation = { here: async () => localAttempt(await here()), there };
-    return this.#client.run<string | null>(operation, { timeoutMs }, null, (message) => message);
+    const there = this.#there({ name: "use-databases", args: {}, authorization: null }, databasesMapping);
+    return this.#run({ here: async () => localAttempt(await here()), there }, timeoutMs, null, (message) => message);
   }
 
   /** Returns the URL of the leader's API for a request with `redirect`, as the leader reports it (http-api §11.2). */
@@ -145,20 +127,28 @@ export class Forwarder {
         return refusedAttempt("no answer");
       },
     };
-    const outcome = await this.#client.retry.run(operation, { timeoutMs, signal: new StopSwitch() });
+    const outcome = await retryAtLeader(this.#client.watch, operation, timeoutMs, new StopSwitch());
     return { type: "redirect", leaderUrl: outcome.type === "done" ? outcome.value : null };
   }
 
-  /** Returns the function that makes a call at the leader. `counter` counts each attempt of a transfer, and the first of a change. */
-  #there<T, N extends CallName>(
-    call: LeaderCall<N>,
-    mapping: ReplyMapping<T, N>,
-    counter: keyof ForwardingHost["metrics"]["proxy"] | null,
-  ): LeaderOperation<T>["there"] {
+  /** Runs an operation as a request of its own. */
+  async #run<T>(
+    operation: LeaderOperation<T>,
+    timeoutMs: number,
+    caller: Caller | null,
+    errorReply: (message: string) => T,
+  ): Promise<T | Refusal> {
+    const task = this.#client.admit(caller);
+    return task === null ? fullReply : this.#client.run(operation, task, timeoutMs, errorReply);
+  }
+
+  /** Returns the function that makes a call at the leader, and counts it. */
+  #there<T, N extends CallName>(call: LeaderCall<N>, mapping: ReplyMapping<T, N>): LeaderOperation<T>["there"] {
+    const counter = counters[call.name];
     let attempts = 0;
     const isTransfer = call.name === "backup" || call.name === "load";
     return (leader, leftMs, signal) => {
-      if (counter !== null && (attempts++ === 0 || isTransfer)) this.#host.metrics.proxy[counter]++;
+      if (counter !== undefined && (attempts++ === 0 || isTransfer)) this.#host.metrics.proxy[counter]++;
       return this.#client.call(leader, call, mapping, leftMs, signal);
     };
   }
@@ -166,10 +156,8 @@ export class Forwarder {
   #changeAttempt(outcome: ChangeOutcome): Attempt<ActionReply> {
     if (outcome.type === "not-leader") return notLeader;
     if (outcome.type === "done") return { type: "done", value: { type: "done", servedBy: this.#host.servedBy } };
-    return {
-      type: "done",
-      value: textError(outcome.type === "refused" ? outcome.reason : unknownOutcome(outcome.reason)),
-    };
+    const message = outcome.type === "refused" ? outcome.reason : unknownOutcome(outcome.reason);
+    return { type: "done", value: textError(message) };
   }
 
   #loadReply(end: UploadEnd): LoadFileReply {

@@ -1,11 +1,9 @@
 import type { NodeId } from "../../base/mod.ts";
-import type { StopSignal } from "../../base/streams/mod.ts";
-import { StopSwitch } from "../../base/streams/mod.ts";
+import { type StopSignal, StopSwitch } from "../../base/streams/mod.ts";
 import type { ClusterState } from "../../consensus/node/mod.ts";
 import type { CallBody, CallResult, Network } from "../../peers/transport/mod.ts";
 import type { CallArguments, CallName, NodeAddress } from "../../peers/wire/mod.ts";
-import type { Clock } from "../../ports/mod.ts";
-import type { Caller, ClusterSettings, ForwardCall, Refusal } from "../../service/mod.ts";
+import type { Caller, ClusterSettings, Refusal } from "../../service/mod.ts";
 import {
   EventTask,
   type NotLeader,
@@ -17,11 +15,11 @@ import {
 import { attemptOf, type ReplyMapping } from "./leader-replies.ts";
 import {
   type Attempt,
-  type FailedAttempt,
   type LeaderOperation,
   type LeaderOutcome,
-  LeaderRetry,
   notLeader,
+  retryAtLeader,
+  type Unanswered,
 } from "./leader-retry.ts";
 import type { LeaderWatch } from "./leader-watch.ts";
 
@@ -34,27 +32,14 @@ export interface ForwardingHost extends RequestContext {
   readonly apiUrl: string;
 }
 
-/** A call to the leader, which may be repeated. */
+/** One call to the leader. */
 export interface LeaderCall<N extends CallName> {
   readonly name: N;
   readonly args: CallArguments[N];
   /** Credentials of the client, which the leader checks. */
   readonly authorization: string | null;
-  /** Called for each attempt. */
-  readonly body?: () => CallBody;
+  readonly body?: CallBody | null;
 }
-
-/** Terms of one call to the leader. */
-export interface CallOptions {
-  readonly timeoutMs: number;
-  /** Credentials of the client, which the leader checks. */
-  readonly authorization: string | null;
-  /** Aborted if the client no longer waits. */
-  readonly signal: StopSignal;
-}
-
-/** `isRepeatable`: whether the call may be carried out twice. */
-type LeaderCallOptions = CallOptions & { readonly body: CallBody | null; readonly isRepeatable: boolean };
 
 /** A forwarded request in progress. Its signal is aborted if the client disconnects. */
 export interface ForwardTask {
@@ -67,13 +52,13 @@ export const fullReply = refusalReply("full");
 /** Carries out requests of this node's clients on the leader, which may be this node. */
 export class LeaderClient {
   readonly host: ForwardingHost;
-  readonly retry: LeaderRetry;
+  readonly watch: LeaderWatch;
   /** Repeatable calls in progress. They are cancelled as soon as another node leads, so that they can be repeated there. */
   readonly #repeatable = new Set<{ readonly leader: NodeId; readonly stop: StopSwitch }>();
 
-  constructor(host: ForwardingHost, watch: LeaderWatch, clock: Clock) {
+  constructor(host: ForwardingHost, watch: LeaderWatch) {
     this.host = host;
-    this.retry = new LeaderRetry(host.cluster.id, clock, watch);
+    this.watch = watch;
     host.cluster.watch(() => {
       const { leader } = host.cluster;
       for (const call of [...this.#repeatable]) if (leader !== null && call.leader !== leader) call.stop.stop();
@@ -87,41 +72,38 @@ export class LeaderClient {
     return task && { task, signal };
   }
 
-  /** Runs an operation as a request of its own. `errorReply` turns an error text into a reply. */
+  /** Runs an operation, and ends the request that `admit` has returned. `lost`: see `retryAtLeader`. */
   async run<T>(
     operation: LeaderOperation<T>,
-    { timeoutMs }: Pick<ForwardCall, "timeoutMs">,
-    caller: Caller | null,
+    { task, signal }: ForwardTask,
+    timeoutMs: number,
     errorReply: ErrorReply<T>,
-    failed: (FailedAttempt & ForwardTask) | null = null,
+    lost: Unanswered | null = null,
   ): Promise<T | Refusal> {
-    const admitted = failed ?? this.admit(caller);
-    if (admitted === null) return fullReply;
-    const { task, signal } = admitted;
-    const outcome = await this.retry.run(operation, { timeoutMs, signal }, failed).finally(() => this.host.end(task));
-    return outcomeReply(outcome, errorReply);
+    const outcome = retryAtLeader(this.watch, operation, timeoutMs, signal, lost);
+    return outcomeReply(await outcome.finally(() => this.host.end(task)), errorReply);
   }
 
   /** Makes one attempt. */
   call<T, N extends CallName>(
     leader: NodeAddress,
-    { name, args, authorization, body }: LeaderCall<N>,
+    call: LeaderCall<N>,
     mapping: ReplyMapping<T, N>,
     timeoutMs: number,
     signal: StopSignal,
   ): Promise<Attempt<T>> {
-    const options = { timeoutMs, signal, authorization, isRepeatable: mapping.isRepeatable, body: body?.() ?? null };
+    const sent = { ...call, isRepeatable: mapping.isRepeatable };
     return new Promise((resolve) =>
-      this.send(leader, name, args, options, (result) => resolve(attemptOf(result, mapping, leader))),
+      this.send(leader, sent, timeoutMs, signal, (result) => resolve(attemptOf(result, mapping, leader))),
     );
   }
 
-  /** Makes one call. May call `settle` before it returns. */
+  /** Makes one call. `isRepeatable`: it may be carried out twice. May call `settle` before it returns. */
   send<N extends CallName>(
     { id, address }: NodeAddress,
-    name: N,
-    args: CallArguments[N],
-    { timeoutMs, authorization, body, isRepeatable, signal }: LeaderCallOptions,
+    { name, args, authorization, body = null, isRepeatable }: LeaderCall<N> & { readonly isRepeatable: boolean },
+    timeoutMs: number,
+    signal: StopSignal,
     settle: (result: CallResult<N>) => void,
   ): void {
     const call = { leader: id, stop: new StopSwitch() };
@@ -146,7 +128,7 @@ export class LeaderClient {
 /** Turns an error text into a reply. */
 type ErrorReply<T> = (message: string) => T;
 
-/** Returns the reply to the client. `errorReply` turns an error text into a reply. */
+/** Returns the reply to the client. */
 export function outcomeReply<T>(outcome: LeaderOutcome<T>, errorReply: ErrorReply<T>): T | Refusal {
   if (outcome.type === "done") return outcome.value;
   if (outcome.type === "no-leader") return outcome;

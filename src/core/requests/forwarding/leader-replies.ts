@@ -7,12 +7,12 @@ import {
   type NodeAddress,
   type ReasonCode,
 } from "../../peers/wire/mod.ts";
-import type { ActionReply, BackupReply, LoadFileReply, Reply, StatementCall } from "../../service/mod.ts";
+import type { ActionReply, BackupReply, LoadFileReply, Reply } from "../../service/mod.ts";
+import type { TextReply } from "../../sql/results/mod.ts";
 import { declinedReply, errorReply, textError, unknownOutcome, unknownReply, unsoundReply } from "../local/mod.ts";
-import type { Attempt } from "./leader-retry.ts";
-import { refusedAttempt } from "./leader-retry.ts";
+import { type Attempt, refusedAttempt } from "./leader-retry.ts";
 
-/** Row changes can be had after this entry. A text is the reason why they can't. */
+/** The entry after which row changes are recorded, or the reason why they are not. */
 export type CaptureReply = { readonly since: LogIndex } | string;
 
 /** Turns results of a call into replies to the client. */
@@ -58,11 +58,15 @@ export function attemptOf<T, N extends CallName>(
   }
 }
 
-/** Names of the endpoints in refusals (http-api §11.4). */
-const endpointNames = { execute: "Execute", query: "query", request: "Request", load: "load" } as const;
+/** Returns the leader's refusal of a client's credentials (http-api §11.4). */
+const notAuthorized = (operation: string): TextReply => ({
+  type: "text",
+  status: 401,
+  message: `remote ${operation} not authorized`,
+});
 
-/** Only queries are repeatable, because they change nothing. */
-const statementMapping = (endpoint: StatementCall["endpoint"]): ReplyMapping<Reply, "statements"> => ({
+/** `operation` is the endpoint's name in refusals. Only queries are repeatable, because they change nothing. */
+const statementMapping = (operation: string): ReplyMapping<Reply, "statements"> => ({
   answered: (value, body, { address: servedBy }) => {
     if (value.type === "error") return errorReply(value.message);
     if (value.type === "text") {
@@ -74,19 +78,19 @@ const statementMapping = (endpoint: StatementCall["endpoint"]): ReplyMapping<Rep
     return { type: "json", body: body ?? new Uint8Array(0), failed: !served, statements, servedBy };
   },
   refused: errorReply,
-  unauthorized: { type: "text", status: 401, message: `remote ${endpointNames[endpoint]} not authorized` },
-  isRepeatable: endpoint === "query",
+  unauthorized: notAuthorized(operation),
+  isRepeatable: operation === "query",
 });
 
 export const statementMappings = {
-  execute: statementMapping("execute"),
+  execute: statementMapping("Execute"),
   query: statementMapping("query"),
-  request: statementMapping("request"),
+  request: statementMapping("Request"),
   load: statementMapping("load"),
 } as const;
 
 /**
- * For requests of open transactions, which are repeated until there is an answer. A refusal says nothing about earlier
+ * The mapping for requests of open transactions, which are repeated until there is an answer. A refusal says nothing about earlier
  * attempts, so the outcome stays unknown then.
  */
 export const transactionMapping: ReplyMapping<Reply, "statements"> = {
@@ -119,48 +123,43 @@ export const loadMapping: ReplyMapping<LoadFileReply, "load"> = {
     code === "unsound-file"
       ? unsoundReply(message)
       : (declinedReply(message, code) ?? textError(`remote node failed to load: ${message}`)),
-  unauthorized: { type: "text", status: 401, message: "remote load not authorized" },
+  unauthorized: notAuthorized("load"),
   isRepeatable: false,
 };
 
 export const indexMapping: ReplyMapping<LogIndex | null | Reply, "read-index"> = {
   answered: ({ index }) => index,
   refused: errorReply,
-  unauthorized: { type: "text", status: 401, message: "remote query not authorized" },
+  unauthorized: notAuthorized("query"),
   isRepeatable: true,
 };
 
 export const backupMapping: ReplyMapping<BackupReply, "backup"> = {
   answered: (_value, body, { address }) => ({ type: "stream", body: streamOf(body), servedBy: address }),
   refused: (message, code) => declinedReply(message, code) ?? textError(message),
-  unauthorized: { type: "text", status: 401, message: "remote backup not authorized" },
+  unauthorized: notAuthorized("backup"),
   isRepeatable: true,
 };
 
-export const captureMapping: ReplyMapping<CaptureReply, "keep-capturing"> = {
-  answered: ({ since }) => ({ since }),
+/** Returns the mapping for a member's own call, whose errors are texts. */
+const memberMapping = <T, N extends CallName>(answered: (value: CallValues[N]) => T): ReplyMapping<T | string, N> => ({
+  answered,
   refused: (message) => message,
   unauthorized: "the leader takes this node for no member",
   isRepeatable: true,
-};
-
-/** Null: the cluster may have named databases now. A text is the reason why it can't. */
-export const databasesMapping: ReplyMapping<string | null, "use-databases"> = {
-  answered: () => null,
-  refused: (message) => message,
-  unauthorized: "the leader takes this node for no member",
-  isRepeatable: true,
-};
-
-const actionMapping = <N extends "remove" | "stepdown">(unauthorized: string): ReplyMapping<ActionReply, N> => ({
-  answered: (_value, _body, { address }) => ({ type: "done", servedBy: address }),
-  refused: textError,
-  unauthorized: { type: "text", status: 401, message: unauthorized },
-  isRepeatable: false,
 });
 
-export const removeMapping = actionMapping<"remove">("remote remove node not authorized");
-export const stepdownMapping = actionMapping<"stepdown">("remote stepdown not authorized");
+export const captureMapping = memberMapping<CaptureReply, "keep-capturing">(({ since }) => ({ since }));
+/** Null: the cluster may have named databases now. */
+export const databasesMapping = memberMapping<null, "use-databases">(() => null);
+
+/** Returns the mapping for a change of the cluster. */
+export const actionMapping = (operation: string): ReplyMapping<ActionReply, "remove" | "stepdown"> => ({
+  answered: (_value, _body, { address }) => ({ type: "done", servedBy: address }),
+  refused: textError,
+  unauthorized: notAuthorized(operation),
+  isRepeatable: false,
+});
 
 const streamOf = (body: CallBody | null): ReadableStream<Uint8Array> =>
   body instanceof ReadableStream ? body : new Blob(body === null ? [] : [body]).stream();

@@ -9,10 +9,10 @@ import type { Clock, Timers } from "../../ports/mod.ts";
  */
 export class LeaderWatch {
   readonly waitMsMax: number;
-  readonly #cluster: ClusterState;
-  readonly #clock: Clock;
+  readonly cluster: ClusterState;
+  readonly clock: Clock;
   readonly #timers: Timers;
-  /** When the leader was lost; monotonic. Null if there is one, or none to wait for. */
+  /** Monotonic time at which the leader was lost. Null: a leader is known, or none is expected. */
   #lostMs: number | null = null;
   #wasKnown = false;
   #wasMember = false;
@@ -20,8 +20,8 @@ export class LeaderWatch {
   /** `waitMsMax` is the time that an election may take. */
   constructor(cluster: ClusterState, clock: Clock, timers: Timers, waitMsMax: number) {
     this.waitMsMax = waitMsMax;
-    this.#cluster = cluster;
-    this.#clock = clock;
+    this.cluster = cluster;
+    this.clock = clock;
     this.#timers = timers;
     cluster.watch(() => this.#check());
     this.#check();
@@ -30,10 +30,10 @@ export class LeaderWatch {
   /** Returns null after `waitMsMax` without a leader, at `untilMs` (monotonic), or when the signal is aborted. */
   async leader(untilMs: number, signal: StopSignal): Promise<Member | null> {
     for (;;) {
-      const leader = this.#cluster.leaderMember;
+      const leader = this.cluster.leaderMember;
       if (leader !== null) return leader;
       const endMs = this.#lostMs === null ? 0 : Math.min(untilMs, this.#lostMs + this.waitMsMax);
-      const leftMs = endMs - this.#clock.monotonicMs();
+      const leftMs = endMs - this.clock.monotonicMs();
       if (leftMs <= 0 || signal.aborted) return null;
       await this.change(leftMs, signal);
     }
@@ -49,19 +49,19 @@ export class LeaderWatch {
         resolve();
       };
       const cancel = this.#timers.after(delayMs, settle);
-      const unwatch = this.#cluster.watch(settle);
+      const unwatch = this.cluster.watch(settle);
       signal.addEventListener("abort", settle);
       if (signal.aborted) settle();
     });
   }
 
   #check(): void {
-    const isKnown = this.#cluster.leader !== null;
-    const isMember = this.#cluster.own !== null;
-    // After a restart, members hear of their leader soon.
+    const isKnown = this.cluster.leader !== null;
+    const isMember = this.cluster.own !== null;
+    // After a restart, members soon get a message from their leader.
     const isExpected = this.#wasKnown || (isMember && !this.#wasMember);
     if (isKnown) this.#lostMs = null;
-    else if (isExpected) this.#lostMs = this.#clock.monotonicMs();
+    else if (isExpected) this.#lostMs = this.clock.monotonicMs();
     this.#wasKnown = isKnown;
     this.#wasMember = isMember;
   }

@@ -1,7 +1,6 @@
 import type { StopSignal } from "../../base/streams/mod.ts";
 import type { Timers } from "../../ports/mod.ts";
-import type { Attempt } from "./leader-retry.ts";
-import { refusedAttempt } from "./leader-retry.ts";
+import { type Attempt, refusedAttempt } from "./leader-retry.ts";
 
 /** A read that waits for an index from the leader. */
 interface WaitingRead<T> {
@@ -9,12 +8,8 @@ interface WaitingRead<T> {
   finish(attempt: Attempt<T>): void;
 }
 
-/** Reads of one user at one leader. */
-interface Batch<T> {
-  /** Reads that came after the last call was sent. */
-  waiting: Set<WaitingRead<T>>;
-  isCalling: boolean;
-}
+/** Calls the leader with a time limit. */
+type IndexCall<T> = (limitMs: number) => Promise<Attempt<T>>;
 
 /**
  * Gets one index from the leader for all reads that came before the call was sent. Later reads share the next call. The leader
@@ -22,47 +17,42 @@ interface Batch<T> {
  */
 export class ReadIndexBatcher<T> {
   readonly #timers: Timers;
-  readonly #batches = new Map<string, Batch<T>>();
+  /** For each key with a call under way: the reads that came after it was sent. */
+  readonly #waiting = new Map<string, Set<WaitingRead<T>>>();
 
   constructor(timers: Timers) {
     this.#timers = timers;
   }
 
-  /** Reads with the same `key` share calls. `call` calls the leader with the given time limit. */
-  index(
-    key: string,
-    limitMs: number,
-    signal: StopSignal,
-    call: (limitMs: number) => Promise<Attempt<T>>,
-  ): Promise<Attempt<T>> {
+  /** Returns the leader's answer for one read. Reads with the same `key` share calls. */
+  index(key: string, limitMs: number, signal: StopSignal, call: IndexCall<T>): Promise<Attempt<T>> {
     return new Promise((resolve) => {
-      const batch = this.#batches.get(key) ?? { waiting: new Set(), isCalling: false };
-      this.#batches.set(key, batch);
+      const waiting = this.#waiting.get(key) ?? new Set();
       const finish = (attempt: Attempt<T>): void => {
         cancelTimer();
         signal.removeEventListener("abort", abort);
-        batch.waiting.delete(read);
+        waiting.delete(read);
         resolve(attempt);
       };
       const read = { limitMs, finish };
       const abort = (): void => finish(refusedAttempt("cancelled"));
       const cancelTimer = this.#timers.after(limitMs, () => finish(refusedAttempt("no answer of the leader in time")));
       signal.addEventListener("abort", abort);
-      batch.waiting.add(read);
-      if (!batch.isCalling) void this.#callAll(key, batch, call);
+      waiting.add(read);
+      if (!this.#waiting.has(key)) void this.#callAll(key, waiting, call);
     });
   }
 
-  async #callAll(key: string, batch: Batch<T>, call: (limitMs: number) => Promise<Attempt<T>>): Promise<void> {
-    batch.isCalling = true;
-    while (batch.waiting.size > 0) {
-      const reads = [...batch.waiting];
-      batch.waiting = new Set();
+  async #callAll(key: string, waiting: Set<WaitingRead<T>>, call: IndexCall<T>): Promise<void> {
+    this.#waiting.set(key, waiting);
+    while (waiting.size > 0) {
+      const reads = [...waiting];
+      waiting.clear();
       const attempt = await call(Math.max(...reads.map(({ limitMs }) => limitMs)));
       // After a failure another node may lead, so the later reads have to look for it, too.
-      if (attempt.type !== "done") reads.push(...batch.waiting);
+      if (attempt.type !== "done") reads.push(...waiting);
       for (const { finish } of reads) finish(attempt);
     }
-    this.#batches.delete(key);
+    this.#waiting.delete(key);
   }
 }

@@ -3,10 +3,10 @@ import { nodeId } from "../../../../src/core/base/mod.ts";
 import type { CallResult } from "../../../../src/core/peers/transport/call-types.ts";
 import type { CallError } from "../../../../src/core/peers/wire/mod.ts";
 import {
+  actionMapping,
   afterLostAnswer,
   attemptOf,
   loadMapping,
-  removeMapping,
   statementMappings,
   transactionMapping,
 } from "../../../../src/core/requests/forwarding/leader-replies.ts";
@@ -42,7 +42,7 @@ describe("unanswered calls", () => {
         type: "done",
         value: { type: "error", message, code: "OUTCOME_UNKNOWN" },
       });
-    expect(attemptOf(result, removeMapping, leader)).toEqual({
+    expect(attemptOf(result, actionMapping("remove node"), leader)).toEqual({
       type: "done",
       value: { type: "text", status: 500, message },
     });

@@ -5,7 +5,7 @@ import type { NodeAddress } from "../../../../src/core/peers/wire/mod.ts";
 import {
   type Attempt,
   type LeaderOutcome,
-  LeaderRetry,
+  retryAtLeader,
 } from "../../../../src/core/requests/forwarding/leader-retry.ts";
 import { LeaderWatch } from "../../../../src/core/requests/forwarding/leader-watch.ts";
 import { Loopback } from "../../peers/transport/loopback.ts";
@@ -20,7 +20,6 @@ class Node {
   readonly world = new Loopback();
   readonly cluster: ClusterState;
   readonly watch: LeaderWatch;
-  readonly retry: LeaderRetry;
   readonly stop = new AbortController();
   /** Nodes that were called, and when. */
   readonly called: string[] = [];
@@ -28,7 +27,6 @@ class Node {
   constructor(configuration = { members }) {
     this.cluster = new ClusterState(n1, configuration);
     this.watch = new LeaderWatch(this.cluster, this.world.clock, this.world.timers, waitMsMax);
-    this.retry = new LeaderRetry(n1, this.world.clock, this.watch);
   }
 
   lead(leader: NodeId | null): void {
@@ -47,7 +45,7 @@ class Node {
       return answers[id]?.(atMs) ?? { type: "done", value: `by ${id}` };
     };
     const operation = { here: () => call(n1), there: ({ id }: NodeAddress) => call(id) };
-    return this.retry.run(operation, { timeoutMs, signal: this.stop.signal });
+    return retryAtLeader(this.watch, operation, timeoutMs, this.stop.signal);
   }
 }
 
