@@ -199,8 +199,8 @@ export const table: Readonly<Record<string, Room>> = {
     types: ["metrics", "consensus/raft", "consensus/node", "service"],
   },
   "requests/queue": {
-    rooms: ["base", "sql/results", "sql/request", "requests/local"],
-    types: ["ports", "config", "metrics", "service", "requests/forwarding"],
+    rooms: ["base", "ports", "sql/results", "sql/request", "requests/local"],
+    types: ["config", "metrics", "service", "requests/forwarding"],
   },
   "cluster/replication": {
     rooms: ["base", "ports", "base/streams", "consensus/raft", "storage/log", "storage/rows"],

@@ -19,9 +19,8 @@ export interface Batch extends DatabaseChoice {
 }
 
 export type BatchEnd =
+  /** A batch that the leader refuses for good has that fault for each write. */
   | { readonly type: "written"; readonly faults: BatchFaults }
-  /** Nothing was written, and repeating the batch would not help. */
-  | { readonly type: "refused"; readonly reason: string }
   /** It will never be known whether the batch was written. */
   | { readonly type: "lost"; readonly reason: string };
 
@@ -50,27 +49,22 @@ export class BatchWriter {
     this.#log = log;
   }
 
+  /** Writes a batch in turns, because a database's time limit may end a turn early. Each turn runs one write at least. */
   async write(batch: Batch, signal: AbortSignal): Promise<BatchEnd> {
-    let end = await this.#writeTurn(batch, signal);
-    // A database's time limit may end a turn early. Each turn runs one write at least.
-    while (end.type === "written") {
-      const left = end.faults.get(notBegun);
-      if (left === undefined) break;
-      // Empty bodies keep the positions.
-      const bodies = splitBatch(batch.body)?.map((body, place) => (left.includes(place) ? body : new Uint8Array(0)));
-      const next = await this.#writeTurn({ ...batch, body: joinBatch(bodies ?? []) }, signal);
-      if (next.type === "lost") return next;
-      const faults: Map<string, readonly number[]> = new Map(end.faults);
-      faults.delete(notBegun);
-      for (const [message, places] of next.type === "written" ? next.faults : new Map([[next.reason, left]]))
-        faults.set(message, [...(faults.get(message) ?? []), ...places]);
-      end = { type: "written", faults };
-    }
-    return end;
+    const faults = new Map<string, readonly number[]>();
+    let left: readonly number[] | undefined;
+    do {
+      const end = await this.#writeTurn(batch, left, signal);
+      if (end.type === "lost") return end;
+      for (const [message, places] of end.faults) faults.set(message, [...(faults.get(message) ?? []), ...places]);
+      left = faults.get(notBegun);
+    } while (faults.delete(notBegun));
+    return { type: "written", faults };
   }
 
-  async #writeTurn(batch: Batch, signal: AbortSignal): Promise<BatchEnd> {
-    const call = callOf(batch);
+  /** Sends the writes at `places` until the leader answers. Undefined: all writes. */
+  async #writeTurn(batch: Batch, places: readonly number[] | undefined, signal: AbortSignal): Promise<BatchEnd> {
+    const call = callOf(batch, places);
     let write = this.#forwarder.newWrite();
     let loggedReason = "";
     let pauseMs = pauseMsMin;
@@ -81,12 +75,13 @@ export class BatchWriter {
         const faults = decodeFaults(end.value.body);
         return faults === null ? { type: "lost", reason: faultsLost } : { type: "written", faults };
       }
-      const reason = this.#countFailure(end);
+      const [reason, counter] = failureOf(end);
+      this.#counters.queued_executions_failed++;
+      if (counter !== null) this.#counters[counter]++;
       // Repeating the batch would block the queue for ever.
       if (end.type === "done" && end.value.type === "text" && end.value.status < 500)
-        return { type: "refused", reason };
-      if (signal.aborted) return { type: "lost", reason };
-      if (end.type === "unknown" && end.code === "forgotten") return { type: "lost", reason };
+        return { type: "written", faults: new Map([[reason, places ?? [...bodiesOf(batch).keys()]]]) };
+      if (signal.aborted || (end.type === "unknown" && end.code === "forgotten")) return { type: "lost", reason };
       if (reason !== loggedReason) {
         loggedReason = reason;
         this.#log.log("queue", `queued writes up to ${batch.sequenceNumber} have to wait: ${reason}`);
@@ -97,39 +92,30 @@ export class BatchWriter {
       pauseMs = Math.min(pauseMsMax, pauseMs * 2);
     }
   }
-
-  /** Counts a failure, and returns its reason. */
-  #countFailure(end: LeaderOutcome<Reply>): string {
-    const counters = this.#counters;
-    counters.queued_executions_failed++;
-    switch (end.type) {
-      case "no-leader":
-        counters.queued_executions_no_leader++;
-        return "leader not found";
-      case "failed":
-        counters.queued_executions_not_leader++;
-        return end.reason;
-      case "gone":
-        return "the node is stopping";
-      case "unknown":
-        if (end.code === "leadership-lost") counters.queued_executions_leadership_lost++;
-        else counters.queued_executions_unknown_error++;
-        return end.reason;
-      case "done":
-        counters.queued_executions_unknown_error++;
-        return reasonOf(end.value);
-    }
-  }
 }
 
-/** Returns the reason why nothing was written. */
+/** Returns the reason why a batch was not written, and the counter for that reason. */
+function failureOf(end: LeaderOutcome<Reply>): readonly [reason: string, counter: keyof Metrics["http"] | null] {
+  if (end.type === "no-leader") return ["leader not found", "queued_executions_no_leader"];
+  if (end.type === "failed") return [end.reason, "queued_executions_not_leader"];
+  if (end.type === "gone") return ["the node is stopping", null];
+  if (end.type === "unknown" && end.code === "leadership-lost")
+    return [end.reason, "queued_executions_leadership_lost"];
+  return [end.type === "unknown" ? end.reason : reasonOf(end.value), "queued_executions_unknown_error"];
+}
+
 function reasonOf(reply: Reply): string {
   if (reply.type === "text" || reply.type === "error") return reply.message;
   return reply.type === "json" ? new TextDecoder().decode(reply.body) : reply.type;
 }
 
-function callOf(batch: Batch): StatementCall {
-  const { body, transaction } = batch;
+const bodiesOf = ({ body }: Batch): readonly Uint8Array[] => splitBatch(body) ?? [];
+
+function callOf(batch: Batch, places: readonly number[] | undefined): StatementCall {
+  const { transaction } = batch;
+  // Empty bodies keep the positions.
+  const kept = places && bodiesOf(batch).map((one, place) => (places.includes(place) ? one : new Uint8Array(0)));
+  const body = kept === undefined ? batch.body : joinBatch(kept);
   const limits = { linearizableTimeoutMs: 0, timeoutMs: attemptsMsMax, redirect: false };
   const terms = { ...ownTerms("weak", { ...plainOptions, ...choiceOf(batch), transaction }), ...limits };
   return { endpoint: "execute", format: "batch", body, terms };

@@ -1,7 +1,7 @@
 import { freeBytes, memoryShare } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
-import type { Clock, Logger, Timers } from "../../ports/mod.ts";
+import { delay, type Logger, type RuntimePorts } from "../../ports/mod.ts";
 import type { Caller, QueueReply } from "../../service/mod.ts";
 import { type BatchFaults, joinBatch } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice } from "../../sql/results/mod.ts";
@@ -43,11 +43,11 @@ class Room {
   waitingBytes = 0;
 }
 
-/** The writes of one database. It exists only while there are any. */
+/** The writes of one database. A lane exists only while it has writes. */
 class Lane extends Room {
   readonly database: string | undefined;
   readonly items: QueueItem[] = [];
-  /** The oldest one is first. */
+  /** Writes that wait for room, the oldest first. */
   readonly waiting = new Set<WaitingWrite>();
   /** The batch that is being written. */
   taken: readonly QueueItem[] = [];
@@ -60,6 +60,9 @@ class Lane extends Room {
     this.database = database;
   }
 }
+
+type QueuePorts = Pick<RuntimePorts, "clock" | "timers">;
+type QueueMetrics = Pick<Metrics, "http" | "queue">;
 
 const noRoom = new Room();
 
@@ -85,11 +88,11 @@ export class QueuedWrites {
   readonly #batchRequestsMax: number;
   readonly #itemsMax: number;
   readonly #bodyBytesMax: number;
-  readonly #ageMsMax: number;
-  readonly #transaction: boolean;
-  readonly #ports: { readonly clock: Clock; readonly timers: Timers };
-  readonly #metrics: Pick<Metrics, "http" | "queue">;
+  readonly #config: Config;
+  readonly #ports: QueuePorts;
+  readonly #metrics: QueueMetrics;
   readonly #log: Logger;
+  /** Aborted once the queue is closed, and is empty or has no time left. */
   readonly #stop = new AbortController();
   #writer: Pick<BatchWriter, "write"> | null = null;
   readonly #lanes = new Map<string | undefined, Lane>();
@@ -101,22 +104,14 @@ export class QueuedWrites {
   #state: "open" | "flushing" | "closed" = "open";
   #unloggedFailures = 0;
   #nextLogMs = 0;
-  #onEmpty: (() => void) | null = null;
 
   /** `startedMs` is the start of the process by the wall clock. Sequence numbers begin there, in nanoseconds. */
-  constructor(
-    config: Config,
-    startedMs: number,
-    ports: { readonly clock: Clock; readonly timers: Timers },
-    metrics: Pick<Metrics, "http" | "queue">,
-    log: Logger,
-  ) {
+  constructor(config: Config, startedMs: number, ports: QueuePorts, metrics: QueueMetrics, log: Logger) {
     this.#batchRequestsMax = Math.max(1, config.writeQueueBatchSize);
     // The queue must hold a full batch.
     this.#itemsMax = Math.max(config.writeQueueCapacity, this.#batchRequestsMax);
     this.#bodyBytesMax = memoryShare(config.memoryBytesMax, bodyBytesMax, bodyBytesLeast);
-    this.#ageMsMax = config.writeQueueTimeoutMs;
-    this.#transaction = config.writeQueueTransaction;
+    this.#config = config;
     this.#ports = ports;
     this.#metrics = metrics;
     this.#log = log;
@@ -146,9 +141,8 @@ export class QueuedWrites {
     http.queued_executions_num_stmts_rx += write.statements;
     queue.objects_rx += write.statements;
     if (write.wait) http.queued_executions_wait++;
-    const known = this.#lanes.get(write.database);
-    const lane = known ?? new Lane(write.database);
-    if (known === undefined) this.#lanes.set(write.database, lane);
+    const lane = this.#lanes.get(write.database) ?? new Lane(write.database);
+    this.#lanes.set(write.database, lane);
     if (lane.waiting.size === 0 && this.#hasRoomFor(lane, write)) return this.#admit(lane, write);
     const reply = this.#waitForRoom(lane, write);
     // Batches that are not full may have the room.
@@ -169,21 +163,14 @@ export class QueuedWrites {
     this.flush();
     this.#state = "closed";
     for (const lane of this.#crowded) for (const waiting of lane.waiting) waiting.settle(false);
-    if (this.#lanes.size === 0) return;
-    await new Promise<void>((resolve) => {
-      const cancel = this.#ports.timers.after(limitMs, resolve);
-      this.#onEmpty = () => {
-        cancel();
-        resolve();
-      };
-    });
+    if (this.#lanes.size > 0) await delay(this.#ports.timers, limitMs, this.#stop.signal);
     this.#stop.abort();
     const lost = [...this.#lanes.values()].flatMap(({ items }) => items.splice(0));
     if (lost.length > 0) this.#log.log("queue", `${lost.length} queued writes are lost: nobody took them`);
     for (const { ended } of lost) ended?.(text(500, "queue is closed"));
   }
 
-  /** Returns the room that a lane must leave to others: as much as it has. The first database may have all while it is alone. */
+  /** Returns the room that a lane must leave to others: as much as it uses. The first database may fill the queue while it is alone. */
   #reserveOf(lane: Lane): Room {
     return lane.database === undefined && this.#lanes.size === 1 ? noRoom : lane;
   }
@@ -213,26 +200,25 @@ export class QueuedWrites {
 
   #admit(lane: Lane, write: QueuedWrite): Promise<QueueReply> {
     const sequenceNumber = ++this.#lastSequenceNumber;
-    if (!write.wait) {
-      this.#enqueue(lane, write, sequenceNumber, null);
-      return Promise.resolve({ type: "queued", sequenceNumber, error: null });
-    }
     return new Promise((resolve) => {
-      const cancel = this.#ports.timers.after(Math.max(0, write.timeoutMs), () => {
-        this.#metrics.http.queued_executions_wait_timeout++;
-        resolve(text(408, "queue wait timeout"));
-      });
-      this.#enqueue(lane, write, sequenceNumber, (reply) => {
-        cancel();
-        resolve(reply);
-      });
+      const ended = write.wait ? this.#withinLimit(write, resolve) : null;
+      lane.items.push({ write, sequenceNumber, sinceMs: this.#ports.clock.monotonicMs(), ended });
+      this.#use(lane, 1, this.#bytesOf(write));
+      this.#continue(lane);
+      if (ended === null) resolve({ type: "queued", sequenceNumber, error: null });
     });
   }
 
-  #enqueue(lane: Lane, write: QueuedWrite, sequenceNumber: bigint, ended: QueueItem["ended"]): void {
-    lane.items.push({ write, sequenceNumber, sinceMs: this.#ports.clock.monotonicMs(), ended });
-    this.#use(lane, 1, this.#bytesOf(write));
-    this.#continue(lane);
+  /** Returns a function that passes a write's result on. `reply` gets an error instead once the write's time is over. */
+  #withinLimit({ timeoutMs }: QueuedWrite, reply: (reply: QueueReply) => void): QueueItem["ended"] {
+    const cancel = this.#ports.timers.after(Math.max(0, timeoutMs), () => {
+      this.#metrics.http.queued_executions_wait_timeout++;
+      reply(text(408, "queue wait timeout"));
+    });
+    return (result) => {
+      cancel();
+      reply(result);
+    };
   }
 
   #waitForRoom(lane: Lane, write: QueuedWrite): Promise<QueueReply> {
@@ -283,19 +269,19 @@ export class QueuedWrites {
     const [oldest] = lane.items;
     if (oldest === undefined) {
       if (lane.waiting.size === 0) this.#lanes.delete(lane.database);
-      if (this.#lanes.size === 0) this.#onEmpty?.();
+      if (this.#lanes.size === 0 && this.#state === "closed") this.#stop.abort();
     } else if (this.#writer === null) return;
     else if (this.#isReady(lane)) this.#writeBatch(lane, this.#writer);
-    else if (this.#ageMsMax > 0) lane.cancelTimer ??= this.#setTimer(lane, oldest);
+    else if (this.#config.writeQueueTimeoutMs > 0) lane.cancelTimer ??= this.#setTimer(lane, oldest);
   }
 
   #isReady({ items, bytes, isDue }: Lane): boolean {
     const isFull = items.length >= this.#batchRequestsMax || bytes >= batchBytesMax || this.#crowded.size > 0;
-    return isFull || isDue || this.#state !== "open" || this.#ageMsMax < 0;
+    return isFull || isDue || this.#state !== "open" || this.#config.writeQueueTimeoutMs < 0;
   }
 
   #setTimer(lane: Lane, oldest: QueueItem): () => void {
-    const dueMs = oldest.sinceMs + this.#ageMsMax - this.#ports.clock.monotonicMs();
+    const dueMs = oldest.sinceMs + this.#config.writeQueueTimeoutMs - this.#ports.clock.monotonicMs();
     return this.#ports.timers.after(Math.max(0, dueMs), () => {
       lane.isDue = true;
       this.#metrics.queue.num_timeout++;
@@ -336,8 +322,7 @@ export class QueuedWrites {
   }
 
   #send(writer: Pick<BatchWriter, "write">, taken: readonly QueueItem[]): Promise<BatchEnd> {
-    let statements = 0;
-    for (const { write } of taken) statements += write.statements;
+    const statements = taken.reduce((sum, { write }) => sum + write.statements, 0);
     // The clients only wait for earlier writes.
     if (statements === 0) return Promise.resolve({ type: "written", faults: new Map() });
     this.#metrics.http.queued_executions_num_stmts_tx += statements;
@@ -345,9 +330,9 @@ export class QueuedWrites {
     const batch: Batch = {
       body: joinBatch(taken.map(({ write }) => write.body)),
       ...choiceOf(taken[0]?.write ?? {}),
-      transaction: this.#transaction,
+      transaction: this.#config.writeQueueTransaction,
       authorization: taken[0]?.write.caller.authorization ?? null,
-      sequenceNumber: taken[taken.length - 1]?.sequenceNumber ?? 0n,
+      sequenceNumber: taken.at(-1)?.sequenceNumber ?? 0n,
     };
     for (const { write } of taken) if (write.body.length >= freedBytesMin) freeBytes(write.body);
     return writer.write(batch, this.#stop.signal);
@@ -355,16 +340,14 @@ export class QueuedWrites {
 
   #finish(taken: readonly QueueItem[], end: BatchEnd): void {
     if (end.type === "lost") {
-      const numbers = `${taken[0]?.sequenceNumber} to ${taken[taken.length - 1]?.sequenceNumber}`;
+      const numbers = `${taken[0]?.sequenceNumber} to ${taken.at(-1)?.sequenceNumber}`;
       this.#log.log("queue", `whether queued writes ${numbers} were carried out is unknown: ${end.reason}`);
       for (const { ended } of taken) ended?.({ type: "error", message: unknownOutcome(end.reason) });
       return;
     }
-    const all = taken.map((_, place) => place);
-    const faultsByText: BatchFaults = end.type === "refused" ? new Map([[end.reason, all]]) : end.faults;
     const faults: (string | undefined)[] = [];
-    for (const [message, places] of faultsByText) for (const place of places) faults[place] = message;
-    this.#logFaults(taken, faultsByText);
+    for (const [message, places] of end.faults) for (const place of places) faults[place] = message;
+    this.#logFaults(taken, end.faults);
     for (const [place, { sequenceNumber, ended }] of taken.entries()) {
       if (sequenceNumber > this.#highestWritten) this.#highestWritten = sequenceNumber;
       ended?.({ type: "queued", sequenceNumber, error: faults[place] ?? null });

@@ -95,7 +95,9 @@ test("a batch that was carried out, but whose answer is lost, is not taken for o
 test("a leader that will never take it is not asked again", async () => {
   const value: Reply = { type: "text", status: 401, message: "remote Execute not authorized" };
   const { end } = await write({ type: "done", value }, written);
-  expect(end).toEqual({ type: "refused", reason: "remote Execute not authorized" });
+  expect(end).toEqual({ type: "written", faults: new Map([["remote Execute not authorized", [0, 1, 2]]]) });
+  const later = await write(json(JSON.stringify([[notBegun, [2]]])), { type: "done", value }, written);
+  expect(later.end).toEqual({ type: "written", faults: new Map([["remote Execute not authorized", [2]]]) });
 });
 
 test("the end of the node is the end of it", async () => {
