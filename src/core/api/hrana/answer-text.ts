@@ -1,6 +1,6 @@
 import { hasOpenTransaction, outlineOf } from "../../sql/request/mod.ts";
 import type { HranaError } from "../../sql/results/mod.ts";
-import type { Answer, Bytes } from "../http/mod.ts";
+import type { Answer, BodyShare, Bytes } from "../http/mod.ts";
 
 /** Beginning of a cursor's last line if all went well. */
 export const cursorEnd = '{"type":"replication_index"';
@@ -20,7 +20,7 @@ export class AnswerText {
   readonly #reader: ReadableStreamDefaultReader<Uint8Array> | null = null;
   readonly #decoder = new TextDecoder();
   #text = "";
-  /** Up to here the text has no end of a line. */
+  /** Length of the text that is known to have no line feed. */
   #searched = 0;
 
   constructor(body: Answer["body"]) {
@@ -40,32 +40,31 @@ export class AnswerText {
         return line;
       }
       this.#searched = this.#text.length;
-      if ((await this.#more()) === 0) return null;
+      if ((await this.#more()) === null) return null;
     }
   }
 
-  /** Returns the whole text. Null: `hold` has refused the memory for some of its bytes. */
-  async whole(hold: (bytes: number) => boolean): Promise<string | null> {
-    for (;;) {
+  /** Returns the whole text. Null: the body is a stream of more than `bytesMax`, or `memory` has no room for it. */
+  async whole(memory: BodyShare | null = null, bytesMax = Number.POSITIVE_INFINITY): Promise<string | null> {
+    for (let leftBytes = bytesMax; ; ) {
       const bytes = await this.#more();
-      if (bytes === 0) return this.#text;
-      if (hold(bytes)) continue;
-      await this.cancel();
-      return null;
+      if (bytes === null) return this.#text;
+      leftBytes -= bytes;
+      if (leftBytes < 0 || memory?.add(bytes) === false) break;
     }
+    await this.cancel();
+    return null;
   }
 
   async cancel(): Promise<void> {
     await this.#reader?.cancel().catch(() => undefined);
   }
 
-  /** Returns the number of bytes that were read; 0: the body has ended. */
-  async #more(): Promise<number> {
-    for (;;) {
-      const next = await this.#reader?.read();
-      if (next === undefined || next.done) return 0;
-      this.#text += this.#decoder.decode(next.value, { stream: true });
-      if (next.value.length > 0) return next.value.length;
-    }
+  /** Returns the number of bytes that were read. Null: the body has ended. */
+  async #more(): Promise<number | null> {
+    const next = await this.#reader?.read();
+    if (next === undefined || next.done) return null;
+    this.#text += this.#decoder.decode(next.value, { stream: true });
+    return next.value.length;
   }
 }

@@ -1,6 +1,5 @@
 import { delay } from "../../ports/mod.ts";
-import type { Api } from "../http/mod.ts";
-import { HeldMemory } from "./held-memory.ts";
+import { type Api, BodyShare } from "../http/mod.ts";
 import { requestBytesMax } from "./message-limits.ts";
 import { protobufToJson, protobufToJsonInPieces } from "./protobuf-decoder.ts";
 import { clientMessage } from "./protobuf-schema.ts";
@@ -19,7 +18,7 @@ export class MessageDecoder {
   #waiting: Promise<void> | null = null;
   #hasEnded = false;
 
-  /** `decoded` gets each message as JSON; empty: it is no message. */
+  /** `decoded` gets each message as JSON, or an empty text for bytes that are no message. */
   constructor(api: DecoderApi, decoded: (json: string) => void, failed: (error: unknown) => void) {
     this.#api = api;
     this.#decoded = decoded;
@@ -32,12 +31,12 @@ export class MessageDecoder {
       this.#decoded(textOf(protobufToJson(clientMessage, message, requestBytesMax)));
       return true;
     }
-    const memory = new HeldMemory(this.#api.bodyMemory);
-    if (!memory.take(message.length)) return false;
+    const memory = new BodyShare(this.#api.bodyMemory);
+    if (!memory.add(message.length)) return false;
     const turn = this.#decodeAfter(this.#waiting, message)
       .catch(this.#failed)
       .then(() => {
-        memory.release();
+        memory.shrink(0);
         if (this.#waiting === turn) this.#waiting = null;
       });
     this.#waiting = turn;
@@ -52,7 +51,7 @@ export class MessageDecoder {
   async #decodeAfter(before: Promise<void> | null, message: Uint8Array): Promise<void> {
     const pause = (): Promise<void> => delay(this.#api.config.timers, 0);
     await before;
-    // A long text is decoded in one piece.
+    // A message with one long text has no pause of its own.
     if (before !== null && message.length > shortBytesMax) await pause();
     if (this.#hasEnded) return;
     this.#decoded(textOf(await protobufToJsonInPieces(clientMessage, message, requestBytesMax, pause)));

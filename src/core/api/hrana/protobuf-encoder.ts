@@ -1,6 +1,6 @@
 import { isJsonObject } from "../../base/mod.ts";
 import { bytesOfBase64, ProtobufOutput } from "../../sql/results/mod.ts";
-import { type Field, type Message, wireTypes } from "./protobuf-schema.ts";
+import { type Field, type Message, tagOf } from "./protobuf-schema.ts";
 
 const encoder = new TextEncoder();
 
@@ -21,25 +21,25 @@ export function writeDelimited(output: ProtobufOutput, message: Message, json: u
   output.endDelimited(start);
 }
 
-function writeField(output: ProtobufOutput, { number, kind, member, type, within, count }: Field, json: unknown): void {
+function writeField(output: ProtobufOutput, field: Field, json: unknown): void {
+  const { kind, member, type, within, count } = field;
   const owner = within === null ? json : memberOf(json, within);
   if (type !== null && memberOf(owner, "type") !== type) return;
   const value = member === null ? owner : memberOf(owner, member);
   // A number that is not finite is null in JSON.
   if (value === undefined || (value === null && kind !== "double")) return;
-  if (!Array.isArray(value) || count === "optional") writeValue(output, number, kind, value);
-  else if (count === "list") for (const item of value) writeValue(output, number, kind, item);
-  else
-    for (const [key, item] of value.entries())
-      if (item !== null) writeValue(output, number, kind, { key, value: item });
+  if (!Array.isArray(value) || count === "optional") writeValue(output, field, value);
+  else if (count === "list") for (const item of value) writeValue(output, field, item);
+  else for (const [key, item] of value.entries()) if (item !== null) writeValue(output, field, { key, value: item });
 }
 
-function writeValue(output: ProtobufOutput, number: number, kind: Field["kind"], value: unknown): void {
+function writeValue(output: ProtobufOutput, field: Field, value: unknown): void {
+  const { kind } = field;
   if (typeof kind !== "string" && (typeof value === "string" || value instanceof Uint8Array)) {
     output.raw(typeof value === "string" ? bytesOfBase64(value) : value);
     return;
   }
-  output.varint(number * 8 + (typeof kind === "string" ? wireTypes[kind] : 2));
+  output.varint(tagOf(field));
   if (typeof kind !== "string") writeDelimited(output, kind, value);
   else if (kind === "double") output.double(value === null ? Number.NaN : Number(value));
   else if (kind === "decimal")

@@ -9,7 +9,7 @@ export interface Field {
   readonly member: string | null;
   /** The value of the object's member `type`, if only objects of that type have the field. */
   readonly type: string | null;
-  /** The member with the object. Null: it is that of the message. */
+  /** The member that has the object. Null: the object is the message's own. */
   readonly within: string | null;
   /** `required` has the value zero if it is missing. `map` has the items of a list that are not null, with their places. */
   readonly count: "optional" | "required" | "list" | "map";
@@ -17,27 +17,24 @@ export interface Field {
 
 export type Message = readonly Field[];
 
-/** The formats of values. That of messages is 2. */
-export const wireTypes = { int: 0, decimal: 0, bool: 0, double: 1, text: 2, bytes: 2 } as const;
+const wireTypes = { int: 0, decimal: 0, bool: 0, double: 1, text: 2, bytes: 2 } as const;
+
+/** Returns the varint before a field's value: its number and its wire type. */
+export const tagOf = ({ number, kind }: Field): number => number * 8 + (typeof kind === "string" ? wireTypes[kind] : 2);
 
 type Kind = Field["kind"];
 
-const field = (
-  number: number,
-  member: string | null,
-  kind: Kind,
-  count: Field["count"] = "optional",
-  type: string | null = null,
-): Field => ({ number, kind, member, type, within: null, count });
+function field(number: number, member: string | null, kind: Kind, count: Field["count"] = "optional"): Field {
+  return { number, kind, member, type: null, within: null, count };
+}
+
+/** One of several types, whose only member has the value. */
+function choice(number: number, type: string, member: string | null, kind: Kind): Field {
+  return { ...field(number, member, kind), type };
+}
 
 /** One of several types, whose members are those of the message. */
-const variant = (number: number, type: string, kind: Message, within: string | null = null): Field => ({
-  ...field(number, null, kind, "optional", type),
-  within,
-});
-/** One of several types, whose only member has the value. */
-const choice = (number: number, type: string, member: string, kind: Kind): Field =>
-  field(number, member, kind, "optional", type);
+const variant = (number: number, type: string, kind: Message): Field => choice(number, type, null, kind);
 
 const value = [
   variant(1, "null", []),
@@ -94,57 +91,9 @@ const describeResult = [
   field(4, "is_readonly", "bool"),
 ];
 
-/** Requests by their type. The fields of `executes` and others have higher numbers over WebSockets. */
-const executes = [field(1, "stmt", statement)];
-const batches = [field(1, "batch", batch)];
-const text = [field(1, "sql", "text"), field(2, "sql_id", "int")];
-const storesText = [field(1, "sql_id", "int", "required"), field(2, "sql", "text", "required")];
-const closesText = [field(1, "sql_id", "int", "required")];
-
-const executed = [field(1, "result", statementResult)];
-const executedBatch = [field(1, "result", batchResult)];
-const described = [field(1, "result", describeResult)];
-const autocommit = [field(1, "is_autocommit", "bool")];
-
-const baton = field(1, "baton", "text");
-
-export const pipelineRequest: Message = [
-  baton,
-  field(
-    2,
-    "requests",
-    [
-      variant(1, "close", []),
-      variant(2, "execute", executes),
-      variant(3, "batch", batches),
-      variant(4, "sequence", text),
-      variant(5, "describe", text),
-      variant(6, "store_sql", storesText),
-      variant(7, "close_sql", closesText),
-      variant(8, "get_autocommit", []),
-    ],
-    "list",
-  ),
-];
-
-const streamResponse = [
-  variant(1, "close", []),
-  variant(2, "execute", executed),
-  variant(3, "batch", executedBatch),
-  variant(4, "sequence", []),
-  variant(5, "describe", described),
-  variant(6, "store_sql", []),
-  variant(7, "close_sql", []),
-  variant(8, "get_autocommit", autocommit),
-];
-export const pipelineResponse: Message = [
-  baton,
-  field(3, "results", [choice(1, "ok", "response", streamResponse), choice(2, "error", "error", error)], "list"),
-];
-
-export const cursorRequest: Message = [baton, field(2, "batch", batch)];
 /** The first message of a cursor. Entries follow it. */
-export const cursorResponse: Message = [baton];
+export const cursorResponse: Message = [field(1, "baton", "text")];
+export const cursorRequest: Message = [field(1, "baton", "text"), field(2, "batch", batch)];
 export const cursorEntry: Message = [
   variant(1, "step_begin", [field(1, "step", "int"), field(2, "cols", column, "list")]),
   variant(2, "step_end", [field(1, "affected_row_count", "int"), field(2, "last_insert_rowid", "decimal")]),
@@ -153,59 +102,81 @@ export const cursorEntry: Message = [
   choice(5, "error", "error", error),
 ];
 
-const streamId = field(1, "stream_id", "int", "required");
-const cursorId = (number: number): Field => field(number, "cursor_id", "int", "required");
+const text = [field(1, "sql", "text"), field(2, "sql_id", "int")];
+const textId = field(1, "sql_id", "int", "required");
+const cursorId = field(1, "cursor_id", "int", "required");
+const fetched = [field(1, "entries", cursorEntry, "list"), field(2, "done", "bool")];
+const result = (kind: Message): Message => [field(1, "result", kind)];
+
+/**
+ * A type of request. The numbers are those of its field in a pipeline and over a WebSocket; null: it does not exist there. `version`
+ * is the first one whose WebSockets have it. Over a WebSocket a request on a stream has `stream_id` before its other fields.
+ */
+type RequestType = readonly [
+  type: string,
+  inPipeline: number | null,
+  inSocket: number | null,
+  version: number,
+  isOnStream: boolean,
+  request: Message,
+  response: Message,
+];
+
+const requestTypes: readonly RequestType[] = [
+  ["close", 1, null, Number.POSITIVE_INFINITY, true, [], []],
+  ["open_stream", null, 2, 1, true, [], []],
+  ["close_stream", null, 3, 1, true, [], []],
+  ["execute", 2, 4, 1, true, [field(1, "stmt", statement)], result(statementResult)],
+  ["batch", 3, 5, 1, true, [field(1, "batch", batch)], result(batchResult)],
+  ["open_cursor", null, 6, 3, true, [cursorId, field(2, "batch", batch)], []],
+  ["close_cursor", null, 7, 3, false, [cursorId], []],
+  ["fetch_cursor", null, 8, 3, false, [cursorId, field(2, "max_count", "int", "required")], fetched],
+  ["sequence", 4, 9, 2, true, text, []],
+  ["describe", 5, 10, 2, true, text, result(describeResult)],
+  ["store_sql", 6, 11, 2, false, [textId, field(2, "sql", "text", "required")], []],
+  ["close_sql", 7, 12, 2, false, [textId], []],
+  ["get_autocommit", 8, 13, 3, true, [], [field(1, "is_autocommit", "bool")]],
+];
+
+/** Returns whether the WebSockets of a version have a type of request, in JSON or in protobuf. */
+export const hasRequest = (version: number, type: unknown): boolean =>
+  requestTypes.some(([name, , , first]) => name === type && version >= first);
+
 const onStream = (fields: Message): Message => [
-  streamId,
+  field(1, "stream_id", "int", "required"),
   ...fields.map((each) => ({ ...each, number: each.number + 1 })),
 ];
 
 const requestId = field(1, "request_id", "int", "required");
-/** Returns the fields of a message with one of these objects, whose numbers begin with 2. */
-const oneOf = (within: string, variants: readonly (readonly [type: string, fields: Message])[]): Message =>
-  variants.map(([type, fields], place) => variant(place + 2, type, fields, within));
+const streamRequest: Field[] = [];
+const streamResponse: Field[] = [];
+const socketRequest = [requestId];
+const socketResponse = [requestId];
+for (const [type, inPipeline, inSocket, , isOnStream, request, response] of requestTypes) {
+  if (inPipeline !== null) {
+    streamRequest.push(variant(inPipeline, type, request));
+    streamResponse.push(variant(inPipeline, type, response));
+  }
+  if (inSocket !== null) {
+    socketRequest.push({ ...variant(inSocket, type, isOnStream ? onStream(request) : request), within: "request" });
+    socketResponse.push({ ...variant(inSocket, type, response), within: "response" });
+  }
+}
+
+export const pipelineRequest: Message = [field(1, "baton", "text"), field(2, "requests", streamRequest, "list")];
+export const pipelineResponse: Message = [
+  field(1, "baton", "text"),
+  field(3, "results", [choice(1, "ok", "response", streamResponse), choice(2, "error", "error", error)], "list"),
+];
 
 /** A client's message over a WebSocket. */
 export const clientMessage: Message = [
   variant(1, "hello", [field(1, "jwt", "text")]),
-  variant(2, "request", [
-    requestId,
-    ...oneOf("request", [
-      ["open_stream", [streamId]],
-      ["close_stream", [streamId]],
-      ["execute", onStream(executes)],
-      ["batch", onStream(batches)],
-      ["open_cursor", [streamId, cursorId(2), field(3, "batch", batch)]],
-      ["close_cursor", [cursorId(1)]],
-      ["fetch_cursor", [cursorId(1), field(2, "max_count", "int", "required")]],
-      ["sequence", onStream(text)],
-      ["describe", onStream(text)],
-      ["store_sql", storesText],
-      ["close_sql", closesText],
-      ["get_autocommit", [streamId]],
-    ]),
-  ]),
+  variant(2, "request", socketRequest),
 ];
-
 export const serverMessage: Message = [
   variant(1, "hello_ok", []),
   variant(2, "hello_error", [field(1, "error", error)]),
-  variant(3, "response_ok", [
-    requestId,
-    ...oneOf("response", [
-      ["open_stream", []],
-      ["close_stream", []],
-      ["execute", executed],
-      ["batch", executedBatch],
-      ["open_cursor", []],
-      ["close_cursor", []],
-      ["fetch_cursor", [field(1, "entries", cursorEntry, "list"), field(2, "done", "bool")]],
-      ["sequence", []],
-      ["describe", described],
-      ["store_sql", []],
-      ["close_sql", []],
-      ["get_autocommit", autocommit],
-    ]),
-  ]),
+  variant(3, "response_ok", socketResponse),
   variant(4, "response_error", [requestId, field(2, "error", error)]),
 ];

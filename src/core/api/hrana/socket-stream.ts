@@ -2,7 +2,7 @@ import { done, failed, type JsonObject, type Outcome } from "../../base/mod.ts";
 import { hasOpenTransaction, isResting } from "../../sql/request/mod.ts";
 import { emptyResult, type HranaFormat } from "../../sql/results/mod.ts";
 import { readTransactionVerb, WordReader } from "../../sql/words/mod.ts";
-import type { Answer } from "../http/mod.ts";
+import type { Answer, BodyShare } from "../http/mod.ts";
 import { AnswerText, cursorEnd, responseTooLarge } from "./answer-text.ts";
 
 /** The JSON text of a response, or of an error. */
@@ -30,13 +30,15 @@ export const errorText = (code: string, message: string): string => JSON.stringi
  */
 export class SocketStream {
   readonly #run: RunBody;
+  readonly #responseBytesMax: number;
   #baton: string | null = null;
   #cursor: AnswerText | null = null;
-  /** The error with which the server has ended the transaction, or lost temporary objects. Requests get it until the client ends it, too. */
+  /** The error with which the server has ended the transaction, or has lost temporary objects. Requests get it until a COMMIT or ROLLBACK. */
   #lost: string | null = null;
 
-  constructor(run: RunBody) {
+  constructor(run: RunBody, responseBytesMax: number) {
     this.#run = run;
+    this.#responseBytesMax = responseBytesMax;
   }
 
   get hasTransaction(): boolean {
@@ -48,14 +50,14 @@ export class SocketStream {
     return this.hasTransaction || isResting(this.#baton ?? "");
   }
 
-  /** Answers a request. The previous request must have its answer. `hold` takes memory for the response, or returns false. */
-  async answer(request: JsonObject, hold: (bytes: number) => boolean): Promise<SocketReply> {
+  /** Answers a request. The previous request must have its answer. `memory` grows by the response. */
+  async answer(request: JsonObject, memory: BodyShare): Promise<SocketReply> {
     const { type } = request;
     if (type === "open_cursor") return this.#openCursor(request);
     if (type === "fetch_cursor") return this.#fetch(Number(request["max_count"]));
     if (type === "close_stream") await this.close();
     else if (type === "close_cursor") await this.#closeCursor();
-    else if (type !== "open_stream") return this.#execute(request, hold);
+    else if (type !== "open_stream") return this.#execute(request, memory);
     return responseTo(request);
   }
 
@@ -66,11 +68,11 @@ export class SocketStream {
     this.#baton = null;
   }
 
-  async #execute(request: JsonObject, hold: (bytes: number) => boolean): Promise<SocketReply> {
+  async #execute(request: JsonObject, memory: BodyShare): Promise<SocketReply> {
     if (this.#lost !== null) return this.#afterLoss(request, this.#lost);
     const pipeline = { baton: this.#baton, requests: [request] };
     const { status, body } = await this.#run("pipeline", pipeline);
-    const text = await new AnswerText(body).whole(hold);
+    const text = await new AnswerText(body).whole(memory, this.#responseBytesMax);
     // The next baton is lost, too.
     if (text === null)
       return this.#failed(400, JSON.stringify(responseTooLarge(encoder.encode(JSON.stringify(pipeline)))));
@@ -94,7 +96,7 @@ export class SocketStream {
     return ending === "rollback" ? done(rolledBack) : failed(lost);
   }
 
-  /** `error` is the answer to a request that has failed as a whole. */
+  /** Returns the reply to a request that has failed as a whole. The status 400 ends the stream's state. */
   #failed(status: number, error: string): SocketReply {
     if (status === 400 && this.#hasState) {
       this.#lost = error;
@@ -109,13 +111,13 @@ export class SocketStream {
     const { status, body } = await this.#run("cursor", { baton: this.#baton, batch: request["batch"] });
     const text = new AnswerText(body);
     const head = await text.line();
-    if (status !== 200 || head === null) return this.#failed(status, (await text.whole(() => true)) ?? "");
+    if (status !== 200 || head === null) return this.#failed(status, (await text.whole()) ?? "");
     this.#baton = JSON.parse(head).baton;
     this.#cursor = text;
     return responseTo(request);
   }
 
-  /** Returns up to `count` entries. The last ones may be missing from a response that is long enough. */
+  /** Returns up to `count` entries, and fewer once the response has `entriesLengthMax`. */
   async #fetch(count: number): Promise<SocketReply> {
     if (this.#cursor === null) return failed(errorText("CURSOR_NOT_OPEN", "the cursor is not open"));
     const entries: string[] = [];

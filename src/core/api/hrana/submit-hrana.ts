@@ -13,7 +13,7 @@ import {
   useBody,
 } from "../http/mod.ts";
 
-/** With a charset behind it, libSQL's clients would not read the body of an error. */
+/** libSQL's clients would not read the body of an error if its type named a charset. */
 const jsonHeaders = { "Content-Type": "application/json" } as const;
 const linesHeaders = { "Content-Type": "text/plain; charset=utf-8" } as const;
 const retryHeaders = { ...jsonHeaders, "Retry-After": "1" } as const;
@@ -33,13 +33,8 @@ const decoder = new TextDecoder();
 /** The parts of a `RouteContext` that requests need once their bodies are read. */
 export type HranaContext = Pick<RouteContext, "service" | "config" | "parameters" | "caller">;
 
-/** Runs the requests in a body that was read, for a caller with this access. */
-export type SubmitBody = (
-  format: HranaFormat,
-  body: Bytes,
-  access: "read" | "write",
-  context: RouteContext,
-) => Promise<Answer>;
+/** Runs the requests in a body that was read. */
+export type SubmitBody = (format: HranaFormat, body: Bytes, access: Access, context: RouteContext) => Promise<Answer>;
 
 /** Runs the requests in a body of one of libSQL's clients, and returns their results. `submit` knows the body's encoding. */
 export async function submitHrana(
@@ -51,47 +46,45 @@ export async function submitHrana(
   const { config, bodyMemory } = context;
   const access = await accessOf(context);
   if (!access.ok) return access.error;
-  const { may, parameters } = access.value;
-  const own = parameters === context.parameters ? context : { ...context, parameters };
   return useBody(request, config.bodyBytesMax, bodyMemory, (body) => {
-    if (body.ok) return submit(format, body.value, may, own);
+    if (body.ok) return submit(format, body.value, access.value, context);
     if (body.error === "no-memory") return errorAnswer(503, "too many requests under way");
     if (body.error === "too-large") return errorAnswer(400, `the body is larger than ${config.bodyBytesMax} bytes`);
     return errorAnswer(400, "the body is incomplete");
   });
 }
 
-/** The rights of a caller, and the parameters with the database in which they hold. */
+/** The endpoint that a caller may use, and the parameters with the caller's database. */
 interface Access {
-  readonly may: "read" | "write";
+  readonly endpoint: "query" | "request";
   readonly parameters: Parameters;
 }
 
-/** Returns what the caller may do. The error is the answer to one who may not even read. */
+/** Returns what the caller may do. The error is the answer to a caller who may not even read. */
 export async function accessOf(context: HranaContext): Promise<Outcome<Access, Answer>> {
   let entry = await admit(context, ["query", "execute"]);
-  if (entry.ok) return done({ may: "write", parameters: entry.value });
+  if (entry.ok) return done({ endpoint: "request", parameters: entry.value });
   if (entry.error === "deny") entry = await admit(context, ["query"]);
-  if (entry.ok) return done({ may: "read", parameters: entry.value });
+  if (entry.ok) return done({ endpoint: "query", parameters: entry.value });
   const decision = entry.error;
   if (typeof decision === "object") return failed(errorAnswer(401, boundText(decision)));
   if (decision === "busy") return failed(errorAnswer(503, "too many passwords to check"));
   if (decision !== "deny") return failed(errorAnswer(401, tokenFaults[decision], `AUTH_JWT_${decision.toUpperCase()}`));
-  return failed(unauthorized(context.caller.authorization));
+  const message = "unauthorized: the token must be name:password of a user with the permission query";
+  return failed(errorAnswer(401, message, refusalCode(context.caller.authorization)));
 }
 
-/** See `SubmitBody`. The body is JSON. `protobufRows`: see `StatementOptions`. */
+/** Runs the requests in a JSON body. `protobufRows`: see `StatementOptions`. */
 export async function submitBody(
   format: HranaFormat,
   body: Bytes,
-  access: "read" | "write",
-  { service, config, parameters, caller }: HranaContext,
+  { endpoint, parameters }: Access,
+  { service, config, caller }: HranaContext,
   protobufRows = false,
 ): Promise<Answer> {
   const { query } = parameters.terms;
   const options = protobufRows ? { ...query.options, protobufRows } : query.options;
   const terms = { ...query, options, level: "linearizable", redirect: false } as const;
-  const endpoint = access === "write" ? "request" : "query";
   const reply = await service.submit({ endpoint, format, body, terms }, caller);
   if (reply.type === "json" || reply.type === "stream") config.metrics.http.request_stmts_rx += reply.statements ?? 0;
   return answerOf(reply, format);
@@ -123,20 +116,15 @@ function failedAnswer(body: Bytes, format: HranaFormat): Answer {
   return { status: code.startsWith("SQLITE_") ? 500 : 400, headers: jsonHeaders, body };
 }
 
-function unauthorized(authorization: string | null): Answer {
-  const message = "unauthorized: the token must be name:password of a user with the permission query";
-  return errorAnswer(401, message, headerFault(authorization) ?? codes[401]);
-}
-
-/** Returns the code for a header that has no credentials, or null. */
-function headerFault(authorization: string | null): string | null {
+/** Returns the code for a header whose credentials are missing or refused. */
+function refusalCode(authorization: string | null): string {
   if (authorization === null) return "AUTH_HTTP_HEADER_MISSING";
   const [, scheme] = /^(\S+) +\S/.exec(authorization) ?? [];
   if (scheme === undefined) return "AUTH_HTTP_HEADER_INVALID";
-  return /^(?:basic|bearer)$/i.test(scheme) ? null : "AUTH_HTTP_HEADER_UNSUPPORTED_SCHEME";
+  return /^(?:basic|bearer)$/i.test(scheme) ? codes[401] : "AUTH_HTTP_HEADER_UNSUPPORTED_SCHEME";
 }
 
-/** Some clients read `error`, others `message`. */
+/** Returns the answer with an error. Some clients read `error`, others `message`. */
 export function errorAnswer(status: keyof typeof codes, message: string, code: string = codes[status]): Answer {
   const body = JSON.stringify({ message, code, error: message });
   return { status, headers: status === 503 ? retryHeaders : jsonHeaders, body };

@@ -6,23 +6,20 @@ import {
   type WebSocketMessage,
   type WebSocketPeer,
 } from "../../ports/mod.ts";
-import type { Caller } from "../../service/mod.ts";
 import { storeText } from "../../sql/request/mod.ts";
-import type { Api, Parameters } from "../http/mod.ts";
+import { type Api, BodyShare, type Parameters } from "../http/mod.ts";
 import { AnswerText } from "./answer-text.ts";
-import { HeldMemory } from "./held-memory.ts";
 import { MessageDecoder } from "./message-decoder.ts";
 import { protobufResultBytesMax, requestBytesMax } from "./message-limits.ts";
 import { jsonToProtobuf } from "./protobuf-encoder.ts";
-import { serverMessage } from "./protobuf-schema.ts";
+import { hasRequest, serverMessage } from "./protobuf-schema.ts";
 import { errorText, type RunBody, type SocketReply, SocketStream } from "./socket-stream.ts";
 import { withStoredTexts } from "./stored-texts.ts";
 import { accessOf, errorAnswer, type HranaContext, submitBody } from "./submit-hrana.ts";
-import { hasRequest, versionOf } from "./versions.ts";
 
-/** The best one first. */
+/** Subprotocols in the order of preference. */
 const subprotocols = ["hrana3", "hrana3-protobuf", "hrana2", "hrana1"];
-/** As many requests can be under way in a node. */
+/** Limit for the streams of one WebSocket. A node has the same limit for requests under way. */
 const streamsMax = 16_384;
 /** Limit for unanswered requests. Each stream may exceed it by one request to open and one to close. */
 const unansweredMax = 2 * streamsMax;
@@ -49,7 +46,7 @@ export const hranaWebSockets = (api: Api): WebSocketApp => ({
     return offered === undefined ? "" : (subprotocols.find((name) => offered.includes(name)) ?? null);
   },
   connected(peer) {
-    // The path names a database as it does before that of a pipeline.
+    // The path names a database in the same way as a pipeline's path.
     const { parameters } = api.targets.read(peer.url.replace(/\/?(?=\?|$)/, "/v3/pipeline"));
     // The URL's other parameters have no effect.
     const database = parameters.ok ? parameters.value.database : null;
@@ -64,7 +61,7 @@ export const hranaWebSockets = (api: Api): WebSocketApp => ({
 interface Waiting {
   readonly id: number;
   readonly request: JsonObject;
-  readonly memory: HeldMemory;
+  readonly memory: BodyShare;
 }
 
 interface OpenStream {
@@ -84,10 +81,10 @@ class HranaWebSocket implements WebSocketListener {
   readonly #isProtobuf: boolean;
   readonly #decoder: MessageDecoder;
   readonly #version: number;
-  readonly #context: Omit<HranaContext, "caller">;
+  readonly #parameters: Parameters;
   /** SQL texts that the client has stored under numbers of its choice, for all streams. */
   readonly #texts = new Map<unknown, string>();
-  /** By the client's numbers. */
+  /** Streams by the client's numbers, and by those of their cursors. */
   readonly #streams = new Map<unknown, OpenStream>();
   readonly #cursors = new Map<unknown, OpenStream>();
   /** Number of streams that answer requests. */
@@ -108,20 +105,16 @@ class HranaWebSocket implements WebSocketListener {
     this.#peer = peer;
     this.#isProtobuf = peer.subprotocol === "hrana3-protobuf";
     this.#decoder = new MessageDecoder(api, (json) => this.#read(json), this.#broken);
-    this.#version = versionOf(peer.subprotocol);
-    this.#context = { service: api.service, config: api.config, parameters };
+    // Clients that name no subprotocol speak the first version.
+    this.#version = Number(/\d/.exec(peer.subprotocol)?.[0] ?? 1);
+    this.#parameters = parameters;
   }
 
   received(given: WebSocketMessage): void {
-    if (this.#isProtobuf === (typeof given === "string")) {
+    if (this.#isProtobuf === (typeof given === "string"))
       this.#peer.close(closing.wrongKind, `messages must be ${this.#isProtobuf ? "binary" : "text"}`);
-      return;
-    }
-    if (++this.#unanswered > unansweredMax) {
-      this.#misused("too many requests without an answer");
-      return;
-    }
-    if (typeof given === "string") this.#read(given);
+    else if (++this.#unanswered > unansweredMax) this.#misused("too many requests without an answer");
+    else if (typeof given === "string") this.#read(given);
     else if (!this.#decoder.decode(given)) this.#misused("too many requests under way");
   }
 
@@ -174,12 +167,9 @@ class HranaWebSocket implements WebSocketListener {
     const before = this.#greeted;
     const answer = async (): Promise<void> => {
       await before;
-      const access = await this.#accessOf({ ...this.#context, caller: this.#caller() });
-      if (access.ok) {
-        this.#send('{"type":"hello_ok"}');
-        return;
-      }
-      const error = await new AnswerText(access.error.body).whole(() => true);
+      const access = await this.#accessOf(this.#contextOf());
+      if (access.ok) return this.#send('{"type":"hello_ok"}');
+      const error = await new AnswerText(access.error.body).whole();
       this.#send(`{"type":"hello_error","error":${error}}`);
       this.#misused("unauthorized");
     };
@@ -196,9 +186,9 @@ class HranaWebSocket implements WebSocketListener {
       this.#replyLater(id, done('{"type":"close_sql"}'));
     } else {
       const open = this.#streamOf(request);
-      const memory = new HeldMemory(this.#api.bodyMemory);
+      const memory = new BodyShare(this.#api.bodyMemory);
       if (open === null) this.#misused("the number of a stream or cursor is unknown or taken, or there are too many");
-      else if (memory.take(length + requestBytes) || type === "open_stream" || type === "close_stream") {
+      else if (memory.add(length + requestBytes) || type === "open_stream" || type === "close_stream") {
         open.waiting.push({ id, request: withStoredTexts(request, this.#texts), memory });
         this.#wake(open);
       } else this.#replyLater(id, failed(errorText("UNAVAILABLE", "too many requests under way")));
@@ -215,7 +205,8 @@ class HranaWebSocket implements WebSocketListener {
     const known = this.#streams.get(id) ?? null;
     if (type === "open_stream") {
       if (known !== null || this.#streams.size === streamsMax) return null;
-      const open = { stream: new SocketStream(this.#run), waiting: [], isBusy: false, cursorId: null };
+      const stream = new SocketStream(this.#run, this.#isProtobuf ? protobufResultBytesMax : Number.POSITIVE_INFINITY);
+      const open = { stream, waiting: [], isBusy: false, cursorId: null };
       this.#streams.set(id, open);
       return open;
     }
@@ -242,22 +233,13 @@ class HranaWebSocket implements WebSocketListener {
     await this.#greeted;
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
       await this.#untilTaken();
-      if (!this.#isClosed) this.#reply(next.id, await this.#answer(stream, next));
-      next.memory.release();
+      if (!this.#isClosed) this.#reply(next.id, await stream.answer(next.request, next.memory).catch(brokenOff));
+      next.memory.shrink(0);
     }
     if (this.#isClosed) await stream.close();
     open.isBusy = false;
     this.#busyStreams--;
     this.#leaveWhenIdle();
-  }
-
-  async #answer(stream: SocketStream, { request, memory }: Waiting): Promise<SocketReply> {
-    try {
-      return await stream.answer(request, this.#isProtobuf ? memory.upTo(protobufResultBytesMax) : memory.take);
-    } catch (error) {
-      // A long read has broken off.
-      return failed(errorText("FAILED", messageOf(error)));
-    }
   }
 
   /** Waits until the client has read enough of its pending responses. */
@@ -274,27 +256,25 @@ class HranaWebSocket implements WebSocketListener {
   }
 
   readonly #run: RunBody = async (format, body, always) => {
-    const context = { ...this.#context, caller: this.#caller(always) };
+    const context = this.#contextOf(always);
     context.config.metrics.http.requests++;
     const access = await this.#accessOf(context);
     if (!access.ok) return access.error;
-    const { may, parameters } = access.value;
-    return submitBody(format, encoder.encode(JSON.stringify(body)), may, { ...context, parameters }, this.#isProtobuf);
+    return submitBody(format, encoder.encode(JSON.stringify(body)), access.value, context, this.#isProtobuf);
   };
 
   #accessOf(context: HranaContext): ReturnType<typeof accessOf> {
     return this.#urlFault === null ? accessOf(context) : Promise.resolve(failed(errorAnswer(400, this.#urlFault)));
   }
 
-  #caller(always?: "always"): Caller {
-    return {
-      authorization: this.#authorization,
-      remoteAddress: this.#peer.remoteAddress,
-      isClosed: () => this.#isClosed && always === undefined,
-    };
+  #contextOf(always?: "always"): HranaContext {
+    const { service, config } = this.#api;
+    const isClosed = (): boolean => this.#isClosed && always === undefined;
+    const caller = { authorization: this.#authorization, remoteAddress: this.#peer.remoteAddress, isClosed };
+    return { service, config, parameters: this.#parameters, caller };
   }
 
-  /** Replies behind the answer to `hello`. */
+  /** Sends a reply after the answer to `hello`. */
   #replyLater(id: number, reply: SocketReply): void {
     this.#greeted
       ?.then(() => this.#untilTaken())
@@ -316,6 +296,9 @@ class HranaWebSocket implements WebSocketListener {
     this.#peer.send(this.#isProtobuf ? jsonToProtobuf(serverMessage, JSON.parse(json)) : json);
   }
 }
+
+/** Returns the reply to a long read that has broken off. */
+const brokenOff = (error: unknown): SocketReply => failed(errorText("FAILED", messageOf(error)));
 
 function parsed(text: string): JsonObject | null {
   try {

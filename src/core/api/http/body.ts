@@ -72,8 +72,8 @@ export class BodyMemoryLimit {
   }
 }
 
-/** The part of the memory that one body takes. */
-class BodyShare {
+/** The part of the memory that one body takes, or one message and its response. */
+export class BodyShare {
   readonly #memory: BodyMemoryLimit;
   #bytes = 0;
 
@@ -87,6 +87,11 @@ class BodyShare {
     if (!this.#memory.reserve(bytes - this.#bytes)) return false;
     this.#bytes = bytes;
     return true;
+  }
+
+  /** Grows the share by `bytes`. Returns false if too little memory is left. */
+  add(bytes: number): boolean {
+    return this.covers(this.#bytes + bytes);
   }
 
   shrink(bytes: number): void {
