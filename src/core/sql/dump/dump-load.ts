@@ -1,11 +1,10 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
 import { isInnerTable, type PreparedText, type SqlConnection, type SqlError, virtualTablesOf } from "../sqlite/mod.ts";
-import { quotedName, skipBlanks } from "../words/mod.ts";
+import { quotedName, statementEnd, WordReader } from "../words/mod.ts";
 import { quotedText } from "./sql-literal.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
-const semicolon = 0x3b;
 const text = "'((?:[^']|'')*)'";
 const columns = String.raw`(?:\(\s*type\s*,\s*name\s*,\s*tbl_name\s*,\s*rootpage\s*,\s*sql\s*\)\s*)?`;
 
@@ -58,7 +57,7 @@ export class DumpLoad {
   readonly #added = new Set<string>();
   /** Number of rows that broke a foreign key before the load. Null unless the check is left to `finish`. */
   #violationsBefore: number | null = null;
-  /** True if it has run a statement, which may have changed something. */
+  /** True once `runRefused` has run a statement, which may have changed something. */
   hasRun = false;
 
   constructor(connection: SqlConnection) {
@@ -79,18 +78,15 @@ export class DumpLoad {
    * if no dump contains such a statement.
    */
   runRefused(sql: Uint8Array, from: number, error: SqlError): Outcome<PreparedText, SqlError> {
-    let refusal = error;
-    for (let start = from; ; ) {
-      start = skipBlanks(sql, start);
-      while (sql[start] === semicolon) start = skipBlanks(sql, start + 1);
-      const end = statementEnd(sql, start);
-      const ran = this.#run(decoder.decode(sql.subarray(start, end)).trimEnd(), refusal);
+    for (let [end, refusal] = [from, error]; ; ) {
+      const start = new WordReader(sql, end).at;
+      end = statementEnd(sql, start);
+      const ran = this.#run(textOf(sql.subarray(start, end)), refusal);
       if (!ran.ok) return ran;
       this.hasRun = true;
       const next = this.#connection.prepare(sql, end);
       if (next.ok) return next;
       refusal = next.error;
-      start = end;
     }
   }
 
@@ -166,29 +162,18 @@ export class DumpLoad {
 
 /** Returns whether the text defers foreign keys, and then only creates and fills tables. */
 function isDeferringExport(sql: Uint8Array): boolean {
-  let isInTrigger = false;
   for (let from = 0; from < sql.length; ) {
-    const start = skipBlanks(sql, from);
+    const start = new WordReader(sql, from).at;
     const end = statementEnd(sql, start);
-    const head = decoder.decode(sql.subarray(start, Math.min(end, start + statementHeadBytes))).trimEnd();
-    if (from === 0 ? !deferring.test(head) : !isInTrigger && !adding.test(head)) return false;
-    isInTrigger = isInTrigger ? !/^END$/i.test(head) : /^CREATE\s+TRIGGER\b/i.test(head);
-    from = end + 1;
+    const head = textOf(sql.subarray(start, Math.min(end, start + statementHeadBytes)));
+    if (!(from === 0 ? deferring : adding).test(head)) return false;
+    from = end;
   }
   return sql.length > 0;
 }
 
-/** Returns the position of the `;` that ends the statement at `from`, or the text's end. */
-function statementEnd(sql: Uint8Array, from: number): number {
-  for (let at = from; at < sql.length; at++) {
-    const byte = sql[at];
-    if (byte === semicolon) return at;
-    if (byte !== 0x27 && byte !== 0x22) continue;
-    at = sql.indexOf(byte, at + 1);
-    if (at < 0) break;
-  }
-  return sql.length;
-}
+/** Returns a statement's text without its semicolon. */
+const textOf = (statement: Uint8Array): string => decoder.decode(statement).replace(/;$/, "").trimEnd();
 
 /** Returns an error for a dump that `sqlite3` has marked as incomplete. Loading it changes nothing. */
 export function abandonedDump(sql: Uint8Array): string | null {

@@ -1,4 +1,4 @@
-import { done, failed, type Outcome } from "../../base/mod.ts";
+import { done, type Outcome, present } from "../../base/mod.ts";
 import { ByteOutput, type ReadStep } from "../results/mod.ts";
 import {
   isBuiltIn,
@@ -12,10 +12,19 @@ import {
   textRows,
 } from "../sqlite/mod.ts";
 import { quotedName } from "../words/mod.ts";
-import { quotedText, SqlLiterals } from "./sql-literal.ts";
+import { quotedText, writeLiteral } from "./sql-literal.ts";
 
-/** Generator that pauses when there are enough bytes. Returns the error that ended the dump, or null. */
-type Writing = Generator<undefined, SqlError | null>;
+/** Generator that pauses when there are enough bytes. */
+type Writing = Generator<undefined, void>;
+
+/** Thrown for an error of SQLite that ends the whole dump. */
+class BrokenDump extends Error {}
+
+/** Returns the value of an outcome, or ends the dump with its error. */
+function must<T>(outcome: Outcome<T, SqlError>): T {
+  if (!outcome.ok) throw new BrokenDump(outcome.error.message);
+  return outcome.value;
+}
 
 interface Table {
   readonly name: string;
@@ -29,13 +38,15 @@ const encoder = new TextEncoder();
 const generalError = 1;
 /** `SQLITE_CORRUPT_VTAB`: only this virtual table is damaged. */
 const damagedVirtualTable = 267;
-const sequenceTable = "sqlite_sequence";
-const statisticsTable = "sqlite_stat1";
 /** Statements that recreate SQLite's own tables, the same as in rqlite's dumps. */
 const ownTables = new Map([
-  [sequenceTable, `DELETE FROM "${sequenceTable}";`],
-  [statisticsTable, 'ANALYZE "sqlite_master";'],
+  ["sqlite_sequence", 'DELETE FROM "sqlite_sequence";'],
+  ["sqlite_stat1", 'ANALYZE "sqlite_master";'],
 ]);
+const allTables =
+  "SELECT name, sql, rootpage = 0 FROM sqlite_schema WHERE type = 'table' AND sql NOT NULL ORDER BY name";
+const otherObjects =
+  "SELECT sql, tbl_name FROM sqlite_schema WHERE sql NOT NULL AND type IN ('index', 'trigger', 'view') ORDER BY rowid";
 
 /**
  * SQL text of one snapshot of a connection's database, written in parts. The dump recreates virtual tables and fills
@@ -60,43 +71,38 @@ export class SqlDump {
   /** Returns about `bytesMax` more bytes. Do not call it after "done" or "broken". */
   next(bytesMax: number): Extract<ReadStep, { type: "chunk" | "broken" }> {
     this.#bytesMax = bytesMax;
-    const step = this.#writing.next();
-    if (step.done !== true) return { type: "chunk", bytes: this.#output.take(), state: "more" };
-    if (step.value !== null) return { type: "broken", reason: step.value.message };
-    return { type: "chunk", bytes: this.#output.take(), state: "done" };
+    try {
+      const state = this.#writing.next().done === true ? "done" : "more";
+      return { type: "chunk", bytes: this.#output.take(), state };
+    } catch (thrown) {
+      if (thrown instanceof BrokenDump) return { type: "broken", reason: thrown.message };
+      throw thrown;
+    }
   }
 
   /** Ends the dump's transaction, also in the middle of the dump. May be called twice. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#writing.return(null);
+    this.#writing.return();
     this.#connection.resetState();
   }
 
   *#write(): Writing {
     this.#line("PRAGMA foreign_keys=OFF;");
     this.#line("BEGIN TRANSACTION;");
-    const begun = this.#connection.run("BEGIN");
-    if (!begun.ok) return begun.error;
-    const tables = this.#listTables();
-    if (!tables.ok) return tables.error;
-    for (const table of tables.value) {
-      const error = yield* this.#writeTable(table);
-      if (error !== null) return error;
+    must(this.#connection.run("BEGIN"));
+    for (const table of this.#listTables()) yield* this.#writeTable(table);
+    // Indexes, triggers and views come in the order of their creation.
+    for (const [sql, table = ""] of this.#rows(otherObjects)) {
+      if (this.#isWanted(table)) this.#line(`${sql};`);
+      if (this.#output.length >= this.#bytesMax) yield;
     }
-    const error = yield* this.#writeRest();
-    if (error === null) this.#line("COMMIT;");
-    return error;
+    this.#line("COMMIT;");
   }
 
-  #listTables(): Outcome<readonly Table[], SqlError> {
-    const schema = textRows(
-      this.#connection,
-      "SELECT name, sql, rootpage = 0 FROM sqlite_schema WHERE type = 'table' AND sql NOT NULL ORDER BY name",
-    );
-    if (!schema.ok) return schema;
-    const all = schema.value.map(
+  #listTables(): readonly Table[] {
+    const all = this.#rows(allTables).map(
       ([name = "", sql = "", isVirtual]): Table => ({
         name,
         sql,
@@ -104,38 +110,36 @@ export class SqlDump {
       }),
     );
     const virtual = all.filter(({ kind }) => kind === "virtual");
-    const tables = all.filter(({ name }) => {
-      if (name.startsWith("sqlite_") && !ownTables.has(name)) return false;
-      if (this.#tables.size > 0 && !this.#tables.has(name)) return false;
-      return !virtual.some((table) => isInnerTable(this.#connection, table, name));
-    });
-    return done([
-      ...tables.filter(({ name }) => !ownTables.has(name)),
+    const isInner = (name: string): boolean => virtual.some((table) => isInnerTable(this.#connection, table, name));
+    const tables = all.filter(({ name }) => this.#isWanted(name) && !isInner(name));
+    return [
+      ...tables.filter(({ name }) => !name.startsWith("sqlite_")),
       ...tables.filter(({ name }) => ownTables.has(name)),
-    ]);
+    ];
+  }
+
+  #isWanted(table: string): boolean {
+    return this.#tables.size === 0 || this.#tables.has(table);
   }
 
   *#writeTable({ name, sql, kind }: Table): Writing {
-    if (kind === "extension") {
-      this.#writeExtensionTable(name, sql);
-      return null;
-    }
-    const columns = this.#contentColumns(name);
+    if (kind === "extension") return this.#writeExtensionTable(name, sql);
+    const table = quotedName(name);
+    const columns = textRows(this.#connection, `PRAGMA main.table_xinfo(${table})`);
     if (!columns.ok) return this.#leaveOut(name, columns.error);
     this.#line(`${ownTables.get(name) ?? sql};`);
-    const quoted = columns.value.map(quotedName);
-    if (kind === "table" || moduleOf(sql)?.startsWith("rtree")) {
-      return yield* this.#writeRows(`${quotedName(name)} VALUES(`, quoted, name);
-    }
-    if (isDerived(sql)) return null;
-    const settings = this.#writeSettings(name);
-    if (settings !== null) return settings;
-    if (isContentless(sql)) {
+    // Generated and hidden columns are not stored.
+    const stored = columns.value.filter((column) => column[6] === "0").map(([, column = ""]) => quotedName(column));
+    if (kind === "table" || moduleOf(sql)?.startsWith("rtree")) return yield* this.#writeRows(table, stored, name);
+    if (isDerived(sql)) return;
+    // The settings of an FTS5 table are set by inserts.
+    const settings = `SELECT quote(k), quote(v) FROM ${quotedName(`${name}_config`)} WHERE k <> 'version'`;
+    for (const [key, value] of this.#rows(settings))
+      this.#line(`INSERT INTO ${table}(${table},rank) VALUES(${key},${value});`);
+    const list = ["rowid", ...stored];
+    if (isContentless(sql))
       this.#line(`-- ${JSON.stringify(name)} keeps no content of its own: its index can't be dumped`);
-      return null;
-    }
-    const list = ["rowid", ...quoted];
-    return yield* this.#writeRows(`${quotedName(name)}(${list.join(",")}) VALUES(`, list, name);
+    else yield* this.#writeRows(`${table}(${list.join(",")})`, list, name);
   }
 
   /**
@@ -151,81 +155,43 @@ export class SqlDump {
     this.#line("PRAGMA writable_schema=OFF;");
   }
 
-  /** Writes the settings of an FTS5 table as the inserts that set them. */
-  #writeSettings(name: string): SqlError | null {
-    const settings = textRows(
-      this.#connection,
-      `SELECT quote(k), quote(v) FROM ${quotedName(`${name}_config`)} WHERE k <> 'version'`,
-    );
-    if (!settings.ok) return settings.error;
-    const table = quotedName(name);
-    for (const [key, value] of settings.value)
-      this.#line(`INSERT INTO ${table}(${table},rank) VALUES(${key},${value});`);
-    return null;
-  }
-
-  *#writeRows(head: string, columns: readonly string[], name: string): Writing {
-    const quoteReal = this.#prepare("SELECT quote(?1)");
-    if (!quoteReal.ok) return quoteReal.error;
-    const literals = new SqlLiterals(quoteReal.value, this.#output);
-    const prepared = this.#prepare(`SELECT ${columns.join(",")} FROM ${quotedName(name)}`);
-    const insert = encoder.encode(`INSERT INTO ${head}`);
+  /** Writes an INSERT for each row of the table `name`. `target` follows INSERT INTO. */
+  *#writeRows(target: string, columns: readonly string[], name: string): Writing {
     const output = this.#output;
+    const insert = encoder.encode(`INSERT INTO ${target} VALUES(`);
+    const quoteReal = must(this.#prepare("SELECT quote(?1)"));
+    const select = this.#prepare(`SELECT ${columns.join(",")} FROM ${quotedName(name)}`);
     try {
-      if (!prepared.ok) return this.#leaveOut(name, prepared.error);
-      const statement = prepared.value;
-      for (;;) {
-        const step = statement.step();
-        if (typeof step === "object") return this.#leaveOut(name, step);
-        if (step === "done") return null;
+      if (!select.ok) return this.#leaveOut(name, select.error);
+      for (let step = select.value.step(); step !== "done"; step = select.value.step()) {
+        if (step !== "row") return this.#leaveOut(name, step);
         output.raw(insert);
         for (let column = 0; column < columns.length; column++) {
           if (column > 0) output.byte(0x2c);
-          literals.write(statement, column);
+          writeLiteral(output, select.value, column, quoteReal);
         }
         output.ascii(");\n");
         if (output.length >= this.#bytesMax) yield;
       }
     } finally {
-      if (prepared.ok) prepared.value.release();
-      quoteReal.value.release();
+      if (select.ok) select.value.release();
+      quoteReal.release();
     }
   }
 
-  /** Writes a comment instead of a table, or of its other rows. Returns errors that concern the whole dump. */
-  #leaveOut(name: string, error: SqlError): SqlError | null {
-    if ((error.code & 0xff) !== generalError && error.code !== damagedVirtualTable) return error;
-    this.#line(`-- ${JSON.stringify(name)} can't be dumped: ${error.message.replaceAll(/\s+/g, " ")}`);
-    return null;
+  /** Writes a comment instead of a table, or of its other rows. Ends the dump if the error concerns more than the table. */
+  #leaveOut(name: string, { code, message }: SqlError): void {
+    if ((code & 0xff) !== generalError && code !== damagedVirtualTable) throw new BrokenDump(message);
+    this.#line(`-- ${JSON.stringify(name)} can't be dumped: ${message.replaceAll(/\s+/g, " ")}`);
   }
 
-  /** Writes indexes, triggers and views in the order of their creation. With `tables`, only those of these tables. */
-  *#writeRest(): Writing {
-    const rest = textRows(
-      this.#connection,
-      "SELECT sql, tbl_name FROM sqlite_schema WHERE sql NOT NULL AND type IN ('index', 'trigger', 'view') ORDER BY rowid",
-    );
-    if (!rest.ok) return rest.error;
-    for (const [sql, table = ""] of rest.value) {
-      if (this.#tables.size > 0 && !this.#tables.has(table)) continue;
-      this.#line(`${sql};`);
-      if (this.#output.length >= this.#bytesMax) yield;
-    }
-    return null;
-  }
-
-  /** Returns the names of stored columns: neither generated nor hidden. */
-  #contentColumns(table: string): Outcome<readonly string[], SqlError> {
-    const columns = textRows(this.#connection, `PRAGMA main.table_xinfo(${quotedName(table)})`);
-    if (!columns.ok) return columns;
-    return done(columns.value.filter((column) => column[6] === "0").map(([, name = ""]) => name));
+  #rows(sql: string): readonly (readonly string[])[] {
+    return must(textRows(this.#connection, sql));
   }
 
   #prepare(sql: string): Outcome<SqlStatement, SqlError> {
     const prepared = this.#connection.prepare(encoder.encode(sql), 0);
-    if (!prepared.ok) return prepared;
-    const { statement } = prepared.value;
-    return statement === null ? failed({ code: 1, message: `not a statement: ${sql}` }) : done(statement);
+    return prepared.ok ? done(present(prepared.value.statement, "the text has a SELECT")) : prepared;
   }
 
   #line(text: string): void {
