@@ -6,47 +6,38 @@ interface Encoding {
 }
 
 const decoder = new TextDecoder();
+const encoder = new TextEncoder();
+const noLetter = 0xff;
+
+/** Returns the bits of `values`, which have `fromBits` each, in groups of `toBits`. Zeros fill the last group. */
+function regroup(values: Uint8Array, fromBits: number, toBits: number): Uint8Array {
+  const groups = new Uint8Array(Math.ceil((values.length * fromBits) / toBits));
+  const mask = 2 ** toBits - 1;
+  let [rest, restBits, at] = [0, 0, 0];
+  for (const value of values) {
+    rest = ((rest << fromBits) | value) & 0xffff;
+    for (restBits += fromBits; restBits >= toBits; restBits -= toBits)
+      groups[at++] = (rest >> (restBits - toBits)) & mask;
+  }
+  if (restBits > 0) groups[at] = (rest << (toBits - restBits)) & mask;
+  return groups;
+}
 
 /** Returns an encoding in which a letter stands for `bits` bits. `=` fills the last group of letters. */
 function ofBits(letters: string, bits: number, groupLetters: number): Encoding {
-  const codes = new TextEncoder().encode(letters);
-  const values = new Map([...letters].map((letter, value) => [letter.charCodeAt(0), value]));
+  const codes = encoder.encode(letters);
+  const valuesByCode = new Uint8Array(256).map((_, code) => (codes.includes(code) ? codes.indexOf(code) : noLetter));
+  const padded = (text: string): string => text.padEnd(Math.ceil(text.length / groupLetters) * groupLetters, "=");
   return {
-    encode(bytes) {
-      const count = Math.ceil((bytes.length * 8) / bits);
-      const text = new Uint8Array(Math.ceil(count / groupLetters) * groupLetters).fill(0x3d);
-      let [rest, restBits, at] = [0, 0, 0];
-      for (const byte of bytes) {
-        rest = ((rest << 8) | byte) & 0xffff;
-        restBits += 8;
-        for (; restBits >= bits; at += 1) {
-          restBits -= bits;
-          text[at] = codes[(rest >> restBits) & (2 ** bits - 1)] ?? 0;
-        }
-      }
-      if (restBits > 0) text[at] = codes[(rest << (bits - restBits)) & (2 ** bits - 1)] ?? 0;
-      return decoder.decode(text);
-    },
+    encode: (bytes) => padded(decoder.decode(regroup(bytes, 8, bits).map((value) => codes[value] ?? 0))),
     decode(text) {
-      const end = text.indexOf("=");
-      const count = end === -1 ? text.length : end;
-      const bytes = new Uint8Array(Math.floor((count * bits) / 8));
-      // The padding is as long as the bytes demand.
-      const wanted = Math.ceil(Math.ceil((bytes.length * 8) / bits) / groupLetters) * groupLetters;
-      if (text.length !== wanted || !/^=*$/.test(text.slice(count))) return null;
-      if (Math.ceil((bytes.length * 8) / bits) !== count) return null;
-      let [rest, restBits, at] = [0, 0, 0];
-      for (let from = 0; from < count; from += 1) {
-        const value = values.get(text.charCodeAt(from));
-        if (value === undefined) return null;
-        rest = ((rest << bits) | value) & 0xffff;
-        restBits += bits;
-        if (restBits < 8) continue;
-        restBits -= 8;
-        bytes[at] = rest >> restBits;
-        at += 1;
-      }
-      return bytes;
+      const [unpadded = ""] = text.split("=", 1);
+      const values = encoder.encode(unpadded);
+      for (let at = 0; at < values.length; at++) values[at] = valuesByCode[values[at] ?? 0] ?? noLetter;
+      const length = Math.floor((values.length * bits) / 8);
+      // The letters and the padding are as many as the bytes demand.
+      const isWhole = Math.ceil((length * 8) / bits) === values.length && text === padded(unpadded);
+      return isWhole && !values.includes(noLetter) ? regroup(values, bits, 8).subarray(0, length) : null;
     },
   };
 }
@@ -98,7 +89,7 @@ const url: Encoding = {
   },
   decode(text) {
     if (/%(?![\da-f]{2})/i.test(text)) return null;
-    const source = new TextEncoder().encode(text);
+    const source = encoder.encode(text);
     const bytes = new Uint8Array(source.length);
     let length = 0;
     for (let from = 0; from < source.length; from += 1) {

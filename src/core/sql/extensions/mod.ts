@@ -3,7 +3,6 @@ export { type ModuleDescription, ModuleThread } from "./module-thread.ts";
 export {
   addedFunctions,
   type ExtensionFile,
-  type ExtensionPack,
   type Extensions,
   extensionFunctions,
   type FunctionCalls,

@@ -13,7 +13,7 @@ export class ModuleThread {
   readonly #ports: Pick<RuntimePorts, "timers" | "workers">;
   readonly #stopping: AbortSignal;
   #thread: WorkerHandle | null = null;
-  /** Of the module that the thread imports now. */
+  /** The description of the module that the thread imports now. */
   #answer = Promise.withResolvers<ModuleDescription>();
 
   constructor(ports: Pick<RuntimePorts, "timers" | "workers">, stopping: AbortSignal) {
@@ -21,7 +21,7 @@ export class ModuleThread {
     this.#stopping = stopping;
   }
 
-  /** Call it for one module at a time. Rejects with a reason for the user, and once the node stops. */
+  /** Returns the functions that a module registers. Call it for one module at a time. Rejects with a reason for the user, and once the node stops. */
   async functionsOf(url: string): Promise<readonly ScriptSignature[] | null> {
     if (this.#stopping.aborted) throw this.#stopping.reason;
     const answer = Promise.withResolvers<ModuleDescription>();

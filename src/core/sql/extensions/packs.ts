@@ -1,9 +1,7 @@
 import type { ExtensionPack } from "../../config/mod.ts";
-import type { AddedFunction, SqlAggregate, SqlFunction } from "../sqlite/mod.ts";
-import type { RunScript, ScriptFunctions, ScriptModule } from "./script.ts";
+import type { AddedFunction } from "../sqlite/mod.ts";
+import type { RunScript, ScriptModule } from "./script.ts";
 import type { ScriptThreadData } from "./script-program.ts";
-
-export type { ExtensionPack };
 
 /** An extension's file. `module`: compiled WASM for the loader, or a `ScriptModule`. */
 export interface ExtensionFile {
@@ -18,7 +16,7 @@ export interface Extensions {
 }
 
 /** Each pack is loaded on demand: a node without extensions needs none of this code. */
-const packs: Readonly<Record<ExtensionPack, () => Promise<readonly (SqlFunction | SqlAggregate)[]>>> = {
+const packs: Readonly<Record<ExtensionPack, () => Promise<readonly AddedFunction[]>>> = {
   crypto: async () => (await import("./crypto.ts")).cryptoFunctions,
   regexp: async () => (await import("./regexp.ts")).regexpFunctions(),
   stats: async () => (await import("./stats.ts")).statsFunctions,
@@ -28,20 +26,18 @@ const packs: Readonly<Record<ExtensionPack, () => Promise<readonly (SqlFunction 
 };
 
 /** Returns the functions of some packs, for one thread. */
-export async function extensionFunctions(
-  names: readonly ExtensionPack[],
-): Promise<readonly (SqlFunction | SqlAggregate)[]> {
+export async function extensionFunctions(names: readonly ExtensionPack[]): Promise<readonly AddedFunction[]> {
   return (await Promise.all(names.map((name) => packs[name]()))).flat();
 }
 
 /** Runs functions in the thread of SQLite while another thread watches. */
 export interface FunctionCalls {
-  /** Whether the function at this place of all functions may run so. */
+  /** Returns whether the function at this place in the list of all functions may run in SQLite's thread. */
   mayRun(place: number): boolean;
   run<Result>(place: number, call: () => Result): Result;
 }
 
-/** The way to another thread for functions. */
+/** The means to run functions in another thread. */
 export interface ScriptThreads {
   /** Starts a thread that calls `runScripts`, and ends the previous thread. */
   start(data: ScriptThreadData): void;
@@ -62,12 +58,12 @@ async function scriptFunctions(
   place: ScriptPlace,
 ): Promise<readonly AddedFunction[]> {
   if (modules.length === 0) return [];
-  const { loadScripts, ScriptFunctions, sqlFunctions } = await import("./script.ts");
+  const { loadScripts, runnerFor, sqlFunctions } = await import("./script.ts");
   const urls = modules.map(({ url }) => url);
   if (place === "here") {
     const loaded = await loadScripts(urls);
-    const functions = new ScriptFunctions(loaded);
-    return sqlFunctions(loaded, () => (call) => functions.run(call));
+    const run = runnerFor(loaded);
+    return sqlFunctions(loaded, () => run);
   }
   const signatures = modules.flatMap(({ functions }) => functions);
   if (place === "nowhere") {
@@ -80,18 +76,18 @@ async function scriptFunctions(
   const caller = new ScriptCaller(urls, start);
   const runElsewhere: RunScript = (call, context) => caller.run(call, context);
   if (calls === null) return sqlFunctions(signatures, () => runElsewhere);
-  let own: ScriptFunctions | null = null;
+  let runHere: RunScript | null = null;
   // The start does not wait for this import, because a module may take long. The other thread reports errors.
   loadScripts(urls).then(
     (functions) => {
-      own = new ScriptFunctions(functions);
+      runHere = runnerFor(functions);
     },
     () => undefined,
   );
   return sqlFunctions(signatures, (place) => {
-    const functions = own;
-    if (functions === null || !calls.mayRun(place)) return runElsewhere;
-    return (call) => calls.run(place, () => functions.run(call));
+    const run = runHere;
+    if (run === null || !calls.mayRun(place)) return runElsewhere;
+    return (call, context) => calls.run(place, () => run(call, context));
   });
 }
 

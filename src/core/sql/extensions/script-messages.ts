@@ -12,6 +12,4 @@ const unpackr = new Unpackr({ useRecords: false });
 export const packMessage = (message: ScriptCall | ScriptAnswer): Uint8Array => packr.pack(message);
 
 /** Byte arrays in the message are views of `bytes`. */
-export function unpackMessage(bytes: Uint8Array): unknown {
-  return unpackr.unpack(bytes);
-}
+export const unpackMessage = (bytes: Uint8Array): unknown => unpackr.unpack(bytes);

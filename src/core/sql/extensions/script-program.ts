@@ -1,6 +1,6 @@
 import { done, failed, messageOf } from "../../base/mod.ts";
 import type { ModuleDescription } from "./module-thread.ts";
-import { loadScript, loadScripts, type ScriptCall, ScriptFunctions } from "./script.ts";
+import { loadScript, loadScripts, runnerFor, type ScriptCall } from "./script.ts";
 import { packMessage, type ScriptAnswer, unpackMessage } from "./script-messages.ts";
 import { ThreadChannel } from "./thread-channel.ts";
 
@@ -13,10 +13,10 @@ export interface ScriptThreadData {
 }
 
 /** Runs a call whose values are views of a message. MessagePack's byte arrays are Node's buffers. */
-function answerTo(functions: ScriptFunctions, [id, values, group]: ScriptCall): ScriptAnswer {
+function answerTo(run: ReturnType<typeof runnerFor>, [id, values, group]: ScriptCall): ScriptAnswer {
   const own = values.map((value) => (value instanceof Uint8Array ? new Uint8Array(value) : value));
   try {
-    return { result: functions.run([id, own, group]) };
+    return { result: run([id, own, group]) };
   } catch (error) {
     return { error: messageOf(error) };
   }
@@ -29,15 +29,15 @@ export async function runScripts({ urls, buffer }: ScriptThreadData): Promise<ne
   const loaded = await loadScripts(urls).catch(messageOf);
   const isLoaded = typeof loaded !== "string";
   answer(isLoaded ? { result: null } : { error: loaded });
-  const functions = new ScriptFunctions(isLoaded ? loaded : []);
-  for (;;) answer(answerTo(functions, unpackMessage(channel.receive()) as ScriptCall));
+  const run = runnerFor(isLoaded ? loaded : []);
+  for (;;) answer(answerTo(run, unpackMessage(channel.receive()) as ScriptCall));
 }
 
 /** Imports a user's module for `ModuleThread`. */
 export async function describeModule(url: string): Promise<ModuleDescription> {
   try {
     const functions = await loadScript(url);
-    return done(functions?.map(({ run: _, aggregate: __, ...signature }) => signature) ?? null);
+    return done(functions?.map(({ run: _, ...signature }) => signature) ?? null);
   } catch (error) {
     return failed(messageOf(error));
   }

@@ -1,3 +1,4 @@
+import { present } from "../../base/mod.ts";
 import {
   type AddedFunction,
   type FunctionContext,
@@ -25,7 +26,7 @@ export interface ScriptModule {
 }
 
 /** A step of an aggregate. `isNew`: the group's first step. */
-export interface ScriptGroup {
+interface ScriptGroup {
   readonly number: number;
   readonly step: GroupStep;
   readonly isNew: boolean;
@@ -34,19 +35,9 @@ export interface ScriptGroup {
 /** A call of a function, here or in another thread. `group` is for aggregates. */
 export type ScriptCall = readonly [id: string, values: readonly SqlValue[], group: ScriptGroup | null];
 
-type Run = (values: readonly SqlValue[]) => SqlResult;
-/** Returns the state after a step. */
-type Change = (state: unknown, values: readonly SqlValue[]) => unknown;
-
-export interface ScriptFunction extends ScriptSignature {
-  /** Throws if the user's function does, or if SQL has no such value. Null for aggregates. */
-  readonly run: Run | null;
-  readonly aggregate: {
-    start(): unknown;
-    readonly step: Change;
-    readonly inverse: Change;
-    result(state: unknown): SqlResult;
-  } | null;
+interface ScriptFunction extends ScriptSignature {
+  /** Throws if the user's function does, or if SQL has no such value. */
+  run(values: readonly SqlValue[], group: ScriptGroup | null): SqlResult;
 }
 
 /** Returns a function's unique key. SQL may have several functions of one name. */
@@ -55,7 +46,7 @@ const idOf = ({ name, parameters }: ScriptSignature): string => `${name}/${param
 /** Runs a function, here or elsewhere. */
 export type RunScript = (call: ScriptCall, context: FunctionContext) => SqlResult;
 
-/** Returns functions for SQLite. `runnerOf` is called for each call of the function at a place, and for each group. */
+/** Returns functions for SQLite. `runnerOf` gets a function's place in `signatures`, before each call or each group of an aggregate. */
 export function sqlFunctions(
   signatures: readonly ScriptSignature[],
   runnerOf: (place: number) => RunScript,
@@ -71,8 +62,7 @@ export function sqlFunctions(
       ...described,
       isWindow: kind === "window",
       begin() {
-        groups += 1;
-        const number = groups;
+        const number = ++groups;
         const run = runnerOf(place);
         let isNew = true;
         return (step, values, context) => {
@@ -85,30 +75,15 @@ export function sqlFunctions(
   });
 }
 
-/** Functions of users' modules in this thread, and the groups of their aggregates. */
-export class ScriptFunctions {
-  readonly #functions: ReadonlyMap<string, ScriptFunction>;
-  /** States by the groups' numbers. */
-  readonly #groups = new Map<number, unknown>();
-
-  constructor(functions: readonly ScriptFunction[]) {
-    this.#functions = new Map(functions.map((added) => [idOf(added), added]));
-  }
-
-  run([id, values, group]: ScriptCall): SqlResult {
-    const called = this.#functions.get(id);
-    if (called?.run && group === null) return called.run(values);
-    if (!called?.aggregate || group === null) throw new Error("its module has changed; restart the node");
-    const { number, step, isNew } = group;
-    const { aggregate } = called;
-    if (!isNew && !this.#groups.has(number)) throw new Error("its thread has ended");
-    const state = isNew ? aggregate.start() : this.#groups.get(number);
-    if (step === "final") this.#groups.delete(number);
-    // SQLite never ends a group that has had no row yet.
-    if (step === "final" || step === "value") return aggregate.result(state);
-    this.#groups.set(number, aggregate[step](state, values));
-    return null;
-  }
+/** Returns the function that runs calls of these functions, in this thread. */
+export function runnerFor(functions: readonly ScriptFunction[]): (call: ScriptCall) => SqlResult {
+  const byId = new Map(functions.map((added) => [idOf(added), added]));
+  return ([id, values, group]) => {
+    const called = byId.get(id);
+    if (called === undefined || (called.kind === "function") !== (group === null))
+      throw new Error("its module has changed; restart the node");
+    return called.run(values, group);
+  };
 }
 
 function inputOf(argument: SqlArgument): SqlValue {
@@ -162,7 +137,7 @@ function signatureOf(
 function functionOf(name: unknown, options: FunctionOptions, call: unknown): ScriptFunction {
   const signature = signatureOf(name, options, "function", isFunction(call) ? call.length : 0);
   if (!isFunction(call)) throw new TypeError(`${signature.name} must be given a function`);
-  return { ...signature, run: (values) => resultOf(call(...values)), aggregate: null };
+  return { ...signature, run: (values) => resultOf(call(...values)) };
 }
 
 function aggregateOf<State>(name: unknown, options: AggregateOptions<State>): ScriptFunction {
@@ -170,20 +145,20 @@ function aggregateOf<State>(name: unknown, options: AggregateOptions<State>): Sc
   const parameters = isFunction(step) ? Math.max(0, step.length - 1) : 0;
   const signature = signatureOf(name, options ?? {}, isFunction(inverse) ? "window" : "aggregate", parameters);
   if (start === undefined || !isFunction(step)) throw new TypeError(`${signature.name} must be given start and step`);
-  const change =
-    (call: unknown): Change =>
-    (state, values) =>
-      isFunction(call) ? call(state, ...values) : state;
-  return {
-    ...signature,
-    run: null,
-    aggregate: {
-      start: () => (isFunction(start) ? start() : start),
-      step: change(step),
-      inverse: change(inverse),
-      result: (state) => resultOf(isFunction(result) ? result(state) : state),
-    },
+  /** States by the numbers of their groups. */
+  const states = new Map<number, unknown>();
+  const run: ScriptFunction["run"] = (values, group) => {
+    const { number, step: stage, isNew } = present(group, "each call of an aggregate has a group");
+    if (!isNew && !states.has(number)) throw new Error("its thread has ended");
+    const state = !isNew ? states.get(number) : isFunction(start) ? start() : start;
+    if (stage === "final") states.delete(number);
+    // SQLite never ends a group that has had no row yet.
+    if (stage === "final" || stage === "value") return resultOf(isFunction(result) ? result(state) : state);
+    const change = stage === "step" ? step : inverse;
+    states.set(number, isFunction(change) ? change(state, ...values) : state);
+    return null;
   };
+  return { ...signature, run };
 }
 
 /**

@@ -22,7 +22,7 @@ function remove(state: Float64Array, value: number): void {
   state.set([count, mean, Math.max(0, (state[2] ?? 0) - (value - before) * (value - mean))]);
 }
 
-/** Returns the variance of a sample (`fewer` = 1) or of all there is (`fewer` = 0). */
+/** Returns the variance of a sample (`fewer` = 1) or of a whole population (`fewer` = 0). */
 const variance =
   (fewer: 0 | 1) =>
   (state: Float64Array): number | null =>

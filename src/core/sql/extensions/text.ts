@@ -53,6 +53,11 @@ function join(separator: string, values: readonly SqlArgument[]): string {
   return joined.text;
 }
 
+/** Joins the values after the first one, which is the separator. */
+function joinByFirst([separator, ...parts]: readonly SqlArgument[]): string | null {
+  return separator === undefined || isNull(separator) ? null : join(textAt([separator], 0), parts);
+}
+
 function repeat(values: readonly SqlArgument[]): string {
   const text = textAt(values, 0);
   const times = Math.max(0, integerAt(values, 1, "the count"));
@@ -141,15 +146,7 @@ export const textFunctions: readonly SqlFunction[] = [
   ...ofTexts("text_count", count),
   ...define("text_split split_part", [3], part),
   ...define("text_concat", [null], (values) => join("", values), withNull),
-  ...define(
-    "text_join",
-    [null],
-    (values) => {
-      const [separator, ...parts] = values;
-      return separator === undefined || isNull(separator) ? null : join(textAt(values, 0), parts);
-    },
-    withNull,
-  ),
+  ...define("text_join", [null], joinByFirst, withNull),
   ...define("text_repeat repeat", [2], repeat),
   ...define("text_ltrim", [1, 2], (values) => trim(values, { start: true, end: false })),
   ...define("text_rtrim", [1, 2], (values) => trim(values, { start: false, end: true })),

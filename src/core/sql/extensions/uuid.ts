@@ -33,20 +33,15 @@ function newUuid(context: FunctionContext, version: 4 | 7, start: string): strin
 const timed = (context: FunctionContext, unixMs: number): string =>
   newUuid(context, 7, unixMs.toString(16).padStart(12, "0"));
 
+const atSecond = (context: FunctionContext, seconds: number): string | null =>
+  Number.isInteger(seconds) && seconds >= 0 && seconds <= secondsMax ? timed(context, seconds * 1000) : null;
+
 const random = { isDeterministic: false };
 
 export const uuidFunctions: readonly SqlFunction[] = [
   ...define("uuid4 gen_random_uuid", [0], (_, context) => newUuid(context, 4, ""), random),
   ...define("uuid7", [0], (_, context) => timed(context, context.nowMs()), random),
-  ...define(
-    "uuid7",
-    [1],
-    ([seconds], context) => {
-      const number = seconds?.number ?? -1;
-      return Number.isInteger(number) && number >= 0 && number <= secondsMax ? timed(context, number * 1000) : null;
-    },
-    random,
-  ),
+  ...define("uuid7", [1], ([seconds], context) => atSecond(context, seconds?.number ?? -1), random),
   ...define("uuid7_timestamp_ms", [1], (values) => {
     const digits = digitsOf(values);
     return digits?.[12] === "7" ? BigInt(`0x${digits.slice(0, 12)}`) : null;

@@ -6,7 +6,7 @@ import { afterAll, expect, test } from "vitest";
 import { readExtensions } from "../../../../src/core/loader/mod.ts";
 import type { Workers } from "../../../../src/core/ports/mod.ts";
 import { addedFunctions } from "../../../../src/core/sql/extensions/mod.ts";
-import { loadScripts, ScriptFunctions } from "../../../../src/core/sql/extensions/script.ts";
+import { loadScripts, runnerFor } from "../../../../src/core/sql/extensions/script.ts";
 import { describeModule } from "../../../../src/core/sql/extensions/script-program.ts";
 import { ports } from "../../../../src/runtime/node/ports.ts";
 import { MemorySnapshots } from "../sqlite/memory-store.ts";
@@ -111,8 +111,8 @@ test("a group without rows leaves no state behind, since SQLite never ends it", 
     join(home, "sum.mjs"),
     "export const register = (db) => db.aggregate('sum_of', { start: 0, step: (a, b) => a + b });",
   );
-  const functions = new ScriptFunctions(await loadScripts([`file://${join(home, "sum.mjs")}`]));
-  const call = (step: "value" | "final", isNew: boolean) => functions.run(["sum_of/1", [], { number: 1, step, isNew }]);
+  const run = runnerFor(await loadScripts([`file://${join(home, "sum.mjs")}`]));
+  const call = (step: "value" | "final", isNew: boolean) => run(["sum_of/1", [], { number: 1, step, isNew }]);
   expect(call("value", true)).toBe(0n);
   expect(() => call("final", false)).toThrow("its thread has ended");
 });
