@@ -1,7 +1,6 @@
 import type { Clock } from "../../ports/mod.ts";
 import type { ParsedBody } from "../request/mod.ts";
-import type { StatementOptions } from "../results/mod.ts";
-import { beginEnvelope, endEnvelope, entryBytes, JsonOutput } from "../results/mod.ts";
+import { beginEnvelope, endEnvelope, entryBytes, JsonOutput, type StatementOptions } from "../results/mod.ts";
 import type { SqlConnection } from "../sqlite/mod.ts";
 
 /** rqlite's error for a text that holds no statement. */

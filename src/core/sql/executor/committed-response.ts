@@ -1,5 +1,4 @@
-import type { HranaRequest } from "../request/mod.ts";
-import { encodeBaton, newStream, parseHrana } from "../request/mod.ts";
+import { encodeBaton, type HranaRequest, newStream, parseHrana } from "../request/mod.ts";
 import { emptyResult } from "../results/mod.ts";
 import { isBlankFrom, readTransactionVerb } from "../words/mod.ts";
 

@@ -38,7 +38,7 @@ interface KnownText {
   refusedUntilMs: number;
 }
 
-/** Texts whose UTF-8 is kept. */
+/** Limit for the texts whose UTF-8 is kept. */
 const textsMax = 256;
 /** Time after which a text is tried again, because the schema or the data may have changed. */
 const refusedMs = 10_000;
@@ -47,8 +47,8 @@ const encoder = new TextEncoder();
 
 /**
  * Runs single statements of the program that contains the node. Values go straight to SQLite, and rows come back as objects.
- * Programs rely on constraints, so a write that breaks one gets its error here. Any other failure moves the statement to the way
- * of all requests, which has the errors. The caller sets the connection's interrupt.
+ * Programs rely on constraints, so a write that breaks one gets its error here. After any other failure the statement runs again
+ * as a request, which reports the error. The caller sets the connection's interrupt.
  */
 export class DirectRunner {
   readonly #clock: Clock;
@@ -117,9 +117,8 @@ export class DirectRunner {
     const isOfKind = isRead ? statement.readonly && !statement.outsideTransaction : statement.countsChanges;
     if (!isOfKind || !isBlankFrom(text.utf8, tail) || !bindValues(statement, values))
       return refuse(statement, unsuitable);
-    const step = runStatement(this.#scopeOf(connection), statement, text.utf8, isRead ? this.#sink : ignoredRows).next(
-      null,
-    );
+    const sink = isRead ? this.#sink : ignoredRows;
+    const step = runStatement(this.#scopeOf(connection), statement, text.utf8, sink).next(null);
     assert(step.done === true, "a direct statement does not pause");
     return step.value;
   }

@@ -34,7 +34,7 @@ const resultTooBig: HranaError = { code: "RESPONSE_TOO_LARGE", message: "the res
 const noStatement: HranaError = { code: "SQL_NO_STATEMENT", message: "the text has no SQL statement" };
 const manyStatements: HranaError = { code: "SQL_MANY_STATEMENTS", message: "the text has more than one SQL statement" };
 
-/** The writer refuses temporary objects, and a session takes them. */
+/** Returns whether the writer has refused a temporary object, which only a session may have. */
 const isTemporaryRefused = ({ code, message }: SqlError): boolean =>
   code === authCode && message.startsWith("temporary objects are not supported");
 
@@ -145,12 +145,11 @@ export class HranaScript implements ResultSink {
 
   /** Makes room for a result without rows, and for `errorBytes`. Halts if there is none. Returns whether a read has a chunk ready. */
   #mustPause(errorBytes: number): boolean {
-    const { context, pauseBytes } = this.#scope;
-    if (!context.output.reserveShared(entryBytes + errorBytes)) throw new Halt(noMemoryForEntries);
-    return context.output.length >= pauseBytes;
+    if (!this.#scope.context.output.reserveShared(entryBytes + errorBytes)) throw new Halt(noMemoryForEntries);
+    return this.#scope.hasChunk;
   }
 
-  /** A step that was skipped counts as failed. */
+  /** Returns whether a condition holds. A step that was skipped counts as failed. */
   #holds(condition: HranaCondition, succeeded: readonly boolean[]): boolean {
     switch (condition.type) {
       case "ok":
@@ -250,7 +249,7 @@ export class HranaScript implements ResultSink {
     return error ?? (scope.needsCommit() ? yield "commit" : null);
   }
 
-  /** Counts an error and returns it as clients know it. Halts if the request can't go on. */
+  /** Counts an error and returns it in Hrana's form. Halts if the request can't go on. */
   #counted(error: StatementError | null): HranaError | null {
     if (error === null) return null;
     // A read has nothing to undo.
@@ -266,10 +265,6 @@ export class HranaScript implements ResultSink {
   }
 
   // The `ResultSink` of the current statement.
-
-  get waitingBytes(): number {
-    return this.#scope.context.output.length;
-  }
 
   begin(statement: SqlStatement): void {
     this.#rowCount = 0;

@@ -72,7 +72,7 @@ export class HranaSession {
   #mayRest = false;
 
   /**
-   * `connection` comes from `openSession`. `foreignKeys`: null means as the node is configured. `takeChanges` returns what
+   * `connection` comes from `openSession`. `foreignKeys`: null means as the node is configured. `takeChanges` returns the changes that
    * SQLite has committed. `hasAllLocks`: see `SessionScope`.
    */
   constructor(
@@ -156,13 +156,8 @@ export class HranaSession {
     const isResting = !isOpen && this.#mayRest && scope.keptBaton() !== null;
     // SQLite's cache would hide from the store which pages the next transaction reads.
     if (isResting) this.#context.runWithoutLimit("PRAGMA shrink_memory");
-    return {
-      type: "done",
-      reply: { type: "json", body, failed: false, statements: 1 },
-      isOpen,
-      isNext: isOpen && scope.hasCommitted,
-      isResting,
-    };
+    const reply: JsonReply = { type: "json", body, failed: false, statements: 1 };
+    return { type: "done", reply, isOpen, isNext: isOpen && scope.hasCommitted, isResting };
   }
 
   /** See `SessionScope`. */

@@ -124,7 +124,7 @@ export class RqliteScript {
         this.#failEntry(error, takes !== output.takes);
         if (this.#hasTransaction && this.#endpoint !== "query") return this.#undo(null);
       }
-      if (output.length >= scope.pauseBytes) yield "output";
+      if (scope.hasChunk) yield "output";
     }
     if (!this.#hasTransaction) return response.close(scope.kind === "session" || scope.isAutocommit ? null : leftOpen);
     if (scope.kind === "read" && this.#hasTimedOut) return response.close(endedEarly);
@@ -217,7 +217,7 @@ export class RqliteScript {
     return true;
   }
 
-  /** Outside of sessions, SQLite's `query_only` refuses the writes of a query. */
+  /** Returns a session's reason to refuse a statement, or null. Elsewhere SQLite's `query_only` refuses the writes of a query. */
   #refusal(statement: SqlStatement): StatementError | null {
     if (this.#scope.kind !== "session") return null;
     return this.#endpoint === "query" && !isPlainRead(statement) ? changeByQuery : this.#scope.refusal(statement);

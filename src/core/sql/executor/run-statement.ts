@@ -1,4 +1,4 @@
-import type { HranaError, ResultSink, StatementError } from "../results/mod.ts";
+import { type HranaError, ignoredRows, type ResultSink, type StatementError } from "../results/mod.ts";
 import type { SqlStatement } from "../sqlite/mod.ts";
 import type { Scope } from "./scope.ts";
 
@@ -21,10 +21,10 @@ export function* runStatement(
   let end: StatementError | "more" | null;
   try {
     end = (scope.needsLock(statement, sql) ? yield "lock" : null) ?? scope.admit(statement, sql);
-    end ??= stepRows(statement, sink, scope.pauseBytes, true);
+    end ??= stepRows(scope, statement, sink, true);
     while (end === "more") {
       yield "output";
-      end = stepRows(statement, sink, scope.pauseBytes, false);
+      end = stepRows(scope, statement, sink, false);
     }
   } finally {
     statement.release();
@@ -33,18 +33,18 @@ export function* runStatement(
   return end ?? (scope.needsCommit() ? yield "commit" : null);
 }
 
-/** Steps a statement to its end, or until `pauseBytes` wait in the sink. In the generator this loop would take 6 % longer. */
+/** Steps a statement to its end, or until its rows have filled a chunk. In the generator this loop would take 6 % longer. */
 function stepRows(
+  scope: Scope,
   statement: SqlStatement,
   sink: ResultSink,
-  pauseBytes: number,
   isNew: boolean,
 ): StatementError | "more" | null {
   let step = statement.step();
   if (isNew && typeof step !== "object") sink.begin(statement, step === "row");
   for (; step === "row"; step = statement.step()) {
     const answer = sink.row(statement);
-    if (answer === null && sink.waitingBytes >= pauseBytes) return "more";
+    if (answer === null && scope.hasChunk && sink !== ignoredRows) return "more";
     if (answer !== null && answer !== "enough") return answer;
     // A write runs to its end, which may still fail. `PRAGMA incremental_vacuum` frees one page with each step.
     if (answer === "enough" && statement.readonly) break;

@@ -30,8 +30,8 @@ export const isPlainRead = (statement: SqlStatement): boolean =>
   statement.explain !== 0 || (statement.readonly && !statement.outsideTransaction);
 
 /**
- * The place where one request's statements run, and its record of them. Transactions are SQLite's own here. That suits a request
- * that has the writer alone, and rqlite's reads.
+ * The place where one request's statements run, and the record of their effects. This class uses SQLite's own
+ * transactions: for a request that has the writer alone, and for rqlite's reads.
  */
 export class Scope {
   readonly context: RunContext;
@@ -62,6 +62,11 @@ export class Scope {
   /** True outside of the client's transaction. */
   get isAutocommit(): boolean {
     return !this.connection.inTransaction;
+  }
+
+  /** True if a read has enough output to pause. */
+  get hasChunk(): boolean {
+    return this.context.output.length >= this.pauseBytes;
   }
 
   /** Returns "timeout" if the request's time is over, otherwise null. Halts if no client waits. */
@@ -182,7 +187,7 @@ export class SnapshotScope extends Scope {
  * same effect as if the request were alone. Where that is not certain, the request halts and runs alone.
  */
 export class GroupScope extends SnapshotScope {
-  /** SQLite changes some settings as soon as it prepares their PRAGMA. */
+  /** Halts at a statement that can't run in a transaction. SQLite changes some settings as soon as it prepares their PRAGMA. */
   override prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError> {
     const prepared = super.prepare(sql, from);
     if (!prepared.ok || prepared.value.statement?.outsideTransaction !== true) return prepared;
@@ -204,12 +209,12 @@ export class GroupScope extends SnapshotScope {
     throw new Halt("alone");
   }
 
-  /** A statement outside of a transaction would have failed at its own commit. */
+  /** Halts if a statement outside of a transaction would have failed at its own commit. */
   override ended(): void {
     if (this.wrote && this.isAutocommit && this.connection.hasDeferredViolations) throw new Halt("alone");
   }
 
-  /** An error may end the outer transaction. */
+  /** Also halts if the error has ended the outer transaction. */
   override failed(error: StatementError): void {
     super.failed(error);
     if (!this.connection.inTransaction) throw new Halt("alone");

@@ -14,8 +14,8 @@ export interface SessionTerms {
   /** The next baton, if only temporary objects are left. Absent: they end with the transaction. */
   readonly restingBaton?: string;
   /**
-   * True for a request that may arrive again after a crash, because it only begins a transaction. So it can't commit
-   * anything before.
+   * True for a request that may arrive again after a crash, because it only begins a transaction. Such a request
+   * must commit nothing before its BEGIN.
    */
   readonly commitsOnce?: boolean;
 }
@@ -52,7 +52,7 @@ export class SessionScope extends Scope {
   #terms: SessionTerms = { baton: "", nextBaton: "" };
   /** True if the session may write, because no other connection does. */
   #hasLock = false;
-  /** Returns false if that lock lacks a database that was attached since. */
+  /** Returns false if the lock does not cover a database that was attached later. */
   hasAllLocks = (): boolean => true;
   /** True if the last statement has committed something, provided that no transaction is open after it. */
   #mayCommit = false;
@@ -76,7 +76,7 @@ export class SessionScope extends Scope {
     if (pause === "snapshot") this.#isOfTransaction = !isMet;
   }
 
-  /** Outside of transactions a statement commits by itself. */
+  /** Also refuses a statement that would commit by itself in a request that may arrive twice. */
   override refusal(statement: SqlStatement): HranaError | null {
     const isOutside = this.#terms.commitsOnce === true && !isPlainRead(statement) && this.isAutocommit;
     return isOutside && (this.hasCommitted || !statement.readonly) ? outsideTransaction : super.refusal(statement);

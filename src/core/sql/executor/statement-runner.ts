@@ -73,7 +73,7 @@ export class StatementRunner {
     // SQLite then refuses the same statements as on a reader's connection.
     if (isQuery) context.runWithoutLimit("PRAGMA query_only=1");
     const outcome =
-      endpoint === "load" ? load(scope, body, options, limit) : write(scope, endpoint, body, options, limit);
+      endpoint === "load" ? load(scope, body, options, limit) : new Run(scope, endpoint, body, options, limit).write();
     if (isQuery) context.runWithoutLimit("PRAGMA query_only=0");
     return outcome;
   }
@@ -102,7 +102,7 @@ export class StatementRunner {
 /** One request in its scope, from the first statement until the connection is free again. */
 class Run implements ReadRun {
   readonly #scope: Scope;
-  readonly steps: Steps<JsonReply>;
+  readonly #steps: Steps<JsonReply>;
   /** The connection's counters, while those of a client's stream replace them. */
   readonly #before: ReturnType<typeof stateOf> | null = null;
   /** Start of the current pause. Null: no part of the body has left. */
@@ -120,7 +120,7 @@ class Run implements ReadRun {
     }
     context.setLimit(limit);
     context.rows.isStreamed = scope.kind === "read";
-    this.steps =
+    this.#steps =
       hrana === undefined
         ? new RqliteScript(scope, endpoint, options).run(body, limit)
         : new HranaScript(scope, hrana, options, options.protobufRows).run();
@@ -130,6 +130,22 @@ class Run implements ReadRun {
     return this.#scope.tally;
   }
 
+  /** Runs a write to its end, and closes the run. */
+  write(): GroupRunResult {
+    let outcome: GroupRunResult;
+    try {
+      const step = this.#steps.next(null);
+      assert(step.done === true, "a write does not pause");
+      outcome = { type: "done", result: step.value };
+    } catch (thrown) {
+      // After a crash of SQLite the run can't be closed.
+      this.#scope.context.output.clear();
+      outcome = halted(this.#scope, reasonOf(thrown));
+    }
+    this.close();
+    return outcome;
+  }
+
   next(bytesMax: number): ReadStep {
     const scope = this.#scope;
     const { clock, output } = scope.context;
@@ -137,7 +153,7 @@ class Run implements ReadRun {
     if (this.#pausedAtMs !== null) scope.pausedMs += clock.monotonicMs() - this.#pausedAtMs;
     scope.pauseBytes = bytesMax;
     try {
-      const step = this.steps.next(null);
+      const step = this.#steps.next(null);
       if (step.done === true) return hasSent ? { type: "chunk", bytes: step.value.body, state: "done" } : step.value;
       this.#pausedAtMs = clock.monotonicMs();
       return hasSent ? { type: "chunk", bytes: output.take(), state: "more" } : { type: "stream", body: output.take() };
@@ -154,7 +170,7 @@ class Run implements ReadRun {
     this.#isClosed = true;
     const { connection, context, kind } = this.#scope;
     // A read that has paused still holds its statement.
-    if (this.#pausedAtMs !== null) this.steps.return({ type: "json", body: new Uint8Array(0), failed: true });
+    if (this.#pausedAtMs !== null) this.#steps.return({ type: "json", body: new Uint8Array(0), failed: true });
     context.setLimit(null);
     context.output.clear();
     if (kind !== "group") connection.resetState();
@@ -162,28 +178,7 @@ class Run implements ReadRun {
   }
 }
 
-function write(
-  scope: Scope,
-  endpoint: StatementEndpoint,
-  body: ParsedBody,
-  options: StatementOptions,
-  limit: RunLimit,
-): GroupRunResult {
-  const run = new Run(scope, endpoint, body, options, limit);
-  let outcome: GroupRunResult;
-  try {
-    const step = run.steps.next(null);
-    assert(step.done === true, "a write does not pause");
-    outcome = { type: "done", result: step.value };
-  } catch (thrown) {
-    // After a crash of SQLite the run can't be closed.
-    scope.context.output.clear();
-    outcome = halted(scope, reasonOf(thrown));
-  }
-  run.close();
-  return outcome;
-}
-
+/** Returns the result of a write that has halted. */
 function halted(scope: Scope, reason: ReturnType<typeof reasonOf>): GroupRunResult {
   if (reason === "stopped") return { type: reason };
   if (scope.kind === "group") {
@@ -192,8 +187,7 @@ function halted(scope: Scope, reason: ReturnType<typeof reasonOf>): GroupRunResu
     return move("alone", scope.wrote || !inTransaction);
   }
   assert(reason !== "alone", "a request by itself runs to its end");
-  if (reason === noMemoryForEntries) return { type: "undone", result: noMemoryForResponse };
-  return { type: "undone", result: failedReply(reason) };
+  return { type: "undone", result: reason === noMemoryForEntries ? noMemoryForResponse : failedReply(reason) };
 }
 
 /** Runs a load, which may be a dump by `sqlite3`, and makes sure that the database is sound afterwards. */
@@ -204,7 +198,7 @@ function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: 
   const [text] = body.statements;
   if (text !== undefined) dumpLoad.begin(text.sql);
   context.dumpLoad = dumpLoad;
-  const outcome = write(scope, "load", body, options, limit);
+  const outcome = new Run(scope, "load", body, options, limit).write();
   context.dumpLoad = null;
   scope.mayHaveChanged ||= dumpLoad.hasRun;
   if (outcome.type !== "done") return outcome;

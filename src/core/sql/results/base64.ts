@@ -20,21 +20,12 @@ export function base64Of(bytes: Uint8Array): string {
   return decoder.decode(output.bytes.subarray(0, output.length));
 }
 
-/** Writes bytes in padded standard base64. Returns false and writes nothing if the output would be too big. */
-export function writeBase64(output: ByteOutput, source: Uint8Array): boolean {
-  const length = Math.ceil(source.length / 3) * 4;
-  if (output.length + length > output.bytesMax || !output.tryReserve(length)) return false;
-  putBase64(output, source);
-  return true;
-}
-
-/** The same without a limit. */
-export function putBase64(output: ByteOutput, source: Uint8Array): void {
+/** Writes bytes in standard base64, without a limit. */
+export function putBase64(output: ByteOutput, source: Uint8Array, isPadded = true): void {
   output.reserve(Math.ceil(source.length / 3) * 4);
   const { bytes } = output;
-  const wholeEnd = source.length - (source.length % 3);
   let at = output.length;
-  for (let i = 0; i < wholeEnd; i += 3) {
+  for (let i = 0; i < source.length; i += 3) {
     const three = ((source[i] ?? 0) << 16) | ((source[i + 1] ?? 0) << 8) | (source[i + 2] ?? 0);
     bytes[at] = alphabet[three >> 18] ?? 0;
     bytes[at + 1] = alphabet[(three >> 12) & 0x3f] ?? 0;
@@ -42,13 +33,6 @@ export function putBase64(output: ByteOutput, source: Uint8Array): void {
     bytes[at + 3] = alphabet[three & 0x3f] ?? 0;
     at += 4;
   }
-  if (wholeEnd < source.length) {
-    const rest = ((source[wholeEnd] ?? 0) << 16) | ((source[wholeEnd + 1] ?? 0) << 8);
-    bytes[at] = alphabet[rest >> 18] ?? 0;
-    bytes[at + 1] = alphabet[(rest >> 12) & 0x3f] ?? 0;
-    bytes[at + 2] = source.length - wholeEnd === 2 ? (alphabet[(rest >> 6) & 0x3f] ?? 0) : padding;
-    bytes[at + 3] = padding;
-    at += 4;
-  }
-  output.length = at;
+  output.length += Math.ceil((source.length * 4) / 3);
+  while (isPadded && output.length < at) bytes[output.length++] = padding;
 }

@@ -112,7 +112,7 @@ export class ByteOutput {
     else if (!this.#shortDecimal(value)) this.ascii(String(value));
   }
 
-  /** Returns all bytes and empties the buffer. Many bytes are the first part of a buffer that belongs to the caller. */
+  /** Returns all bytes and empties the buffer. A long result is no copy: the caller gets the buffer itself, with unused room behind the bytes. */
   take(): Uint8Array<ArrayBuffer> {
     const { bytes, length } = this;
     const taken = length > keptBytesMax ? bytes.subarray(0, length) : bytes.slice(0, length);
@@ -168,12 +168,7 @@ export class ByteOutput {
 }
 
 function digitCount(value: number): number {
-  if (value < 10) return 1;
-  if (value < 100) return 2;
-  if (value < 1_000) return 3;
-  if (value < 10_000) return 4;
-  if (value < 100_000) return 5;
-  if (value < 1_000_000) return 6;
-  if (value < 10_000_000) return 7;
-  return value < 100_000_000 ? 8 : 9;
+  let count = 1;
+  for (let limit = 10; value >= limit; limit *= 10) count++;
+  return count;
 }

@@ -5,10 +5,14 @@ import { isUtf8 } from "./text-encoding.ts";
 
 const encoder = new TextEncoder();
 const untyped = columnType("");
-const integerType = columnType("integer");
-const realType = columnType("real");
 const textType: ColumnType = { ...columnType("text"), encoding: Encoding.untyped };
-const blobType = columnType("blob");
+/** Types that are inferred from a value, by its storage class. */
+const inferred: Readonly<Record<number, ColumnType>> = {
+  [StorageClass.integer]: columnType("integer"),
+  [StorageClass.real]: columnType("real"),
+  [StorageClass.text]: textType,
+  [StorageClass.blob]: columnType("blob"),
+};
 
 /** Limit for the total length of the names in a shape that is cached. */
 const cacheableBytesMax = 4096;
@@ -22,8 +26,6 @@ export class ColumnShape {
   /** Names in UTF-8, prefixed with the table's name if `qualify` is set. */
   readonly names: Uint8Array[] = [];
   readonly types: ColumnType[] = [];
-  /** Encoding of each column's values, one of `Encoding`. */
-  readonly encodings: number[] = [];
   /** JSON with names and types, which starts each result; null until first written. */
   head: Uint8Array | null = null;
 
@@ -32,9 +34,7 @@ export class ColumnShape {
     for (let column = 0; column < this.count; column++) {
       this.names.push(qualify ? qualifiedName(statement, column) : statement.columnName(column));
       const declared = statement.columnDeclaredType(column) ?? "";
-      const type = declared === "" ? untyped : columnType(declared);
-      this.types.push(type);
-      this.encodings.push(type.encoding);
+      this.types.push(declared === "" ? untyped : columnType(declared));
     }
   }
 
@@ -52,9 +52,9 @@ export class ColumnShape {
   inferTypes(statement: SqlStatement, exact: boolean): void {
     for (let column = 0; column < this.count; column++) {
       if (this.types[column] !== untyped) continue;
-      const type = typeOfValue(statement, column, exact);
-      this.types[column] = type;
-      this.encodings[column] = type.encoding;
+      const storage = statement.columnType(column);
+      const isText = storage === StorageClass.blob && !exact && isUtf8(statement.columnBytes(column));
+      this.types[column] = isText ? textType : (inferred[storage] ?? untyped);
     }
   }
 
@@ -67,21 +67,6 @@ export class ColumnShape {
     const columns = names.map((_, column) => column);
     columns.sort((left, right) => compareBytes(names[left], names[right]) || left - right);
     return columns.filter((column, i) => compareBytes(names[column], names[columns[i + 1] ?? -1]) !== 0);
-  }
-}
-
-function typeOfValue(statement: SqlStatement, column: number, exact: boolean): ColumnType {
-  switch (statement.columnType(column)) {
-    case StorageClass.integer:
-      return integerType;
-    case StorageClass.real:
-      return realType;
-    case StorageClass.text:
-      return textType;
-    case StorageClass.blob:
-      return exact || !isUtf8(statement.columnBytes(column)) ? blobType : textType;
-    default:
-      return untyped;
   }
 }
 

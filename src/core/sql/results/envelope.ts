@@ -1,4 +1,4 @@
-import type { LogIndex } from "../../base/mod.ts";
+import { joinBytes, type LogIndex } from "../../base/mod.ts";
 import { JsonOutput } from "./json-output.ts";
 import type { StatementOptions } from "./options.ts";
 
@@ -44,9 +44,5 @@ export function writeTime(output: JsonOutput, elapsedMs: number): void {
 /** Returns a copy of a complete body with `raft_index` as its last member. */
 export function withRaftIndex(body: Uint8Array, pretty: boolean, index: LogIndex): Uint8Array<ArrayBuffer> {
   const member = new TextEncoder().encode(pretty ? `,\n    "raft_index": ${index}\n}` : `,"raft_index":${index}}`);
-  const end = body.length - (pretty ? 2 : 1);
-  const extended = new Uint8Array(end + member.length);
-  extended.set(body.subarray(0, end));
-  extended.set(member, end);
-  return extended;
+  return joinBytes([body.subarray(0, pretty ? -2 : -1), member]);
 }

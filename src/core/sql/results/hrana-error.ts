@@ -59,8 +59,3 @@ export function hranaSqlError({ code, message, offset }: SqlError): HranaError {
   const constraint = isConstraint(code) ? constraints[code >> 8] : undefined;
   return constraint === undefined ? error : { ...error, extendedCode: `SQLITE_CONSTRAINT_${constraint}` };
 }
-
-/** Returns the body of a response to a request that failed as a whole. Some clients read `error`, others `message`. */
-export function hranaFailure({ message, code, extendedCode }: HranaError): Uint8Array<ArrayBuffer> {
-  return new TextEncoder().encode(JSON.stringify({ message, code, extended_code: extendedCode, error: message }));
-}

@@ -1,5 +1,5 @@
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
-import { ColumnCache } from "./column-cache.ts";
+import { cachedByColumns } from "./column-cache.ts";
 import type { HranaError } from "./fault.ts";
 import { JsonOutput } from "./json-output.ts";
 import type { HranaFormat } from "./options.ts";
@@ -31,20 +31,18 @@ export const emptyResult = {
 const noColumns = new TextEncoder().encode("[]");
 const digitsMax = 20;
 
+const placesUpTo = (count: number): Iterable<number> => new Array(count).keys();
+
 /** Returns the names and declared types of a statement's columns as JSON. */
 function columnsOf(statement: SqlStatement): Uint8Array {
   const output = new JsonOutput(256);
-  output.open("[");
-  for (let column = 0; column < statement.columnCount(); column++) {
-    output.item();
-    output.open("{");
-    output.member("name");
+  output.list(placesUpTo(statement.columnCount()), (column) => {
+    output.ascii('{"name":');
     output.string(statement.columnName(column));
-    output.member("decltype");
+    output.ascii(',"decltype":');
     output.text(statement.columnDeclaredType(column));
-    output.close("}");
-  }
-  output.close("]");
+    output.ascii("}");
+  });
   return output.take();
 }
 
@@ -56,7 +54,7 @@ function columnsOf(statement: SqlStatement): Uint8Array {
 export class HranaJson {
   protected readonly output: JsonOutput;
   protected isCursor = false;
-  readonly #columns = new ColumnCache(columnsOf);
+  readonly #columnsOf = cachedByColumns(columnsOf);
   #form: HranaFormat = "pipeline";
   #requestCount = 0;
   /** Positions in the output at which an error replaces the current request or step. */
@@ -106,7 +104,7 @@ export class HranaJson {
   begin(statement: SqlStatement | null): void {
     const { output } = this;
     output.ascii(this.isCursor ? `{"type":"step_begin","step":${this.#step},"cols":` : '{"cols":');
-    output.raw(statement === null ? noColumns : this.#columns.get(statement));
+    output.raw(statement === null ? noColumns : this.#columnsOf(statement));
     output.ascii(this.isCursor ? "}\n" : ',"rows":[');
   }
 
@@ -138,7 +136,7 @@ export class HranaJson {
     );
   }
 
-  /** In a cursor the error follows the step's rows. */
+  /** Ends a step of a batch. In a cursor the error follows the step's rows. */
   endStep(hasRun: boolean, error: HranaError | null): void {
     if (this.isCursor) {
       if (error !== null) this.#error(`{"type":"step_error","step":${this.#step},"error":`, error, "}\n");
@@ -152,14 +150,14 @@ export class HranaJson {
 
   description(statement: SqlStatement | null): void {
     const { output } = this;
-    output.ascii('{"params":[');
-    for (let index = 1; statement !== null && index <= statement.parameterCount; index++) {
-      output.ascii(index === 1 ? '{"name":' : ',{"name":');
-      output.text(statement.parameterName(index));
+    output.ascii('{"params":');
+    output.list(placesUpTo(statement?.parameterCount ?? 0), (place) => {
+      output.ascii('{"name":');
+      output.text(statement?.parameterName(place + 1) ?? null);
       output.ascii("}");
-    }
-    output.ascii('],"cols":');
-    output.raw(statement === null ? noColumns : this.#columns.get(statement));
+    });
+    output.ascii(',"cols":');
+    output.raw(statement === null ? noColumns : this.#columnsOf(statement));
     output.ascii(`,"is_explain":${(statement?.explain ?? 0) !== 0},"is_readonly":${statement?.readonly ?? true}}`);
   }
 
@@ -176,13 +174,9 @@ export class HranaJson {
       return;
     }
     if (this.#stepErrors !== null) {
-      output.ascii('],"step_errors":[');
-      for (const [place, stepError] of this.#stepErrors.entries()) {
-        if (place > 0) output.ascii(",");
-        if (stepError === null) output.ascii("null");
-        else this.#error("", stepError, "");
-      }
-      output.ascii('],"replication_index":null}');
+      output.ascii('],"step_errors":');
+      output.list(this.#stepErrors, (each) => (each === null ? output.ascii("null") : this.#error("", each, "")));
+      output.ascii(',"replication_index":null}');
     }
     output.ascii(this.#form === "single" ? "}" : "}}");
   }
@@ -235,8 +229,8 @@ export class HranaJson {
       }
       case StorageClass.blob: {
         output.ascii('{"type":"blob","base64":');
-        const isWritten = output.base64(statement.columnBytes(column));
-        this.#removePadding();
+        // Some clients refuse the padding.
+        const isWritten = output.base64(statement.columnBytes(column), false);
         output.ascii("}");
         return isWritten;
       }
@@ -244,14 +238,5 @@ export class HranaJson {
         output.ascii('{"type":"null"}');
         return true;
     }
-  }
-
-  /** Removes the `=` before the closing quote. Some clients refuse it. */
-  #removePadding(): void {
-    const { output } = this;
-    let end = output.length - 1;
-    while (output.bytes[end - 1] === 0x3d) end--;
-    output.bytes[end] = 0x22;
-    output.length = end + 1;
   }
 }

@@ -1,4 +1,4 @@
-import { writeBase64 } from "./base64.ts";
+import { putBase64 } from "./base64.ts";
 import { ByteOutput } from "./byte-output.ts";
 import { jsonString, writeJsonString } from "./json-string.ts";
 
@@ -21,10 +21,6 @@ export class JsonOutput extends ByteOutput {
     this.#pretty = pretty;
     this.#depth = 0;
     this.#isFirstItem = true;
-  }
-
-  get pretty(): boolean {
-    return this.#pretty;
   }
 
   /** Number of open brackets, for `rewind`. */
@@ -57,6 +53,16 @@ export class JsonOutput extends ByteOutput {
     if (this.#isFirstItem) this.#isFirstItem = false;
     else this.byte(0x2c);
     if (this.#pretty) this.#newline();
+  }
+
+  /** Writes an array. `write` writes one element. */
+  list<T>(items: Iterable<T>, write: (item: T) => void): void {
+    this.open("[");
+    for (const item of items) {
+      this.item();
+      write(item);
+    }
+    this.close("]");
   }
 
   /** Writes a member's name. The name must not need escapes. */
@@ -93,9 +99,11 @@ export class JsonOutput extends ByteOutput {
   }
 
   /** Writes bytes as a base64 string. Returns false if it is too big. */
-  base64(bytes: Uint8Array): boolean {
+  base64(bytes: Uint8Array, isPadded = true): boolean {
+    const length = Math.ceil(bytes.length / 3) * 4;
     this.byte(0x22);
-    if (!writeBase64(this, bytes)) return false;
+    if (this.length + length > this.bytesMax || !this.tryReserve(length)) return false;
+    putBase64(this, bytes, isPadded);
     this.byte(0x22);
     return true;
   }

@@ -5,7 +5,7 @@ import { sequenceLength } from "./utf8.ts";
 const growthMax = 6;
 /** Length of text for which room is reserved at once, so that the worst case never needs much memory. */
 const pieceBytes = 16 * 1024;
-/** Minimum length of a run of plain bytes that is faster to copy as a block. Rows of long texts take half the time so. */
+/** Minimum length of a run of plain bytes that is faster to copy as a block. Such copies halve the time for rows of long texts. */
 const blockBytesMin = 64;
 
 const plain = 0;

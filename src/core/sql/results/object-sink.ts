@@ -1,5 +1,5 @@
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
-import { ColumnCache } from "./column-cache.ts";
+import { cachedByColumns } from "./column-cache.ts";
 import { type HranaError, statementFault } from "./fault.ts";
 import type { ResultSink } from "./result-sink.ts";
 
@@ -16,13 +16,12 @@ const namesOf = (statement: SqlStatement): readonly string[] =>
 
 /** The sink for rows as objects. Its user takes `rows` after each statement. */
 export class ObjectSink implements ResultSink {
-  readonly waitingBytes = 0;
   rows: DirectRow[] = [];
-  readonly #columns = new ColumnCache(namesOf);
+  readonly #namesOf = cachedByColumns(namesOf);
   #names: readonly string[] = [];
 
   begin(statement: SqlStatement): void {
-    this.#names = this.#columns.get(statement);
+    this.#names = this.#namesOf(statement);
   }
 
   row(statement: SqlStatement): HranaError | null {

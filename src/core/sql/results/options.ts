@@ -27,7 +27,7 @@ export interface StatementOptions {
 /** The options that say in which database a request runs. */
 export type DatabaseChoice = Pick<StatementOptions, "database" | "isConfined">;
 
-/** Returns them, for other options of the same request. */
+/** Returns only a request's choice of database, to be spread into other options. */
 export const choiceOf = ({ database, isConfined = false }: DatabaseChoice): DatabaseChoice =>
   database === undefined ? {} : { database, isConfined };
 

@@ -1,6 +1,5 @@
 /** The forms of a `Reply` that the executor makes. They reach the protocol as they are. */
 import type { HranaError } from "./fault.ts";
-import { hranaFailure } from "./hrana-error.ts";
 
 /** The complete body of a response. */
 export interface JsonReply {
@@ -24,8 +23,8 @@ export interface TextReply {
 }
 
 /** Returns the reply to a request of libSQL's clients, or of an open transaction, that has failed as a whole. */
-export const failedReply = (error: HranaError): JsonReply => ({
-  type: "json",
-  body: hranaFailure(error),
-  failed: true,
-});
+export function failedReply({ message, code, extendedCode }: HranaError): JsonReply {
+  // Some clients read `error`, others `message`.
+  const json = JSON.stringify({ message, code, extended_code: extendedCode, error: message });
+  return { type: "json", body: new TextEncoder().encode(json), failed: true };
+}

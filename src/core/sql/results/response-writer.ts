@@ -9,10 +9,9 @@ import type { ResultSink } from "./result-sink.ts";
 /** Kind of an entry. After an error, only an entry of kind "rows" keeps an empty list of rows. */
 export type EntryKind = "write" | "rows";
 
-/** Writer of rqlite's responses, one after the other. It is the sink for entries with counters, and `RowsWriter` that for rows. */
+/** Writer of rqlite's responses, one after the other. It is the sink for entries with counters. `RowsWriter` is the sink for rows. */
 export class ResponseWriter implements ResultSink {
   readonly output: JsonOutput;
-  readonly waitingBytes = 0;
   options: StatementOptions = plainOptions;
   /** First error of a statement or of the whole request. */
   firstFault: string | null = null;
@@ -48,7 +47,7 @@ export class ResponseWriter implements ResultSink {
     return { type: "json", body: output.take(), failed: error !== null };
   }
 
-  /** rqlite reads the counters after a statement's first step. */
+  /** Writes the whole entry, because rqlite reads the counters after a statement's first step. */
   begin(): void {
     this.endWriteEntry(this.#connection.counters());
   }
@@ -104,8 +103,7 @@ export class ResponseWriter implements ResultSink {
     output.open("{");
     if (kind === "rows" && this.options.associative) {
       output.member("rows");
-      output.open("[");
-      output.close("]");
+      output.ascii("[]");
     }
     output.member("error");
     output.text(message);

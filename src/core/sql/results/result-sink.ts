@@ -8,14 +8,12 @@ export interface ResultSink {
   /** Takes the current row. Returns "enough" if it needs no more rows, or the reason why it can't take this one. */
   row(statement: SqlStatement): StatementError | "enough" | null;
   end(statement: SqlStatement): void;
-  /** Bytes that could be sent now. A read pauses above a limit. */
-  readonly waitingBytes: number;
 }
 
 const nothing = (): null => null;
 
 /** The sink of a statement that runs to its end without a result. */
-export const ignoredRows: ResultSink = { begin: nothing, row: nothing, end: nothing, waitingBytes: 0 };
+export const ignoredRows: ResultSink = { begin: nothing, row: nothing, end: nothing };
 
 /** The same, but a read ends with its first row. */
 export const firstStepOnly: ResultSink = { ...ignoredRows, row: () => "enough" };

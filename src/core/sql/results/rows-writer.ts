@@ -1,7 +1,7 @@
 import { outOfMemory, type SqlStatement, StorageClass } from "../sqlite/mod.ts";
-import { ColumnCache } from "./column-cache.ts";
+import { cachedByColumns } from "./column-cache.ts";
 import { ColumnShape } from "./column-shape.ts";
-import { Encoding } from "./column-type.ts";
+import { type ColumnType, Encoding } from "./column-type.ts";
 import { type HranaError, statementFault } from "./fault.ts";
 import { JsonOutput } from "./json-output.ts";
 import { jsonString } from "./json-string.ts";
@@ -29,12 +29,12 @@ export class RowsWriter implements ResultSink {
   isStreamed = false;
   readonly #response: ResponseWriter;
   readonly #output: JsonOutput;
-  readonly #shapes = new ColumnCache(
+  readonly #shapeOf = cachedByColumns(
     (statement) => new ColumnShape(statement, false),
     (shape) => shape.isCacheable,
   );
   #options = plainOptions;
-  #encodings: readonly number[] = [];
+  #types: readonly ColumnType[] = [];
   /** The columns of an associative row in order, and their names as JSON strings. */
   #order: readonly number[] = [];
   #keys: readonly Uint8Array[] = [];
@@ -44,18 +44,14 @@ export class RowsWriter implements ResultSink {
     this.#output = response.output;
   }
 
-  get waitingBytes(): number {
-    return this.#output.length;
-  }
-
   /** Writes the entry's members before the rows. */
   begin(statement: SqlStatement, hasRow: boolean): void {
     const { options } = this.#response;
     // The columns of RETURNING keep their names.
     const qualify = options.qualifyColumns && statement.readonly;
-    const shape = qualify ? new ColumnShape(statement, true) : this.#shapes.get(statement);
+    const shape = qualify ? new ColumnShape(statement, true) : this.#shapeOf(statement);
     this.#options = options;
-    this.#encodings = shape.encodings;
+    this.#types = shape.types;
     this.count = 0;
     if (hasRow) shape.inferTypes(statement, options.exact);
     if (options.associative) this.#writeTypesByName(shape);
@@ -67,15 +63,15 @@ export class RowsWriter implements ResultSink {
     const output = this.#output;
     const { associative, rowsMax } = this.#options;
     if (++this.count > rowsMax && rowsMax > 0) return "enough";
-    const encodings = this.#encodings;
-    const { length } = associative ? this.#order : encodings;
+    const types = this.#types;
+    const { length } = associative ? this.#order : types;
     output.item();
     output.open(associative ? "{" : "[");
     for (let i = 0; i < length; i++) {
       const column = associative ? (this.#order[i] ?? 0) : i;
       if (associative) output.memberQuoted(this.#keys[i] ?? nothing);
       else output.item();
-      const fault = this.#value(statement, column, encodings[column] ?? 0);
+      const fault = this.#value(statement, column, types[column]?.encoding ?? Encoding.plain);
       if (fault !== null) return fault;
     }
     output.close(associative ? "}" : "]");
@@ -100,15 +96,15 @@ export class RowsWriter implements ResultSink {
     this.#response.endEntry();
   }
 
+  /** Writes names and types. Keeping their JSON saves 10 % of a point read's SQL. */
   #writeHead(shape: ColumnShape): void {
-    const output = this.#output;
-    const head = output.pretty ? null : headOf(shape);
-    if (head === null) {
-      writeNamesAndTypes(output, shape);
-      return;
+    if (shape.head === null && shape.isCacheable)
+      shape.head = writeNamesAndTypes(new JsonOutput(headBytes), shape).take();
+    if (shape.head === null || this.#options.pretty) writeNamesAndTypes(this.#output, shape);
+    else {
+      this.#output.item();
+      this.#output.raw(shape.head);
     }
-    output.item();
-    output.raw(head);
   }
 
   #writeTypesByName(shape: ColumnShape): void {
@@ -198,37 +194,15 @@ export class RowsWriter implements ResultSink {
 
   /** Writes a time. Returns false for null: the value is no time, and is written as it is stored. */
   #time(text: string | null): boolean {
-    if (text === null) return false;
-    this.#output.byte(0x22);
-    this.#output.ascii(text);
-    this.#output.byte(0x22);
-    return true;
+    if (text !== null) this.#output.ascii(`"${text}"`);
+    return text !== null;
   }
 }
 
-/** Returns the shape's names and types as JSON, or null if the shape is not cacheable. Keeping them saves 10 % of a point read's SQL. */
-function headOf(shape: ColumnShape): Uint8Array | null {
-  if (shape.head === null && shape.isCacheable) {
-    const output = new JsonOutput(headBytes);
-    writeNamesAndTypes(output, shape);
-    shape.head = output.take();
-  }
-  return shape.head;
-}
-
-function writeNamesAndTypes(output: JsonOutput, shape: ColumnShape): void {
+function writeNamesAndTypes(output: JsonOutput, { names, types }: ColumnShape): JsonOutput {
   output.member("columns");
-  output.open("[");
-  for (const name of shape.names) {
-    output.item();
-    output.string(name);
-  }
-  output.close("]");
+  output.list(names, (name) => output.string(name));
   output.member("types");
-  output.open("[");
-  for (const type of shape.types) {
-    output.item();
-    output.raw(type.json);
-  }
-  output.close("]");
+  output.list(types, ({ json }) => output.raw(json));
+  return output;
 }

@@ -5,7 +5,7 @@ import { putCodePoint, sequenceLength } from "./utf8.ts";
 type Utf16 = "UTF-16LE" | "UTF-16BE";
 
 const byteOrderMark = [0xef, 0xbb, 0xbf] as const;
-/** Length from which on a text is read by words. */
+/** Texts of this length and more are read four bytes at a time. */
 const wordsBytesMin = 64;
 const noWords = new Uint32Array(0);
 

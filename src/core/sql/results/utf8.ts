@@ -31,26 +31,13 @@ export function characterStart(bytes: Uint8Array, at: number): number {
 
 const isContinuation = (byte: number): boolean => (byte & 0xc0) === 0x80;
 
+/** High bits of a character's first byte, by the number of bytes that follow it. */
+const firstBits = [0, 0xc0, 0xe0, 0xf0];
+
 /** Writes a code point (not a surrogate) at `at`. Returns the position after it. */
 export function putCodePoint(into: Uint8Array, at: number, code: number): number {
-  if (code < 0x80) {
-    into[at] = code;
-    return at + 1;
-  }
-  if (code < 0x800) {
-    into[at] = 0xc0 | (code >> 6);
-    into[at + 1] = 0x80 | (code & 0x3f);
-    return at + 2;
-  }
-  if (code < 0x10000) {
-    into[at] = 0xe0 | (code >> 12);
-    into[at + 1] = 0x80 | ((code >> 6) & 0x3f);
-    into[at + 2] = 0x80 | (code & 0x3f);
-    return at + 3;
-  }
-  into[at] = 0xf0 | (code >> 18);
-  into[at + 1] = 0x80 | ((code >> 12) & 0x3f);
-  into[at + 2] = 0x80 | ((code >> 6) & 0x3f);
-  into[at + 3] = 0x80 | (code & 0x3f);
-  return at + 4;
+  const continuations = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
+  into[at] = (firstBits[continuations] ?? 0) | (code >> (6 * continuations));
+  for (let nth = 1; nth <= continuations; nth++) into[at + nth] = 0x80 | ((code >> (6 * (continuations - nth))) & 0x3f);
+  return at + 1 + continuations;
 }
