@@ -53,8 +53,8 @@ const cases: Readonly<Record<string, Case>> = {
   texts: { path: rqlite, body: ["[", (number) => `"UPDATE t SET a='${customer(number)}' WHERE 0",`, '""]'] },
   "libsql-steps": { path: "/v1/batch", body: ['{"batch":{"steps":[', step, '{"stmt":{"sql":"DELETE FROM t"}}]}}'] },
   "libsql-reads": { path: "/v2/pipeline", body: ['{"requests":[', request, '{"type":"close"}]}'], isStreamed: true },
+  script: { path: "/db/load", body: ["BEGIN;", (number) => `UPDATE t SET a='${customer(number)}' WHERE 0;\n`, "END;"] },
   inserts: { path: rqlite, body: ["[", (number) => `["INSERT INTO t VALUES(?,?)","${customer(number)}",1],`, '""]'] },
-  dump: { path: "/db/load", body: ["BEGIN;", (number) => `INSERT INTO t VALUES('${customer(number)}',1);\n`, "END;"] },
 };
 
 function bodyOf([start, item, end]: Case["body"], bytes: number): Buffer<ArrayBuffer> {

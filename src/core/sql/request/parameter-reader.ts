@@ -21,9 +21,6 @@ const typeNames: Readonly<Record<Exclude<JsonKind, "number">, string>> = {
 };
 const unsupported = (what: string): Fault => `unsupported type ${what}`;
 
-/** Buffer for the array of bytes that is being read. */
-const blob = new ByteOutput(256);
-
 /** Reads the rest of a statement's list after its SQL. At its end, refuses the first invalid parameter. */
 export function readParameters(json: BodyReader): readonly Parameter[] {
   const parameters: Parameter[] = [];
@@ -83,7 +80,7 @@ function readNumber(json: BodyReader, name: string | null): Parameter | Fault {
 /** Reads a BLOB: an array of numbers from 0 to 255. */
 function readBytes(json: BodyReader, name: string | null): Parameter | Fault {
   let fault: Fault | null = null;
-  blob.clear();
+  const blob = new ByteOutput(256);
   for (let more = json.enter(closeList); more; more = json.next(closeList)) {
     const kind = json.kind();
     const start = json.at;

@@ -81,8 +81,8 @@ export class Connection implements SqlConnection {
   readonly #cache = new StatementCache<Statement>();
   readonly #own = new Map<string, Statement>();
   readonly #nested = new Map<string, Statement>();
-  /** Pointers of all statements that are not yet finalized. */
-  readonly #statements = new Set<number>();
+  /** Pointers of all statements that are not yet finalized. A Set would leave 30 bytes of old garbage for each statement. */
+  readonly #statements: number[] = [];
   readonly #attachments: Attachments;
   /** True while SQL of quolite itself is running: the authorizer allows everything. */
   #trusted = false;
@@ -313,8 +313,7 @@ export class Connection implements SqlConnection {
     if (this.heap.broken) return;
     const { exports } = this.heap;
     // `sqlite3_next_stmt` would also return statements that belong to virtual tables, which finalize them themselves.
-    for (const statement of this.#statements) exports.sqlite3_finalize(statement);
-    this.#statements.clear();
+    for (const statement of this.#statements.splice(0)) exports.sqlite3_finalize(statement);
     this.#window.free();
     this.shared.extensions?.closing(this.database);
     exports.sqlite3_close_v2(this.database);
@@ -484,7 +483,7 @@ export class Connection implements SqlConnection {
         return answer.ok ? done({ statement: answer.value.statement, tail: from + length }) : answer;
       }
       this.#window.advance(from, from + length);
-      this.#statements.add(pointer);
+      this.#statements.push(pointer);
       // The guard must see each change of the schema.
       const changesSchema = kind === "other" && heap.exports.sqlite3_stmt_readonly(pointer) === 0;
       if (changesSchema) this.#schemaChanges++;
@@ -545,7 +544,9 @@ export class Connection implements SqlConnection {
   }
 
   #finalize(statement: Statement): void {
-    if (!this.#statements.delete(statement.pointer)) return;
+    const place = this.#statements.lastIndexOf(statement.pointer);
+    if (place < 0) return;
+    this.#statements.splice(place, 1);
     this.heap.exports.sqlite3_finalize(statement.pointer);
     this.heap.rethrow();
   }

@@ -9,11 +9,12 @@ const bytesMax = 1024 * 1024;
 /** Limit for cached texts. Longer texts are seldom sent twice, and hashing them costs as much as preparing them. */
 export const cachedTextBytesMax = 8 * 1024;
 /**
- * After so many misses in a row, only one statement of `admittedEvery` is added. Statements that pass through the cache outlive
+ * After so many misses in a row, only a text that comes again is added. Statements that pass through the cache outlive
  * collections of young garbage: 20 MB of different texts took 250 MB.
  */
 const missesMax = 4 * statementsMax;
-const admittedEvery = 61;
+/** Number of texts whose hashes are remembered then. */
+const refusedMax = 1024;
 
 interface Entry<S> {
   readonly statement: S;
@@ -31,6 +32,7 @@ export class StatementCache<S extends CachedStatement> {
   #bytes = 0;
   /** Statements that were put since the last hit. */
   #missCount = 0;
+  readonly #refused = new Int32Array(refusedMax);
   /** The entry that was taken last. Its statement usually returns next. */
   #taken: Entry<S> | null = null;
 
@@ -52,8 +54,11 @@ export class StatementCache<S extends CachedStatement> {
       return none;
     }
     this.#taken = null;
-    if (++this.#missCount > missesMax && this.#missCount % admittedEvery !== 0) return [statement];
     const key = hash(statement.text, 0);
+    if (++this.#missCount > missesMax && this.#refused[key % refusedMax] !== key) {
+      this.#refused[key % refusedMax] = key;
+      return [statement];
+    }
     const known = this.#entries.get(key);
     if (known?.isIdle === true) return [statement];
     this.#entries.set(key, { statement, isIdle: true, wasUsed: known !== undefined });

@@ -65,14 +65,14 @@ test("the bounds hold: by number and by bytes, the longest unused goes first", (
   expect(cache.take(big[127]?.text ?? utf8(""), 0)).toBe(big[127]);
 });
 
-test("texts that never repeat hardly pass through the cache, and one that repeats still gets in", () => {
+test("texts that never repeat stop passing through the cache, and one that repeats still gets in", () => {
   const cache = new StatementCache<{ readonly text: Uint8Array }>();
   const isAdded = (sql: string): boolean => {
     const statement = { text: utf8(sql) };
     return !cache.put(statement).includes(statement);
   };
-  expect(Array.from({ length: 10_000 }, (_, at) => `SELECT ${at}`).filter(isAdded).length).toBeLessThan(1_200);
-  expect(Array(61).fill("SELECT 'again'").some(isAdded)).toBe(true);
+  expect(Array.from({ length: 10_000 }, (_, at) => `SELECT ${at}`).filter(isAdded).length).toBe(1_024);
+  expect(["SELECT 'again'", "SELECT 'other'", "SELECT 'again'"].map(isAdded)).toEqual([false, false, true]);
   expect(cache.take(utf8("SELECT 'again'"), 0)).not.toBeNull();
   expect(isAdded("SELECT 'new'")).toBe(true);
 });
