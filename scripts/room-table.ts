@@ -403,4 +403,5 @@ export const table: Readonly<Record<string, Room>> = {
   },
   "cli/shell": { rooms: ["base", "ports", "auth", "tabular/writing"], types: ["config"] },
   "runtime/shared": { rooms: ["base", "ports"] },
+  "runtime/http": { rooms: ["base", "ports", "runtime/shared"] },
 };

@@ -14,13 +14,13 @@ const filesMax = 40;
 
 const runtimes = ["node", "bun", "deno", "web"];
 
-/** The room outside `src/core`: code that the adapters of several runtimes share. */
-const shared = "runtime/shared";
+/** The rooms outside `src/core`: code that the adapters of several runtimes share. */
+const shared = ["runtime/shared", "runtime/http"];
 
 /** The program of the console's page. It knows a node only by its HTTP API. */
 const browser = "src/console/";
 
-const folderOf = (room: string): string => (room === shared ? `src/${shared}` : `src/core/${room}`);
+const folderOf = (room: string): string => (shared.includes(room) ? `src/${room}` : `src/core/${room}`);
 
 /** The top-level folder of a room. */
 const topOf = (room: string): string => room.split("/")[0] ?? room;
@@ -36,7 +36,8 @@ function placeOf(path: string): Place {
   const name = folders.join("/");
   if (kind === "core") return { kind: "room", name };
   if (kind !== "runtime") return { kind: "elsewhere" };
-  return name === "shared" ? { kind: "room", name: shared } : { kind: "runtime", name: folders[0] ?? "" };
+  const room = `runtime/${name}`;
+  return shared.includes(room) ? { kind: "room", name: room } : { kind: "runtime", name: folders[0] ?? "" };
 }
 
 const packageOf = (specifier: string): string =>
@@ -82,7 +83,8 @@ function judge(path: string, specifier: string, typeOnly: boolean): string | nul
   if (to.kind === "room" && to.name === from.name) {
     return target.endsWith("/mod.ts") ? "inside a room import the file itself, not the room's door" : null;
   }
-  if (to.kind !== "room" || to.name === shared) return `core imports core only; hand "${specifier}" in through a port`;
+  if (to.kind !== "room" || (shared.includes(to.name) && !shared.includes(from.name)))
+    return `core imports core only; hand "${specifier}" in through a port`;
   if (!target.endsWith("/mod.ts")) return `enter room ${to.name} through its mod.ts`;
   const room = table[from.name];
   if (room?.rooms.includes(to.name) || (typeOnly && room?.types?.includes(to.name))) return null;

@@ -15,7 +15,7 @@ interface Rule {
   readonly message: string;
 }
 
-const core = /^src\/(?:core|runtime\/shared)\//;
+const core = /^src\/(?:core|runtime\/(?:shared|http))\//;
 const anywhere = /^(?:src|scripts|test)\//;
 
 /** One rule for each line: the forbidden text, its place and the alternative. */
@@ -66,7 +66,7 @@ const rules: readonly Rule[] = [
   },
   {
     pattern: /(?<![.\w]|function )fetch\(/g,
-    where: /^src\/(?:core\/(?!api\/)|runtime\/shared\/)/,
+    where: /^src\/(?:core\/(?!api\/)|runtime\/(?:shared|http)\/)/,
     within: "code",
     message: "fetch is banned in core, use a port",
   },

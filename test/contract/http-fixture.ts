@@ -146,6 +146,8 @@ async function answer(request: HttpRequest, connection: ConnectionInfo): Promise
       return text(`slow ${number("ms")}`);
     case "/bytes":
       return { status: 200, headers, body: new Uint8Array(number("count")).map((_, i) => i) };
+    case "/way":
+      return text(request.wholeBody === undefined ? "library" : "shortcut");
     case "/unicode":
       return text("grüße \u{1f600} \u0000");
     case "/none":

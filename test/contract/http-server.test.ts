@@ -61,8 +61,8 @@ const servers: readonly (readonly [name: string, runtime: Runtime, scheme: strin
 ];
 
 describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
-  /** Whether it is the server of `node:http`. */
-  const isNodes = name === "node" || scheme === "limited";
+  /** Whether it is the server that all runtimes share. */
+  const isShared = name !== "deno";
   let child: Child;
   let port = 0;
   beforeAll(async () => {
@@ -85,23 +85,12 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     expect(await child.line(1)).toBe(`listen tcp localhost:${port}: bind: address already in use`);
   });
 
-  // The second column is the target that Bun reports (see its adapter).
   test.each([
-    ["/db/execute/../query", "/db/query"],
-    ["/db/./query", "/db/query"],
-    ["/db/%2e%2E/query", "/query"],
-    ["//db/query"],
-    ["/db/query/"],
-    ["/db%2Fquery"],
-    ["/db/query?q=a;b&c=../d"],
-    ["/db/query?q=SELECT%20'%zz'", "/db/query?q=SELECT%20%27%zz%27"],
-    ["/%zz%"],
-    ["/%00%ff"],
-    ["/db/query#x?y"],
-    ["/?"],
-  ])("the path %s reaches the app as it is", async (target, onBun = target) => {
+    ...["/db/execute/../query", "/db/./query", "/db/%2e%2E/query", "//db/query", "/db/query/", "/db%2Fquery"],
+    ...["/db/query?q=a;b&c=../d", "/db/query?q=SELECT%20'%zz'", "/%zz%", "/%00%ff", "/db/query#x?y", "/?"],
+  ])("the path %s reaches the app as it is", async (target) => {
     const url = (await seen(await ask(port, target))).url;
-    expect(url.slice(url.indexOf("/", 8))).toBe(name === "bun" ? onBun : target);
+    expect(url.slice(url.indexOf("/", 8))).toBe(target);
   });
 
   test.each(["/db/\xe9", "/db/query?q=\xff", "/a b", "/db\\query", "*", ""])(
@@ -169,7 +158,7 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
   test("a head is the same whether the connection goes on or ends", async () => {
     for (const target of ["/x", "/bytes?count=9", "/unicode", "/none", "/refuse", "/x?standard", "/none?standard"]) {
       const connection = new RawConnection(port).send(`GET ${target} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
-      await connection.until((text) => text.includes("\r\n\r\n"));
+      await connection.until(() => readResponses(connection.received).length > 0);
       connection.leave("fin");
       const [kept] = readResponses(connection.received);
       const ended = await ask(port, target);
@@ -238,8 +227,7 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     connection.leave("fin");
   });
 
-  // Bun closes the connection instead.
-  test.skipIf(name === "bun")("pipelined requests are answered in order", async () => {
+  test("pipelined requests are answered in order", async () => {
     const lines = (target: string, body: string): string =>
       `POST ${target} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
     const connection = new RawConnection(port);
@@ -248,6 +236,47 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     const bodies = readResponses(connection.received).map(({ body }) => body.toString());
     expect(bodies).toEqual(["slow 60", `{"length":2,"sum":${sum(Buffer.from("bc"))}}`, "slow 5"]);
     connection.leave("fin");
+  });
+
+  // Serving threads of the fixture pass every request on.
+  test.runIf(isShared && !process.env["QUOLITE_HTTP_THREADS"])("a connection returns to the shortcut", async () => {
+    const connection = new RawConnection(port);
+    const post = (target: string, length: number): string =>
+      `POST ${target} HTTP/1.1\r\nHost: x\r\nContent-Length: ${length}\r\n\r\n`;
+    const expectAnswer = async (answer: string, first: string, rest = ""): Promise<void> => {
+      const count = readResponses(connection.received).length;
+      connection.send(first);
+      if (rest !== "") await later(200).then(() => connection.send(rest));
+      await expect.poll(() => readResponses(connection.received)[count]?.body.toString()).toBe(answer);
+      // The end of a stream may follow its last chunk.
+      if (first.includes("download")) await connection.until((text) => text.endsWith("0\r\n\r\n"));
+    };
+    const others = [
+      [post("/way?standard", 0), "", "library"],
+      [post("/whole", 100_000) + "\0".repeat(100_000), "", '{"length":100000,"sum":0}'],
+      [post("/whole", 2), "\0\0", '{"length":2,"sum":0}'],
+      [post("/download?bytes=3", 0), "", "AAA"],
+    ] as const;
+    for (const [first, rest, answer] of others) {
+      await expectAnswer(answer, first, rest);
+      await expectAnswer("shortcut", `${post("/way", 2)}[]`);
+    }
+    const chunks = "POST /way HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n";
+    for (const request of [chunks, post("/way", 0)]) await expectAnswer("library", request);
+    connection.leave("fin");
+  });
+
+  test("a request in the body of another one is not answered", async () => {
+    const inner = "GET /slow?ms=1 HTTP/1.1\r\nHost: x\r\n\r\n";
+    for (const length of [1_000, 100_000]) {
+      const connection = new RawConnection(port);
+      connection.send(`POST /refuse HTTP/1.1\r\nHost: x\r\nContent-Length: ${length + inner.length}\r\n\r\n`);
+      for (const part of ["x".repeat(length), inner, requestText("/x")])
+        await later(80).then(() => connection.send(part));
+      await connection.closed;
+      expect(connection.received.toString()).toMatch(/^HTTP.1.1 400/);
+      expect(connection.received.toString()).not.toContain("slow");
+    }
   });
 
   test("a connection is kept, also when idle for a while", async () => {
@@ -347,8 +376,8 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
   });
 
   test("a client that closes its sending side still gets its answer", async () => {
-    // Bun and Deno drop answers that are not ready at once.
-    const targets = isNodes ? ["/x", "/slow?ms=1300", "/download?bytes=9000000"] : ["/x"];
+    // Deno's own server drops answers that are not ready at once.
+    const targets = isShared ? ["/x", "/slow?ms=1300", "/download?bytes=9000000"] : ["/x"];
     for (const target of targets) {
       const connection = new RawConnection(port).send(`GET ${target} HTTP/1.1\r\nHost: x\r\n\r\n`);
       connection.leave("fin");
@@ -357,8 +386,8 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     }
   });
 
-  // Bun and Deno take both for clients that have left.
-  test.runIf(isNodes)("a client that has left is told from one that only sends no more", async () => {
+  // Deno's own server takes both for clients that have left.
+  test.runIf(isShared)("a client that has left is told from one that only sends no more", async () => {
     const before = await stats();
     const [waiting, leaving] = [new RawConnection(port), new RawConnection(port)];
     for (const connection of [waiting, leaving]) connection.send(requestText("/wait"));
@@ -429,7 +458,7 @@ describe.each(servers)("closing the HTTP server on %s", (_, runtime, scheme) => 
     silent.leave("reset");
   });
 
-  test.runIf(runtime !== "node" && scheme === "http")("connections that are not accepted yet are seen", async () => {
+  test.runIf(runtime === "deno" && scheme === "http")("connections that are not accepted yet are seen", async () => {
     const child = new Child(runtime, "arrivals.ts", [runtime]);
     expect(await child.ended, child.error).toBe(0);
     expect(child.out).toBe("true false\n");

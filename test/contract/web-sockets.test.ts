@@ -179,9 +179,7 @@ describe.each(runtimes)("WebSockets on %s", (runtime) => {
       expect(await busy.next()).toBe("worked");
       expect(await busy.closed).toBe(1001);
       await expect.poll(() => child.out).toMatch(/^closed /m);
-      // Bun itself keeps connections until its goodbye has left.
-      const isBuns = runtime === "bun" && scheme === "http";
-      expect(Number(/^closed (\d+)/m.exec(child.out)?.[1])).toBeGreaterThan(isBuns ? 0 : 750);
+      expect(Number(/^closed (\d+)/m.exec(child.out)?.[1])).toBeGreaterThan(750);
     });
   });
 });

@@ -105,38 +105,14 @@ describe.each(runtimes)("the limits of a node on %s", (runtime) => {
   });
 });
 
-describe("connections on bun", () => {
-  test("at the limit no more are accepted, and those that there are stay", async () => {
-    const server = await startNode("bun", undefined, ["-http-conns-max=8"]);
-    const accepted: RawConnection[] = [];
-    const answer = (connection: RawConnection, count: number): Promise<boolean> =>
-      connection
-        .send("GET /readyz HTTP/1.1\r\nHost: x\r\n\r\n")
-        .until((text) => text.split("HTTP/1.1 200").length > count);
-    const connect = async (): Promise<boolean> => {
-      const connection = new RawConnection(server.port);
-      const isAccepted = await answer(connection, 1);
-      if (isAccepted) accepted.push(connection);
-      return isAccepted;
-    };
-    // The node's other files count, too.
-    while (await connect()) expect(accepted.length).toBeLessThan(2_000);
-    const answers = accepted.map((connection) => answer(connection, 2));
-    expect(new Set(await Promise.all(answers))).toEqual(new Set([true]));
-    const [first, ...rest] = accepted.splice(0);
-    for (const connection of rest) connection.leave("fin");
-    await expect.poll(connect).toBe(true);
-    expect(first && (await answer(first, 3))).toBe(true);
-  });
-});
-
 /** Deno has the same server if there is little memory. */
-const serversOfNode: readonly { readonly runtime: RuntimeName; readonly flags: readonly string[] }[] = [
+const sharedServers: readonly { readonly runtime: RuntimeName; readonly flags: readonly string[] }[] = [
   { runtime: "node", flags: [] },
+  { runtime: "bun", flags: [] },
   { runtime: "deno", flags: ["-memory-max=201326592"] },
 ];
 
-describe.each(serversOfNode)("connections on $runtime", ({ runtime, flags }) => {
+describe.each(sharedServers)("connections on $runtime", ({ runtime, flags }) => {
   test("at the limit what is idle gives way; where all are busy a new one hears 503, and when to come again", async () => {
     const server = await startNode(runtime, undefined, [...flags, "-http-conns-max=8"]);
     const idle = new RawConnection(server.port).send("GET /readyz HTTP/1.1\r\nHost: x\r\n\r\n");

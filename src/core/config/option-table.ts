@@ -75,7 +75,7 @@ const http = {
   ),
   "http-idle-timeout": duration(
     0n,
-    "How long an idle connection is kept; 0 = no limit. Bun: 4m15s at most; Deno from 512 MiB on: no limit.",
+    "How long an idle connection is kept; 0 = no limit. Deno from 512 MiB on: no limit.",
     { ours: true },
   ),
 };

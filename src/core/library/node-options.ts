@@ -22,7 +22,7 @@ export interface NodeOptions {
   readonly httpThreads?: number | undefined;
   /** `-http-request-timeout`: Longest silence of a client before its request is complete; 0 = no limit. Deno from 512 MiB on: only in bodies. */
   readonly httpRequestTimeout?: string | undefined;
-  /** `-http-idle-timeout`: How long an idle connection is kept; 0 = no limit. Bun: 4m15s at most; Deno from 512 MiB on: no limit. */
+  /** `-http-idle-timeout`: How long an idle connection is kept; 0 = no limit. Deno from 512 MiB on: no limit. */
   readonly httpIdleTimeout?: string | undefined;
   /** `-fk`: Enforce foreign keys. Must be the same on all nodes. */
   readonly fk?: boolean | undefined;

@@ -7,10 +7,16 @@ declare class Response {
   readonly headers: { set(name: string, value: string): void };
   constructor(body: unknown, head: { readonly status: number; readonly headers: Readonly<Record<string, string>> });
 }
+interface ReadableStreamDefaultController<Chunk> {
+  enqueue(chunk: Chunk): void;
+  close(): void;
+  error(reason: Error): void;
+}
 declare class ReadableStream<Chunk> {
   constructor(
     source: {
-      pull(controller: { enqueue(chunk: Chunk): void; close(): void }): Promise<void>;
+      start?(controller: ReadableStreamDefaultController<Chunk>): void;
+      pull(controller: ReadableStreamDefaultController<Chunk>): Promise<void>;
       cancel(): void;
     },
     strategy: { readonly highWaterMark: number },

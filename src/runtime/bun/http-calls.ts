@@ -1,44 +1,57 @@
 import http from "node:http";
 import http2 from "node:http2";
+import { Duplex } from "node:stream";
 import { getRequestListener } from "@hono/node-server";
-import type { HttpCalls } from "../shared/mod.ts";
-
-/** Bun's module, with the types that are used here. */
-const plain: HttpCalls["http"] = http;
+import { gather } from "../../core/base/streams/mod.ts";
+import type { HttpCalls } from "../http/mod.ts";
+import { clock, timers } from "./clock.ts";
 
 export const httpCalls: HttpCalls = {
   http: {
-    ServerResponse: plain.ServerResponse,
-    createServer: (options, listener) =>
-      plain.createServer(options, (incoming, outgoing) => {
-        if (incoming instanceof http.IncomingMessage) heedReader(incoming);
-        listener(incoming, outgoing);
-      }),
+    ServerResponse: http.ServerResponse,
+    STATUS_CODES: http.STATUS_CODES,
+    createServer(options, listener) {
+      const ServerResponse = options.ServerResponse as typeof http.ServerResponse;
+      const server = http.createServer({ ...options, ServerResponse }, (incoming, outgoing) => {
+        // Bun does not check that on connections that are passed to a server.
+        const isHostless = incoming.httpVersion === "1.1" && incoming.headers.host === undefined;
+        if (isHostless) outgoing.writeHead(400, { Connection: "close" }).end();
+        else listener(incoming, outgoing);
+      });
+      return server.on("connection", joinWrites);
+    },
   },
   http2,
-  requestListener: getRequestListener,
+  // `Bun.serve` in the user's own program takes only Bun's own `Response`.
+  requestListener: (fetch, options) =>
+    getRequestListener(async (request, bindings) => withLength(await fetch(request, bindings), request.method), {
+      ...options,
+      overrideGlobalObjects: false,
+    }),
   loadWebSockets: () => import("web-socket-library"),
   closeWhenStill: (session: http2.ServerHttp2Session, idleMs) => session.setTimeout(idleMs, () => session.close()),
-  concat: (chunks) => Buffer.concat(chunks),
-  latin1: (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1"),
+  clock,
+  Duplex,
+  Buffer,
 };
 
-/**
- * Pauses the connection while the body is not read. Bun does not do that for connections that are passed to a server.
- */
-function heedReader(incoming: http.IncomingMessage): void {
-  const { socket } = incoming;
-  const push = incoming.push.bind(incoming);
-  const read = incoming._read.bind(incoming);
-  incoming.push = (chunk, encoding) => {
-    const hasRoom = push(chunk, encoding);
-    // Nothing reads a body after its end, and the connection has to receive the next request.
-    if (chunk === null) socket.resume();
-    else if (!hasRoom) socket.pause();
-    return hasRoom;
-  };
-  incoming._read = (size) => {
-    socket.resume();
-    read(size);
+/** Gives a response its length if that is known. The adapter sees it only in its own `Response`, and would send chunks. */
+async function withLength(response: Response, method: string): Promise<Response> {
+  if (method === "HEAD" || response.status === 204 || response.status === 304) return response;
+  const body = response.body === null ? null : await gather(response.body, timers);
+  const measured = new Response(body, response);
+  if (!(body instanceof ReadableStream)) measured.headers.set("Content-Length", String(body?.length ?? 0));
+  return measured;
+}
+
+/** Lets the writes of one moment leave together. Bun writes a head, each chunk and its length one by one. */
+function joinWrites(stream: Duplex): void {
+  const { write } = stream;
+  stream.write = (...given: readonly unknown[]) => {
+    if (stream.writableCorked === 0) {
+      stream.cork();
+      queueMicrotask(() => stream.uncork());
+    }
+    return Reflect.apply(write, stream, given);
   };
 }

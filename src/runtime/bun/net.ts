@@ -1,6 +1,7 @@
 import { EventEmitter } from "node:events";
 import net from "node:net";
-import type { NetServer, StreamCalls, StreamSocket, TcpOptions } from "../shared/mod.ts";
+import type { PlainHttpCalls } from "../http/mod.ts";
+import type { ClientSocket, NetServer, StreamCalls, TcpOptions } from "../shared/mod.ts";
 
 type Native = Bun.Socket<BunSocket>;
 
@@ -9,14 +10,22 @@ const close = (native: Native): void => {
   if ("close" in native && typeof native.close === "function") native.close();
 };
 
+const ignore = (): void => undefined;
+
 /** A connection of Bun's own API, with the events of `node:net`. */
-class BunSocket extends EventEmitter implements StreamSocket {
+class BunSocket extends EventEmitter implements ClientSocket {
+  bytesRead = 0;
+  /** Bytes that the system has accepted. */
+  bytesWritten = 0;
+  readableEnded = false;
   readonly #options: TcpOptions;
   #native: Native | null = null;
   /** Data that the system has not accepted yet. `from` counts the bytes that were sent. */
   readonly #unsent: { readonly bytes: Uint8Array<ArrayBuffer>; from: number; readonly written: () => void }[] = [];
   #unsentBytes = 0;
   #state: "going" | "destroyed" | "over" = "going";
+  /** The part to close once all data is sent. */
+  #closing: "nothing" | "sending" | "all" = "nothing";
 
   constructor(options: TcpOptions) {
     super();
@@ -43,8 +52,12 @@ class BunSocket extends EventEmitter implements StreamSocket {
     return this.#unsentBytes;
   }
 
-  write(bytes: Uint8Array<ArrayBuffer>, written: () => void): void {
-    if (this.#state !== "going") return;
+  get destroyed(): boolean {
+    return this.#state !== "going";
+  }
+
+  write(bytes: Uint8Array<ArrayBuffer>, written = ignore): void {
+    if (this.#state !== "going" || this.#closing !== "nothing") return;
     const from = this.#unsent.length > 0 ? 0 : this.#give(bytes, 0);
     if (from === bytes.length) {
       written();
@@ -60,6 +73,17 @@ class BunSocket extends EventEmitter implements StreamSocket {
 
   resume(): void {
     this.#native?.resume();
+  }
+
+  end(text?: string): void {
+    if (text !== undefined) this.write(Buffer.from(text));
+    if (this.#closing === "nothing") this.#closing = "sending";
+    this.#closeIfSent();
+  }
+
+  destroySoon(): void {
+    this.#closing = "all";
+    this.#closeIfSent();
   }
 
   /** Closes the connection. Bun cannot cancel a connect: see `connect`. */
@@ -92,6 +116,19 @@ class BunSocket extends EventEmitter implements StreamSocket {
       this.#unsent.shift();
       first.written();
     }
+    this.#closeIfSent();
+  }
+
+  received(bytes: Uint8Array): void {
+    this.bytesRead += bytes.length;
+    this.emit("data", bytes);
+  }
+
+  /** The other side has closed its sending side. */
+  ended(): void {
+    this.readableEnded = true;
+    this.emit("end");
+    this.#closeIfSent();
   }
 
   /** Called by Bun when a connect has failed or the connection is closed. */
@@ -104,7 +141,15 @@ class BunSocket extends EventEmitter implements StreamSocket {
 
   /** Returns the number of bytes that the system has accepted. */
   #give(bytes: Uint8Array<ArrayBuffer>, from: number): number {
-    return Math.max(this.#native?.write(bytes, from, bytes.length - from) ?? 0, 0);
+    const given = Math.max(this.#native?.write(bytes, from, bytes.length - from) ?? 0, 0);
+    this.bytesWritten += given;
+    return given;
+  }
+
+  #closeIfSent(): void {
+    if (this.#closing === "nothing" || this.#unsent.length > 0) return;
+    if (this.#closing === "all" || this.readableEnded) this.destroy();
+    else this.#native?.shutdown();
   }
 
   #end(): void {
@@ -119,29 +164,33 @@ class BunSocket extends EventEmitter implements StreamSocket {
 const handlers: Bun.SocketHandler<BunSocket> = {
   binaryType: "uint8array",
   open: (native) => native.data.opened(native),
-  data: (native, bytes) => void native.data.emit("data", bytes),
+  data: (native, bytes) => native.data.received(bytes),
   drain: (native) => native.data.drained(),
-  end: (native) => void native.data.emit("end"),
+  end: (native) => native.data.ended(),
   close: (native, error) => native.data.closed(error),
 };
 
+type ServerOptions = TcpOptions & { readonly allowHalfOpen?: boolean };
+
 class BunServer extends EventEmitter implements NetServer {
   maxConnections = Number.POSITIVE_INFINITY;
-  readonly #options: TcpOptions;
-  readonly #accept: (socket: StreamSocket) => void;
+  readonly #options: ServerOptions;
+  readonly #accept: (socket: ClientSocket) => void;
   #listener: Bun.TCPSocketListener<BunSocket> | null = null;
   #connections = 0;
 
-  constructor(options: TcpOptions, accept: (socket: StreamSocket) => void) {
+  constructor(options: ServerOptions, accept: (socket: ClientSocket) => void) {
     super();
     this.#options = options;
     this.#accept = accept;
   }
 
-  listen({ host, port }: { readonly host: string; readonly port: number }, opened: () => void): void {
+  listen({ host, port, reusePort }: Parameters<NetServer["listen"]>[0], opened: () => void): void {
     const open = (native: Native): void => this.#opened(native);
     try {
-      this.#listener = Bun.listen<BunSocket>({ hostname: host, port, socket: { ...handlers, open } });
+      // `reusePort` is missing in the types.
+      const options = { hostname: host, port, reusePort, allowHalfOpen: this.#options.allowHalfOpen === true };
+      this.#listener = Bun.listen<BunSocket>({ ...options, socket: { ...handlers, open } });
     } catch (error) {
       // Bun gives no code if the machine lacks the address's family.
       const isCoded = !(error instanceof Error) || "code" in error;
@@ -181,8 +230,8 @@ const inVain = new Set<string>();
  * Plain connections between nodes over Bun's own sockets. For single messages, the streams of `node:net` would take a
  * third of the time between request and answer.
  */
-export const bunStreams: StreamCalls = {
-  createServer: (options, accept) => new BunServer(options, accept),
+export const bunStreams: PlainHttpCalls["net"] & StreamCalls = {
+  createServer: (options: ServerOptions, accept: (socket: ClientSocket) => void) => new BunServer(options, accept),
   connect(to) {
     const { host, port, ...options } = to;
     const address = `${host} ${port}`;

@@ -7,8 +7,9 @@ import {
   listenOn,
   type ServeHttp,
 } from "../../core/ports/mod.ts";
-import { ListeningSocket, PartingApp, untilParted, WebSockets } from "../shared/mod.ts";
+import { PartingApp, untilParted, WebSockets } from "../http/mod.ts";
 import { timers } from "./clock.ts";
+import { ListeningSocket } from "./listening-socket.ts";
 import { openSocketCalls } from "./system-calls.ts";
 import { upgrade } from "./web-sockets.ts";
 

@@ -1,5 +1,5 @@
 import type { HttpApp, HttpServer, HttpServerOptions, HttpsOptions } from "../../core/ports/mod.ts";
-import { HttpsServer } from "../shared/mod.ts";
+import { HttpsServer } from "../http/mod.ts";
 import { httpCalls } from "./http-calls.ts";
 import { peerCalls } from "./peers.ts";
 

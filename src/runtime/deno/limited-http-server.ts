@@ -1,8 +1,7 @@
 import { setMaxIdleHTTPParsers } from "node:http";
-import { Server } from "node:net";
 import { garbage } from "../../core/base/mod.ts";
 import type { ServeHttp } from "../../core/ports/mod.ts";
-import { type PlainHttpCalls, servePlainHttp } from "../shared/mod.ts";
+import { type HttpCalls, servePlainHttp } from "../http/mod.ts";
 import { httpCalls } from "./http-calls.ts";
 import { peerCalls } from "./peers.ts";
 
@@ -15,13 +14,8 @@ const idleParsersMax = 16;
 const refusedBytesMax = 4 * 1024 * 1024;
 let refusedBytes = 0;
 
-const plainCalls: PlainHttpCalls = {
-  http: {
-    ...httpCalls,
-    latin1: (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1"),
-  },
-  peers: peerCalls,
-  stopListening: (server) => void Reflect.apply(Server.prototype.close, server, []),
+const limitedCalls: HttpCalls = {
+  ...httpCalls,
   refused({ rawPacket }) {
     refusedBytes += rawPacket?.length ?? 0;
     if (refusedBytes < refusedBytesMax) return;
@@ -36,5 +30,5 @@ const plainCalls: PlainHttpCalls = {
  */
 export const serveLimited: ServeHttp = (app, options) => {
   setMaxIdleHTTPParsers(idleParsersMax);
-  return servePlainHttp(plainCalls, app, options);
+  return servePlainHttp(peerCalls, limitedCalls, app, options);
 };

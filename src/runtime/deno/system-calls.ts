@@ -1,4 +1,4 @@
-import type { SocketCalls } from "../shared/mod.ts";
+import type { SocketCalls } from "./listening-socket.ts";
 
 /** The C library's file, by platform. */
 const files: Readonly<Record<string, string>> = { linux: "libc.so.6", darwin: "libSystem.B.dylib" };

@@ -1,4 +1,4 @@
-import type { OpenWebSocket, WebSockets } from "../shared/mod.ts";
+import type { OpenWebSocket, WebSockets } from "../http/mod.ts";
 
 /** Silence after which Deno sends a ping, and closes the connection if no answer comes. */
 const silenceSeconds = 60;

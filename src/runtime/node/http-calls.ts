@@ -1,15 +1,18 @@
 import http from "node:http";
 import type http2 from "node:http2";
 import process from "node:process";
-import type { HttpCalls, HttpListener } from "../shared/mod.ts";
-import { ShortcutRequest, ShortcutResponse, withShortcut } from "./shortcut-http.ts";
+import { Duplex } from "node:stream";
+import type { HttpCalls, HttpListener } from "../http/mod.ts";
+import { clock } from "./clock.ts";
+import { NodeRequest, NodeResponse } from "./http-messages.ts";
 
 export const httpCalls: HttpCalls = {
   http: {
-    ServerResponse: ShortcutResponse,
+    ServerResponse: NodeResponse,
+    STATUS_CODES: http.STATUS_CODES,
     createServer(options, listener) {
       const ServerResponse = options.ServerResponse as typeof http.ServerResponse;
-      const IncomingMessage: typeof http.IncomingMessage = ShortcutRequest;
+      const IncomingMessage: typeof http.IncomingMessage = NodeRequest;
       return http.createServer({ ...options, ServerResponse, IncomingMessage }, listener);
     },
   },
@@ -29,8 +32,8 @@ export const httpCalls: HttpCalls = {
     };
   },
   loadWebSockets: () => import("web-socket-library"),
-  withShortcut,
   closeWhenStill: (session: http2.ServerHttp2Session, idleMs) => session.setTimeout(idleMs, () => session.close()),
-  concat: (chunks) => Buffer.concat(chunks),
-  latin1: (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1"),
+  clock,
+  Duplex,
+  Buffer,
 };

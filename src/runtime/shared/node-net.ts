@@ -9,7 +9,7 @@ export interface StreamSocket {
   readonly localAddress?: string | undefined;
   readonly localPort?: number | undefined;
   readonly writableLength: number;
-  write(bytes: Uint8Array<ArrayBuffer>, written: (error?: Error | null) => void): unknown;
+  write(bytes: Uint8Array<ArrayBuffer>, written?: (error?: Error | null) => void): unknown;
   pause(): unknown;
   resume(): unknown;
   destroy(): unknown;
@@ -18,13 +18,29 @@ export interface StreamSocket {
   on(event: "error", listener: (error: Error) => void): unknown;
 }
 
-/** A connection of `node:net` or `node:tls`. */
-export interface NetSocket extends StreamSocket {
-  /** Sends a text, then closes the connection. */
+/** A client's connection. */
+export interface ClientSocket extends StreamSocket {
+  readonly bytesRead: number;
+  readonly bytesWritten: number;
+  /** Node's own. `bytesWritten` counts a long body at once, and only this queue shrinks while the client reads it. */
+  readonly _handle?: { readonly writeQueueSize?: number } | null;
+  /** Whether the client has closed its sending side. It may still wait for an answer. */
+  readonly readableEnded: boolean;
+  readonly destroyed: boolean;
+  /** Closes the socket after all written data was sent. */
+  destroySoon(): void;
+  /** Closes the sending side, after an optional text. */
+  end(): unknown;
   end(text: string): unknown;
+  once(event: "close", listener: () => void): unknown;
+}
+
+/** A connection of `node:net` or `node:tls`. */
+export interface NetSocket extends ClientSocket {
   /** Puts received bytes back, so that they are received again. */
   unshift(bytes: Uint8Array<ArrayBuffer>): void;
   once(event: "data", listener: (bytes: Uint8Array<ArrayBuffer>) => void): unknown;
+  once(event: "close", listener: () => void): unknown;
 }
 
 /** A connection of node:tls. */
@@ -35,13 +51,6 @@ export interface TlsSocket extends NetSocket {
   readonly authorizationError: unknown;
   /** The protocol of `ALPNProtocols` that both sides have chosen. */
   readonly alpnProtocol: string | false | null;
-  readonly bytesRead: number;
-  readonly readableEnded: boolean;
-  readonly bytesWritten: number;
-  /** Closes the connection after all written data was sent. */
-  destroySoon(): void;
-  once(event: "data", listener: (bytes: Uint8Array<ArrayBuffer>) => void): unknown;
-  once(event: "close", listener: () => void): unknown;
   /** The TCP connection below, on Node and Deno. */
   readonly _parent?: unknown;
   getPeerCertificate(): PeerCertificate;

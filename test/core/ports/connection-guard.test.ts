@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { ConnectionGuard } from "../../../src/runtime/shared/connection-guard.ts";
+import { ConnectionGuard } from "../../../src/runtime/http/connection-guard.ts";
 
 test("a client keeps its connection as long as it reads one long answer", () => {
   let look = (): void => undefined;
@@ -9,7 +9,7 @@ test("a client keeps its connection as long as it reads one long answer", () => 
   };
   const bytes = 100_000_000;
   const socket = {
-    ...{ bytesRead: 0, bytesWritten: bytes, writableLength: bytes, readableEnded: false },
+    ...{ bytesRead: 0, bytesWritten: bytes, writableLength: bytes, readableEnded: false, destroyed: false },
     ...{ destroy: vi.fn(), destroySoon: vi.fn(), end: vi.fn(), once: vi.fn() },
     _handle: { writeQueueSize: bytes },
   };

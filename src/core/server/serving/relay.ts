@@ -1,12 +1,10 @@
-import { joinBytes } from "../../base/mod.ts";
+import { gather } from "../../base/streams/mod.ts";
 import { answerRequest, type HttpAnswer, type HttpApp, type HttpRequest, type Timers } from "../../ports/mod.ts";
-import type { Body, Closing, Link } from "./link.ts";
+import type { Closing, Link } from "./link.ts";
 import type { MainSide } from "./messages.ts";
 
 /** Longer bodies count against the memory for all bodies, which the main thread keeps. */
 const ownBodyBytesMax = 64 * 1024;
-/** Size up to which a response that is complete at once travels in one piece. */
-const wholeBytesMax = 1024 * 1024;
 
 /** Limit for requests that wait for the main thread. It refuses half as many itself, unless it stands still. */
 const callsMax = 32_768;
@@ -59,34 +57,4 @@ export async function answerRelayed(
   const response = await answerRequest(app, request, connection);
   const { status } = response;
   return { status, headers: [...response.headers], body: response.body && (await gather(response.body, timers)) };
-}
-
-/** Returns the bytes of a stream that is complete within this turn, so that its response has a length. Otherwise the stream. */
-async function gather(stream: ReadableStream<Uint8Array>, timers: Timers): Promise<Body> {
-  const reader = stream.getReader();
-  const turnEnd = new Promise<null>((resolve) => timers.soon(() => resolve(null)));
-  const chunks: Uint8Array[] = [];
-  let next = reader.read();
-  for (let bytes = 0; bytes <= wholeBytesMax; next = reader.read()) {
-    const read = await Promise.race([next.catch(() => null), turnEnd]);
-    if (read === null) break;
-    if (read.done) return joinBytes(chunks);
-    chunks.push(read.value);
-    bytes += read.value.length;
-  }
-  // The first reader of the rest gets its error.
-  next.catch(() => undefined);
-  let pending: typeof next | null = next;
-  return new ReadableStream<Uint8Array>(
-    {
-      async pull(controller) {
-        if (chunks.length > 0) return controller.enqueue(joinBytes(chunks.splice(0)));
-        const read = await (pending ?? reader.read());
-        pending = null;
-        return read.done ? controller.close() : controller.enqueue(read.value);
-      },
-      cancel: (reason) => reader.cancel(reason),
-    },
-    { highWaterMark: 0 },
-  );
 }

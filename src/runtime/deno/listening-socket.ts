@@ -1,4 +1,4 @@
-import { tcpOptions } from "./node-net.ts";
+import { tcpOptions } from "../shared/mod.ts";
 
 /** The system's calls for sockets. They return -1 on failure. */
 export interface SocketCalls {
@@ -42,18 +42,18 @@ const addressBytes = 28;
 /** The domain `AF_INET` and the type `SOCK_STREAM`. */
 const [ipv4, stream] = [2, 1];
 
-/** The socket of a server that does not show it: those of Bun and Deno. */
+/** The socket of a server of `Deno.serve`, which does not show it. */
 export class ListeningSocket {
   readonly #calls: SocketCalls;
   readonly #options: SocketOptions;
   readonly #port: number;
-  readonly descriptor: number;
+  readonly #descriptor: number;
 
   private constructor(calls: SocketCalls, options: SocketOptions, port: number, descriptor: number) {
     this.#calls = calls;
     this.#options = options;
     this.#port = port;
-    this.descriptor = descriptor;
+    this.#descriptor = descriptor;
   }
 
   /**
@@ -75,7 +75,7 @@ export class ListeningSocket {
 
   /** Whether a client has connected that the server has not accepted yet. */
   get hasArrivals(): boolean {
-    return this.#isOpen && this.#calls.poll(Int32Array.of(this.descriptor, readable), 1, 0) > 0;
+    return this.#isOpen && this.#calls.poll(Int32Array.of(this.#descriptor, readable), 1, 0) > 0;
   }
 
   /** Stops listening. Unlike the server's own method, this leaves open connections alone. Returns false on failure. */
@@ -84,7 +84,7 @@ export class ListeningSocket {
     // The server goes on to own the descriptor, so another socket takes its place.
     const unused = this.#calls.socket(ipv4, stream, 0);
     if (unused < 0) return false;
-    const isReplaced = this.#calls.dup2(unused, this.descriptor) >= 0;
+    const isReplaced = this.#calls.dup2(unused, this.#descriptor) >= 0;
     this.#calls.close(unused);
     return isReplaced;
   }
@@ -93,7 +93,7 @@ export class ListeningSocket {
   get #isOpen(): boolean {
     if (this.#read(this.#options.isListening) === 0) return false;
     const address = new Uint8Array(addressBytes);
-    this.#calls.getsockname(this.descriptor, address, Uint32Array.of(addressBytes));
+    this.#calls.getsockname(this.#descriptor, address, Uint32Array.of(addressBytes));
     return new DataView(address.buffer).getUint16(2) === this.#port;
   }
 
@@ -108,11 +108,11 @@ export class ListeningSocket {
   /** Returns 0 if there is no such socket. */
   #read(option: number): number {
     const value = new Int32Array(1);
-    this.#calls.getsockopt(this.descriptor, this.#options.socket, option, value, Uint32Array.of(value.byteLength));
+    this.#calls.getsockopt(this.#descriptor, this.#options.socket, option, value, Uint32Array.of(value.byteLength));
     return value[0] ?? 0;
   }
 
   #write(level: number, option: number, value: number): void {
-    this.#calls.setsockopt(this.descriptor, level, option, Int32Array.of(value), Int32Array.BYTES_PER_ELEMENT);
+    this.#calls.setsockopt(this.#descriptor, level, option, Int32Array.of(value), Int32Array.BYTES_PER_ELEMENT);
   }
 }

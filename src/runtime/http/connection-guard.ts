@@ -1,20 +1,8 @@
 import type { ClientLimits, Timers } from "../../core/ports/mod.ts";
+import type { ClientSocket } from "../shared/mod.ts";
 
 /** The slice of a socket that the guard uses. */
-export interface GuardedSocket {
-  readonly bytesRead: number;
-  readonly bytesWritten: number;
-  readonly writableLength: number;
-  /** Node's own. `bytesWritten` counts a long body at once, and only this queue shrinks while the client reads it. */
-  readonly _handle?: { readonly writeQueueSize?: number } | null;
-  /** Whether the client has closed its sending side. It may still wait for an answer. */
-  readonly readableEnded: boolean;
-  destroy(): unknown;
-  /** Closes the socket after all written data was sent. */
-  destroySoon(): void;
-  end(text: string): unknown;
-  once(event: "close", listener: () => void): unknown;
-}
+type GuardedSocket = Omit<ClientSocket, "on" | "write" | "pause" | "resume">;
 
 /** A request that may not have arrived completely. */
 export interface GuardedRequest {
@@ -149,6 +137,17 @@ export class ConnectionGuard {
     while (this.#makeRoom());
   }
 
+  closeAll(): void {
+    for (const socket of this.#connections.keys()) socket.destroy();
+  }
+
+  /** Returns the number of connections that wait for an answer. */
+  underWay(): number {
+    let count = 0;
+    for (const { response } of this.#connections.values()) if (response !== null) count++;
+    return count;
+  }
+
   /** Returns the number of connections to the port, and tells other threads that of this one. */
   #count(): number {
     const { sharing } = this.#limits;
@@ -212,6 +211,8 @@ export class ConnectionGuard {
     const stillMs = connection.looks * lookMs;
     if (request === null) {
       if (idleMsMax > 0 && stillMs >= idleMsMax) socket.destroySoon();
+      else if (socket.bytesRead === 0 && headMsMax > 0 && stillMs >= headMsMax)
+        this.broken(socket, "408 Request Timeout");
     } else if (socket.readableEnded && response?.headersSent === false) {
       if (stillMs >= halfClosedMsMax) socket.destroy();
       else if (request.httpVersion === "1.1") response.writeContinue();

@@ -1,9 +1,12 @@
-import { answerRequest, type ConnectionInfo, type HttpApp, responseOf } from "../../core/ports/mod.ts";
+import {
+  answerRequest,
+  type ConnectionInfo,
+  type HttpApp,
+  type HttpRequest,
+  responseOf,
+} from "../../core/ports/mod.ts";
 import { collectedBytesMax } from "./connection-guard.ts";
 import type { HttpCalls, HttpListener, IncomingRequest, ResponseClass } from "./node-http.ts";
-
-/** Bodies of up to this size are sent together with the head. */
-const joinedBytesMax = 16 * 1024;
 
 /** Returns a listener for `node:http` or `node:http2` that passes requests to the app. */
 export function fetchListener(calls: HttpCalls, app: HttpApp): HttpListener {
@@ -15,11 +18,15 @@ export function fetchListener(calls: HttpCalls, app: HttpApp): HttpListener {
       const raw = incoming.url ?? "/";
       // The adapter has resolved `..`, but the contract requires the path as sent.
       if (!request.url.endsWith(raw)) Object.defineProperty(request, "url", { value: urlOf(raw) });
+      if (incoming.httpVersion !== "2.0" && incoming.rawBody === undefined && request.method !== "GET") {
+        let body: HttpRequest["body"] = null;
+        Object.defineProperty(request, "body", { get: () => (body ??= bodyOf(incoming)) });
+      }
       return answerRequest(app, request, new SocketInfo(incoming.socket));
     },
     { hostname: "localhost" },
   );
-  const collect: HttpListener = (incoming, outgoing) => {
+  return (incoming, outgoing) => {
     const { given, rawBody, headers } = incoming;
     if (given !== undefined || rawBody !== undefined || !(Number(headers["content-length"]) <= collectedBytesMax)) {
       listen(incoming, outgoing);
@@ -29,17 +36,41 @@ export function fetchListener(calls: HttpCalls, app: HttpApp): HttpListener {
     incoming.on("data", (chunk) => chunks.push(chunk));
     incoming.on("end", () => {
       const [first] = chunks;
-      incoming.rawBody = first !== undefined && chunks.length === 1 ? first : calls.concat(chunks);
+      incoming.rawBody = first !== undefined && chunks.length === 1 ? first : calls.Buffer.concat(chunks);
       listen(incoming, outgoing);
     });
   };
-  return calls.withShortcut?.(app, collect) ?? collect;
+}
+
+/** Returns a body whose chunks the app may free. The adapter's stream would copy each one, and leave the first as garbage. */
+function bodyOf(incoming: IncomingRequest): ReadableStream<Uint8Array> {
+  let isOver = false;
+  const start = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
+    const end = (isWhole: boolean): void => {
+      if (!isOver && isWhole) controller.close();
+      else if (!isOver) controller.error(new Error("the client has left"));
+      isOver = true;
+    };
+    incoming.pause();
+    incoming.on("data", ({ buffer, byteOffset, length }) => {
+      if (isOver) return;
+      incoming.pause();
+      controller.enqueue(new Uint8Array(buffer, byteOffset, length));
+    });
+    incoming.on("end", () => end(true));
+    incoming.on("close", () => end(false));
+    if (incoming.destroyed) end(false);
+  };
+  const cancel = (): void => {
+    isOver = true;
+  };
+  return new ReadableStream({ start, pull: async () => void incoming.resume(), cancel }, { highWaterMark: 0 });
 }
 
 const urlOf = (raw: string): string => (raw.startsWith("/") ? `http://localhost${raw}` : raw);
 
 /** Returns a subclass of a module's response class that corrects how the adapter sends bodies. */
-export function plainResponse({ latin1 }: HttpCalls, Response: ResponseClass): ResponseClass {
+export function plainResponse(Response: ResponseClass): ResponseClass {
   return class extends Response {
     #isStream = false;
 
@@ -51,9 +82,6 @@ export function plainResponse({ latin1 }: HttpCalls, Response: ResponseClass): R
 
     override end(...rest: unknown[]): this {
       const [body] = rest;
-      // Node joins text to the head and sends both in one write.
-      if (latin1 !== null && body instanceof Uint8Array && body.length <= joinedBytesMax)
-        return super.end(latin1(body), "latin1");
       // If a stream fails, the adapter would append the error's text and end the response normally. Close the
       // connection instead.
       if (this.#isStream && body !== undefined) {
@@ -66,7 +94,7 @@ export function plainResponse({ latin1 }: HttpCalls, Response: ResponseClass): R
 }
 
 /** The connection of a request, over its socket. */
-export class SocketInfo implements ConnectionInfo {
+class SocketInfo implements ConnectionInfo {
   readonly #socket: IncomingRequest["socket"];
 
   constructor(socket: IncomingRequest["socket"]) {

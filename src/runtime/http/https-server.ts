@@ -7,22 +7,11 @@ import {
   listenOn,
   type ServerTls,
 } from "../../core/ports/mod.ts";
-import { ConnectionGuard, refuseSlow } from "./connection-guard.ts";
+import { type NetCalls, type NetSocket, opened, type PeerCalls, TlsGate, tcpOptions } from "../shared/mod.ts";
+import { refuseSlow } from "./connection-guard.ts";
 import { fetchListener, plainResponse } from "./fetch-listener.ts";
-import { opened } from "./net-listening.ts";
-import {
-  type GuardedListener,
-  type HandedServer,
-  type HttpCalls,
-  type HttpListener,
-  type HttpSession,
-  httpLimits,
-} from "./node-http.ts";
-import { type NetCalls, type NetSocket, type PeerCalls, tcpOptions } from "./node-net.ts";
-import { PartingApp, untilParted } from "./parting.ts";
-import { TlsGate } from "./tls-gate.ts";
-import { refuseUpgrade, WebSocketUpgrades } from "./web-socket-upgrades.ts";
-import { WebSockets } from "./web-sockets.ts";
+import { Http1Server } from "./http1-server.ts";
+import type { GuardedListener, HttpCalls, HttpListener, HttpSession } from "./node-http.ts";
 
 /** Time after which a new connection without data is closed. */
 const silenceMs = 10_000;
@@ -39,22 +28,18 @@ const handshake = 0x16;
 const wrongScheme = "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
 /**
- * Serves HTTPS over HTTP/2 and HTTP/1.1. `node:tls` accepts connections and passes them to servers of `node:http2` and
- * `node:http`, which do not listen themselves.
+ * Serves HTTPS over HTTP/2 and HTTP/1.1. `node:tls` accepts connections and passes them to a server for each version.
  */
 export class HttpsServer implements HttpServer {
   readonly #peers: PeerCalls<NetCalls>;
   readonly #gate: TlsGate;
-  readonly #guard: ConnectionGuard;
   readonly #sockets = new Set<NetSocket>();
   /** Connections over HTTP/2. */
   readonly #sessions = new Set<HttpSession>();
-  readonly #sharing: HttpServerOptions["sharing"];
-  readonly #h1App: PartingApp;
-  readonly #webSockets: WebSockets;
-  readonly #servers: { readonly h1: HandedServer; readonly h2: HandedServer };
+  readonly #h1: Http1Server;
   #closeFront: () => void = () => {};
   #port = 0;
+  /** Requests over HTTP/2. */
   #underWay = 0;
 
   private constructor(
@@ -66,33 +51,16 @@ export class HttpsServer implements HttpServer {
   ) {
     const { headerBytesMax, headMsMax, idleMsMax } = options;
     this.#peers = peers;
-    this.#sharing = options.sharing;
-    this.#h1App = new PartingApp(app);
-    this.#guard = new ConnectionGuard(options, peers.timers);
-    this.#webSockets = new WebSockets(options.webSockets, peers.timers);
+    this.#h1 = new Http1Server(http, peers, app, options);
     this.#gate = new TlsGate(peers, tls, ["h2", "http/1.1"], {
-      secured: (socket) => {
-        const { h1, h2 } = this.#servers;
-        const isH1 = socket.alpnProtocol !== "h2";
-        if (isH1) this.#guard.connected(socket);
-        (isH1 ? h1 : h2).emit("connection", socket);
-      },
+      secured: (socket) =>
+        void (socket.alpnProtocol === "h2" ? h2.emit("connection", socket) : this.#h1.accept(socket)),
       refused,
     });
     const settings = { maxConcurrentStreams: streamsMax, maxHeaderListSize: headerBytesMax };
-    const h1Listener = this.#guarded(this.#counted(fetchListener(http, this.#h1App)));
-    const h2Listener = this.#timed(this.#counted(fetchListener(http, app)), headMsMax);
-    const ServerResponse = plainResponse(http, http.http.ServerResponse);
-    const Http2ServerResponse = plainResponse(http, http.http2.Http2ServerResponse);
-    const h1 = http.http.createServer({ ...httpLimits(options), ServerResponse }, h1Listener);
-    const h2 = http.http2.createServer({ Http2ServerResponse, settings }, h2Listener);
-    this.#servers = { h1, h2 };
-    h1.emit("listening");
-    const upgrades = new WebSocketUpgrades(http.loadWebSockets, this.#webSockets, peers.timers);
-    h1.on("upgrade", (request, socket, head) => {
-      if (this.#guard.upgraded(request.socket, request)) void upgrades.upgrade(request, socket, head);
-      else refuseUpgrade(socket, "503 Service Unavailable");
-    });
+    const Http2ServerResponse = plainResponse(http.http2.Http2ServerResponse);
+    const listener = this.#timed(this.#counted(fetchListener(http, app)), headMsMax);
+    const h2 = http.http2.createServer({ Http2ServerResponse, settings }, listener);
     h2.on("sessionError", () => undefined);
     h2.on("session", (session) => {
       this.#sessions.add(session);
@@ -128,15 +96,7 @@ export class HttpsServer implements HttpServer {
 
   async close(times: ClosingTimes): Promise<void> {
     for (const session of this.#sessions) session.close();
-    this.#webSockets.leave();
-    const parting = {
-      app: this.#h1App,
-      sharing: this.#sharing,
-      underWay: () => this.#underWay + this.#webSockets.underWay(),
-      stopListening: () => this.#closeFront(),
-      closeIdle: () => this.#guard.closeIdle(),
-    };
-    await untilParted(parting, this.#peers.timers, times);
+    await this.#h1.close({ underWay: () => this.#underWay, stopListening: () => this.#closeFront() }, times);
     for (const socket of this.#sockets) socket.destroy();
   }
 
@@ -166,14 +126,6 @@ export class HttpsServer implements HttpServer {
       socket.unshift(first);
       this.#gate.server.emit("connection", socket);
     });
-  }
-
-  #guarded(listener: HttpListener): GuardedListener {
-    return (incoming, outgoing) => {
-      const { socket } = incoming;
-      outgoing.on("close", () => this.#guard.ended(socket));
-      if (this.#guard.begins(socket, incoming, outgoing)) listener(incoming, outgoing);
-    };
   }
 
   /** Limits the time for a request on HTTP/2. The guard cannot do that, since the requests share a connection. */

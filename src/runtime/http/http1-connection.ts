@@ -1,0 +1,258 @@
+import { freeBytes } from "../../core/base/mod.ts";
+import type { ConnectionInfo, HttpAnswer, HttpApp, HttpRequest } from "../../core/ports/mod.ts";
+import type { ClientSocket, PeerCalls } from "../shared/mod.ts";
+import type { ConnectionGuard, GuardedRequest, GuardedResponse } from "./connection-guard.ts";
+import type { HandedServer, HttpCalls, SocketStream } from "./node-http.ts";
+import { type PlainHead, readPlainHead, writePlainAnswer } from "./plain-messages.ts";
+import { streamOver } from "./socket-stream.ts";
+
+type Bytes = Uint8Array<ArrayBuffer>;
+
+/** The parts of a server that its connections share. */
+export interface Http1Parts {
+  readonly http: HttpCalls;
+  readonly peers: Pick<PeerCalls, "timers" | "pause">;
+  readonly app: HttpApp;
+  readonly guard: ConnectionGuard;
+  readonly library: HandedServer;
+  /** The connections by the streams that `library` has of them. */
+  readonly connections: WeakMap<object, Http1Connection>;
+  readonly headerBytesMax: number;
+}
+
+/** Longest head and longest body of the shortcut. The app counts the memory of longer bodies. */
+const headBytesMax = 4096;
+const bodyBytesMax = 64 * 1024;
+/** Shorter pieces may lie in a buffer that others share, and are left to the garbage collector. */
+const freedBytesMin = 16 * 1024;
+/** Time for the rest of a request that has begun. Then `node:http` waits for it, with its limits. */
+const restMsMax = 50;
+
+const arrived: GuardedRequest = { complete: true, httpVersion: "1.1", headers: {} };
+/** Requests for the library, which sends an answer only to a request that it has read. */
+const standIn = "GET / HTTP/1.1\r\nHost: a\r\n\r\n";
+const lastStandIn = "GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
+const failure: HttpAnswer = { status: 500, headers: {}, body: null };
+
+/**
+ * A client's connection in HTTP/1.1. A plain request with a short body goes straight to the app's shortcut, and a short answer straight to
+ * the socket. That saves about 10 µs of 30 against `node:http` and of 20 against `Bun.serve`. The library `node:http` does
+ * everything else.
+ *
+ * The library gets one request at a time while their ends are known. After any other request it keeps the connection.
+ */
+export class Http1Connection implements ConnectionInfo, GuardedResponse {
+  readonly socket: ClientSocket;
+  /** Whether the connection has become a WebSocket. */
+  isUpgraded = false;
+  readonly #parts: Http1Parts;
+  /** The way of the request in progress. "library-only" is final. */
+  #way: "none" | "shortcut" | "library" | "library-only" = "none";
+  /** Bytes of the body that the library has yet to get. */
+  #bodyBytesLeft = 0;
+  /** Received bytes that have no way yet. */
+  #held: Bytes | null = null;
+  #cancelWait: (() => void) | null = null;
+  /** The last request of the shortcut. Most clients send the same head again and again. */
+  #head: PlainHead | null = null;
+  /** An answer of the shortcut that the library has to send. */
+  #given: HttpAnswer | null = null;
+  #stream: SocketStream | null = null;
+
+  constructor(parts: Http1Parts, socket: ClientSocket) {
+    this.#parts = parts;
+    this.socket = socket;
+    socket.on("data", (bytes) => this.#received(bytes));
+    socket.on("end", () => this.#goOn());
+    socket.on("error", () => undefined);
+    socket.on("close", () => this.#closed());
+  }
+
+  get remoteAddress(): string {
+    return this.socket.remoteAddress ?? "";
+  }
+
+  isClosed(evenHalf = false): boolean {
+    return this.socket.destroyed || (evenHalf && this.socket.readableEnded);
+  }
+
+  get headersSent(): boolean {
+    return this.#way !== "shortcut";
+  }
+
+  writeContinue(): void {
+    this.socket.write(this.#parts.http.Buffer.from("HTTP/1.1 100 Continue\r\n\r\n"));
+  }
+
+  writeHead(status: number, headers: HttpAnswer["headers"]): { end(body: string): void } {
+    return { end: (body) => this.#send({ status, headers, body }) };
+  }
+
+  /** Returns the answer to the request that the library has just read, if the shortcut has one. */
+  takeGiven(): HttpAnswer | null {
+    const given = this.#given;
+    this.#given = null;
+    return given;
+  }
+
+  /** The library has sent its answer. */
+  answered(): void {
+    // The library is still reading a body, or is closing the connection.
+    if (this.#way === "library")
+      this.#way = this.#bodyBytesLeft > 0 || this.#stream?.writableEnded ? "library-only" : "none";
+  }
+
+  #received(bytes: Bytes): void {
+    if (this.#way === "library" || this.#way === "library-only") {
+      this.#bodyBytesLeft -= bytes.length;
+      this.#pass(bytes, this.#bodyBytesLeft < 0 ? "library-only" : this.#way);
+      return;
+    }
+    const all = this.#held === null ? bytes : this.#parts.http.Buffer.concat([this.#held, bytes]);
+    this.#held = all;
+    if (this.#way === "none") this.#begin(all);
+    else this.#parts.peers.pause(this.socket, true);
+  }
+
+  /** Chooses the way of the request with which `bytes` begin. */
+  #begin(bytes: Bytes): void {
+    this.#bodyBytesLeft = 0;
+    const lengthMax = Math.min(headBytesMax, this.#parts.headerBytesMax);
+    const textOf = (length: number): string =>
+      this.#parts.http.Buffer.from(bytes.buffer, bytes.byteOffset, Math.min(bytes.length, length)).toString("latin1");
+    const last = this.#head;
+    const head = last !== null && textOf(last.text.length) === last.text ? last : readPlainHead(textOf(lengthMax));
+    if (head === "incomplete" && bytes.length < lengthMax) this.#awaitRest();
+    // A client that does not read its answers gets the library's backpressure.
+    else if (typeof head === "string" || this.socket.writableLength > 0) this.#giveUp();
+    else {
+      this.#head = head;
+      this.#bodyBytesLeft = head.text.length + head.bodyBytes - bytes.length;
+      if (this.#bodyBytesLeft < 0) this.#giveUp();
+      else if (head.bodyBytes > bodyBytesMax) this.#pass(this.#takeHeld(), "library");
+      else if (this.#bodyBytesLeft > 0) this.#awaitRest();
+      else this.#tryShortcut(head, bytes);
+    }
+  }
+
+  #tryShortcut(head: PlainHead, bytes: Bytes): void {
+    const { app, guard } = this.#parts;
+    this.#takeHeld();
+    this.#way = "shortcut";
+    if (!guard.begins(this.socket, arrived, this)) return;
+    let answer: ReturnType<HttpApp["shortcut"]> = failure;
+    try {
+      const body = new Uint8Array(head.bodyBytes);
+      body.set(new Uint8Array(bytes.buffer, bytes.byteOffset + head.text.length, body.length));
+      answer = app.shortcut(new WholeRequest(head, body), this);
+    } catch {
+      // The answer is a 500.
+    }
+    if (answer instanceof Promise) answer.then(this.#send, this.#fail);
+    else if (answer !== null) this.#send(answer);
+    else {
+      guard.ended(this.socket);
+      this.#pass(bytes, "library");
+    }
+  }
+
+  readonly #send = (answer: HttpAnswer): void => {
+    const { socket } = this;
+    const { http, guard } = this.#parts;
+    const isLast = this.#head?.isLast === true || answer.headers["Connection"] === "close" || this.#isSilent();
+    const bytes = writePlainAnswer(http, answer, isLast);
+    if (bytes === null) this.#given = answer;
+    if (socket.destroyed) this.#closed();
+    else if (bytes === null) {
+      this.#pass(http.Buffer.from(isLast ? lastStandIn : standIn), "library");
+    } else {
+      socket.write(bytes);
+      guard.ended(socket);
+      // Nothing begins on a connection whose way stays "shortcut".
+      if (isLast) socket.destroySoon();
+      else this.#way = "none";
+    }
+    if (!socket.destroyed) this.#goOn();
+  };
+
+  readonly #fail = (): void => this.#send(failure);
+
+  /** Returns whether the client has closed its sending side, and has no other request. */
+  #isSilent(): boolean {
+    return this.#held === null && this.socket.readableEnded;
+  }
+
+  /** Handles bytes and an end that had to wait for an answer of the shortcut. */
+  #goOn(): void {
+    if (this.#way === "shortcut") return;
+    if (this.#way === "none" && this.#isSilent()) this.socket.destroySoon();
+    else if (this.#held !== null || this.socket.readableEnded) this.#giveUp();
+  }
+
+  #awaitRest(): void {
+    this.#cancelWait ??= this.#parts.peers.timers.after(restMsMax, () =>
+      this.#pass(this.#takeHeld(), this.#bodyBytesLeft > 0 ? "library" : "library-only"),
+    );
+  }
+
+  #takeHeld(): Bytes | null {
+    const held = this.#held;
+    this.#held = null;
+    this.#cancelWait?.();
+    this.#cancelWait = null;
+    return held;
+  }
+
+  /** Leaves the connection to the library. */
+  #giveUp(): void {
+    const held = this.#takeHeld();
+    if (held !== null) this.#pass(held, "library-only");
+    if (this.socket.readableEnded) this.#pass(null, "library-only");
+  }
+
+  /** Passes bytes to the library; null: their end. */
+  #pass(bytes: Bytes | null, way: "library" | "library-only"): void {
+    const { http, peers, library, connections } = this.#parts;
+    this.#way = way;
+    if (this.#stream === null) {
+      this.#stream = streamOver(http, this.socket, () => peers.pause(this.socket, false));
+      connections.set(this.#stream, this);
+      library.emit("connection", this.#stream);
+      // The library's listener comes first, and copies the bytes. An upload of 200 MB would leave 150 MB of garbage on Bun.
+      this.#stream.on("data", (read) => {
+        if (read.length >= freedBytesMin && !this.isUpgraded) freeBytes(read);
+      });
+    }
+    peers.pause(this.socket, !this.#stream.push(bytes));
+  }
+
+  #closed(): void {
+    this.#takeHeld();
+    this.#stream?.destroy();
+    const body = this.takeGiven()?.body;
+    const reader = body instanceof ReadableStream ? body.getReader() : null;
+    reader?.cancel().catch(() => undefined);
+  }
+}
+
+class WholeRequest implements HttpRequest {
+  readonly method: string;
+  readonly url: string;
+  readonly headers: HttpRequest["headers"];
+  readonly wholeBody: Bytes;
+
+  constructor({ method, url, headers }: PlainHead, body: Bytes) {
+    this.method = method;
+    this.url = url;
+    this.headers = headers;
+    this.wholeBody = body;
+  }
+
+  get body(): HttpRequest["body"] {
+    return new Blob([this.wholeBody]).stream();
+  }
+
+  async arrayBuffer(): Promise<ArrayBuffer> {
+    return this.wholeBody.buffer;
+  }
+}

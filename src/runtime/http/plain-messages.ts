@@ -1,0 +1,105 @@
+import { asksForWebSocket, type HttpAnswer } from "../../core/ports/mod.ts";
+import type { HttpCalls } from "./node-http.ts";
+
+// HTTP/1.1 messages in their plain form. `node:http` reads and writes all other forms, and refuses invalid ones.
+
+/** A request's head that has only one reading, and whose body has a known length. */
+export interface PlainHead {
+  /** The whole head, with the empty line at its end. Each character is one byte. */
+  readonly text: string;
+  readonly method: string;
+  /** Absolute, with the target as it was sent. */
+  readonly url: string;
+  readonly headers: { get(name: string): string | null };
+  readonly bodyBytes: number;
+  /** Whether the client wants the connection closed after the answer. */
+  readonly isLast: boolean;
+}
+
+const headEnd = "\r\n\r\n";
+const plainHead = /^(GET|POST|PUT|DELETE|PATCH|OPTIONS) (\/[!-[\]-~]*) HTTP\/1\.1((?:\r\n[\w-]+:[\t -~]*)+)\r\n\r\n$/;
+const plainHost = /^(?:[\w.-]+|\[::1\])(?::(?:\d{1,4}|[1-5]\d{4}))?$/;
+const plainLength = /^\d{1,15}$/;
+const closing = /(?:^|,)\s*close\s*(?:,|$)/i;
+/** Headers that change where a message ends, or what comes before its answer. */
+const framing = ["transfer-encoding", "expect", "proxy-connection"];
+
+/** Reads the head with which `received` begins. Returns "other" if it is not plain, which includes all invalid ones. */
+export function readPlainHead(received: string): PlainHead | "incomplete" | "other" {
+  const end = received.indexOf(headEnd);
+  if (end < 0) return "incomplete";
+  const [text, method, target, lines] = plainHead.exec(received.slice(0, end + headEnd.length)) ?? [];
+  if (text === undefined || method === undefined || lines === undefined) return "other";
+  const values = new Map<string, string>();
+  for (const line of lines.slice(2).split("\r\n")) {
+    const colon = line.indexOf(":");
+    const name = line.slice(0, colon).toLowerCase();
+    if (values.has(name) || framing.includes(name)) return "other";
+    values.set(name, line.slice(colon + 1).trim());
+  }
+  const headers = { get: (name: string): string | null => values.get(name) ?? null };
+  const length = values.get("content-length") ?? "0";
+  if (!plainLength.test(length) || !plainHost.test(values.get("host") ?? "")) return "other";
+  if (asksForWebSocket({ method, headers })) return "other";
+  const isLast = closing.test(values.get("connection") ?? "");
+  return { text, method, url: `http://localhost${target}`, headers, bodyBytes: Number(length), isLast };
+}
+
+const answerBytesMax = 64 * 1024;
+/** A valid header that concerns neither the connection nor the body's length. */
+const plainLine =
+  /^(?!(?:connection|content-length|date|expect|keep-alive|trailer|transfer-encoding):)[\w-]+: [\t -~]*$/i;
+
+/** The bytes of an answer's head up to the body's length, and what they depend on besides the headers. */
+interface HeadStart {
+  readonly bytes: Uint8Array;
+  readonly status: number;
+  readonly isLast: boolean;
+  readonly second: number;
+}
+
+/** The last one for each object that answers share. */
+const starts = new WeakMap<HttpAnswer["headers"], HeadStart>();
+
+/**
+ * Returns an answer's head and body as `node:http` would write them. Null if the body is long or of unknown length, or a header is not
+ * plain. `isLast`: the connection is closed afterwards.
+ */
+export function writePlainAnswer(
+  calls: HttpCalls,
+  answer: HttpAnswer,
+  isLast: boolean,
+): Uint8Array<ArrayBuffer> | null {
+  const { body } = answer;
+  if (!(body instanceof Uint8Array || typeof body === "string") || body.length > answerBytesMax) return null;
+  const start = headStartOf(calls, answer, isLast);
+  if (start === null) return null;
+  const bytes = typeof body === "string" ? calls.Buffer.from(body) : body;
+  const rest = `${bytes.length}${headEnd}`;
+  const whole = calls.Buffer.allocUnsafe(start.length + rest.length + bytes.length);
+  whole.set(start);
+  for (let at = 0; at < rest.length; at++) whole[start.length + at] = rest.charCodeAt(at);
+  whole.set(bytes, start.length + rest.length);
+  return whole;
+}
+
+function headStartOf(calls: HttpCalls, { status, headers }: HttpAnswer, isLast: boolean): Uint8Array | null {
+  const second = Math.floor(calls.clock.nowMs() / 1000);
+  const known = starts.get(headers);
+  if (known?.second === second && known.status === status && known.isLast === isLast) return known.bytes;
+  const own = Object.entries(headers)
+    .map(([name, value]) => `${name}: ${value}`)
+    .filter((line) => line !== "Connection: close");
+  if (!own.every((line) => plainLine.test(line))) return null;
+  const lines = [
+    ...[
+      `HTTP/1.1 ${status} ${calls.http.STATUS_CODES[status]}`,
+      ...own,
+      `Date: ${new Date(second * 1000).toUTCString()}`,
+    ],
+    ...[`Connection: ${isLast ? "close" : "keep-alive"}`, "Content-Length: "],
+  ];
+  const bytes = calls.Buffer.from(lines.join("\r\n"));
+  starts.set(headers, { bytes, status, isLast, second });
+  return bytes;
+}

@@ -1,0 +1,86 @@
+import { createServer } from "node:http";
+import { Duplex } from "node:stream";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { readPlainHead, writePlainAnswer } from "../../../src/runtime/http/plain-messages.ts";
+import { httpCalls } from "../../../src/runtime/node/http-calls.ts";
+
+interface Reading {
+  readonly method: string | undefined;
+  readonly url: string;
+  readonly headers: readonly (readonly [name: string, value: string])[];
+  readonly bodyBytes: number;
+}
+
+/** Returns the requests that `node:http` finds in a text. */
+async function readByLibrary(text: string): Promise<readonly Reading[]> {
+  const readings: Reading[] = [];
+  const server = createServer((request) => {
+    const { method, url, rawHeaders } = request;
+    const headers = rawHeaders.flatMap((name, at) => (at % 2 ? [] : [[name, rawHeaders[at + 1] ?? ""] as const]));
+    let bodyBytes = 0;
+    request.on("data", ({ length }) => {
+      bodyBytes += length;
+    });
+    request.on("end", () => readings.push({ method, url: `http://localhost${url}`, headers, bodyBytes }));
+  });
+  const socket = new Duplex({ read: () => undefined, write: (_, __, written) => written() });
+  server.emit("connection", socket);
+  socket.push(Buffer.from(text, "latin1"));
+  await new Promise((resolve) => setImmediate(resolve));
+  socket.destroy();
+  return readings;
+}
+
+const lines = [
+  ...["Content-Length: 3", "content-length:12 ", "Content-Length: +3", "Content-Length: 3, 3", "Content-Length: 0x3"],
+  ...["Transfer-Encoding: chunked", "Transfer-Encoding : chunked", " Content-Length: 5", "Expect: 100-continue"],
+  ...["Connection: close", "Connection: Keep-Alive", "X:", "X-Y:\ta  b\t", "Authorization: Basic YTpi", "Host: b"],
+];
+const heads = fc
+  .tuple(
+    fc.constantFrom("GET /", "POST /db/execute?a=b", "DELETE /..//%"),
+    fc.array(fc.constantFrom(...lines), { maxLength: 3 }),
+  )
+  .map(([start, more]) => `${[`${start} HTTP/1.1`, "Host: a:4001", ...more].join("\r\n")}\r\n\r\n`);
+const damaged = fc
+  .tuple(heads, fc.nat(), fc.constantFrom("", "\r", "\n", "\r\n", " ", "\t", ":", "\0", "\xe9", "1", "a"), fc.nat(1))
+  .map(([head, place, put, cut]) => head.slice(0, place % head.length) + put + head.slice((place % head.length) + cut));
+
+test("a head that counts as plain has the same reading in node:http", async () => {
+  let plainHeads = 0;
+  const property = fc.asyncProperty(fc.oneof(heads, damaged), async (text) => {
+    const head = readPlainHead(text);
+    if (typeof head === "string") return;
+    plainHeads++;
+    const [reading, ...others] = await readByLibrary(head.text + "x".repeat(head.bodyBytes));
+    expect(others).toEqual([]);
+    expect(reading).toMatchObject({ method: head.method, url: head.url, bodyBytes: head.bodyBytes });
+    for (const [name, value] of reading?.headers ?? []) expect(head.headers.get(name.toLowerCase())).toBe(value.trim());
+  });
+  await fc.assert(property, { numRuns: 2_000 });
+  expect(plainHeads).toBeGreaterThan(200);
+});
+
+test("a head without its empty line is incomplete", () => {
+  const head = "GET / HTTP/1.1\r\nHost: a\r\nConnection: TE, Close\r\n\r\n";
+  for (let length = 0; length < head.length; length++) expect(readPlainHead(head.slice(0, length))).toBe("incomplete");
+  expect(readPlainHead(`${head}GET`)).toMatchObject({ text: head, isLast: true });
+});
+
+test("answers with the same headers keep their own status, length and end", () => {
+  const headers = { "X-A": "b" };
+  const write = (status: number, body: string, isLast: boolean): string =>
+    new TextDecoder()
+      .decode(writePlainAnswer(httpCalls, { status, headers, body }, isLast) ?? undefined)
+      .replace(/Date: .*/, "Date");
+  const head = "\r\nX-A: b\r\nDate\r\nConnection:";
+  expect(write(200, "ä", false)).toBe(`HTTP/1.1 200 OK${head} keep-alive\r\nContent-Length: 2\r\n\r\nä`);
+  expect(write(404, "", false)).toBe(`HTTP/1.1 404 Not Found${head} keep-alive\r\nContent-Length: 0\r\n\r\n`);
+  expect(write(404, "a", true)).toBe(`HTTP/1.1 404 Not Found${head} close\r\nContent-Length: 1\r\n\r\na`);
+});
+
+test.each([{ Location: "/a\r\nX: b" }, { "A B": "c" }, { X: "é" }, { "content-length": "9" }])(
+  "the headers %j are left to the library",
+  (headers) => expect(writePlainAnswer(httpCalls, { status: 200, headers, body: "" }, false)).toBeNull(),
+);
