@@ -30,6 +30,8 @@ import { refuse, runStatement, type Steps } from "./run-statement.ts";
 import type { Scope } from "./scope.ts";
 
 const authCode = 23;
+/** Memory of a step's error besides its message: its objects, and then its JSON. */
+const keptErrorBytes = 256;
 const resultTooBig: HranaError = { code: "RESPONSE_TOO_LARGE", message: "the response is too big" };
 const noStatement: HranaError = { code: "SQL_NO_STATEMENT", message: "the text has no SQL statement" };
 const manyStatements: HranaError = { code: "SQL_MANY_STATEMENTS", message: "the text has more than one SQL statement" };
@@ -135,7 +137,7 @@ export class HranaScript implements ResultSink {
       // In a cursor an error follows the rows of its step. Otherwise it replaces them, and waits for the end of the batch.
       if (error !== null && !isCursor) {
         if (takes !== output.takes) throw new Halt(error);
-        errorBytes += error.message.length;
+        errorBytes += keptErrorBytes + error.message.length;
       }
       this.#sink.endStep(runs, error);
       succeeded.push(runs && error === null);

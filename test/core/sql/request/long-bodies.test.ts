@@ -197,6 +197,15 @@ test("columns and errors for a libSQL client need memory as rows do", () => {
   database.close();
 });
 
+test("the short errors of a batch's steps count with their objects", () => {
+  const database = new TestDatabase(sqlite);
+  // Their messages alone would fit.
+  const body = withStored(["x"], 15_000);
+  expect(database.read("query", body).slice(0, 200)).toContain("RESPONSE_TOO_LARGE");
+  expect(takenBytes).toBe(0);
+  database.close();
+});
+
 test.each([
   [
     "has failed",
