@@ -1,3 +1,4 @@
+import { mayTakeMore } from "../base/mod.ts";
 import type { Timers } from "../ports/mod.ts";
 import type { EventsReply } from "../service/mod.ts";
 import { type EndReason, type EventSource, EventStream } from "./event-stream.ts";
@@ -37,7 +38,7 @@ export class EventStreams {
   refusal(database?: string): EndReason | null {
     if (this.stopping.aborted) return "stopping";
     const own = database === undefined ? 0 : (this.#counts.get(database) ?? 0);
-    return this.#streams.size + own >= this.#streamsMax ? "busy" : null;
+    return mayTakeMore(own, this.#streamsMax - this.#streams.size) ? null : "busy";
   }
 
   /** Aborted when the node begins to stop. */

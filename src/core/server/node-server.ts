@@ -323,7 +323,7 @@ export class NodeServer {
           this.#services?.peers.called(name, call) ?? Promise.resolve({ type: "failed", error: { type: "not-open" } }),
         memberStopped: (id) => {
           this.#host?.peerGone(id);
-          this.#services?.local.memberStopped(id);
+          this.#services?.local.transactions.memberStopped(id);
         },
         log,
       },
@@ -441,7 +441,7 @@ export class NodeServer {
     const leftMs = Math.max(0, endMs - clock.monotonicMs());
     await this.#listener?.server.close({ graceMs: leftMs, noticeMs: isFormed ? stopNoticeMs : 0 });
     // Transactions that have begun meanwhile may have lost their clients, and keep the queue from writing.
-    await this.#services?.local.endTransactions(lateWriterMsMax);
+    await this.#services?.local.transactions.end(lateWriterMsMax);
     await this.#queue.close(isFormed ? queueGraceMs : 0);
     if (isFormed && this.#host?.isOpen === true) {
       await Promise.all([this.#backups.finishShipping(), this.#webhook.finish()]);

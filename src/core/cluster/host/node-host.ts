@@ -1,4 +1,4 @@
-import { type LogIndex, type NodeId, present, type RequestId } from "../../base/mod.ts";
+import { type LogIndex, type NodeId, present } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import { ClusterNode, ClusterState, type NodeEffect, type NodeEvent } from "../../consensus/node/mod.ts";
 import type { Message } from "../../consensus/raft/mod.ts";
@@ -25,13 +25,7 @@ import {
   StorageThreads,
   type StorageThreadsEvents,
 } from "../../storage/threads/mod.ts";
-import {
-  type CancelToken,
-  type FromEngine,
-  memorySizes,
-  SqlMemory,
-  type ToBackground,
-} from "../../storage/work/mod.ts";
+import { type FromEngine, memorySizes, SqlMemory, type ToBackground } from "../../storage/work/mod.ts";
 import {
   type FullDisk,
   type LogFeed,
@@ -255,10 +249,10 @@ export class NodeHost implements RequestContext {
     return this.#requests.size;
   }
 
-  admit<T extends Task>(make: (id: RequestId, token: CancelToken) => T, database?: string): T | null {
-    const task = this.#requests.add(make, database);
-    if (task !== null) this.#timers.startChecks();
-    return task;
+  admit(task: Task): boolean {
+    const isAdmitted = this.#requests.add(task);
+    if (isAdmitted) this.#timers.startChecks();
+    return isAdmitted;
   }
 
   nowMs(): number {

@@ -68,8 +68,8 @@ export class LeaderClient {
   /** Registers a request. Returns null if too many are in progress. */
   admit(caller: Caller | null, database?: string): ForwardTask | null {
     const signal = new StopSwitch();
-    const task = this.host.admit((id, token) => new EventTask(id, token, caller, signal.stop), database);
-    return task && { task, signal };
+    const task = new EventTask(caller, signal.stop, database);
+    return this.host.admit(task) ? { task, signal } : null;
   }
 
   /** Runs an operation, and ends the request that `admit` has returned. `lost`: see `retryAtLeader`. */

@@ -1,8 +1,7 @@
-import type { RequestId } from "../../base/mod.ts";
 import type { RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { BackupReply } from "../../service/mod.ts";
-import type { BackupOrder, CancelToken, ThreadResult } from "../../storage/work/mod.ts";
+import type { BackupOrder, ThreadResult } from "../../storage/work/mod.ts";
 import { ReadTask } from "./read-task.ts";
 import { type NotLeader, refusalReply, textError } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
@@ -10,23 +9,24 @@ import type { RequestContext } from "./request-context.ts";
 /** A backup in progress: one long read. */
 export class BackupTask extends ReadTask {
   readonly work: BackupOrder;
-  readonly #reply: (reply: BackupReply | NotLeader) => void;
+  readonly #reply = Promise.withResolvers<BackupReply | NotLeader>();
   readonly #finished: () => void;
 
   /** `finished` is called when the last byte has been produced. */
-  constructor(
-    host: RequestContext,
-    id: RequestId,
-    token: CancelToken,
-    { format, vacuum, tables, database }: BackupOrder,
-    connection: ConnectionInfo,
-    reply: (reply: BackupReply | NotLeader) => void,
-    finished: () => void,
-  ) {
-    super(host, id, token, connection);
-    this.#reply = reply;
-    this.#finished = finished;
+  constructor(host: RequestContext, order: BackupOrder, connection: ConnectionInfo, finished: () => void) {
+    const { format, vacuum, tables, database } = order;
+    super(host, connection, database);
     this.work = { format, vacuum, tables, database };
+    this.#finished = finished;
+  }
+
+  /** Resolves with the first bytes, or with the refusal. */
+  run(level: "none" | "weak"): Promise<BackupReply | NotLeader> {
+    const { host } = this;
+    const terms = { level, freshnessMs: 0, freshnessStrict: false };
+    if (host.admit(this)) host.dispatch({ type: "read", request: this.id, ...terms, nowMs: host.nowMs() });
+    else this.refused("full");
+    return this.#reply.promise;
   }
 
   override read(): void {
@@ -35,9 +35,9 @@ export class BackupTask extends ReadTask {
 
   override result(result: ThreadResult): void {
     if (result.type === "stream")
-      this.#reply({ type: "stream", body: this.stream(result.body), servedBy: this.host.servedBy });
+      this.#reply.resolve({ type: "stream", body: this.stream(result.body), servedBy: this.host.servedBy });
     else if (result.type === "text" && result.status === 404) {
-      this.#reply({ type: "text", status: result.status, message: result.message });
+      this.#reply.resolve({ type: "text", status: result.status, message: result.message });
       this.host.end(this);
     } else this.broken(result.type === "text" ? result.message : "context canceled");
   }
@@ -48,7 +48,7 @@ export class BackupTask extends ReadTask {
   }
 
   override refused(reason: RefusalReason): void {
-    this.#reply(reason === "no-leader" ? { type: "not-leader", isRead: true } : refusalReply(reason));
+    this.#reply.resolve(reason === "no-leader" ? { type: "not-leader", isRead: true } : refusalReply(reason));
     this.host.end(this);
   }
 
@@ -63,6 +63,6 @@ export class BackupTask extends ReadTask {
   }
 
   protected fail(reason: string): void {
-    this.#reply(textError(reason));
+    this.#reply.resolve(textError(reason));
   }
 }

@@ -1,8 +1,6 @@
-import type { RequestId } from "../../base/mod.ts";
 import type { LossReason, NodeEvent, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { SettingsChange } from "../../storage/log/mod.ts";
-import type { CancelToken } from "../../storage/work/mod.ts";
 import { lossTexts } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 import { type NodeAnswer, Task } from "./task.ts";
@@ -20,13 +18,8 @@ export class EventTask extends Task {
   change: SettingsChange | null = null;
   override readonly answered: (event: TaskEvent) => void;
 
-  constructor(
-    id: RequestId,
-    token: CancelToken,
-    connection: ConnectionInfo | null,
-    receive: (event: TaskEvent) => void,
-  ) {
-    super(id, token, connection);
+  constructor(connection: ConnectionInfo | null, receive: (event: TaskEvent) => void, database?: string) {
+    super(connection, database);
     this.answered = receive;
   }
 
@@ -55,17 +48,16 @@ export function askNode<End>(
   endOf: (event: TaskEvent) => End,
 ): Promise<End> {
   const { promise, resolve } = Promise.withResolvers<End>();
-  const receive = (event: TaskEvent): void => {
-    if (task === null || !host.isUnderWay(task)) return;
+  const task: EventTask = new EventTask(caller, (event) => {
+    if (!host.isUnderWay(task)) return;
     // Settings may be in the log already, so only the node can end their request.
     if (event.type === "cancelled" && task.change !== null) host.dispatch({ type: "gone", request: task.id });
     else {
       resolve(endOf(event));
       host.end(task);
     }
-  };
-  const task: EventTask | null = host.admit((id, token) => new EventTask(id, token, caller, receive));
-  if (task === null) resolve(endOf({ type: "refused", reason: "full" }));
-  else host.dispatch(question(task));
+  });
+  if (host.admit(task)) host.dispatch(question(task));
+  else resolve(endOf({ type: "refused", reason: "full" }));
   return promise;
 }

@@ -7,8 +7,8 @@ import { failedReply, isHrana, withRaftIndex } from "../../sql/results/mod.ts";
 import { notKept } from "./open-transaction.ts";
 import type { RecentWrite } from "./recent-writes.ts";
 import type { LocalReply } from "./refusal-reply.ts";
-import { canceled, refusalReply, type UnknownOutcome } from "./refusal-reply.ts";
-import type { RequestContext } from "./request-context.ts";
+import { canceled, type UnknownOutcome } from "./refusal-reply.ts";
+import { leadsIn, type RequestContext } from "./request-context.ts";
 import type { Fate } from "./statement-task.ts";
 import { StatementTask, type StatementWork } from "./statement-task.ts";
 
@@ -57,7 +57,7 @@ export class IdempotentWrites {
     const { recent } = this.#host;
     const { key, sinceIndex, isRetry } = token;
     for (;;) {
-      if (!this.#isCurrent(token)) return { type: "not-leader", isRead: false };
+      if (!leadsIn(this.#host, token.term)) return { type: "not-leader", isRead: false };
       const running = this.#running.get(key);
       if (running !== undefined) {
         running.callers.push(caller);
@@ -78,12 +78,6 @@ export class IdempotentWrites {
     }
   }
 
-  /** Returns whether this node leads in the attempt's term. */
-  #isCurrent({ term }: IdempotencyToken): boolean {
-    const { cluster } = this.#host;
-    return cluster.role === "leader" && cluster.term === term;
-  }
-
   #start(work: StatementWork, token: IdempotencyToken, caller: ConnectionInfo): Promise<WriteEnd> {
     const { key } = token;
     const host = this.#host;
@@ -91,8 +85,9 @@ export class IdempotentWrites {
     const { remoteAddress } = caller;
     // The write goes on while any of its callers waits.
     const callersTogether: ConnectionInfo = { isClosed: () => callers.every((one) => one.isClosed()), remoteAddress };
+    // `body` may be a getter of a class, which a spread leaves out.
     const { body } = work;
-    const write = { ...work, body, write: { key, isAllowed: () => this.#isCurrent(token) } };
+    const write = { ...work, body, write: { key, isAllowed: () => leadsIn(this.#host, token.term) } };
     const { promise: end, resolve } = Promise.withResolvers<WriteEnd>();
     this.#running.set(key, { callers, end });
     const ended = (reply: LocalReply, fate: Fate): void => {
@@ -101,12 +96,7 @@ export class IdempotentWrites {
       if (isFinal && reply.type !== "not-leader") host.recent.given(key, shortened(reply, work));
       resolve([reply, fate]);
     };
-    const task = host.admit(
-      (id, cancelToken) => new StatementTask(host, id, cancelToken, write, callersTogether, ended),
-      work.terms.options.database,
-    );
-    if (task === null) ended(refusalReply("full"), "refused");
-    else task.begin(null);
+    new StatementTask(host, write, callersTogether, ended).run();
     return end;
   }
 

@@ -2,12 +2,7 @@ import { andThen, type LogIndex, type NodeId, nodeId, present, type Term } from 
 import { Deferred, type StopSignal, StopSwitch } from "../../base/streams/mod.ts";
 import type { TransactionLimits } from "../../config/mod.ts";
 import type { CheckpointResult, NodeEvent } from "../../consensus/node/mod.ts";
-import {
-  type Configuration,
-  type ConfigurationChange,
-  memberOf,
-  type ReadRequester,
-} from "../../consensus/raft/mod.ts";
+import type { Configuration, ConfigurationChange, ReadRequester } from "../../consensus/raft/mod.ts";
 import { type ConnectionInfo, delay, type Logger, type RuntimePorts, type Timers } from "../../ports/mod.ts";
 import type { BackupReply, Caller, Refusal, StepdownCall } from "../../service/mod.ts";
 import type { RequestOutline } from "../../sql/request/mod.ts";
@@ -34,7 +29,6 @@ import { type FindUser, Transactions } from "./transactions.ts";
 import type { HeldUpload } from "./upload-task.ts";
 import { type UploadEnd, UploadTask } from "./upload-task.ts";
 
-const full = refusalReply("full");
 /** Interval between attempts to begin a change of members. */
 const pauseMs = 50;
 
@@ -50,7 +44,7 @@ export interface DatabaseDuties {
 export class LocalOperations {
   readonly #host: RequestContext;
   readonly #timers: Timers;
-  readonly #transactions: Transactions;
+  readonly transactions: Transactions;
   readonly userOf: FindUser;
   readonly #backedUp: () => void;
   readonly #idlePragmas: IdlePragmas;
@@ -70,7 +64,7 @@ export class LocalOperations {
     this.#idlePragmas = new IdlePragmas(log);
     this.#host = host;
     this.#timers = ports.timers;
-    this.#transactions = new Transactions(host, this, ports, limits);
+    this.transactions = new Transactions(host, this, ports, limits);
     this.namedLoads = new NamedLoads(this, host.writeLock, ports.entropy);
     this.userOf = userOf;
     this.#backedUp = backedUp;
@@ -82,12 +76,12 @@ export class LocalOperations {
     this.#idlePragmas.check(outline);
     const refusal = host.cluster.role === "leader" ? null : leaderOnly(work, outline);
     if (refusal !== null) return refusal;
-    if (needsSession(work, outline)) return this.#transactions.run(work, outline, caller);
+    if (needsSession(work, outline)) return this.transactions.run(work, outline, caller);
     if (!isOfStream(work)) return this.#run(work, outline, caller);
     // The engine thread takes a long body, and a session may need it afterwards.
     const first = outline.isPartial ? { ...work, body: work.body.slice() } : work;
     return andThen(this.#run(first, outline, caller), (reply) =>
-      mustMove(reply) ? this.#transactions.run(work, outline, caller) : reply,
+      mustMove(reply) ? this.transactions.run(work, outline, caller) : reply,
     );
   }
 
@@ -96,14 +90,7 @@ export class LocalOperations {
     const host = this.#host;
     const answer = new Deferred<LocalReply>();
     const ended = (reply: LocalReply): void => answer.resolve(reply);
-    const beginTask = (): void => {
-      const task = host.admit(
-        (id, token) => new StatementTask(host, id, token, work, caller, ended),
-        work.terms.options.database,
-      );
-      if (task === null) ended(full);
-      else task.begin(null, outline);
-    };
+    const beginTask = (): void => new StatementTask(host, work, caller, ended).run(outline);
     if (isPlainRead(work, outline) && host.mayReadNow(work.terms)) {
       const { endpoint, format, body, terms } = work;
       host.shortReads.add({ endpoint, format, body, options: terms.options }, (found) => {
@@ -115,17 +102,6 @@ export class LocalOperations {
       });
     } else beginTask();
     return answer.result();
-  }
-
-  /** Rolls back open transactions, because this node stops. `writerMsMax`: see `stepDown`. */
-  endTransactions(writerMsMax?: number): Promise<void> {
-    return this.#transactions.end(writerMsMax);
-  }
-
-  /** See `NetworkEvents`. */
-  memberStopped(id: NodeId): void {
-    const member = memberOf(this.#host.cluster.configuration, id);
-    if (member !== undefined) this.#transactions.memberStopped(member.address);
   }
 
   /**
@@ -145,11 +121,8 @@ export class LocalOperations {
       cancelTimer();
       answer.resolve(reply);
     };
-    const task = host.admit(
-      (id, token) => new StatementTask(host, id, token, work, caller, ended),
-      work.terms.options.database,
-    );
-    if (task === null) return full;
+    const task = new StatementTask(host, work, caller, ended);
+    if (!host.admit(task)) return refusalReply("full");
     const signal = new StopSwitch();
     task.indexWait = signal;
     const index = await findIndex(signal);
@@ -165,17 +138,8 @@ export class LocalOperations {
 
   /** Backs up the leader's data, or with `noleader` this node's (http-api §13.1). */
   backup(work: BackupOrder & { readonly noleader: boolean }, caller: ConnectionInfo): Promise<BackupReply | NotLeader> {
-    const host = this.#host;
-    host.metrics.store.num_backups++;
-    return new Promise((reply) => {
-      const task = host.admit(
-        (id, token) => new BackupTask(host, id, token, work, caller, reply, this.#backedUp),
-        work.database,
-      );
-      const read = { level: work.noleader ? "none" : "weak", freshnessMs: 0, freshnessStrict: false } as const;
-      if (task === null) reply(full);
-      else host.dispatch({ type: "read", request: task.id, ...read, nowMs: host.nowMs() });
-    });
+    this.#host.metrics.store.num_backups++;
+    return new BackupTask(this.#host, work, caller, this.#backedUp).run(work.noleader ? "none" : "weak");
   }
 
   async upload(body: ReadableStream<Uint8Array>, caller: ConnectionInfo): Promise<UploadEnd> {
@@ -199,12 +163,7 @@ export class LocalOperations {
 
   /** Receives and checks a database file, and holds it until `install` or `drop`. */
   check(body: ReadableStream<Uint8Array>, caller: ConnectionInfo): Promise<HeldUpload | UploadEnd> {
-    const host = this.#host;
-    return new Promise((checked) => {
-      const task = host.admit((id, token) => new UploadTask(host, id, token, caller, checked));
-      if (task === null) checked({ type: "refused", reason: "full" });
-      else task.begin(body);
-    });
+    return new UploadTask(this.#host, caller).run(body);
   }
 
   /** Copies all committed pages into the database file. */
@@ -275,7 +234,7 @@ export class LocalOperations {
     const fault = stepdownFault(cluster, target);
     if (fault !== null) return { type: "refused", reason: fault };
     if (this.#host.writeLock.isTaken) {
-      const ended = this.#transactions.writerEnded(writerMsMax);
+      const ended = this.transactions.writerEnded(writerMsMax);
       if (!wait) {
         ended.then(() => this.stepDown({ target, wait: true }));
         return { type: "done" };

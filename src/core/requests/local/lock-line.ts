@@ -1,25 +1,5 @@
-/** A write's place in the line for the lock. */
-export class LineTurn {
-  /** Changed by the lock only. */
-  state: "waiting" | "running" | "left" = "waiting";
-  readonly begin: (turn: LineTurn) => void;
-  readonly #lock: LockLine;
-
-  constructor(lock: LockLine, begin: (turn: LineTurn) => void) {
-    this.#lock = lock;
-    this.begin = begin;
-  }
-
-  /** True until the write may begin. */
-  get isWaiting(): boolean {
-    return this.state === "waiting";
-  }
-
-  /** Called once when the write has ended, or waits no more. */
-  leave(): void {
-    this.#lock.leave(this);
-  }
-}
+import { takeOut } from "../../base/mod.ts";
+import { WriteTurn } from "./write-turn.ts";
 
 /**
  * Lets an open transaction write while all others wait. After each transaction all ordinary writes that wait have their turn
@@ -27,8 +7,8 @@ export class LineTurn {
  * engine refuses a COMMIT if the database has changed since.
  */
 export class LockLine {
-  #writes: LineTurn[] = [];
-  readonly #transactions: (() => void)[] = [];
+  readonly #writes: WriteTurn[] = [];
+  readonly #transactions: WriteTurn[] = [];
   /** Number of ordinary writes in progress. */
   #running = 0;
   #isTaken = false;
@@ -51,62 +31,51 @@ export class LockLine {
   }
 
   /** Calls `begin` when an ordinary write may begin, which may be at once. */
-  enter(begin: (turn: LineTurn) => void): LineTurn {
-    const turn = new LineTurn(this, begin);
+  enter(begin: (turn: WriteTurn) => void): WriteTurn {
+    const turn = new WriteTurn(begin, this.#writeLeft);
     if (this.#isTaken || this.#transactions.length > 0) this.#writes.push(turn);
     else this.#begin([turn]);
     return turn;
   }
 
-  /** See `LineTurn.leave`. */
-  leave(turn: LineTurn): void {
-    if (turn.state === "waiting") this.#writes.splice(this.#writes.indexOf(turn), 1);
-    else if (turn.state === "running") this.#running--;
-    turn.state = "left";
+  /** Calls `granted` once no other write is in progress. The lock is taken until the turn leaves. `isFirst`: before all other transactions. */
+  acquire(granted: () => void, isFirst = false): WriteTurn {
+    const turn = new WriteTurn(granted, this.#transactionLeft);
+    if (isFirst) this.#transactions.unshift(turn);
+    else this.#transactions.push(turn);
     this.#advance();
+    return turn;
   }
 
-  /**
-   * Calls `granted` once no other write is in progress. Returns a function that gives the lock back, or waits no more.
-   * `isFirst`: before all other transactions.
-   */
-  acquire(granted: () => void, isFirst = false): () => void {
-    let state: "waiting" | "held" | "released" = "waiting";
-    const grant = (): void => {
-      state = "held";
-      granted();
-    };
-    if (isFirst) this.#transactions.unshift(grant);
-    else this.#transactions.push(grant);
+  readonly #writeLeft = (turn: WriteTurn, hasBegun: boolean): void => {
+    // A write may count as running just before it begins.
+    if (hasBegun || !takeOut(this.#writes, turn)) this.#running--;
     this.#advance();
-    return () => {
-      if (state === "waiting") this.#transactions.splice(this.#transactions.indexOf(grant), 1);
-      else if (state === "held") this.#isTaken = false;
-      state = "released";
-      this.#advance();
-    };
-  }
+  };
+
+  readonly #transactionLeft = (turn: WriteTurn, hasBegun: boolean): void => {
+    if (hasBegun) this.#isTaken = false;
+    else takeOut(this.#transactions, turn);
+    this.#advance();
+  };
 
   #advance(): void {
     if (this.#isTaken || !this.isWanted) return;
     if (this.#isWritesTurn || this.#transactions.length === 0) {
-      const writes = this.#writes;
-      this.#writes = [];
       this.#isWritesTurn = false;
-      this.#begin(writes);
+      this.#begin(this.#writes.splice(0));
     }
     if (this.#isTaken || this.#running > 0) return;
-    const grant = this.#transactions.shift();
-    if (grant === undefined) return;
+    const next = this.#transactions.shift();
+    if (next === undefined) return;
     this.#isTaken = true;
     this.#isWritesTurn = true;
-    grant();
+    next.start();
   }
 
-  #begin(writes: readonly LineTurn[]): void {
+  #begin(writes: readonly WriteTurn[]): void {
     // All count before the first one begins, because it may end at once.
     this.#running += writes.length;
-    for (const write of writes) write.state = "running";
-    for (const write of writes) if (write.state === "running") write.begin(write);
+    for (const write of writes) write.start();
   }
 }

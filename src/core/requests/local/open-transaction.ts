@@ -12,6 +12,7 @@ import { EventTask, type TaskEvent } from "./event-task.ts";
 import type { RequestContext } from "./request-context.ts";
 import { impatient } from "./request-way.ts";
 import type { StatementWork } from "./statement-task.ts";
+import type { WriteTurn } from "./write-turn.ts";
 
 /** Interval between checks whether a write waits for the lock, and whether the client's node is still there. */
 const lockCheckMs = 250;
@@ -28,16 +29,17 @@ export const notKept = failure(
 );
 const lockTimeout = failure("SQLite error: database is locked", "SQLITE_BUSY");
 
-/** A step after which the session goes on. */
-type SessionNeed = Exclude<SessionStep, { type: "done" | "refused" | "missing" | "stopped" }>;
+/** Steps after which the session goes on. */
+const needs = ["commit", "lock", "outdated", "snapshot"] as const;
+type SessionNeed = Extract<SessionStep, { type: (typeof needs)[number] }>;
 
-const isNeed = (step: SessionStep): step is SessionNeed =>
-  step.type !== "done" && step.type !== "refused" && step.type !== "missing" && step.type !== "stopped";
+const isNeed = (step: SessionStep): step is SessionNeed => needs.some((type) => type === step.type);
 
 /** Write locks that a transaction has taken at once, or waits for. No names: that of the first database. */
 interface Locks {
   readonly names: readonly string[];
-  unlock(): void;
+  /** Null if the transaction had all of them before. */
+  readonly turn: WriteTurn | null;
 }
 
 /** The parts of the node that a transaction uses. */
@@ -165,12 +167,9 @@ export class OpenTransaction {
         }
         settle(null);
       };
-      if (names.length > 0 || !this.#hasLock)
-        this.#locks.push({ names, unlock: host.writeLock.acquire(granted, names) });
-      else {
-        this.#locks.push({ names, unlock: () => undefined });
-        granted();
-      }
+      const hasAll = names.length === 0 && this.#hasLock;
+      this.#locks.push({ names, turn: hasAll ? null : host.writeLock.acquire(granted, names) });
+      if (hasAll) granted();
     });
   }
 
@@ -213,10 +212,10 @@ export class OpenTransaction {
   ): Promise<Reply> {
     const { host } = this.#parts;
     const session = this.#session;
-    // The server has ended it before it could begin.
+    // The server has ended the transaction before it could begin.
     if (session === null) return failedReply(this.#error ?? expired);
-    const task = host.admit((id, token) => new EventTask(id, token, impatient(caller), (event) => this.#gone(event)));
-    if (task === null) return this.#fail(failure("too many requests under way", "TRANSACTION_BUSY"));
+    const task = new EventTask(impatient(caller), (event) => this.#gone(event));
+    if (!host.admit(task)) return this.#fail(failure("too many requests under way", "TRANSACTION_BUSY"));
     this.#task = task;
     this.#cancelIdle();
     if (this.#isClientNodeLost) {
@@ -250,7 +249,7 @@ export class OpenTransaction {
     const unknown = this.#unknown;
     this.#unknown = null;
     if (step.type === "refused") {
-      // The client can correct it.
+      // The client can correct the request, and send it with the same baton.
       this.number--;
       this.#watchIdle();
       return failedReply(failure(step.message, "INVALID_BODY"));
@@ -369,13 +368,13 @@ export class OpenTransaction {
 
   #gone(event: TaskEvent): void {
     const reason = event.type === "lost" ? event.reason : "its client has disconnected";
-    // It may still read.
+    // After its COMMIT the request may still read, and `abort` leaves it alone.
     if (this.#isCommitted && this.#task !== null) this.#parts.host.cancelTokens.stop(this.#task.cancelToken);
     this.abort(failure(`transaction rolled back: ${reason}`, "SQLITE_BUSY"));
   }
 
   #releaseNewest(): void {
-    if (this.#locks.length > 1) this.#locks.pop()?.unlock();
+    if (this.#locks.length > 1) this.#locks.pop()?.turn?.leave();
     else this.#release();
   }
 
@@ -386,7 +385,7 @@ export class OpenTransaction {
     if (this.#lockedMs !== null)
       host.metrics.transactions.lock_duration_ms += Math.round(host.nowMs() - this.#lockedMs);
     this.#lockedMs = null;
-    for (const { unlock } of this.#locks.splice(0)) unlock();
+    for (const { turn } of this.#locks.splice(0)) turn?.leave();
   }
 
   #close(error: HranaError | null): void {

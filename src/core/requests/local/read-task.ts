@@ -1,8 +1,6 @@
-import type { RequestId } from "../../base/mod.ts";
 import { StreamBody } from "../../base/streams/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { ReadJob, ReadJobState } from "../../storage/threads/mod.ts";
-import type { CancelToken } from "../../storage/work/mod.ts";
 import type { RequestContext } from "./request-context.ts";
 import { Task } from "./task.ts";
 
@@ -15,8 +13,8 @@ export abstract class ReadTask extends Task implements ReadJob {
   protected isReading = false;
   #body: StreamBody | null = null;
 
-  constructor(host: RequestContext, id: RequestId, token: CancelToken, connection: ConnectionInfo) {
-    super(id, token, connection);
+  constructor(host: RequestContext, connection: ConnectionInfo, database: string | undefined) {
+    super(connection, database);
     this.host = host;
   }
 

@@ -1,10 +1,10 @@
-import type { LogIndex, RequestId } from "../../base/mod.ts";
+import type { LogIndex } from "../../base/mod.ts";
 import type { HeldMemory } from "../../base/streams/mod.ts";
 import type { ClusterState, NodeEvent, ReadTerms } from "../../consensus/node/mod.ts";
 import type { RaftStatus } from "../../consensus/raft/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
 import type { CancelTokenPool, ReaderPool, ShortReads } from "../../storage/threads/mod.ts";
-import type { CancelToken, ToBackground } from "../../storage/work/mod.ts";
+import type { ToBackground } from "../../storage/work/mod.ts";
 import type { RecentWrites } from "./recent-writes.ts";
 import type { Task } from "./task.ts";
 import type { WriteLock } from "./write-lock.ts";
@@ -39,8 +39,8 @@ export interface RequestContext {
   nowMs(): number;
   /** Returns whether a read may run on the newest snapshot at once. A leader that was suspended steps down first. */
   mayReadNow(terms: ReadTerms): boolean;
-  /** Registers a request. Returns null if too many are in progress, in all or for this named database. */
-  admit<T extends Task>(make: (id: RequestId, token: CancelToken) => T, database?: string): T | null;
+  /** Registers a request. Returns false if too many are in progress, in all or in its named database. */
+  admit(task: Task): boolean;
   /** Passes an event to the node and carries out the effects. */
   dispatch(event: NodeEvent): void;
   toBackground(message: ToBackground, transfer?: readonly ArrayBuffer[]): void;
@@ -50,3 +50,7 @@ export interface RequestContext {
   /** Sets the cluster's ID. Called before this node founds a cluster. */
   found(clusterId: string): void;
 }
+
+/** Returns whether this node is the leader of this term. */
+export const leadsIn = ({ cluster }: RequestContext, term: number): boolean =>
+  cluster.role === "leader" && cluster.term === term;

@@ -1,6 +1,6 @@
-import { type RequestId, requestId } from "../../base/mod.ts";
+import { mayTakeMore, type RequestId, requestId } from "../../base/mod.ts";
 import type { CancelTokenPool } from "../../storage/threads/mod.ts";
-import { type CancelToken, cancelTokensMax } from "../../storage/work/mod.ts";
+import { cancelTokensMax } from "../../storage/work/mod.ts";
 import type { Task } from "./task.ts";
 
 /** Requests in progress, each with a cancel token. */
@@ -27,17 +27,17 @@ export class RequestTable {
     return this.#tasks.has(task.id);
   }
 
-  /** Returns null if all cancel tokens are in use, or if the named database has as many as are free. */
-  add<T extends Task>(make: (id: RequestId, token: CancelToken) => T, database?: string): T | null {
+  /** Gives a request its ID and its cancel token. Returns false if all tokens are in use, or its named database has its share. */
+  add(task: Task): boolean {
+    const database = task.namedDatabase;
     const count = database === undefined ? 0 : (this.#counts.get(database) ?? 0);
-    if (count > 0 && count >= cancelTokensMax - this.#tasks.size) return null;
-    const token = this.#cancelTokens.take();
-    if (token === null) return null;
-    const task = make(requestId(++this.#lastId), token);
-    task.namedDatabase = database;
+    const token = mayTakeMore(count, cancelTokensMax - this.#tasks.size) ? this.#cancelTokens.take() : null;
+    if (token === null) return false;
+    task.id = requestId(++this.#lastId);
+    task.cancelToken = token;
     if (database !== undefined) this.#counts.set(database, count + 1);
     this.#tasks.set(task.id, task);
-    return task;
+    return true;
   }
 
   remove(task: Task): void {

@@ -1,11 +1,11 @@
-import { joinBytes, type LogIndex, type RequestId } from "../../base/mod.ts";
+import { joinBytes, type LogIndex } from "../../base/mod.ts";
 import type { StopSwitch } from "../../base/streams/mod.ts";
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Reply, StatementTerms } from "../../service/mod.ts";
 import { type RequestOutline, writtenDatabases } from "../../sql/request/mod.ts";
 import { withRaftIndex } from "../../sql/results/mod.ts";
-import type { CancelToken, StatementRequest, ThreadResult, WatchedResults } from "../../storage/work/mod.ts";
+import type { StatementRequest, ThreadResult, WatchedResults } from "../../storage/work/mod.ts";
 import type { DirectWrite } from "../../storage/writer/mod.ts";
 import { ReadTask } from "./read-task.ts";
 import type { LocalReply } from "./refusal-reply.ts";
@@ -21,13 +21,15 @@ import type { RequestContext } from "./request-context.ts";
 import { isWrite, outlineOfWork } from "./request-way.ts";
 import type { NodeAnswer } from "./task.ts";
 import { indexEnd } from "./task-ends.ts";
-import type { WriteTurn } from "./write-lock.ts";
+import type { WriteTurn } from "./write-turn.ts";
 
 /**
  * The fate of a request, for a caller that may repeat it. `written`: the engine has run it. `refused`, `stopped`: nothing of it has
  * happened on this node, by the node's decision or because the client no longer waits. Null: the reply tells all.
  */
 export type Fate = "written" | "refused" | "stopped" | UnknownOutcome | null;
+
+type StatementEnded = (reply: LocalReply, fate: Fate) => void;
 
 /** The parts of a request with statements. `analyse` only describes them. */
 export interface StatementWork {
@@ -66,7 +68,7 @@ export class StatementTask extends ReadTask {
   /** Set while a read on a follower waits for an index from the leader (thesis §6.4). Stopped if the read ends before. */
   indexWait: StopSwitch | null = null;
   readonly #call: StatementWork;
-  readonly #ended: (reply: LocalReply, fate: Fate) => void;
+  readonly #ended: StatementEnded;
   #work: StatementRequest | null = null;
   /** The `raft_index` that the body of a strong read needs, or null. The engine adds that of a write. */
   #raftIndex: LogIndex | null = null;
@@ -80,20 +82,13 @@ export class StatementTask extends ReadTask {
   /** The last bytes of a streamed body that still needs its `raft_index`. */
   #tail: Uint8Array<ArrayBuffer> | null = null;
 
-  constructor(
-    host: RequestContext,
-    id: RequestId,
-    token: CancelToken,
-    call: StatementWork,
-    connection: ConnectionInfo,
-    ended: (reply: LocalReply, fate: Fate) => void,
-  ) {
-    super(host, id, token, connection);
+  constructor(host: RequestContext, call: StatementWork, connection: ConnectionInfo, ended: StatementEnded) {
+    super(host, connection, call.terms.options.database);
     this.#call = call;
     this.#ended = ended;
   }
 
-  /** Null also for a write that may come again: its key has to be in the log. */
+  /** The write as values, or null. A write that may come again has none, because its key has to be in the log. */
   get direct(): DirectWrite | null {
     const { direct, write } = this.#call;
     return write === undefined && direct !== undefined ? direct : null;
@@ -113,7 +108,13 @@ export class StatementTask extends ReadTask {
     return this.#work;
   }
 
-  /** `at` is the read index from the leader. The read begins when this node has committed it. Null if there is none. */
+  /** Admits the request and begins it, or refuses it. */
+  run(outline?: RequestOutline): void {
+    if (this.host.admit(this)) this.begin(null, outline);
+    else this.refused("full");
+  }
+
+  /** Begins an admitted request. `at` is the read index from the leader. The read begins when this node has committed it. Null if there is none. */
   begin(at: LogIndex | null, outline = outlineOfWork(this.#call)): void {
     const { level, freshnessMs, freshnessStrict } = this.#call.terms;
     this.indexWait = null;
@@ -136,8 +137,8 @@ export class StatementTask extends ReadTask {
 
   #write(): void {
     this.#isWrite = true;
-    const { format, terms } = this.#call;
-    const { database } = terms.options;
+    const { format } = this.#call;
+    const database = this.namedDatabase;
     const { writerShares } = this.host;
     if (format === "commit" || database === undefined) {
       writerShares.note(database);
@@ -168,7 +169,7 @@ export class StatementTask extends ReadTask {
     this.#share?.leave();
   }
 
-  /** The body of a write in the first database stays unread, because a getter may have to make it. */
+  /** Names of the databases to lock. The body of a write in the first database stays unread, because a getter may have to make it. */
   get #writtenDatabases(): readonly string[] | undefined {
     const { options } = this.#call.terms;
     return options.database === undefined ? undefined : writtenDatabases(options, this.#call.body);
@@ -186,7 +187,7 @@ export class StatementTask extends ReadTask {
     this.host.dispatch({ type: "write", request: this.id, bodyBytes, isDirect: direct !== undefined, nowMs });
   }
 
-  /** A leader that still has its majority carries the write out, however long that takes. */
+  /** Gives a write up after its deadline, unless this node still leads. A leader carries it out, however long that takes. */
   override checkTime(nowMs: number): void {
     if (this.#isWrite && nowMs >= this.#deadlineMs && this.host.cluster.role !== "leader")
       this.outcomeUnknown("leadership-lost");
@@ -308,7 +309,6 @@ export class StatementTask extends ReadTask {
     this.#ended(reply, fate);
     this.host.end(this);
     this.#turn?.leave();
-    this.#turn = null;
     this.executed();
   }
 }

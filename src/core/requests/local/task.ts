@@ -1,4 +1,4 @@
-import { assert, type LogIndex, type RequestId } from "../../base/mod.ts";
+import { assert, type LogIndex, requestId } from "../../base/mod.ts";
 import type { LossReason, NodeEffect, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { CancelToken, ThreadResult } from "../../storage/work/mod.ts";
@@ -9,25 +9,28 @@ export type NodeAnswer = Extract<
   { type: "completed" | "decline" | "tell-index" | "answer-checkpoint" | "refuse-install" }
 >;
 
+/** No cell has this slot, so any use of the token throws. */
+const noToken: CancelToken = { slot: -1, key: 0 };
+
 /**
  * One request in progress, from its arrival to its last byte. These methods report its events. Each kind of request
  * overrides those that can happen to it.
  */
 export abstract class Task {
-  readonly id: RequestId;
-  /** Cancels the request in the worker threads. */
-  cancelToken: CancelToken;
+  /** 0 until the request is admitted. */
+  id = requestId(0);
+  /** Cancels the request in the worker threads. The request gets it when it is admitted. */
+  cancelToken = noToken;
   /** The client's connection, or null if there is none to watch. */
   readonly connection: ConnectionInfo | null;
   /** Whether the request was already there at the last check of connections. */
   isOld = false;
-  /** The named database among whose requests it counts. Set by the table of requests. */
-  namedDatabase: string | undefined;
+  /** The named database among whose requests it counts. */
+  readonly namedDatabase: string | undefined;
 
-  constructor(id: RequestId, token: CancelToken, connection: ConnectionInfo | null) {
-    this.id = id;
-    this.cancelToken = token;
+  constructor(connection: ConnectionInfo | null, namedDatabase?: string) {
     this.connection = connection;
+    this.namedDatabase = namedDatabase;
   }
 
   /** The node has refused the request. Nothing happened. */

@@ -1,5 +1,6 @@
-import { andThen, type LogIndex, logIndex, type Term } from "../../base/mod.ts";
+import { andThen, type LogIndex, logIndex, mayTakeMore, type NodeId, type Term } from "../../base/mod.ts";
 import type { TransactionLimits } from "../../config/mod.ts";
+import { memberOf } from "../../consensus/raft/mod.ts";
 import { type ConnectionInfo, type RuntimePorts, randomHex } from "../../ports/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import { committedResponse } from "../../sql/executor/mod.ts";
@@ -11,7 +12,7 @@ import { answerLost, expired, failure, notKept, OpenTransaction } from "./open-t
 import type { LocalReply } from "./refusal-reply.ts";
 import { unknownReply } from "./refusal-reply.ts";
 import { copyOf, RepeatedAnswers } from "./repeated-answers.ts";
-import type { RequestContext } from "./request-context.ts";
+import { leadsIn, type RequestContext } from "./request-context.ts";
 import { mayArriveAgain, outlineOfWork, ownCaller, ownTerms } from "./request-way.ts";
 import type { StatementWork } from "./statement-task.ts";
 import type { IndexEnd } from "./task-ends.ts";
@@ -61,7 +62,7 @@ function endOf(error: HranaError | null, hasCommitted: boolean) {
 /** A client's stream. Each of its transactions has another ID, by which batons and the log name it. */
 interface OpenStream {
   readonly transaction: OpenTransaction;
-  /** It ends with this term, but a COMMIT that the engine has goes on. */
+  /** The stream ends with this term. A COMMIT that the engine has goes on. */
   readonly term: Term;
   /** Null: the first database. */
   readonly database: string | null;
@@ -125,8 +126,9 @@ export class Transactions {
     this.#rollBackAll();
   }
 
-  /** The process of the member at this address has ended. */
-  memberStopped(address: string): void {
+  /** Handles the end of a member's process. See `NetworkEvents`. */
+  memberStopped(id: NodeId): void {
+    const address = memberOf(this.#host.cluster.configuration, id)?.address;
     for (const { transaction, origin } of this.#open.values()) if (origin === address) transaction.clientNodeLost();
   }
 
@@ -143,11 +145,11 @@ export class Transactions {
       if (!writeLock.isTaken) return resolve();
       const end = (): void => {
         cancelTimer();
-        unlock();
+        turn.leave();
         resolve();
       };
       const cancelTimer = this.#ports.timers.after(limitMs, end);
-      const unlock = writeLock.acquireTaken(end);
+      const turn = writeLock.acquireTaken(end);
     });
   }
 
@@ -172,7 +174,7 @@ export class Transactions {
         database,
         commit: async (body) => {
           const error = await this.#commit(keyOf(stream.id, stream.commits), stream, body);
-          // The log certainly has no entry with this key. The first one must have the first key.
+          // After any other error the log has no entry with this key. It is used again, so the first entry has the first key.
           if (error === null || error.code === unknownOutcome.code) stream.commits++;
           return error;
         },
@@ -210,16 +212,16 @@ export class Transactions {
     }
     if (!transaction.open()) transaction.abort(leaderChanged);
     const reply = await this.#run(stream, work, caller, mayArriveAgain(work, outline));
-    // It may have waited for the lock longer than its client. Then nobody has the baton to continue it.
+    // The client may have left during the wait for the lock. Then it has no baton to continue the transaction.
     if (caller.isClosed(true)) transaction.abort(expired);
     return reply;
   }
 
-  /** A named database may have half as many streams as there are free places. So it leaves two thirds to the others. */
+  /** Returns whether a named database may have another stream. Each counts twice, so it leaves two thirds to the others. */
   #hasRoomFor(database: string): boolean {
     let own = 0;
     for (const stream of this.#open.values()) if (stream.database === database) own++;
-    return 2 * own < this.#limits.openMax - this.#open.size;
+    return mayTakeMore(2 * own, this.#limits.openMax - this.#open.size);
   }
 
   async #continue(baton: string, work: StatementWork, caller: Caller, user: string | null): Promise<LocalReply> {
@@ -229,7 +231,8 @@ export class Transactions {
     if (answer !== null && answer !== "too long") return answer;
     const [, id = "", number] = baton.split(".");
     const stream = this.#open.get(id);
-    if (stream === undefined || !this.#isLeading(stream.term)) {
+    // In a later term, another leader may have told the client that its transaction is lost.
+    if (stream === undefined || !leadsIn(this.#host, stream.term)) {
       const error = this.#ended.get(id);
       return error === undefined ? this.#findOutcome(baton, work, caller) : failedReply(error);
     }
@@ -322,18 +325,12 @@ export class Transactions {
     return body === null ? failedReply(answerLost) : { type: "json", body, failed: false, statements: 1 };
   }
 
-  /** In a later term, another leader may have told a client that its transaction is lost. */
-  #isLeading(term: Term): boolean {
-    const { cluster } = this.#host;
-    return cluster.role === "leader" && cluster.term === term;
-  }
-
   async #commit(
     key: bigint,
     { term, database }: OpenStream,
     body: Uint8Array<ArrayBuffer>,
   ): Promise<HranaError | null> {
-    const write = { key, isAllowed: () => this.#isLeading(term) };
+    const write = { key, isAllowed: () => leadsIn(this.#host, term) };
     const terms = ownTerms("weak", database === null ? plainOptions : { ...plainOptions, database });
     const work = { endpoint: "request", format: "commit", body, terms, write } as const;
     const reply = await this.#operations.statements(work, ownCaller);

@@ -1,9 +1,9 @@
-import { freeBytes, type RequestId } from "../../base/mod.ts";
+import { freeBytes } from "../../base/mod.ts";
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { TextReply } from "../../sql/results/mod.ts";
 import type { CheckedImage } from "../../storage/files/mod.ts";
-import { type CancelToken, type FromBackground, losesDatabases } from "../../storage/work/mod.ts";
+import { type FromBackground, losesDatabases } from "../../storage/work/mod.ts";
 import { lossTexts, unknownOutcome } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { NodeAnswer } from "./task.ts";
@@ -43,28 +43,27 @@ export class UploadTask extends Task {
   /** Null until the file is checked. */
   held: HeldUpload | null = null;
   readonly #host: RequestContext;
-  readonly #checked: (end: HeldUpload | UploadEnd) => void;
-  #ended: (end: UploadEnd) => void;
+  /** Resolves when the file is checked, or the upload has ended before. */
+  readonly #checked = Promise.withResolvers<HeldUpload | UploadEnd>();
+  readonly #ended = Promise.withResolvers<UploadEnd>();
   #credits = windowChunks;
   #credited: (() => void) | null = null;
   #step: "receiving" | "checking" | "held" | "installing" | "over" = "receiving";
 
-  /** `checked` is called when the file is checked, or the upload has ended before. */
-  constructor(
-    host: RequestContext,
-    id: RequestId,
-    token: CancelToken,
-    connection: ConnectionInfo,
-    checked: (end: HeldUpload | UploadEnd) => void,
-  ) {
-    super(id, token, connection);
+  constructor(host: RequestContext, connection: ConnectionInfo) {
+    super(connection);
     this.#host = host;
-    this.#checked = checked;
-    this.#ended = checked;
+  }
+
+  /** Receives and checks a file. */
+  run(body: ReadableStream<Uint8Array>): Promise<HeldUpload | UploadEnd> {
+    if (this.#host.admit(this)) void this.#passOn(body);
+    else this.refused("full");
+    return this.#checked.promise;
   }
 
   /** Resolves when the whole body has been passed on or the rest is not needed. */
-  async begin(body: ReadableStream<Uint8Array>): Promise<void> {
+  async #passOn(body: ReadableStream<Uint8Array>): Promise<void> {
     this.#host.toBackground({ type: "upload-begin", id: this.id });
     const reader = body.getReader();
     try {
@@ -108,18 +107,9 @@ export class UploadTask extends Task {
       case "upload-checked": {
         const { image, hasDatabases, warning } = message;
         this.#step = "held";
-        const end = new Promise<UploadEnd>((ended) => {
-          this.#ended = ended;
-        });
-        this.held = {
-          type: "held",
-          image,
-          hasDatabases,
-          warning,
-          install: () => this.#install(end),
-          drop: () => this.cancel(),
-        };
-        this.#checked(this.held);
+        const actions = { install: () => this.#install(), drop: () => this.cancel() };
+        this.held = { type: "held", image, hasDatabases, warning, ...actions };
+        this.#checked.resolve(this.held);
         break;
       }
       case "upload-refused":
@@ -129,12 +119,12 @@ export class UploadTask extends Task {
   }
 
   /** Passes the checked file on to the log, unless the upload has ended. */
-  async #install(ending: Promise<UploadEnd>): Promise<UploadEnd> {
+  async #install(): Promise<UploadEnd> {
     if (this.#step === "held") {
       this.#step = "installing";
       this.#host.dispatch({ type: "install", request: this.id });
     }
-    const end = await ending;
+    const end = await this.#ended.promise;
     // A checkpoint makes the image `db.sqlite`. The client does not wait for it.
     if (end.type === "installed") this.#host.dispatch({ type: "checkpoint", request: null });
     return end;
@@ -173,7 +163,8 @@ export class UploadTask extends Task {
   #end(end: UploadEnd): void {
     this.#step = "over";
     this.#credited?.();
-    this.#ended(end);
+    this.#checked.resolve(end);
+    this.#ended.resolve(end);
     this.#host.end(this);
   }
 }

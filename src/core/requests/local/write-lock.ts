@@ -1,20 +1,10 @@
 import { LockLine } from "./lock-line.ts";
+import { WriteTurn } from "./write-turn.ts";
 
-/** A write's place in the lines for its locks. */
-export interface WriteTurn {
-  /** True until the write may begin. */
-  readonly isWaiting: boolean;
-  /** Called once when the write has ended, or waits no more. */
-  leave(): void;
-}
+/** Takes a place in one line, and calls `reached` at its front. */
+type Queue = (line: LockLine, reached: () => void) => WriteTurn;
 
-/** Takes a place in one line, and calls `reached` at its front. Returns the function that leaves. */
-type Queue = (line: LockLine, reached: () => void) => () => void;
-
-const asWrite: Queue = (line, reached) => {
-  const turn = line.enter(reached);
-  return () => turn.leave();
-};
+const asWrite: Queue = (line, reached) => line.enter(reached);
 const asTransaction: Queue = (line, reached) => line.acquire(reached);
 const asNextTransaction: Queue = (line, reached) => line.acquire(reached, true);
 const noNames: readonly string[] = [];
@@ -28,11 +18,6 @@ export class WriteLock {
   /** Only lines that are in use. */
   readonly #named = new Map<string, LockLine>();
 
-  /** Whether a write or a transaction waits for the lock of the first database. */
-  get isWanted(): boolean {
-    return this.#first.isWanted;
-  }
-
   /** Whether any transaction may write. */
   get isTaken(): boolean {
     return this.#first.isTaken || [...this.#named.values()].some((line) => line.isTaken);
@@ -40,7 +25,7 @@ export class WriteLock {
 
   /** Returns whether a write or a transaction waits for one of these locks. */
   isWantedIn(names: readonly string[]): boolean {
-    return names.length === 0 ? this.isWanted : names.some((name) => this.#named.get(name)?.isWanted === true);
+    return names.length === 0 ? this.#first.isWanted : names.some((name) => this.#named.get(name)?.isWanted === true);
   }
 
   /** Calls `begin` when an ordinary write to these databases may begin, which may be at once. */
@@ -53,47 +38,35 @@ export class WriteLock {
     return new Promise((begin) => this.enter(begin, names));
   }
 
-  /** Calls `granted` once these databases have no other write in progress. Returns a function that gives the locks back, or waits no more. */
-  acquire(granted: () => void, names = noNames): () => void {
-    return names.length === 0
-      ? this.#first.acquire(granted)
-      : this.#pass(names.toSorted(), asTransaction, granted).leave;
+  /** Calls `granted` once these databases have no other write in progress. The locks are taken until the turn leaves. */
+  acquire(granted: () => void, names = noNames): WriteTurn {
+    return names.length === 0 ? this.#first.acquire(granted) : this.#pass(names.toSorted(), asTransaction, granted);
   }
 
   /** Does the same for all locks that are taken, before all other transactions. The first database comes last: a COMMIT needs it. */
-  acquireTaken(granted: () => void): () => void {
+  acquireTaken(granted: () => void): WriteTurn {
     const taken = [...this.#named].filter(([, line]) => line.isTaken).map(([name]) => name);
-    return this.#pass([...taken.sort(), null], asNextTransaction, granted).leave;
+    return this.#pass([...taken.sort(), null], asNextTransaction, granted);
   }
 
   /** Passes the lines of these databases in order, and keeps its place in each. Null stands for the first database. */
   #pass(names: readonly (string | null)[], queue: Queue, passed: (turn: WriteTurn) => void): WriteTurn {
     const leaves: (() => void)[] = [];
-    let hasLeft = false;
-    const turn = {
-      isWaiting: true,
-      leave: (): void => {
-        hasLeft = true;
-        turn.isWaiting = false;
-        for (const leave of leaves.splice(0)) leave();
-      },
-    };
+    const turn = new WriteTurn(passed, () => {
+      for (const leave of leaves) leave();
+    });
     const next = (place: number): void => {
       const name = names[place];
-      if (hasLeft) return;
-      if (name === undefined) {
-        turn.isWaiting = false;
-        passed(turn);
-        return;
-      }
+      if (name === undefined) turn.start();
+      if (name === undefined || turn.hasLeft) return;
       const line = name === null ? this.#first : this.#lineOf(name);
-      const leaveLine = queue(line, () => next(place + 1));
+      const own = queue(line, () => next(place + 1));
       const leave = (): void => {
-        leaveLine();
+        own.leave();
         if (name !== null && line.isIdle && this.#named.get(name) === line) this.#named.delete(name);
       };
       // A write may end as soon as it begins.
-      if (hasLeft) leave();
+      if (turn.hasLeft) leave();
       else leaves.push(leave);
     };
     next(0);

@@ -1,26 +1,26 @@
 import type { Clock, Timers } from "../../ports/mod.ts";
 import type { WriterUse } from "../../storage/work/mod.ts";
-import type { WriteTurn } from "./write-lock.ts";
+import { WriteTurn } from "./write-turn.ts";
 
-/** Databases without `writerShare` get equal parts of the time, as if so many wrote at most. */
+/** Most databases that count as writing. Those without a `writerShare` get equal parts of the time. */
 const writersMax = 10;
 /** Time after a write during which its database counts as one that writes. */
 const activeMs = 1_000;
-/** Work that a database may have before the writer: its share of this while others write. One request always may go. */
+/** Work that one database may have waiting for the writer. While others write, it gets its share of `shared`. One request may always go. */
 const sliceMs = { shared: 4, alone: 20 } as const;
 /** Time of a request outside of the writer, mostly for HTTP. It is five times that of a short insert. */
 const overheadMs = 0.05;
 /** Assumed time of a request until one was measured. */
 const costMsDefault = 0.1;
-/** Rests that are shorter add up first, because timers are no finer. */
+/** Shortest rest, because timers are no finer. Shorter ones add up. */
 const restMsMin = 2;
 const restMsMax = 60_000;
 /** Idle accounts are removed when there are so many, or twice as many as after the last removal. */
 const accountsKept = 1_024;
 
 interface Account {
-  /** The beginnings of waiting writes, oldest first. */
-  readonly waiting: Set<() => void>;
+  /** Oldest first. */
+  readonly waiting: Set<WriteTurn>;
   running: number;
   /** Expected time of the next request. */
   costMs: number;
@@ -47,29 +47,17 @@ export class WriterShares {
     this.#ports = ports;
   }
 
-  /** Calls `begin` when a write may go on, perhaps at once. It may leave more than once. */
+  /** Calls `begin` when a write may go on, perhaps at once. */
   enter(name: string, begin: (turn: WriteTurn) => void): WriteTurn {
     const account = this.#accountOf(name);
     this.note(name);
-    let isRunning = false;
-    const start = (): void => {
-      turn.isWaiting = false;
-      isRunning = true;
-      account.running++;
-      begin(turn);
-    };
-    const turn = {
-      isWaiting: true,
-      leave: (): void => {
-        account.waiting.delete(start);
-        turn.isWaiting = false;
-        if (!isRunning) return;
-        isRunning = false;
-        account.running--;
-        this.#advance(name, account);
-      },
-    };
-    account.waiting.add(start);
+    const turn = new WriteTurn(begin, (_, hasBegun) => {
+      account.waiting.delete(turn);
+      if (!hasBegun) return;
+      account.running--;
+      this.#advance(name, account);
+    });
+    account.waiting.add(turn);
     this.#advance(name, account);
     return turn;
   }
@@ -122,10 +110,11 @@ export class WriterShares {
     // Writes that are refused at once leave within this loop. The flag keeps them from nesting it.
     account.isHeld = true;
     const ownMs = writers > 1 ? sliceMs.shared * (account.share ?? 1 / writers) : sliceMs.alone;
-    for (const start of account.waiting) {
+    for (const turn of account.waiting) {
       if (account.running > 0 && (account.running + 1) * account.costMs > ownMs) break;
-      account.waiting.delete(start);
-      start();
+      account.waiting.delete(turn);
+      account.running++;
+      turn.start();
     }
     account.isHeld = false;
   }

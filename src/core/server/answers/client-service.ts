@@ -104,7 +104,7 @@ export class ClientService implements Service {
   async stopping(): Promise<void> {
     this.#isStopping = true;
     this.#services?.subscriptions.stop();
-    await this.#services?.local.endTransactions();
+    await this.#services?.local.transactions.end();
   }
 
   /** Called when the last byte of a backup is ready. */

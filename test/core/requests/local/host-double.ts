@@ -7,7 +7,6 @@ import type { Task } from "../../../../src/core/requests/local/task.ts";
 import { WriteLock } from "../../../../src/core/requests/local/write-lock.ts";
 import { WriterShares } from "../../../../src/core/requests/local/writer-shares.ts";
 import { CancelTokenPool } from "../../../../src/core/storage/threads/cancel-tokens.ts";
-import type { CancelToken } from "../../../../src/core/storage/work/mod.ts";
 import { VirtualTime } from "../../cdc/virtual-time.ts";
 
 export const transactionLimits = {
@@ -57,12 +56,13 @@ export class HostDouble implements RequestContext {
     memory: { hold: () => {}, release: () => {} },
   };
 
-  admit<T extends Task>(make: (id: RequestId, token: CancelToken) => T): T | null {
+  admit(task: Task): boolean {
     const token = this.isFull ? null : this.cancelTokens.take();
-    if (token === null) return null;
-    const task = make(requestId(++this.#last), token);
+    if (token === null) return false;
+    task.id = requestId(++this.#last);
+    task.cancelToken = token;
     this.tasks.set(task.id, task);
-    return task;
+    return true;
   }
   dispatch(event: NodeEvent): void {
     this.events.push(event);

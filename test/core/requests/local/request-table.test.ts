@@ -30,8 +30,8 @@ const forever = Number.POSITIVE_INFINITY;
 function tableWith(connection: ConnectionInfo | null) {
   const tokens = new CancelTokenPool();
   const table = new RequestTable(tokens);
-  const task = table.add((id, token) => new TestTask(id, token, connection));
-  if (task === null) throw new Error("there is a cancel token for the first request");
+  const task = new TestTask(connection);
+  if (!table.add(task)) throw new Error("there is a cancel token for the first request");
   return { tokens, table, task };
 }
 
@@ -46,10 +46,7 @@ test("a request has a cancel token until it is removed, once", () => {
 test("a named database has as many requests as all leave free, and the first one may have the rest", () => {
   const table = new RequestTable(new CancelTokenPool());
   const fill = (database?: string): readonly TestTask[] =>
-    Array.from(
-      { length: 20_000 },
-      () => table.add((id, token) => new TestTask(id, token, null), database) ?? [],
-    ).flat();
+    Array.from({ length: 20_000 }, () => new TestTask(null, database)).filter((task) => table.add(task));
   const loud = fill("a");
   expect([loud.length, fill("b").length, fill().length]).toEqual([8_192, 4_096, 4_096]);
   for (const task of [...loud, ...loud]) table.remove(task);

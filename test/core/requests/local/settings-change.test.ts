@@ -14,18 +14,18 @@ const ports = {
 /** Changes settings while a transaction has the lock. */
 function changeUnderLock(change: SettingsChange) {
   const host = new HostDouble();
-  const unlock = host.writeLock.acquire(nothing);
+  const holder = host.writeLock.acquire(nothing);
   const local = new LocalOperations(host, ports, transactionLimits, () => null, nothing);
-  return { host, unlock, changed: local.changeSettings(change, term(3)) };
+  return { host, holder, changed: local.changeSettings(change, term(3)) };
 }
 
 test("recording of row changes begins while no transaction has the lock, and the next one waits for it", async () => {
-  const { host, unlock, changed } = changeUnderLock({ capture: true });
+  const { host, holder, changed } = changeUnderLock({ capture: true });
   const granted: string[] = [];
   host.writeLock.acquire(() => granted.push("next"));
   await Promise.resolve();
   expect(host.events).toEqual([]);
-  unlock();
+  holder.leave();
   await Promise.resolve();
   expect(host.events).toMatchObject([{ type: "change-settings", term: 3 }]);
   expect(granted).toEqual([]);

@@ -93,7 +93,7 @@ test("a COMMIT is not called rolled back if the leader changes while the next tr
     return { type: "commit", body: new Uint8Array(1) };
   };
   const first = leader.send(sql, baton);
-  await expect.poll(() => leader.host.writeLock.isWanted).toBe(true);
+  await expect.poll(() => leader.host.writeLock.isWantedIn([])).toBe(true);
   leader.depose();
   expect(await first).toContain("ANSWER_LOST");
   Object.assign(leader.host.cluster, { role: "leader", term: term(9) });
@@ -208,23 +208,25 @@ test("a transaction keeps others from writing for a limited time", async () => {
 
 test("a transaction keeps others from writing for 1 s after the end of its client's node", async () => {
   const leader = new Leader();
+  const members = ["n1", "n2"].map((id) => ({ id: nodeId(id), address: `${id}:4002`, voter: true }));
+  Object.assign(leader.host.cluster, { configuration: { members } });
   const [first, second] = ["n1:4002", "n2:4002"].map((remoteAddress) => ({ ...caller, remoteAddress }));
   const begun = await leader.send("BEGIN IMMEDIATE", null, first);
   let hasBegun = false;
   leader.host.writeLock.enter(() => {
     hasBegun = true;
   });
-  leader.transactions.memberStopped("n1:4002");
+  leader.transactions.memberStopped(nodeId("n1"));
   leader.pass(900);
   // The client goes on through another node.
   const next = await leader.send("SELECT 1", begun, second);
-  leader.transactions.memberStopped("n1:4002");
+  leader.transactions.memberStopped(nodeId("n1"));
   leader.pass(1_000);
   expect(hasBegun).toBe(false);
-  leader.transactions.memberStopped("n2:4002");
+  leader.transactions.memberStopped(nodeId("n2"));
   leader.pass(900);
   // Each attempt to reach the node tells the same again.
-  leader.transactions.memberStopped("n2:4002");
+  leader.transactions.memberStopped(nodeId("n2"));
   leader.pass(100);
   expect(hasBegun).toBe(true);
   expect(await leader.send("COMMIT", next)).toContain("TRANSACTION_TIMEOUT");
