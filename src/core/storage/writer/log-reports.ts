@@ -10,7 +10,7 @@ export type Written = Pick<Executed, "ticket" | "term"> & Partial<Executed>;
 /** Reports of new entries. They wait for the next sync of the log. */
 export class LogReports {
   readonly #ports: ProgramPorts<FromEngine>;
-  readonly #unsynced: (Executed | Report<"appended">)[] = [];
+  #unsynced: ((Executed | Report<"appended">) & { logBytes: number; syncMs: number })[] = [];
 
   constructor(ports: ProgramPorts<FromEngine>) {
     this.#ports = ports;
@@ -28,24 +28,36 @@ export class LogReports {
       this.#ports.post({ type: "logged", ticket, term, entries, answers }, [entries.bytes.buffer]);
       answers = [];
     }
-    this.#unsynced.push({ type: "executed", ticket, term, lastIndex, frames, results, answers, settings, rows });
+    this.#unsynced.push({
+      type: "executed",
+      ticket,
+      term,
+      lastIndex,
+      frames,
+      results,
+      answers,
+      settings,
+      rows,
+      logBytes: 0,
+      syncMs: 0,
+    });
   }
 
   /** Adds entries of another node. */
   appended(report: Omit<Report<"appended">, "type">): void {
-    this.#unsynced.push({ type: "appended", ...report });
+    this.#unsynced.push({ type: "appended", ...report, logBytes: 0, syncMs: 0 });
   }
 
   /** Syncs the log and sends the reports, if any wait. The first report has the figures of all. */
   sync(log: { flush(): number }): void {
-    if (this.#unsynced.length === 0) return;
+    const reports = this.#unsynced;
+    if (reports[0] === undefined) return;
     const { clock, post } = this.#ports;
     const beganMs = clock.monotonicMs();
-    let cost = { logBytes: log.flush(), syncMs: clock.monotonicMs() - beganMs };
-    for (const report of this.#unsynced.splice(0)) {
-      const transfer = report.type === "executed" && report.results !== noResults ? buffersOf(report.results) : [];
-      post(Object.assign(report, cost), transfer);
-      cost = { logBytes: 0, syncMs: 0 };
-    }
+    reports[0].logBytes = log.flush();
+    reports[0].syncMs = clock.monotonicMs() - beganMs;
+    this.#unsynced = [];
+    for (const report of reports)
+      post(report, report.type === "executed" && report.results !== noResults ? buffersOf(report.results) : []);
   }
 }
