@@ -46,7 +46,7 @@ export class NamedLoads {
     return end;
   }
 
-  /** The engine has the last word on name and size. But a misspelt name or a huge file must not fill the disk before. */
+  /** Receives and checks the file. The engine checks name and size later, but a misspelt name or a huge file must not fill the disk. */
   async #receive(
     name: string,
     file: ReadableStream<Uint8Array>,

@@ -104,7 +104,7 @@ export class OpenTransaction {
   isResting = false;
   #isWaking = false;
   #isOver = false;
-  /** The engine has its COMMIT. Nothing ends it until the outcome is known. */
+  /** True while the engine has its COMMIT. Nothing ends the transaction until the outcome is known. */
   #isCommitting = false;
   #isCommitted = false;
   /** True once a COMMIT has succeeded, also without changes. */
@@ -321,7 +321,7 @@ export class OpenTransaction {
     return error;
   }
 
-  /** Gives the session what it needs. */
+  /** Returns the order with which the session goes on after this step. */
   async #answerTo(step: SessionNeed, caller: ConnectionInfo): Promise<SessionOrder> {
     if (step.type === "commit") {
       const error = await this.#commit(step);

@@ -9,7 +9,7 @@ export abstract class ReadTask extends Task implements ReadJob {
   lane: ReadJobState = "fresh";
   abstract readonly work: ReadJob["work"];
   protected readonly host: RequestContext;
-  /** Whether it is in the reader pool. Otherwise the node or the engine has it. */
+  /** Whether the reader pool has the request. Otherwise the node or the engine has it. */
   protected isReading = false;
   #body: StreamBody | null = null;
 

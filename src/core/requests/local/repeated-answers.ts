@@ -8,7 +8,7 @@ const partBytes = 1024;
 const endedMax = 1_000;
 const endedBytesMax = 4 * 1024 * 1024;
 
-/** A request with its answer. Null: that is too long. */
+/** A request with its answer. `reply` is null if the answer is too long. */
 interface KnownRequest {
   readonly mark: string;
   reply: Promise<LocalReply> | null;
@@ -18,7 +18,7 @@ interface KnownRequest {
 
 /** The last answer of each transaction, for a client or a node that did not receive it and asks again. */
 export class RepeatedAnswers {
-  /** Both by baton. */
+  /** Requests of open and of ended transactions, by baton. */
   readonly #open = new Map<string, KnownRequest>();
   readonly #ended = new Map<string, KnownRequest>();
   #endedBytes = 0;

@@ -6,7 +6,7 @@ import { isHrana, plainOptions } from "../../sql/results/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 import type { StatementWork } from "./statement-task.ts";
 
-/** Returns the outline of a request. It leaves the body alone if nothing in it matters. */
+/** Returns the outline of a request. Does not read a body whose words can't change the way. */
 export function outlineOfWork(work: StatementWork): RequestOutline {
   const { endpoint, format, direct } = work;
   const matters = endpoint === "request" || endpoint === "execute" || (format !== "json" && format !== "text");
@@ -18,8 +18,8 @@ export const isOfStream = ({ format }: Pick<StatementWork, "format">): boolean =
   format === "pipeline" || format === "cursor";
 
 /**
- * Returns the same request of a stream for a session on the leader. No node sends it twice, so it may commit whatever it
- * likes. The level says so, because streams have no other use for it, and leaders of earlier releases accept it.
+ * Returns the same request of a stream for a session on the leader. No node sends such a request twice, so it may commit.
+ * The level `strong` is its mark: streams have no other use for a level, and leaders of earlier releases accept it.
  */
 export const forSession = <Work extends StatementWork>(work: Work): Work => ({
   ...work,

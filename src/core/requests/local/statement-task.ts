@@ -201,7 +201,7 @@ export class StatementTask extends ReadTask {
     else this.result(answer);
   }
 
-  /** A direct write has its effect already. */
+  /** Ends a request without a body in its reply: a direct write, or live queries. */
   override installed(): void {
     this.#replied(emptyReply);
   }

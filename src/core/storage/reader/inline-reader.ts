@@ -13,7 +13,7 @@ const cacheBytes = 4 * 1024 * 1024;
 const resultBytesMax = 64 * 1024;
 /** Time for a read that opens a connection, because SQLite reads the whole schema then. */
 const openingMs = 20;
-/** A read with fewer calls of the limit did little work, so the disk or the system took the time. */
+/** Checks of the limit below which a late read counts as short: the disk or the system has taken its time. */
 const questionsMin = 20;
 /** Checks of the limit that never stop a direct read: some ms of work. */
 const directQuestionsMin = 200;

@@ -1,6 +1,6 @@
 /** storage/reader: runs reads, backups and open transactions on snapshots, in reader threads or inline. */
 export type { DirectRow } from "../../sql/results/mod.ts";
-export type { InlineReader, InlineReaderOptions, InlineResult } from "./inline-reader.ts";
+export type { InlineReader, InlineReaderOptions } from "./inline-reader.ts";
 
 // Each thread loads only its own program.
 export const importReaderProgram = (): Promise<typeof import("./reader-program.ts")> => import("./reader-program.ts");

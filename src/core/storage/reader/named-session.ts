@@ -97,7 +97,7 @@ export class NamedSession {
   }
 
   /**
-   * Moves the transaction to the snapshot in which it has got its locks. Returns false if a page that it has read is another one
+   * Moves the transaction to the snapshot in which it has got its locks. Returns false if a page that it has read has changed
    * there.
    */
   advance(at: LogIndex): boolean {

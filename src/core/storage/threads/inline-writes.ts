@@ -39,7 +39,7 @@ export interface InlineWritesEvents {
 const groupMs = 3;
 const requestMs = 0.1;
 const groupMsMax = 25;
-/** Larger groups of clients run beside the main thread, which reads the next requests meanwhile. */
+/** Most requests of clients in an inline group. Larger groups run beside the main thread, which reads the next requests meanwhile. */
 const requestsMax = 16;
 /** After a group that took too long, groups of its size go to the engine thread for this time. */
 const smallGroupsMs = 10_000;
@@ -54,9 +54,9 @@ const indexedPagesMax = 40_000;
 /** Syncs block the main thread, so it writes only while the disk is fast. */
 const syncMsMax = 4;
 const stallMs = 50;
-/** After a stall the main thread leaves the disk alone for so many times as long. A busy machine causes stalls, too. */
+/** Pause of inline writes after a stall, in multiples of the stall. A busy machine causes stalls, too. */
 const stallPauses = 10;
-/** Requests beside each inline write. They wait while the write syncs. */
+/** Most other requests for each inline write. They wait while the write syncs. */
 const otherRequestsMax = 2;
 
 /** Writes of the program itself that form one group. */
@@ -180,7 +180,7 @@ export class InlineWrites {
     return true;
   }
 
-  /** `gain`: number of writes that need no message to the engine thread then. */
+  /** Runs a group if the lease is held. `gain`: number of writes for which the group counts in `#writesInLease`. */
   #run(requests: number, mayRun: boolean, write: RunInline, gain = 1): boolean {
     if (!mayRun) {
       this.#shortWrites = 0;

@@ -30,8 +30,8 @@ type ReadOrder = (left: ReadJob, right: ReadJob) => number;
  * long read holds up a thread, other threads take over the rest of its batch. If long reads hold up all, another thread is
  * started. Cancel tokens limit the number of reads.
  *
- * The long reads of a named database may have as many threads as all long reads leave. They keep away from the transactions of
- * other databases.
+ * The long reads of a named database may have as many threads as are free of long reads. A long read avoids threads with
+ * transactions of other databases.
  */
 export class ReaderPool {
   readonly #timers: Timers;
@@ -115,7 +115,7 @@ export class ReaderPool {
     this.#watch();
   }
 
-  /** Leaves one of the idle threads for fresh reads. */
+  /** Sends long reads to idle threads. Leaves one thread for fresh reads. */
   #dispatchLong(idle: ReaderThread[]): void {
     const canGrow = this.#readers.size < this.#readersMax;
     for (const read of [...this.#longReads]) {
@@ -181,8 +181,8 @@ export class ReaderPool {
   }
 
   /**
-   * Opens a session for a transaction on the newest snapshot, in the thread that has the fewest. It goes to an extra thread only if
-   * other databases keep the others. Null: the pool is closed.
+   * Opens a session for a transaction on the newest snapshot, in the thread with the fewest sessions. Uses an extra thread only if
+   * other databases hold up all ordinary ones. Null: the pool is closed.
    */
   openSession(events: SessionEvents, database?: string): ReaderSession | null {
     this.start();
@@ -309,7 +309,7 @@ export class ReaderPool {
     if (mustWatch) this.#watch();
   }
 
-  /** With little memory left only one thread is added, since long reads and fresh reads need one each. */
+  /** Most threads now. With little memory left only one is added, since long reads and fresh reads need one each. */
   get #readersMax(): number {
     const { readersMin, readersMax, memory } = this.#options;
     return memory.isScarce ? Math.min(readersMin + 1, readersMax) : readersMax;

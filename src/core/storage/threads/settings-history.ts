@@ -31,7 +31,7 @@ export class SettingsHistory {
     return this.#current.databases ?? this.#ahead.some((entry) => settingsOf(entry).databases);
   }
 
-  /** Whether no change of settings is in the log that may still leave it. */
+  /** Whether all changes of settings in the log are committed. */
   get isSettled(): boolean {
     return this.#ahead.length === 0;
   }

@@ -31,13 +31,13 @@ type Answered = (answer: JsonReply | null) => void;
 
 /** Time for one read. */
 const readMs = 1;
-/** Loading takes some 40 ms and 5 to 10 MB, too much for a node with few reads. */
+/** Reads before the reader is loaded. Loading takes some 40 ms and 5 to 10 MB, too much for a node with few reads. */
 const readsBeforeLoad = 8;
-/** After each crash it takes so many times more reads. */
+/** Factor by which that number grows after each crash. */
 const readsFactor = 8;
 /** Pages of new commits that may be indexed at once, which takes 1 to 2 ms. */
 const newPagesMax = 2_000;
-/** Pages of a single big commit, which take some ms once. Without them all reads go to threads until the next checkpoint. */
+/** The same for a single commit, which takes some ms. After a bigger one, all reads go to threads until the next checkpoint. */
 const commitPagesMax = 20_000;
 
 /**
@@ -94,7 +94,7 @@ export class ShortReads {
     const leftMs = this.#beginTurn();
     const startedMs = clock.monotonicMs();
     if (leftMs <= 0 || this.#budget.isExceeded(startedMs)) return null;
-    // An attempt in vain ends the turn.
+    // A failed attempt uses up the time of this turn.
     this.#leftMs = 0;
     try {
       if (!this.#addFrames(reader)) return null;

@@ -20,7 +20,7 @@ import { InlineWrites, type InlineWritesEvents, type LoadInlineWriter } from "./
 import { startSqliteThread } from "./sqlite-thread.ts";
 import type { StorageMetrics } from "./storage-metrics.ts";
 
-/** By this time a statement has stopped, unless it cannot be stopped. */
+/** Time for the engine thread to answer a ping. Any statement that can be stopped has ended by then. */
 const pingMsMax = 10_000;
 
 const heavyWorkEnds: ReadonlySet<FromBackground["type"]> = new Set<FromBackground["type"]>([

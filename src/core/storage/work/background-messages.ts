@@ -134,7 +134,7 @@ export type FromBackground =
   /** The next bytes of a file. */
   | { readonly type: "packed"; readonly id: number; readonly bytes: Uint8Array<ArrayBuffer> }
   | { readonly type: "rows-read"; readonly id: number; readonly found: FoundPieces | LaterPieces }
-  /** Some row changes can't be had from this node any more. */
+  /** This node has lost some row changes. */
   | { readonly type: "rows-lost"; readonly reason: string }
   | { readonly type: "measured"; readonly sizes: FolderSizes }
   | { readonly type: "failed"; readonly reason: string };

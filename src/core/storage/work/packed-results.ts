@@ -44,7 +44,7 @@ export class ResultPacker {
     return this.#heads.length === 0;
   }
 
-  /** `statements`: their number in the request, unless the result has it. */
+  /** Adds a result. `statements`: number of the request's statements, used if the result lacks it. */
   add(id: RequestId, result: ThreadResult, statements = 0): void {
     if (result.type !== "json" && result.type !== "stream") {
       this.#heads.push(id, kinds.other, this.#others.push(result) - 1, 0, 0);

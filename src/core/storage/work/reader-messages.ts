@@ -39,9 +39,9 @@ export type SessionOrder =
       /** Whether entries need the changes of rows. That can begin only while nobody has the lock. */
       readonly isCapturing: boolean;
     }
-  /** Goes on after a step that needed the lock, which it now has. */
+  /** Goes on after a step that needed the lock. The session has the lock now. */
   | { readonly type: "locked"; readonly isCapturing: boolean }
-  /** Goes on after another step that needed something. `error`: it could not be had. */
+  /** Goes on after another step that needed something. `error`: the reason why the need was not met, or null. */
   | { readonly type: "resume"; readonly error: HranaError | null }
   | { readonly type: "end" };
 

@@ -16,7 +16,7 @@ export interface MemorySizes {
   readonly writerFreeBytes: number;
   /** The same for other instances. */
   readonly readerFreeBytes: number;
-  /** Size up to which an instance is kept. Ordinary statements need less on a small node, but one with a text of 2 MB more. */
+  /** Size up to which an instance is kept. On a small node a statement with a text of 2 MB exceeds it. */
   readonly keptBytes: number;
   /** Answers that a reader produces at a time, each with a connection of its own. */
   readonly longAnswersMax: number;
@@ -68,7 +68,7 @@ export class SqlMemory {
     return Number(Atomics.load(this.#taken, 0));
   }
 
-  /** Whether more threads would only get errors for lack of memory. */
+  /** Whether more than half of the memory is in use. More threads would only get errors then. */
   get isScarce(): boolean {
     return this.takenBytes > this.#bytesMax / 2;
   }

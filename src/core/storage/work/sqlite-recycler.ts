@@ -6,7 +6,7 @@ import type { Sqlite } from "../../sql/sqlite/mod.ts";
  */
 export class SqliteRecycler {
   readonly #load: () => Promise<Sqlite>;
-  /** Null: it has crashed, and the next one is not loaded yet. */
+  /** Null from a crash until the next instance is loaded. */
   #sqlite: Sqlite | null;
   #isLoading = false;
   #crashes = 0;
@@ -26,7 +26,10 @@ export class SqliteRecycler {
     return sqlite;
   }
 
-  /** Call it after each task. `take` gets the new instance between two messages, and must release the old one. */
+  /**
+   * Loads another instance if this one is large. Call it after each task. `take` gets the new instance between two messages, and
+   * must release the old one.
+   */
   check(take: (sqlite: Sqlite) => void): void {
     if (this.#isLoading || this.#sqlite === null || !this.#sqlite.isLarge) return;
     this.#isLoading = true;
@@ -36,7 +39,7 @@ export class SqliteRecycler {
       .then(
         (sqlite) => {
           if (this.#crashes !== crashes) {
-            // The old one has crashed, and has another successor.
+            // The old instance has crashed meanwhile, and was replaced.
             sqlite.retire();
             return;
           }

@@ -19,7 +19,7 @@ export class StatementDeadline implements RunLimit {
     this.#clock = clock;
   }
 
-  /** `questionsMin`: number of checks that never stop a statement. With so few, the disk or the system has taken the time. */
+  /** Sets the deadline. The first `questionsMin` checks never stop a statement: with so little work, the disk or the system was slow. */
   begin(dueMs: number, questionsMin = 0): void {
     this.#dueMs = dueMs;
     this.#questionsMin = questionsMin;

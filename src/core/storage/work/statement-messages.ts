@@ -20,7 +20,7 @@ export interface StatementRequest {
   readonly key: bigint | null;
 }
 
-/** The reply of a thread, or what it sends in place of one. */
+/** A thread's result for a request: a reply, the beginning of one, a move, or results of live queries. */
 export type ThreadResult =
   | RunResult
   /** The first bytes of a long body. A stream can't travel between threads, so more follow as chunks. */

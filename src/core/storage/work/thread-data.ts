@@ -42,7 +42,7 @@ export interface ProgramPorts<Message> extends FolderPorts {
   post(message: Message, transfer?: readonly ArrayBuffer[]): void;
 }
 
-/** Asks for a thread for functions of users' JavaScript modules. It replaces the one that this thread had before. */
+/** Asks for a thread for functions of users' JavaScript modules. The new thread replaces the sender's earlier one. */
 export interface StartScripts {
   readonly type: "start-scripts";
   readonly data: ScriptThreadData;

@@ -34,8 +34,9 @@ interface Group {
   readonly term: Term;
   readonly frames: EntryFrames[];
   readonly answers: EntryAnswers[];
-  /** Start of the current stretch, and what clients saw of earlier statements then. */
+  /** Place of the current stretch's first request. */
   from: number;
+  /** The connection's counters at the start of that stretch. */
   before: ChangeCounters;
   /** The request whose statements are running. */
   running: Job | null;

@@ -36,7 +36,7 @@ const cacheBytes = 8 * 1024 * 1024;
 const transactionBytes = 4 * 1024 * 1024;
 /** Time for a group that opens a connection, because SQLite reads the whole schema then. */
 const openingMs = 20;
-/** Checks of the limit for some tenths of a ms of work. */
+/** Checks of the limit that never stop a group: some tenths of a ms of work. */
 const questionsMin = 20;
 /**
  * Most changed bytes of a group or of another node's entries. More would take long to write, and much more would need
@@ -126,7 +126,7 @@ export class InlineWriter {
     return this.#isFull;
   }
 
-  /** Whether it can run statements. */
+  /** Whether SQLite is loaded, so that statements can run. */
   get hasSqlite(): boolean {
     return this.#sqlite !== null;
   }

@@ -40,7 +40,7 @@ export const commitResult = (error: HranaError | null): RunResult => ({
   failed: error !== null,
 });
 
-/** Writes the pages of an open transaction, if all that it has read is as it was. Returns the refusal, or null. */
+/** Writes the pages of an open transaction, if no page that it has read has changed. Returns the refusal, or null. */
 export function takeTransaction({ databases, rows }: NamedTransaction, place: CommitPlace): RunResult | null {
   if (place.capture !== null && rows === null) return commitResult(changedError);
   for (const changes of databases) {
@@ -53,7 +53,7 @@ export function takeTransaction({ databases, rows }: NamedTransaction, place: Co
   return null;
 }
 
-/** Compares contents, so copies, sweeps and the writes of neighbours are no conflict. */
+/** Returns whether the pages that were read have the same content. So copies, sweeps and writes of neighbours are no conflict. */
 function isCurrent({ firstPage, read, hashes, pgnos }: DatabaseChanges, pages: DatabasePages, hasher: Hasher): boolean {
   // Other transactions may have changed the size if this one has not.
   const isSame = pgnos.includes(1) ? equalBytes : hasOnlyNewSizes;

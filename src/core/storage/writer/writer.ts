@@ -68,7 +68,7 @@ export class Writer {
     return this.#opened?.connection.counters() ?? this.#past;
   }
 
-  /** `past` has the values that clients see of earlier statements after the connection is opened again. */
+  /** Closes the connection. `past` has the values that clients see of earlier statements after the connection is opened again. */
   close(past: ChangeCounters | null = null): void {
     this.#opened?.named.close();
     this.#opened?.connection.close();
