@@ -138,6 +138,12 @@ const partsOnDeno = [
   ...[...partsOnBun, "--exclude", "test/core/sql/sqlite/**"],
   ...["--exclude", "test/core/storage/{background,programs,reader,work,writer}/**"],
 ];
+/** The tests with fake-gcs-server, which other runs skip until it is built. */
+const withGcs = [
+  ...["QUOLITE_BUILD_GCS=1", "node", vitest, "run", "--project", "slow", "object-stores", "auto-backup"],
+  // One file builds the server, and the other finds it.
+  ...["--no-file-parallelism", "--testNamePattern", "object stores|Google Cloud Storage"],
+];
 /**
  * The lanes of a phase run beside each other, the steps of a lane one after another. A phase begins when the one before it has
  * ended.
@@ -162,12 +168,12 @@ const phases: readonly (readonly (readonly Step[])[])[] = [
   [
     drawn(
       [
-        tests("tests on bun", "bun", "--bun", ...partsOnBun),
-        tests("tests on deno", "deno", "run", "--allow-all", ...partsOnDeno),
-        holds("smoke on arm64", "node", "scripts/smoke-arm64.ts"),
+        [tests("tests on bun", "bun", "--bun", ...partsOnBun)],
+        [tests("tests on deno", "deno", "run", "--allow-all", ...partsOnDeno)],
+        [holds("smoke on arm64", "node", "scripts/smoke-arm64.ts"), tests("tests with gcs", "env", ...withGcs)],
       ],
       "/test/core",
-    ),
+    ).flat(),
     [
       holds("nemesis", "node", "scripts/nemesis.ts", "--runtime", "mixed", "--minutes", values["nemesis-minutes"]),
       holds("128 MB of memory", "node", "scripts/small-machine.ts", "--seconds", "1"),

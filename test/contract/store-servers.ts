@@ -1,14 +1,13 @@
 /** Servers for object stores on loopback addresses: moto for S3, fake-gcs-server for Google Cloud Storage, and OpenSSH. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
-import { existsSync } from "node:fs";
 import { createServer, type Server } from "node:http";
-import { homedir } from "node:os";
-import { delimiter, join } from "node:path";
+import { join } from "node:path";
 import { freePort } from "../../scripts/free-port.ts";
 import type { AwsKeys } from "../../src/core/backup/objects/mod.ts";
 import { messageOf } from "../../src/core/base/mod.ts";
 import { cachedFolder, run } from "../clients/package-cache.ts";
+import { isRelease } from "../drawn.ts";
 import { type SshAccount, SshServers } from "./ssh-servers.ts";
 
 /** Addresses and keys. Both stores have the bucket. Null: the server can't be had here. */
@@ -22,7 +21,7 @@ export interface StoreServers {
 
 const bucket = "backups";
 const startMsMax = 200_000;
-const installMsMax = 300_000;
+const installMsMax = 600_000;
 
 /** Servers for one file of tests. */
 export class StoreServices {
@@ -87,13 +86,15 @@ const installedMoto = (): Promise<string> =>
     await run(command, {}, folder, installMsMax);
   });
 
-/** Takes fake-gcs-server from the system. A build takes too long for a test. */
-async function installedFakeGcs(): Promise<string> {
-  const folders = [...(process.env.PATH ?? "").split(delimiter), join(homedir(), "go/bin")];
-  const folder = folders.find((one) => existsSync(join(one, "fake-gcs-server")));
-  if (folder === undefined) throw new Error("run go install github.com/fsouza/fake-gcs-server@v1.52.3");
-  return folder;
-}
+/** The build takes a minute, so only runs that ask for it make one. Later runs find it in the cache. */
+const installedFakeGcs = (): Promise<string> =>
+  cachedFolder("fake-gcs-server-1.52.3", async (folder) => {
+    if (process.env.QUOLITE_BUILD_GCS === undefined && !isRelease) throw new Error("QUOLITE_BUILD_GCS=1 builds it");
+    // Without optimizations, and without the parts of gRPC that only Google's network needs.
+    const options = ["-gcflags=all=-N -l", "-ldflags=-s -w", "-tags=disable_grpc_modules"];
+    const command = ["go", "install", ...options, "github.com/fsouza/fake-gcs-server@v1.52.3"];
+    await run(command, { GOBIN: folder, CGO_ENABLED: "0" }, folder, installMsMax);
+  });
 
 async function answers(url: string): Promise<void> {
   const endMs = performance.now() + startMsMax;
