@@ -1,5 +1,6 @@
+import { globSync } from "node:fs";
 import { defineConfig } from "vitest/config";
-import { draw, isDrawnWhole } from "./test/drawn.ts";
+import { draw, drawnSteps } from "./test/drawn.ts";
 import { LongestFirst } from "./test/longest-first.ts";
 import { roomyHeap } from "./test/roomy-heap.ts";
 
@@ -28,12 +29,19 @@ const long = [
   ...["browser/looks", "releases/row-changes"],
 ].map((name) => `test/${name}.test.ts`);
 
+const withProcesses = "test/{contract,browser,process,crash,cluster,clients,releases}/**/*.test.ts";
+const notLong = globSync(withProcesses, { cwd: import.meta.dirname }).filter((file) => !long.includes(file));
+const { first, step } = drawnSteps(10, "/test/whole");
+/** Every tenth file, so that all commits have about the same work. Neighbours, such as the browser's files, are never drawn together. */
+const drawnWhole = [...long, ...notLong.sort()].filter((_, place) => place % step === first);
+
 /** Returns the files that a run leaves out. `npm test` has the mode `short`. */
-const leftOut = (mode: string): string[] => long.filter((file) => mode === "short" && !isDrawnWhole(`/${file}`));
+const leftOut = (mode: string): string[] => long.filter((file) => mode === "short" && !drawnWhole.includes(file));
 
 /** Options of all tests that start real processes. The limits only end what hangs: a busy machine takes many times as long. */
 const slow = (mode: string) => ({
   ...common,
+  provide: { drawnWhole },
   globalSetup: "test/node-program.ts",
   setupFiles: ["test/failure-logs.ts", "test/own-environment.ts", ...(mode === "short" ? ["test/short-run.ts"] : [])],
   testTimeout: 300_000,
@@ -66,7 +74,7 @@ export default defineConfig(({ mode }) => ({
         test: {
           ...slow(mode),
           name: "slow",
-          include: ["test/{contract,browser,process,crash,cluster,clients,releases}/**/*.test.ts", simulator],
+          include: [withProcesses, simulator],
           exclude: [...alone, ...leftOut(mode)],
           maxWorkers: 3,
           sequence: { groupOrder: 1 },

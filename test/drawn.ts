@@ -38,6 +38,3 @@ export function drawnSteps(stepMax: number, file: string): { readonly first: num
   const firsts = drawn([...Array(stepMax).keys()], file);
   return { first: firsts[0] ?? 0, step: stepMax / firsts.length };
 }
-
-/** Returns whether a short run has all tests of this file. It does for one file of ten. */
-export const isDrawnWhole = (file: string): boolean => isRelease || numberFor(`${file} whole`) % 10 === 0;

@@ -1,6 +1,12 @@
 /** Shortens the files of slow tests for `npm test`: a file that is not drawn runs only its first test. */
-import { beforeAll, type RunnerTask } from "vitest";
-import { isDrawnWhole } from "./drawn.ts";
+import { beforeAll, inject, type RunnerTask } from "vitest";
+
+declare module "vitest" {
+  interface ProvidedContext {
+    /** Paths of the drawn files, from the repository's root on. */
+    drawnWhole: readonly string[];
+  }
+}
 
 /** Files that always run whole: the ports, the simulator, the manual's commands, rqlite's answers, old data folders. */
 const whole = /\/test\/(?:contract|sim)\/|(?:-page|\/readme|\/golden|\/data-folders)\.test\.ts$/;
@@ -16,5 +22,5 @@ function keep(task: RunnerTask, count: number): number {
 
 // biome-ignore lint/correctness/noEmptyPattern: vitest reads the pattern to find fixtures.
 beforeAll(({}, { file }) => {
-  if (!whole.test(file.filepath) && !isDrawnWhole(file.filepath)) keep(file, 1);
+  if (!whole.test(file.filepath) && !inject("drawnWhole").includes(file.name)) keep(file, 1);
 });
