@@ -7,7 +7,8 @@ export const differenceMutants: readonly Mutant[] = [
     about: "a difference fits only the old page, and not one that a checkpoint has overwritten or torn",
     file: "src/core/storage/files/log-pages.ts",
     from: "if (isDifference(chain[0]?.position ?? 0)) base.readAt(page, (pgno - 1) * page.length);",
-    to: "if (isDifference(chain[0]?.position ?? 0) && base.readAt(page, (pgno - 1) * page.length)) base.verify?.(pgno, page);",
+    to: `if (isDifference(chain[0]?.position ?? 0) && base.readAt(page, (pgno - 1) * page.length))
+      (base as Partial<import("./base-sums.ts").BaseFile>).verify?.(pgno, page);`,
     where: alone,
     seedsMax: 20,
   },
