@@ -32,8 +32,8 @@ export const table: Readonly<Record<string, Room>> = {
   "sql/sqlite": { rooms: ["base", "sql/words"], types: ["ports"] },
   loader: { rooms: ["base", "sql/sqlite", "sql/extensions"], types: ["ports"], packages: ["fflate"] },
   "sql/extensions": {
-    rooms: ["base", "sql/sqlite"],
-    types: ["ports", "config"],
+    rooms: ["base", "ports", "sql/sqlite"],
+    types: ["config"],
     packages: ["@noble/hashes", "msgpackr", "re2js"],
   },
   "sql/words": { rooms: [] },

@@ -36,7 +36,7 @@ import {
 } from "./leader-replies.ts";
 import { type Attempt, type LeaderOperation, notLeader, refusedAttempt, retryAtLeader } from "./leader-retry.ts";
 
-/** Counters of forwarded calls. Those of transfers count each attempt, the others only the first. */
+/** Counters of forwarded calls. Those of backups and loads count each attempt, the others only the first. */
 const counters: { readonly [Name in CallName]?: keyof ForwardingHost["metrics"]["proxy"] } = {
   backup: "remote_backups",
   load: "remote_loads",

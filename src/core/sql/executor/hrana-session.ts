@@ -165,11 +165,6 @@ export class HranaSession {
     return this.#scope.beginAgain(between);
   }
 
-  /** Makes SQLite read the schema again before the next statement. */
-  forgetSchema(): void {
-    this.#context.connection.forgetSchema();
-  }
-
   /** Closes the connection, with a statement that may have paused. */
   close(): void {
     this.#context.output.clear();

@@ -12,10 +12,10 @@ const noLetter = 0xff;
 /** Returns the bits of `values`, which have `fromBits` each, in groups of `toBits`. Zeros fill the last group. */
 function regroup(values: Uint8Array, fromBits: number, toBits: number): Uint8Array {
   const groups = new Uint8Array(Math.ceil((values.length * fromBits) / toBits));
-  const mask = 2 ** toBits - 1;
+  const mask = (1 << toBits) - 1;
   let [rest, restBits, at] = [0, 0, 0];
-  for (const value of values) {
-    rest = ((rest << fromBits) | value) & 0xffff;
+  for (let from = 0; from < values.length; from++) {
+    rest = ((rest << fromBits) | (values[from] ?? 0)) & 0xffff;
     for (restBits += fromBits; restBits >= toBits; restBits -= toBits)
       groups[at++] = (rest >> (restBits - toBits)) & mask;
   }

@@ -1,5 +1,5 @@
 import type { Outcome } from "../../base/mod.ts";
-import type { RuntimePorts, WorkerHandle } from "../../ports/mod.ts";
+import { type RuntimePorts, unlessAborted, type WorkerHandle } from "../../ports/mod.ts";
 import type { ScriptSignature } from "./script.ts";
 
 /** Limit for the import of users' modules, and for what they do in `register`. */
@@ -31,16 +31,9 @@ export class ModuleThread {
     const cancelLimit = this.#ports.timers.after(importMsMax, () =>
       answer.reject(new Error(`the module has not been loaded after ${importMsMax / 1000} seconds`)),
     );
-    const stop = (): void => answer.reject(this.#stopping.reason);
-    this.#stopping.addEventListener("abort", stop);
-    try {
-      const described = await answer.promise;
-      if (!described.ok) throw new Error(described.error);
-      return described.value;
-    } finally {
-      cancelLimit();
-      this.#stopping.removeEventListener("abort", stop);
-    }
+    const described = await unlessAborted(this.#stopping, answer.promise).finally(cancelLimit);
+    if (!described.ok) throw new Error(described.error);
+    return described.value;
   }
 
   end(): void {

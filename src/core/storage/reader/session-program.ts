@@ -54,7 +54,7 @@ export class SessionProgram {
     if (order.type === "run" || order.type === "locked") this.#isCapturing = order.isCapturing;
     // SQLite compares only the version number of the schema, and both databases may have the same.
     if (order.type !== "end" && open?.pages instanceof TransactionPages && open.pages.isReplacedAt(at))
-      open.session.forgetSchema();
+      open.connection.forgetSchema();
     const error = order.type === "run" || order.type === "resume" ? open?.pages.target(at) : null;
     if (error) this.#post(id, failedStep(error));
     else if (order.type === "run") {
@@ -173,7 +173,7 @@ export class SessionProgram {
     if (isNamed) {
       observer.enter(pages.main.name);
       pages.connected(connection, () => {
-        session.forgetSchema();
+        connection.forgetSchema();
         observer.restart();
       });
     }
