@@ -47,6 +47,10 @@ const cases: Readonly<Record<string, Case>> = {
   escapes: { path: rqlite, body: [`[["${update}","`, lines, '"]]'] },
   "libsql-value": { path: "/v1/execute", body: [libsqlValue("text", "value"), lines, '"}]}}'] },
   "libsql-blob": { path: "/v1/execute", body: [libsqlValue("blob", "base64"), letters, '"}]}}'] },
+  pipeline: {
+    path: "/v2/pipeline",
+    body: [`{"requests":[{"type":"execute",${libsqlValue("text", "value").slice(1)}`, lines, '"}]}}]}'],
+  },
   "in-sql": { path: rqlite, body: [`["UPDATE t SET a='`, letters, `' WHERE b"]`], slopeMax: 4.4 },
   inserted: { path: rqlite, body: ['[["INSERT INTO t(a) VALUES(?)","', letters, '"]]'], slopeMax: 6 },
   statements: { path: rqlite, body: ["[", (number) => `["${update}","${customer(number)}"],`, '""]'] },
