@@ -10,7 +10,8 @@ export function responseTooLarge(pipeline: Bytes): HranaError {
   const { baton, commits, isPartial } = outlineOf("pipeline", pipeline);
   // Other writes are lost with their open transaction.
   const mayHaveCommitted = hasOpenTransaction(baton ?? "") ? commits === "explicitly" : commits !== "never";
-  return mayHaveCommitted || isPartial
+  // The engine thread takes the body of a long write.
+  return mayHaveCommitted || isPartial || pipeline.buffer.detached
     ? { code: "ANSWER_TOO_LONG", message: "the request was carried out, but there is no memory for its whole response" }
     : { code: "RESPONSE_TOO_LARGE", message: "there is no memory for the whole response: read it through a cursor" };
 }

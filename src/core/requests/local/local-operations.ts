@@ -78,11 +78,10 @@ export class LocalOperations {
     if (refusal !== null) return refusal;
     if (needsSession(work, outline)) return this.transactions.run(work, outline, caller);
     if (!isOfStream(work)) return this.#run(work, outline, caller);
-    // The engine thread takes a long body, and a session may need it afterwards.
-    const first = outline.isPartial ? { ...work, body: work.body.slice() } : work;
-    return andThen(this.#run(first, outline, caller), (reply) =>
-      mustMove(reply) ? this.transactions.run(work, outline, caller) : reply,
-    );
+    return andThen(this.#run(work, outline, caller), (reply) => {
+      if (reply.type !== "json" || !mustMove(reply)) return reply;
+      return this.transactions.run({ ...work, body: reply.requestBody ?? work.body }, outline, caller);
+    });
   }
 
   /** Takes the short way if it can: a read on the newest snapshot, without a task and without an event for the node. */

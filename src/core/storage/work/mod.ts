@@ -41,7 +41,7 @@ export {
   type NamedLoad,
   type NamedTransaction,
 } from "./named-commit.ts";
-export { freeBody, packRequests, unpackRequests } from "./packed-requests.ts";
+export { freeBody, longBodyBytes, packRequests, unpackRequests } from "./packed-requests.ts";
 export {
   buffersOf,
   noResults,

@@ -36,7 +36,7 @@ const formats = [
   "databases",
 ] as const;
 /** For longer bodies, transferring a buffer costs less than copying it. */
-const longBodyBytes = 64 * 1024;
+export const longBodyBytes = 64 * 1024;
 
 /** Frees the body of a request that has run. A runtime would keep a long one until it collects its garbage. */
 export function freeBody({ body }: Pick<StatementRequest, "body">): void {

@@ -8,7 +8,7 @@ export interface PackedResults {
   readonly heads: Float64Array<ArrayBuffer>;
   /** All bodies. It is transferred. */
   readonly bytes: Uint8Array<ArrayBuffer>;
-  /** The rare results without a body, in order. */
+  /** The rare results without a body, or with two, in order. */
   readonly others: readonly ThreadResult[];
   /** Counters of the thread since its last message. */
   readonly counts: RunCounts;
@@ -46,7 +46,7 @@ export class ResultPacker {
 
   /** Adds a result. `statements`: number of the request's statements, used if the result lacks it. */
   add(id: RequestId, result: ThreadResult, statements = 0): void {
-    if (result.type !== "json" && result.type !== "stream") {
+    if ((result.type !== "json" && result.type !== "stream") || "requestBody" in result) {
       this.#heads.push(id, kinds.other, this.#others.push(result) - 1, 0, 0);
       return;
     }
@@ -78,6 +78,7 @@ export const buffersOf = ({ heads, bytes, others }: PackedResults): readonly Arr
   heads.buffer,
   bytes.buffer,
   ...others.flatMap((other) => (other.type === "watched" ? other.results.map(({ entry }) => entry.buffer) : [])),
+  ...others.flatMap((other) => (other.type === "json" ? (other.requestBody?.buffer ?? []) : [])),
 ];
 
 /** A result with the ID of its request. */

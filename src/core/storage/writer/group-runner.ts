@@ -1,4 +1,5 @@
 import { assert, present, type Term } from "../../base/mod.ts";
+import { isLeftOpen } from "../../sql/executor/mod.ts";
 import type { ParsedBody } from "../../sql/request/mod.ts";
 import { encodeFaults, foreignKeysOf, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { changedError, type GroupRunResult, type TransactionScope } from "../../sql/results/mod.ts";
@@ -7,7 +8,7 @@ import type { Storage } from "../files/mod.ts";
 import type { EntryAnswers } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
 import type { LimitParts, PackedResults, SlowParts, StatementRequest, StatementSettings } from "../work/mod.ts";
-import { beginCancelToken, failedRequest, freeBody, RequestLimit, ResultPacker } from "../work/mod.ts";
+import { beginCancelToken, failedRequest, freeBody, longBodyBytes, RequestLimit, ResultPacker } from "../work/mod.ts";
 import { answersOf, createJob, type Job, packJob, settle, stoppedResult, withIndex } from "./job.ts";
 import { JobRunner } from "./job-runner.ts";
 import { commitResult, fullError } from "./named-commits.ts";
@@ -108,8 +109,10 @@ export class GroupRunner {
     }
     this.#group = null;
     for (const job of jobs) {
-      packJob(this.#packer, job);
-      if (job.request.format !== "commit") freeBody(job.request);
+      const { request, result } = job;
+      const comesBack = result.type === "json" && result.failed && movesToSession(request, result.body);
+      packJob(this.#packer, comesBack ? { ...job, result: { ...result, requestBody: request.body } } : job);
+      if (!comesBack && request.format !== "commit") freeBody(request);
     }
     return { frames, answers, results: this.#jobs.withUses(this.#packer.take()) };
   }
@@ -320,3 +323,7 @@ function fail(job: Job, code: string, message: string): void {
   const elapsedMs = job.request.options.timings ? (job.limit?.elapsedMs ?? null) : null;
   settle(job, failedRequest(job.request, code, message, elapsedMs));
 }
+
+/** Returns whether the main thread needs a failed request's body again, and no longer has it. A write with a key does not move. */
+const movesToSession = ({ format, body, key }: StatementRequest, error: Uint8Array): boolean =>
+  (format === "pipeline" || format === "cursor") && key === null && body.length >= longBodyBytes && isLeftOpen(error);
