@@ -25,8 +25,8 @@ const limitedCalls: HttpCalls = {
 };
 
 /**
- * Serves HTTP with all limits for clients. `Deno.serve` has hardly any, but takes as little as half of the processor time for a
- * request that does nothing.
+ * Serves HTTP with all limits for clients. `Deno.serve` has hardly any, and is no faster. But the `node:http` of older versions of
+ * Deno, such as 2.5, can't serve connections that are passed to it.
  */
 export const serveLimited: ServeHttp = (app, options) => {
   setMaxIdleHTTPParsers(idleParsersMax);

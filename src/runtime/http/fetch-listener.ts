@@ -69,10 +69,20 @@ function bodyOf(incoming: IncomingRequest): ReadableStream<Uint8Array> {
 
 const urlOf = (raw: string): string => (raw.startsWith("/") ? `http://localhost${raw}` : raw);
 
-/** Returns a subclass of a module's response class that corrects how the adapter sends bodies. */
+/** Returns a subclass of a module's response class that corrects how the adapter sends heads and bodies. */
 export function plainResponse(Response: ResponseClass): ResponseClass {
   return class extends Response {
     #isStream = false;
+
+    /** Writes header names as `Content-Type`: `Headers` objects have them in lower case. */
+    override writeHead(status: number, ...rest: readonly unknown[]): this {
+      const named = rest.map((given) =>
+        typeof given === "object" && given !== null && !Array.isArray(given)
+          ? Object.fromEntries(Object.entries(given).map(([name, value]) => [capitalized(name), value]))
+          : given,
+      );
+      return Reflect.apply(super.writeHead, this, [status, ...named]);
+    }
 
     /** Called by the adapter before the first chunk of a stream. */
     override flushHeaders(): void {
@@ -92,6 +102,8 @@ export function plainResponse(Response: ResponseClass): ResponseClass {
     }
   };
 }
+
+const capitalized = (name: string): string => name.replace(/^www|(?:^|-)[a-z]/g, (start) => start.toUpperCase());
 
 /** The connection of a request, over its socket. */
 class SocketInfo implements ConnectionInfo {

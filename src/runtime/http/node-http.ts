@@ -51,6 +51,7 @@ export interface IncomingRequest {
 export interface OutgoingResponse {
   /** Always exists, but is missing in the types of `node:http2`. */
   flushHeaders?(): void;
+  writeHead(status: number, ...rest: readonly unknown[]): this;
   end(...rest: readonly unknown[]): this;
   destroy(error: Error): unknown;
   on(event: "close", listener: () => void): unknown;

@@ -4,11 +4,11 @@ import process from "node:process";
 import { Duplex } from "node:stream";
 import type { HttpCalls, HttpListener } from "../http/mod.ts";
 import { clock } from "./clock.ts";
-import { NodeRequest, NodeResponse } from "./http-messages.ts";
+import { NodeRequest } from "./node-request.ts";
 
 export const httpCalls: HttpCalls = {
   http: {
-    ServerResponse: NodeResponse,
+    ServerResponse: http.ServerResponse,
     STATUS_CODES: http.STATUS_CODES,
     createServer(options, listener) {
       const ServerResponse = options.ServerResponse as typeof http.ServerResponse;

@@ -1,4 +1,4 @@
-import { IncomingMessage, ServerResponse } from "node:http";
+import { IncomingMessage } from "node:http";
 import { shouldUpgradeCallback } from "../http/mod.ts";
 
 /** Requests whose client offers to change the protocol. */
@@ -19,17 +19,3 @@ export class NodeRequest extends IncomingMessage {
     });
   }
 }
-
-/** A response that writes header names as `Content-Type`: `Headers` objects have them in lower case. */
-export class NodeResponse extends ServerResponse {
-  override writeHead(status: number, ...rest: readonly unknown[]): this {
-    const named = rest.map((given) =>
-      typeof given === "object" && given !== null && !Array.isArray(given)
-        ? Object.fromEntries(Object.entries(given).map(([name, value]) => [capitalized(name), value]))
-        : given,
-    );
-    return Reflect.apply(super.writeHead, this, [status, ...named]);
-  }
-}
-
-const capitalized = (name: string): string => name.replace(/^www|(?:^|-)[a-z]/g, (start) => start.toUpperCase());
