@@ -1,5 +1,6 @@
 import { AssertionError, joinBytes } from "../../base/mod.ts";
 import { type ConnectionInfo, failureText, type Timers } from "../../ports/mod.ts";
+import { RepeatedValue } from "./repeated-value.ts";
 
 /** The property `body` of an argument or a result. A link passes it on in its own way, and copies all other properties. */
 export type Body = Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array> | null;
@@ -42,7 +43,8 @@ type Message =
 
 /** All messages of one turn of the event loop, and their bodies one after another. */
 interface Batch {
-  readonly messages: readonly Message[];
+  /** Each is a `Message`, or several items: the method or null for a result, the id, and a `RepeatedValue`. */
+  readonly items: readonly unknown[];
   readonly bytes: Uint8Array<ArrayBuffer> | null;
 }
 
@@ -69,6 +71,12 @@ class RemoteClient implements Closing {
 const checkIntervalMs = 50;
 const ignore = (): void => undefined;
 
+function repeatedOf(known: Map<string | null, RepeatedValue>, method: string | null): RepeatedValue {
+  const value = known.get(method) ?? new RepeatedValue();
+  if (!known.has(method)) known.set(method, value);
+  return value;
+}
+
 /**
  * One end of the calls between two threads. The messages of a turn travel together and in order. A stream's chunk travels when the
  * other side reads it. The stream in the argument of call N has the number N, and that in its result -N.
@@ -77,7 +85,10 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
   readonly #timers: Timers;
   readonly #post: (batch: Batch, transfer: readonly ArrayBuffer[]) => void;
   readonly #methods: Own;
-  #messages: Message[] = [];
+  #items: unknown[] = [];
+  /** By method; null: results. */
+  readonly #sent = new Map<string | null, RepeatedValue>();
+  readonly #received = new Map<string | null, RepeatedValue>();
   #bodies: Uint8Array[] = [];
   readonly #calls = new Map<number, OwnCall>();
   /** The clients of the other side's calls. */
@@ -118,9 +129,11 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
 
   /** Handles a message of the other side's `post`. */
   receive(batch: unknown): void {
-    const { messages, bytes } = batch as Batch;
-    let at = 0;
-    for (const message of messages) {
+    const { items, bytes } = batch as Batch;
+    let place = 0;
+    const next = (): unknown => items[place++];
+    for (let at = 0; place < items.length; ) {
+      const message = this.#nextMessage(next);
       const value = "value" in message ? message.value : undefined;
       if (typeof value?.body === "number") {
         const end = at + value.body;
@@ -140,6 +153,14 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
     for (const stream of [...this.#streams.keys()]) this.#cancel(stream);
     for (const { reject } of this.#calls.values()) reject(new Error("the other thread has ended"));
     this.#calls.clear();
+  }
+
+  #nextMessage(next: () => unknown): Message {
+    const first = next() as Message | string | null;
+    if (first !== null && typeof first === "object") return first;
+    const id = next() as number;
+    const value = repeatedOf(this.#received, first).unpack(next);
+    return first === null ? { type: "result", id, value } : { type: "call", id, method: first, value };
   }
 
   #handle(message: Message): void {
@@ -294,14 +315,21 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
   }
 
   #send(message: Message): void {
-    if (this.#messages.push(message) === 1) this.#timers.soon(this.#flush);
+    const items = this.#items;
+    if (items.length === 0) this.#timers.soon(this.#flush);
+    // Requests and their answers are the frequent ones.
+    if ((message.type === "call" || message.type === "result") && typeof message.value?.body === "number") {
+      const method = message.type === "call" ? message.method : null;
+      items.push(method, message.id);
+      repeatedOf(this.#sent, method).pack(message.value, items);
+    } else items.push(message);
   }
 
   readonly #flush = (): void => {
-    const messages = this.#messages;
+    const items = this.#items;
     const bytes = this.#bodies.length === 0 ? null : joinBytes(this.#bodies);
-    this.#messages = [];
+    this.#items = [];
     this.#bodies = [];
-    if (!this.#isClosed) this.#post({ messages, bytes }, bytes === null ? [] : [bytes.buffer]);
+    if (!this.#isClosed) this.#post({ items, bytes }, bytes === null ? [] : [bytes.buffer]);
   };
 }

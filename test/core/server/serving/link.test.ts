@@ -1,3 +1,4 @@
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import { AssertionError } from "../../../../src/core/base/mod.ts";
 import type { Body, Closing } from "../../../../src/core/server/serving/link.ts";
@@ -89,4 +90,15 @@ test("the end of a thread ends its clients, its streams and the calls to it", as
   caller.close();
   await expect(waiting).rejects.toThrow("has ended");
   await expect(caller.call("open", undefined)).rejects.toThrow("has ended");
+});
+
+test("values arrive as they were sent, whatever came before them", async () => {
+  const { caller } = linkPair({ echo: (value: object) => value });
+  const field = fc.constantFrom(null, undefined, 0, 1, "a", "", true, Number.NaN, [1], { a: 1 });
+  const fields = fc.dictionary(fc.constantFrom("a", "b", "c"), field, { noNullPrototype: true });
+  const value = fc.tuple(fields, fc.uint8Array({ maxLength: 2 })).map(([some, body]) => ({ ...some, body }));
+  const property = fc.asyncProperty(fc.array(value), async (values) => {
+    expect(await Promise.all(values.map((one) => caller.call("echo", one)))).toStrictEqual(values);
+  });
+  await fc.assert(property);
 });
