@@ -8,7 +8,7 @@ export const servingMutants: readonly Mutant[] = [
     name: "thread-takes-commits-late",
     about: "a serving thread reads without the writes that were acknowledged since its last view",
     file: "src/core/cluster/host/open-store.ts",
-    from: "this.otherReaders?.changed();",
+    from: "this.otherReaders?.committed(this.history.since(before), through - before);",
     to: "",
     where: alone,
     seedsMax: 20,

@@ -4,7 +4,7 @@ import type { Metrics } from "../../metrics/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
 import { RecentWrites } from "../../requests/local/mod.ts";
 import type { CheckpointOrder } from "../../storage/files/mod.ts";
-import type { BaseShape } from "../../storage/pages/mod.ts";
+import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import { loadInlineReader } from "../../storage/programs/mod.ts";
 import {
   type CancelTokenPool,
@@ -36,7 +36,9 @@ export interface OpenStoreEvents extends Pick<ReaderPoolEvents, "pagesRead" | "r
 
 /** Threads that read the newest snapshot without asking for each read. */
 export interface OtherReaders {
-  /** Called when reads may see a newer snapshot, or are allowed at other levels. */
+  /** Called after a commit of `count` entries, before any of their writes is answered. */
+  committed(frames: readonly EntryFrames[], count: number): void;
+  /** Called when reads may be allowed at other levels. */
   changed(): void;
   /** Resolves once they read no older snapshot than `index`. */
   leaveBefore(index: LogIndex): Promise<void>;
@@ -104,8 +106,9 @@ export class OpenStore {
 
   /** Makes entries up to `through` visible to reads. */
   commit(through: LogIndex): void {
+    const before = this.history.newest;
     this.history.commit(through);
-    this.otherReaders?.changed();
+    this.otherReaders?.committed(this.history.since(before), through - before);
     this.recent.commit(through);
     this.settings.commit(through);
     this.#lastCommitMs = this.#options.ports.clock.nowMs();

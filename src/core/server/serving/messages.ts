@@ -6,6 +6,7 @@ import type { ClosingTimes, HttpServerOptions, ServerTls } from "../../ports/mod
 import type { ReadLevel, Reply, StatementCall, StatementTerms } from "../../service/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import type { SqliteData, StatementSettings } from "../../storage/work/mod.ts";
+import type { CommitRing } from "./commit-ring.ts";
 import type { Body, Closing, Link, PackedError } from "./link.ts";
 
 /** The settings of the HTTP API that are plain values. */
@@ -25,7 +26,7 @@ export type ApiSettings = Pick<
 /** The same for the port. `tls` null: plain HTTP. */
 export type ListenSettings = Omit<HttpServerOptions, "https" | "webSockets"> & { readonly tls: ServerTls | null };
 
-/** Places of the cells that the main thread increments: when reads may see something else, and when the users have changed. */
+/** Places of the cells that the main thread increments: when reads need a new view, and when the users have changed. */
 export const [readsCell, usersCell] = [0, 1];
 
 /** Start data of a serving thread. */
@@ -36,6 +37,7 @@ export interface ServingData {
   /** Whether the thread may use `BusyPoll`. */
   readonly polls: boolean;
   readonly versions: Int32Array<SharedArrayBuffer>;
+  readonly ring: CommitRing;
   readonly wasm: unknown;
 }
 
@@ -56,6 +58,8 @@ export interface ReadView {
   /** Frames of the commits that the thread lacks, up to `newest`. */
   readonly frames: readonly EntryFrames[];
   readonly newest: LogIndex;
+  /** Position in the ring from which later commits lie. */
+  readonly ringAt: number;
 }
 
 /** A request or a response on its way between the threads. */
@@ -80,8 +84,8 @@ export interface MainSide {
   ): Promise<Relayed & { readonly status: number }>;
   authorize(call: RequestOrigin & { readonly permissions: readonly Permission[] }): Promise<{ decision: Decision }>;
   userOf(origin: RequestOrigin): Promise<{ readonly user: string | null }>;
-  /** Asks for a `view`. */
-  look(nothing: undefined): void;
+  /** Asks for a `view`. The thread has the frames up to `newest`. */
+  look(known: { readonly newest: LogIndex }): void;
   answered(request: AnsweredRequest): void;
   notice(line: { readonly text: string }): void;
   refusedHandshake(about: { readonly remoteAddress: string; readonly reason: string }): void;

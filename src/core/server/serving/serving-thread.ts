@@ -1,12 +1,13 @@
 import type { HttpConfig } from "../../api/http/mod.ts";
 import type { RequestOrigin } from "../../auth/mod.ts";
-import { type LogIndex, logIndex, present } from "../../base/mod.ts";
+import { type LogIndex, present } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { addChanges } from "../../metrics/mod.ts";
 import type { HttpApp, HttpsOptions, RuntimePorts, WorkerHandle } from "../../ports/mod.ts";
 import type { Caller, ReadLevel, Service, StatementTerms } from "../../service/mod.ts";
 import type { BaseShape } from "../../storage/pages/mod.ts";
 import type { MemoryShare } from "../../storage/work/mod.ts";
+import { ringEnd } from "./commit-ring.ts";
 import { type Closing, Link, unpackError } from "./link.ts";
 import {
   type LinkToThread,
@@ -44,19 +45,19 @@ const callerOf = ({ authorization, remoteAddress }: RequestOrigin, client: Closi
 export class ServingThread {
   readonly link: LinkToThread;
   readonly #node: ServedNode;
-  readonly #versions: Int32Array;
+  readonly #data: ServingData;
   /** Its number among the readers of the log. */
   readonly #reader: number;
   readonly #handle: WorkerHandle;
   readonly #terms: StatementTerms[] = [];
-  /** Null until the thread has had a view of an open store. It has the frames up to `through`. */
-  #reading: { readonly host: NodeHost; readonly memory: MemoryShare; through: LogIndex } | null = null;
+  /** Null until the thread has had a view of an open store. */
+  #reading: { readonly host: NodeHost; readonly memory: MemoryShare } | null = null;
 
   /** `exited` gets null after `terminate`. */
   constructor(node: ServedNode, data: ServingData, reader: number, exited: (error: string | null) => void) {
     const { timers, workers } = node.ports;
     this.#node = node;
-    this.#versions = data.versions;
+    this.#data = data;
     this.#reader = reader;
     this.link = new Link<MainSide, ServingSide>(timers, (...sent) => this.#handle.post(...sent), this.#methods());
     this.#handle = workers.start("serving", data, {
@@ -90,7 +91,6 @@ export class ServingThread {
   dropVersions(base: BaseShape): void {
     const reading = this.#reading;
     if (reading === null) return;
-    if (reading.through < base.index) reading.through = base.index;
     const released = (): void =>
       reading.host.dispatch({ type: "reader-released", reader: this.#reader, through: base.index });
     this.link.call("dropVersions", base).then(released, ignore);
@@ -110,7 +110,7 @@ export class ServingThread {
       relay: (request, client) => answerRelayed(app, ports.timers, request, client),
       authorize: async (call) => ({ decision: (await config.authorizer?.(call, call.permissions)) ?? "allow" }),
       userOf: async (origin) => ({ user: await config.userOf(origin) }),
-      look: () => this.link.notify("view", this.#view()),
+      look: ({ newest }) => this.link.notify("view", this.#view(newest)),
       answered: (request) => config.answered?.(request),
       notice: ({ text }) => config.notice(text),
       refusedHandshake: ({ remoteAddress, reason }) => this.#node.refusedHandshake(remoteAddress, reason),
@@ -118,22 +118,19 @@ export class ServingThread {
     };
   }
 
-  #view(): ReadView {
-    const version = Atomics.load(this.#versions, readsCell);
+  #view(known: LogIndex): ReadView {
+    const place = { version: Atomics.load(this.#data.versions, readsCell), ringAt: ringEnd(this.#data.ring) };
     const host = this.#node.host();
-    if (host === null)
-      return { version, levels: [], start: null, frames: [], newest: this.#reading?.through ?? logIndex(0) };
+    if (host === null) return { ...place, levels: [], start: null, frames: [], newest: known };
     const { history } = host.store;
     let start: ReadingStart | null = null;
     if (this.#reading === null) {
       const { wasm: _, ...data } = host.store.readerData();
       start = { data, base: history.base };
-      this.#reading = { host, memory: data.memory, through: history.base.index };
+      this.#reading = { host, memory: data.memory };
       host.dispatch({ type: "reader-joined", reader: this.#reader, through: history.base.index });
     }
-    const frames = history.since(this.#reading.through);
-    this.#reading.through = history.newest;
     const now = levels.filter((level) => host.mayReadNow({ level, freshnessMs: 0, freshnessStrict: false }));
-    return { version, levels: now, start, frames, newest: history.newest };
+    return { ...place, levels: now, start, frames: history.since(known), newest: history.newest };
   }
 }

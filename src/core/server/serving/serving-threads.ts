@@ -9,8 +9,9 @@ import {
   type RuntimePorts,
   type ServerTls,
 } from "../../ports/mod.ts";
-import type { BaseShape } from "../../storage/pages/mod.ts";
+import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import { createCells } from "../../storage/work/mod.ts";
+import { createCommitRing, writeCommit } from "./commit-ring.ts";
 import { type ApiSettings, type ListenSettings, readsCell, type ServingData, usersCell } from "./messages.ts";
 import { type ServedNode, ServingThread } from "./serving-thread.ts";
 
@@ -63,7 +64,7 @@ export class ServingThreads implements HttpServer, OtherReaders {
   /** Threads that have listened. */
   readonly #opened = new WeakSet<ServingThread>();
   #listen: ListenSettings;
-  /** Settles once the last thread listens. Bun finds a thread's socket only if no other one opens at the same time. */
+  /** Settles once the last thread listens. Renewed certificates wait for that. */
   #listening: Promise<unknown> = Promise.resolve();
   #nextReader = firstReader;
   #isRunning = false;
@@ -90,6 +91,7 @@ export class ServingThreads implements HttpServer, OtherReaders {
       logsRequests: config.answered !== null,
       polls,
       versions,
+      ring: createCommitRing(),
       wasm,
     };
     parts.credentials.onChange(() => Atomics.add(versions, usersCell, 1));
@@ -154,6 +156,11 @@ export class ServingThreads implements HttpServer, OtherReaders {
   sendMemberUrls(): void {
     const urls = this.#parts.service.memberUrls();
     for (const { link } of this.#threads.values()) link.notify("members", { urls });
+  }
+
+  committed(entries: readonly EntryFrames[], count: number): void {
+    // An entry without frames may change the cluster, and with it the levels.
+    if (entries.length !== count || !writeCommit(this.#data.ring, entries)) this.changed();
   }
 
   changed(): void {

@@ -1,10 +1,11 @@
-import { AssertionError, type LogIndex, present } from "../../base/mod.ts";
+import { AssertionError, type LogIndex, logIndex, present } from "../../base/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
 import type { Reply, StatementCall } from "../../service/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import { loadInlineReader } from "../../storage/programs/mod.ts";
 import { framesAfter, ShortReads } from "../../storage/threads/mod.ts";
 import { mayBeShortRead, type RunCounts } from "../../storage/work/mod.ts";
+import { readCommits, ringEnd } from "./commit-ring.ts";
 import { packError } from "./link.ts";
 import { type LinkToMain, type ReadingStart, type ReadView, readsCell, type ServingData } from "./messages.ts";
 
@@ -15,16 +16,20 @@ const waitingMax = 1_024;
 /** Time for the reads of one turn. Only this thread's clients wait meanwhile. */
 const turnMs = 100;
 
-type ReadData = Pick<ServingData, "versions" | "wasm">;
+type ReadData = Pick<ServingData, "versions" | "ring" | "wasm">;
 type ReadPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files">;
 
-/** A read, and the value of `readsCell` and the time at which it came. */
+/** A read, with the value of `readsCell`, the end of the ring and the time at which it came. */
 interface ArrivedRead {
   readonly call: StatementCall;
   readonly version: number;
+  readonly ringAt: number;
   readonly sinceMs: number;
   answered(reply: Reply | null): void;
 }
+
+/** Compares two counters that wrap around. */
+const reaches = (count: number, other: number): boolean => ((count - other) | 0) >= 0;
 
 /** This thread's copy of the commits since the last checkpoint. */
 class History {
@@ -37,9 +42,9 @@ class History {
     this.newest = base.index;
   }
 
-  add({ frames, newest }: ReadView): void {
+  add(frames: readonly EntryFrames[], newest: LogIndex): void {
     for (const entryFrames of frames) this.#frames.push(entryFrames);
-    this.newest = newest;
+    if (this.newest < newest) this.newest = newest;
   }
 
   since(index: LogIndex): readonly EntryFrames[] {
@@ -54,8 +59,8 @@ class History {
 }
 
 /**
- * The short reads of a serving thread. A shared cell shows whether anything was committed since the thread's last view. If so,
- * reads wait for the next view. So they see every acknowledged write, and a thread without reads costs the main thread nothing.
+ * The short reads of a serving thread. Each first takes the new commits from the ring, so it sees every acknowledged write.
+ * A shared cell shows whether anything else has changed since the thread's last view. If so, reads wait for the next view.
  */
 export class ThreadReads {
   readonly #ports: ReadPorts;
@@ -68,6 +73,8 @@ export class ThreadReads {
   #view: (Pick<ReadView, "version" | "levels"> & { readonly askedMs: number }) | null = null;
   /** Null: no view is on its way. */
   #askedMs: number | null = null;
+  /** Position in the ring up to which the thread has the commits. */
+  #ringAt = 0;
   #waiting: ArrivedRead[] = [];
 
   constructor(ports: ReadPorts, data: ReadData, link: Pick<LinkToMain, "notify">, counts: RunCounts) {
@@ -84,8 +91,20 @@ export class ThreadReads {
       answered(null);
       return;
     }
+    // In this order, the cell shows each commit that the ring lacks before `ringAt`.
+    const ringAt = ringEnd(this.#data.ring);
     const version = Atomics.load(this.#data.versions, readsCell);
-    this.#take({ call, version, sinceMs: this.#ports.clock.monotonicMs(), answered });
+    if (ringAt !== this.#ringAt && version === this.#view?.version && this.#askedMs === null) this.#takeCommits(ringAt);
+    this.#take({ call, version, ringAt, sinceMs: this.#ports.clock.monotonicMs(), answered });
+  }
+
+  #takeCommits(ringAt: number): void {
+    const frames = readCommits(this.#data.ring, this.#ringAt, ringAt);
+    const last = frames?.at(-1);
+    // A view without levels may lack commits.
+    if (frames === null || last === undefined || this.#view?.levels.length === 0) return;
+    this.#store?.history.add(frames, last.index);
+    this.#ringAt = ringAt;
   }
 
   #take(read: ArrivedRead): void {
@@ -97,7 +116,12 @@ export class ThreadReads {
       // The main thread checks the level again, so this read needs no new view.
       if (!isRecent) this.#ask();
       read.answered(null);
-    } else if (store !== null && isRecent && ((view.version - read.version) | 0) >= 0) {
+    } else if (
+      store !== null &&
+      isRecent &&
+      reaches(view.version, read.version) &&
+      reaches(this.#ringAt, read.ringAt)
+    ) {
       store.reads.add({ endpoint, format, body, options: terms.options }, read.answered);
     } else if (this.#waiting.length === waitingMax) read.answered(null);
     else {
@@ -109,13 +133,14 @@ export class ThreadReads {
   #ask(): void {
     if (this.#askedMs !== null) return;
     this.#askedMs = this.#ports.clock.monotonicMs();
-    this.#link.notify("look", undefined);
+    this.#link.notify("look", { newest: this.#store?.history.newest ?? logIndex(0) });
   }
 
   /** See `ServingSide.view`. */
   view(view: ReadView): void {
     if (view.start !== null) this.#open(view.start);
-    this.#store?.history.add(view);
+    this.#store?.history.add(view.frames, view.newest);
+    this.#ringAt = view.ringAt;
     this.#view = { version: view.version, levels: view.levels, askedMs: present(this.#askedMs, "it was asked for") };
     this.#askedMs = null;
     for (const read of this.#waiting.splice(0)) this.#take(read);

@@ -14,6 +14,7 @@ test("a checkpoint begins once the serving threads have left its older snapshots
   const told: string[] = [];
   store.checkpointOrder = { index: logIndex(7) } as OpenStore["checkpointOrder"];
   store.otherReaders = {
+    committed: () => undefined,
     changed: () => undefined,
     dropVersions: () => undefined,
     leaveBefore(index) {

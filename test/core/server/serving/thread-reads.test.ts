@@ -1,4 +1,5 @@
 import { beforeAll, expect, test } from "vitest";
+import { createCommitRing, ringEnd, writeCommit } from "../../../../src/core/server/serving/commit-ring.ts";
 import { readsCell } from "../../../../src/core/server/serving/messages.ts";
 import { ThreadReads } from "../../../../src/core/server/serving/thread-reads.ts";
 import type { ReadLevel } from "../../../../src/core/service/mod.ts";
@@ -10,22 +11,23 @@ import { WatchedClock } from "../../storage/work/watched-clock.ts";
 
 const clock = new WatchedClock();
 const versions = createCells(2);
+const ring = createCommitRing(128);
 const soon: (() => void)[] = [];
 let node: SmallNode;
 let reads: ThreadReads;
-/** The main thread's side: whether a view was asked for, the levels that it allows, and the last frames that it has sent. */
-const main = { isAsked: false, levels: ["none", "weak"] as ReadLevel[], through: -1 };
+/** The main thread's side: whether a view was asked for, the levels that it allows, whether it has sent the start, and the thread's last frames. */
+const main = { isAsked: false, levels: ["none", "weak"] as ReadLevel[], isStarted: false, newest: 0 };
 
 function sendView(): void {
   const { folder, base, committed: newest } = node;
   const bounds = { sqlBytesMax: 1e6, resultBytesMax: 1e6 };
   const memory = new SqlMemory(1 << 29).share();
   const data = { folder, extensions: { packs: [], files: [] }, memory, foreignKeys: false, bounds, slowMs: 1e9 };
-  const start = main.through < 0 ? { data, base } : null;
-  const frames = node.frames.filter(({ index }) => index > main.through);
+  const start = main.isStarted ? null : { data, base };
+  const frames = node.frames.filter(({ index }) => index > main.newest);
   expect(main.isAsked).toBe(true);
-  Object.assign(main, { isAsked: false, through: newest });
-  reads.view({ version: versions[readsCell] ?? 0, levels: main.levels, start, frames, newest });
+  Object.assign(main, { isAsked: false, isStarted: true });
+  reads.view({ version: versions[readsCell] ?? 0, levels: main.levels, start, frames, newest, ringAt: ringEnd(ring) });
 }
 
 /** Begins a read. `value` is "waits", then the value in the table, or "to main". */
@@ -65,8 +67,10 @@ beforeAll(async () => {
   node = await SmallNode.startInMemory();
   await node.execute({ sql: ["CREATE TABLE t(x)", "INSERT INTO t VALUES(0)"] });
   const timers = { after: () => () => undefined, soon: (run: () => void) => void soon.push(run) };
-  const link = { notify: () => void Object.assign(main, { isAsked: true }) };
-  reads = new ThreadReads({ clock, timers, entropy, files: node.files }, { versions, wasm }, link, {
+  const link = {
+    notify: (_: string, known: unknown) => void Object.assign(main, { isAsked: true }, known),
+  };
+  reads = new ThreadReads({ clock, timers, entropy, files: node.files }, { versions, ring, wasm }, link, {
     ...noResults.counts,
   });
   // The reader loads after some reads.
@@ -83,6 +87,24 @@ test("a read sees every write before it, and needs the main thread only after on
     ["to main", false],
     ["to main", false],
   ]);
+});
+
+test("commits come through the ring, unless the thread is a whole ring behind", async () => {
+  const writeToRing = async (value: number): Promise<void> => {
+    await node.execute({ sql: [`UPDATE t SET x = ${value}`] });
+    expect(writeCommit(ring, node.frames.slice(-1))).toBe(true);
+  };
+  for (let value = 2; value < 30; value++) {
+    await writeToRing(value);
+    expect(read()).toEqual([value, false]);
+  }
+  for (let value = 20; value > 0; value--) await writeToRing(value);
+  expect(read()).toEqual([1, true]);
+  // The ring goes on behind a commit that it lacks.
+  await node.execute({ sql: ["CREATE TABLE other(x)"] });
+  await write(5);
+  await writeToRing(1);
+  expect(read()).toEqual([1, true]);
 });
 
 test("a small read is answered although other processes take the thread's time", () => {
