@@ -109,7 +109,7 @@ interface OpenSession extends BoundWork {
 export class ReaderThread {
   /** Whether it was started because all others were stuck. */
   readonly isExtra: boolean;
-  readonly #handle: { post(message: ToReader): void; terminate(): void };
+  readonly #handle: { post(message: ToReader, transfer?: readonly ArrayBuffer[]): void; terminate(): void };
   readonly #calls: CallWatch | null;
   readonly #parts: ReaderThreadParts;
   readonly #events: ReaderThreadEvents;
@@ -258,8 +258,14 @@ export class ReaderThread {
       else this.#handle.post({ type: "backup", frames, at, id, cancelToken, order: work });
     }
     for (const read of reads) this.batch.set(read.id, read);
-    // Bodies are copied, not moved: a read may have to start again in another thread.
-    if (requests.length > 0) this.#handle.post({ type: "read", frames, at, requests: packRequests(requests).packed });
+    if (requests.length === 0) return;
+    // A read may have to start again in another thread, so this one gets copies. Cloning a long body would make two.
+    const { packed } = packRequests(requests);
+    const longBodies = packed.longBodies.map((body) => body.slice());
+    this.#handle.post(
+      { type: "read", frames, at, requests: { ...packed, longBodies } },
+      longBodies.map(({ buffer }) => buffer),
+    );
   }
 
   /** Removes the reads that the thread has not begun from its batch, and returns them. */
