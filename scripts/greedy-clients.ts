@@ -148,6 +148,11 @@ const trials: Readonly<Record<string, () => Promise<string>>> = {
       `{"stmt":{"sql":"INSERT INTO t(a) VALUES(?)","args":[{"type":"text","value":"${customer(number)}"}]}},`;
     return once("/v1/batch", filled('{"batch":{"steps":[', step, '{"stmt":{"sql":"SELECT 1"}}]}}'));
   },
+  "errors-libsql": () =>
+    once(
+      "/v1/batch",
+      filled('{"batch":{"steps":[', () => '{"stmt":{"sql":"x"}},', '{"stmt":{"sql":"x"}}]}}'),
+    ),
   empty: () =>
     once(
       "/db/execute",

@@ -103,7 +103,7 @@ test("statements cut anywhere by the window are the statements of the whole text
   );
 });
 
-test("a long statement takes four times its length: the text, and SQLite's three copies of its string", async () => {
+test("a long statement takes three times its length in SQLite: the text, and two copies of its string", async () => {
   let reservedBytes = 0;
   const reserve = (bytes: number): boolean => {
     reservedBytes += bytes;
@@ -115,5 +115,5 @@ test("a long statement takes four times its length: the text, and SQLite's three
   const length = 34_000_000;
   const beforeBytes = reservedBytes;
   rows(own, `UPDATE t SET a = '${"x".repeat(length)}'`);
-  expect((reservedBytes - beforeBytes) / length).toBeLessThan(4.9);
+  expect((reservedBytes - beforeBytes) / length).toBeLessThan(3.5);
 });
