@@ -1,19 +1,6 @@
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import type { Parameter } from "./parsed-body.ts";
 
-/** The part of a statement that takes values. */
-export type BoundStatement = Pick<
-  SqlStatement,
-  | "parameterCount"
-  | "parameterName"
-  | "clearBindings"
-  | "bindNull"
-  | "bindInteger"
-  | "bindReal"
-  | "bindText"
-  | "bindBlob"
->;
-
 /** Returns the statement error for a parameter list that is too short. */
 export const notEnough = (wanted: number, got: number): string =>
   `not enough args to execute query: want ${wanted} got ${got}`;
@@ -25,7 +12,7 @@ export const notEnough = (wanted: number, got: number): string =>
  * misspelt. `isOnly`: no other statement of the text can have the names.
  */
 export function bindParameters(
-  statement: BoundStatement,
+  statement: SqlStatement,
   list: readonly Parameter[],
   start: number,
   isOnly: boolean,
@@ -40,27 +27,15 @@ export function bindParameters(
   statement.clearBindings();
   const indexes = namedIndexes(statement);
   const bound = new Set<number>();
-  for (let i = start; i < end; i++) {
-    const parameter = list[i];
-    if (parameter?.name === null) {
-      bindOne(statement, i - start + 1, parameter);
-      bound.add(i - start + 1);
-    } else bindNamed(statement, indexes, parameter, bound);
-  }
-  for (const [i, parameter] of list.entries()) {
-    if ((i < start || i >= end) && isNamed(parameter)) bindNamed(statement, indexes, parameter, bound);
-  }
-  return isOnly && bound.size < count ? misspeltName(statement, indexes, list, bound) : null;
-}
-
-/** Returns an error if one of the names fits no parameter. `bound`: the indexes of parameters with a value. */
-function misspeltName(
-  statement: BoundStatement,
-  indexes: ReadonlyMap<string, readonly number[]>,
-  list: readonly Parameter[],
-  bound: ReadonlySet<number>,
-): string | null {
-  const stray = list.find(({ name }) => name !== null && !indexes.has(name));
+  const bind = (parameter: Parameter, position: number): void => {
+    for (const index of parameter.name === null ? [position] : (indexes.get(parameter.name) ?? [])) {
+      bindOne(statement, index, parameter);
+      bound.add(index);
+    }
+  };
+  for (const [at, own] of list.slice(start, end).entries()) bind(own, at + 1);
+  for (const [at, other] of list.entries()) if ((at < start || at >= end) && isNamed(other)) bind(other, 0);
+  const stray = isOnly && bound.size < count ? list.find(({ name }) => name !== null && !indexes.has(name)) : undefined;
   if (stray === undefined) return null;
   let empty = 1;
   while (bound.has(empty)) empty++;
@@ -71,7 +46,7 @@ function misspeltName(
 const isNamed = ({ name }: Parameter): boolean => name !== null;
 
 /** Returns the indexes of each name, without its prefix character. */
-function namedIndexes(statement: BoundStatement): ReadonlyMap<string, readonly number[]> {
+function namedIndexes(statement: SqlStatement): ReadonlyMap<string, readonly number[]> {
   const indexes = new Map<string, number[]>();
   for (let index = 1; index <= statement.parameterCount; index++) {
     const prefixed = statement.parameterName(index);
@@ -84,20 +59,8 @@ function namedIndexes(statement: BoundStatement): ReadonlyMap<string, readonly n
   return indexes;
 }
 
-function bindNamed(
-  statement: BoundStatement,
-  indexes: ReadonlyMap<string, readonly number[]>,
-  parameter: Parameter | undefined,
-  bound: Set<number>,
-): void {
-  for (const index of indexes.get(parameter?.name ?? "") ?? []) {
-    bindOne(statement, index, parameter);
-    bound.add(index);
-  }
-}
-
 /** Binds a value to the parameter `index` (1-based). Without a value, the parameter is NULL. */
-export function bindOne(statement: BoundStatement, index: number, parameter: Parameter | undefined): void {
+export function bindOne(statement: SqlStatement, index: number, parameter: Parameter | undefined): void {
   switch (parameter?.class) {
     case StorageClass.integer:
       statement.bindInteger(index, parameter.value);
