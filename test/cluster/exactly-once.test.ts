@@ -14,7 +14,7 @@ import {
   threeNodes,
   write,
 } from "./cluster-fixture.ts";
-import { patient } from "./raft-timeouts.ts";
+import { patient, raftTimeouts } from "./raft-timeouts.ts";
 
 const table = "CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT)";
 /** Parameters of requests that wait for the next leader, also on a busy machine. */
@@ -117,6 +117,35 @@ test("a leader that stands still and comes back carries out nothing twice", asyn
     for (const node of cluster.up) await expectOnce(node, writers);
     await write(leader, "DELETE FROM foo");
   }
+});
+
+test("long writes that leave the log of a deposed leader go to the next leader", async () => {
+  const cluster = await startCluster(threeNodes, raftTimeouts("2s"));
+  const leader = await cluster.leader();
+  const followers = await cluster.followers();
+  await write(leader, table);
+  const sql = `INSERT INTO foo(name) VALUES('${"x".repeat(100_000)}')`;
+  for (const node of followers) node.pause();
+  const answers = [
+    fetch(`${leader.url}/db/execute?${unhurried}`, postOf([sql])),
+    fetch(
+      `${leader.url}/v2/pipeline?${unhurried}`,
+      postOf(JSON.stringify({ requests: [{ type: "execute", stmt: { sql } }] })),
+    ),
+  ].map(async (response) => (await response).text());
+  await later(500);
+  leader.pause();
+  // Their sockets hold the entries.
+  await Promise.all(followers.map((node) => node.kill()));
+  await Promise.all(followers.map((node) => node.start()));
+  // The old leader learns the fate of its entries once others are committed in their places.
+  for (const node of followers) await write(node, `CREATE TABLE ${node.id}(a)`);
+  leader.resume();
+  expect(await Promise.all(answers)).toEqual([
+    expect.stringContaining('"rows_affected":1'),
+    expect.stringContaining('"affected_row_count":1'),
+  ]);
+  expect(await numberOf(leader, "SELECT count(*) FROM foo", "?level=strong")).toBe(2);
 });
 
 /** A proxy in front of a node's port, whose connections can be cut. */

@@ -69,6 +69,10 @@ class DirectCall implements StatementCall {
     this.#body ??= encode(this.#request());
     return this.#body;
   }
+
+  set body(returned: Uint8Array<ArrayBuffer>) {
+    this.#body = returned;
+  }
 }
 
 /** The parts of the node that the database uses. */

@@ -84,8 +84,8 @@ export interface StatementTerms extends ForwardCall {
 export interface StatementCall {
   readonly endpoint: StatementEndpoint;
   readonly format: BodyFormat;
-  /** Owned by the service, which may transfer it to a thread. May be a getter, which the spread syntax does not copy. */
-  readonly body: Uint8Array<ArrayBuffer>;
+  /** Owned by the service, which may transfer it to a thread and replace it. May be an accessor, which a spread does not copy. */
+  body: Uint8Array<ArrayBuffer>;
   /** See `StatementWork`. */
   readonly direct?: DirectWrite;
   readonly terms: StatementTerms;

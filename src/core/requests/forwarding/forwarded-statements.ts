@@ -3,7 +3,7 @@ import { isShort } from "../../peers/transport/mod.ts";
 import type { NodeAddress } from "../../peers/wire/mod.ts";
 import type { Caller, Reply, StatementCall } from "../../service/mod.ts";
 import { isHrana } from "../../sql/results/mod.ts";
-import { errorReply, type IdempotentWrites, type LocalOperations } from "../local/mod.ts";
+import type { IdempotentWrites, LocalOperations } from "../local/mod.ts";
 import type { ForwardedWrite } from "./forwarded-write.ts";
 import { type ForwardingHost, type LeaderClient, localAttempt } from "./leader-client.ts";
 import { afterLostAnswer, attemptOf, statementMappings, transactionMapping } from "./leader-replies.ts";
@@ -66,9 +66,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     return write.localAttempt(await idempotentWrites.run(work, write.token(client.host.cluster.term), this.#caller));
   }
 
-  async there(leader: NodeAddress, timeoutMs: number, signal: StopSignal): Promise<Attempt<Reply>> {
-    // An earlier attempt on this node has transferred a long body to the engine thread.
-    if (this.#call.body.buffer.detached) return { type: "done", value: errorReply("not leader") };
+  there(leader: NodeAddress, timeoutMs: number, signal: StopSignal): Promise<Attempt<Reply>> {
     return new Promise((resolve) => this.send(leader, timeoutMs, signal, resolve));
   }
 

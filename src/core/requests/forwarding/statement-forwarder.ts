@@ -84,7 +84,7 @@ export class StatementForwarder {
     const write = isQuery || isOpen ? null : this.newWrite();
     const statements = new ForwardedStatements(this.#ways, call, caller, hasBaton ? "baton" : write);
     const leader = host.cluster.leaderMember;
-    const mayCall = leader !== null && leader.id !== host.cluster.id && !call.body.buffer.detached;
+    const mayCall = leader !== null && leader.id !== host.cluster.id;
     const task = client.admit(caller, mayCall ? call.terms.options.database : undefined);
     if (task === null) return Promise.resolve(fullReply);
     const timeoutMs = Math.max(0, call.terms.timeoutMs);

@@ -78,10 +78,9 @@ export class LocalOperations {
     if (refusal !== null) return refusal;
     if (needsSession(work, outline)) return this.transactions.run(work, outline, caller);
     if (!isOfStream(work)) return this.#run(work, outline, caller);
-    return andThen(this.#run(work, outline, caller), (reply) => {
-      if (reply.type !== "json" || !mustMove(reply)) return reply;
-      return this.transactions.run({ ...work, body: reply.requestBody ?? work.body }, outline, caller);
-    });
+    return andThen(this.#run(work, outline, caller), (reply) =>
+      mustMove(reply) ? this.transactions.run(work, outline, caller) : reply,
+    );
   }
 
   /** Takes the short way if it can: a read on the newest snapshot, without a task and without an event for the node. */

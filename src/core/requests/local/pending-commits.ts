@@ -67,6 +67,10 @@ export class PendingCommits {
   executed(ticket: number, results: PackedResults): void {
     const logged = this.#logged.get(ticket);
     if (logged !== undefined) logged.results = results;
+    for (const { id, body } of results.returned ?? []) {
+      const task = this.#tasks.get(id);
+      if (task instanceof StatementTask) task.returnedBody = body;
+    }
     if (results.uses === undefined) return;
     this.#shares.used(results.uses);
     for (const id of logged?.requests ?? []) {

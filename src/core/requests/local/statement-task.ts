@@ -1,4 +1,4 @@
-import { joinBytes, type LogIndex } from "../../base/mod.ts";
+import { freeBytes, joinBytes, type LogIndex } from "../../base/mod.ts";
 import type { StopSwitch } from "../../base/streams/mod.ts";
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
@@ -18,7 +18,7 @@ import {
   unknownReply,
 } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
-import { isWrite, outlineOfWork } from "./request-way.ts";
+import { isWrite, mustMove, outlineOfWork } from "./request-way.ts";
 import type { NodeAnswer } from "./task.ts";
 import { indexEnd } from "./task-ends.ts";
 import type { WriteTurn } from "./write-turn.ts";
@@ -35,7 +35,8 @@ type StatementEnded = (reply: LocalReply, fate: Fate) => void;
 export interface StatementWork {
   readonly endpoint: StatementRequest["endpoint"];
   readonly format: StatementRequest["format"];
-  readonly body: Uint8Array<ArrayBuffer>;
+  /** A long body is transferred to the engine thread. The task replaces it if the request has to run again. */
+  body: Uint8Array<ArrayBuffer>;
   /** The same as `body`, which is read only if this can't run. */
   readonly direct?: DirectWrite;
   readonly terms: Pick<StatementTerms, "options" | "level" | "freshnessMs" | "freshnessStrict"> &
@@ -67,6 +68,8 @@ export function leaderOnly(work: StatementWork, outline: RequestOutline): NotLea
 export class StatementTask extends ReadTask {
   /** Set while a read on a follower waits for an index from the leader (thesis §6.4). Stopped if the read ends before. */
   indexWait: StopSwitch | null = null;
+  /** Set once a long body has come back from the engine thread. */
+  returnedBody: Uint8Array<ArrayBuffer> | null = null;
   readonly #call: StatementWork;
   readonly #ended: StatementEnded;
   #work: StatementRequest | null = null;
@@ -114,7 +117,7 @@ export class StatementTask extends ReadTask {
     else this.refused("full");
   }
 
-  /** Begins an admitted request. `at` is the read index from the leader. The read begins when this node has committed it. Null if there is none. */
+  /** Begins an admitted request. `at` is the leader's read index, or null. The read waits until this node has committed that index. */
   begin(at: LogIndex | null, outline = outlineOfWork(this.#call)): void {
     const { level, freshnessMs, freshnessStrict } = this.#call.terms;
     this.indexWait = null;
@@ -306,6 +309,10 @@ export class StatementTask extends ReadTask {
 
   #finish(reply: LocalReply, fate: Fate): void {
     this.indexWait?.stop();
+    if (this.returnedBody !== null) {
+      if (reply.type === "not-leader" || mustMove(reply)) this.#call.body = this.returnedBody;
+      else freeBytes(this.returnedBody);
+    }
     this.#ended(reply, fate);
     this.host.end(this);
     this.#turn?.leave();

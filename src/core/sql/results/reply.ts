@@ -11,8 +11,6 @@ export interface JsonReply {
   readonly statements?: number;
   /** Address of the node that has run the request (http-api §11.3). Absent: this node. */
   readonly servedBy?: string;
-  /** The long body of a request that has to run again in a session. It comes back from the engine thread, which had taken it. */
-  readonly requestBody?: Uint8Array<ArrayBuffer>;
 }
 
 /** A plain-text error (http-api §1.4) without the final newline. */

@@ -1,6 +1,6 @@
 import { joinBytes, present, type RequestId, requestId } from "../../base/mod.ts";
 import { RunCounter, type RunCounts } from "./run-counts.ts";
-import type { ThreadResult } from "./statement-messages.ts";
+import type { StatementRequest, ThreadResult } from "./statement-messages.ts";
 
 /** The results of many requests as one message. Cloning an object for each would cost the main thread several times as much. */
 export interface PackedResults {
@@ -8,12 +8,14 @@ export interface PackedResults {
   readonly heads: Float64Array<ArrayBuffer>;
   /** All bodies. It is transferred. */
   readonly bytes: Uint8Array<ArrayBuffer>;
-  /** The rare results without a body, or with two, in order. */
+  /** The rare results without a body, in order. */
   readonly others: readonly ThreadResult[];
   /** Counters of the thread since its last message. */
   readonly counts: RunCounts;
   /** Absent unless a group of writes has run in named databases. */
   readonly uses?: readonly WriterUse[];
+  /** The long bodies of a group's requests, on their way back to the main thread. They are transferred. */
+  readonly returned?: readonly Pick<StatementRequest, "id" | "body">[];
 }
 
 /** The writer's time for one named database in one group. */
@@ -46,7 +48,7 @@ export class ResultPacker {
 
   /** Adds a result. `statements`: number of the request's statements, used if the result lacks it. */
   add(id: RequestId, result: ThreadResult, statements = 0): void {
-    if ((result.type !== "json" && result.type !== "stream") || "requestBody" in result) {
+    if (result.type !== "json" && result.type !== "stream") {
       this.#heads.push(id, kinds.other, this.#others.push(result) - 1, 0, 0);
       return;
     }
@@ -74,11 +76,11 @@ export class ResultPacker {
 export const resultsIn = ({ heads }: PackedResults): number => heads.length / headLength;
 
 /** Returns the buffers that move with a message. */
-export const buffersOf = ({ heads, bytes, others }: PackedResults): readonly ArrayBuffer[] => [
+export const buffersOf = ({ heads, bytes, others, returned = [] }: PackedResults): readonly ArrayBuffer[] => [
   heads.buffer,
   bytes.buffer,
   ...others.flatMap((other) => (other.type === "watched" ? other.results.map(({ entry }) => entry.buffer) : [])),
-  ...others.flatMap((other) => (other.type === "json" ? (other.requestBody?.buffer ?? []) : [])),
+  ...returned.map(({ body }) => body.buffer),
 ];
 
 /** A result with the ID of its request. */

@@ -1,5 +1,4 @@
-import { assert, present, type Term } from "../../base/mod.ts";
-import { isLeftOpen } from "../../sql/executor/mod.ts";
+import { assert, freeBytes, present, type Term } from "../../base/mod.ts";
 import type { ParsedBody } from "../../sql/request/mod.ts";
 import { encodeFaults, foreignKeysOf, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { changedError, type GroupRunResult, type TransactionScope } from "../../sql/results/mod.ts";
@@ -8,7 +7,7 @@ import type { Storage } from "../files/mod.ts";
 import type { EntryAnswers } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
 import type { LimitParts, PackedResults, SlowParts, StatementRequest, StatementSettings } from "../work/mod.ts";
-import { beginCancelToken, failedRequest, freeBody, longBodyBytes, RequestLimit, ResultPacker } from "../work/mod.ts";
+import { beginCancelToken, failedRequest, longBodyBytes, RequestLimit, ResultPacker } from "../work/mod.ts";
 import { answersOf, createJob, type Job, packJob, settle, stoppedResult, withIndex } from "./job.ts";
 import { JobRunner } from "./job-runner.ts";
 import { commitResult, fullError } from "./named-commits.ts";
@@ -108,13 +107,17 @@ export class GroupRunner {
       return null;
     }
     this.#group = null;
+    const returned: Pick<StatementRequest, "id" | "body">[] = [];
     for (const job of jobs) {
-      const { request, result } = job;
-      const comesBack = result.type === "json" && result.failed && movesToSession(request, result.body);
-      packJob(this.#packer, comesBack ? { ...job, result: { ...result, requestBody: request.body } } : job);
-      if (!comesBack && request.format !== "commit") freeBody(request);
+      const { id, body, format, key } = job.request;
+      packJob(this.#packer, job);
+      if (format === "commit" || body.length < longBodyBytes) continue;
+      // The sender of a write with a key has a copy. Any other write may have to run again, in a session or on the next leader.
+      if (key === null) returned.push({ id, body });
+      else freeBytes(body);
     }
-    return { frames, answers, results: this.#jobs.withUses(this.#packer.take()) };
+    const results = this.#jobs.withUses(this.#packer.take());
+    return { frames, answers, results: returned.length === 0 ? results : { ...results, returned } };
   }
 
   /** Undoes the stretch in which SQLite has crashed. Throws the error if no request can be the cause. */
@@ -323,7 +326,3 @@ function fail(job: Job, code: string, message: string): void {
   const elapsedMs = job.request.options.timings ? (job.limit?.elapsedMs ?? null) : null;
   settle(job, failedRequest(job.request, code, message, elapsedMs));
 }
-
-/** Returns whether the main thread needs a failed request's body again, and no longer has it. A write with a key does not move. */
-const movesToSession = ({ format, body, key }: StatementRequest, error: Uint8Array): boolean =>
-  (format === "pipeline" || format === "cursor") && key === null && body.length >= longBodyBytes && isLeftOpen(error);
