@@ -113,6 +113,15 @@ function download(bytes: number, breaksAt: number): HttpAnswer {
   return { status: 200, headers: { ...headers, "Content-Type": "application/octet-stream" }, body };
 }
 
+/** Returns an answer that begins and never ends. */
+function silentStream(): HttpAnswer {
+  const body = new ReadableStream<Uint8Array>({
+    start: (controller) => controller.enqueue(new TextEncoder().encode("begun")),
+    cancel: () => void stats.cancels++,
+  });
+  return { status: 200, headers, body };
+}
+
 async function waitForLeaving(connection: ConnectionInfo): Promise<HttpAnswer> {
   stats.waiting++;
   for (let i = 0; i < 10_000 && !connection.isClosed(); i++) await later(5);
@@ -131,6 +140,9 @@ async function answer(request: HttpRequest, connection: ConnectionInfo): Promise
       return readChunks(request, false);
     case "/read-held":
       return readChunks(request, true);
+    case "/read-some":
+      await request.body?.getReader().read();
+      return { status: 400, headers, body: "no\n" };
     case "/held":
       await held.promise;
       return text("held");
@@ -138,6 +150,8 @@ async function answer(request: HttpRequest, connection: ConnectionInfo): Promise
       return goOn();
     case "/download":
       return download(number("bytes"), number("breaks") || Number.POSITIVE_INFINITY);
+    case "/silent":
+      return silentStream();
     case "/wait":
       return waitForLeaving(connection);
     case "/slow":

@@ -1,5 +1,5 @@
 import { request } from "node:http";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { BusyClients } from "./busy-clients.ts";
 import { Child, type Runtime, runtimes } from "./child.ts";
 import type { Seen, Stats } from "./http-fixture.ts";
@@ -174,7 +174,8 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
 
   test("bodies come out as they are", async () => {
     for (const count of [0, 1, 256, 16_384, 16_385, 3 * mebibyte]) {
-      const { body } = await ask(port, `/bytes?count=${count}`);
+      const { body, headers } = await ask(port, `/bytes?count=${count}`);
+      if (!process.env["QUOLITE_HTTP_THREADS"]) expect(headers["content-length"]).toBe(String(count));
       expect(body.length).toBe(count);
       expect(body.every((byte, at) => byte === at % 256)).toBe(true);
     }
@@ -344,6 +345,41 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     expect((await ask(port, "/x")).status).toBe(200);
   });
 
+  test.runIf(isShared).each(["/refuse", "/read-some"])(
+    "a long upload to %s is dropped after the answer",
+    async (path) => {
+      const connection = new RawConnection(port);
+      connection.send(`POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: ${80 * mebibyte}\r\n\r\n`);
+      await connection.send(Buffer.alloc(mebibyte)).until((text) => text.includes("no\n"));
+      // Many clients read nothing before they have sent everything, which takes its time.
+      await later(800);
+      connection.send(Buffer.alloc(79 * mebibyte)).send(requestText("/x"));
+      await connection.closed;
+      expect(readResponses(connection.received).map(({ status }) => status)).toEqual([400, 200]);
+    },
+  );
+
+  test.runIf(isShared)("a head has a time limit, and an idle connection has none", async () => {
+    const impatient = new Child(runtime, "http-fixture.ts", [runtime, "localhost", scheme, "0", "2000"]);
+    onTestFinished(() => impatient.end());
+    const to = Number(await impatient.line(0));
+    const begun = "GET /x HTTP/1.1\r\nHost: x\r\nX-Slow: ";
+    const idle = new RawConnection(to).send("POST /refuse HTTP/1.1\r\nHost: x\r\nContent-Length: 99999\r\n\r\na");
+    await idle.until((text) => text.includes("no\n"));
+    idle.send(Buffer.alloc(99_998));
+    const second = new RawConnection(to).send(`${begun}\r\n\r\n`);
+    await second.until((text) => text.includes("}"));
+    await later(1_100);
+    second.forget();
+    const slow = [new RawConnection(to), new RawConnection(to), second].map((connection) => connection.send(begun));
+    const drops = setInterval(() => slow[0]?.send("a"), 300);
+    onTestFinished(() => clearInterval(drops));
+    const statuses = () => slow.map(({ received }) => readResponses(received)[0]?.status);
+    await expect.poll(statuses, { timeout: 15_000 }).toEqual([408, 408, 408]);
+    await idle.send(requestText("/x")).closed;
+    expect(readResponses(idle.received).map(({ status }) => status)).toEqual([400, 200]);
+  });
+
   test("a download is made no faster than it is taken, and stops when the client leaves", async () => {
     const before = await stats();
     const connection = new RawConnection(port, "127.0.0.1", { keep: false });
@@ -397,6 +433,14 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     expect((await until((now) => now.gone > before.gone)).gone).toBe(before.gone + 1);
     expect(waiting.socket.closed).toBe(false);
     await waiting.closed;
+  });
+
+  test.runIf(isShared)("a stream that has nothing to send is cancelled when its client leaves", async () => {
+    const before = await stats();
+    const connection = new RawConnection(port).send(requestText("/silent"));
+    await connection.until((text) => text.includes("begun"));
+    connection.socket.destroy();
+    await expect.poll(async () => (await stats()).cancels, { timeout: 12_000 }).toBe(before.cancels + 1);
   });
 
   test.each(["fin", "reset"] as const)("a client that leaves (%s) is noticed", async (how) => {

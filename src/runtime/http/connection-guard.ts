@@ -21,8 +21,8 @@ export interface GuardedResponse {
 
 const lookMs = 1_000;
 /**
- * Time for the answer to a client that has closed its sending side. A client that has left looks the same until the second
- * interim response to it fails.
+ * Time for the answer to a client that has closed its sending side, and for each further piece of it. A client that has left looks
+ * the same until the second write to it fails.
  */
 const halfClosedMsMax = 5_000;
 /** Most unsent data for all clients together. Above it, connections of clients that read nothing are closed. */
@@ -40,6 +40,12 @@ interface Guarded {
   response: GuardedResponse | null;
   looks: number;
   bytesRead: number;
+  /** Bytes that belong to earlier requests. All later ones are the next head. */
+  earlierBytes: number;
+  /** The last request, if its body is still arriving after the answer. */
+  dropped: GuardedRequest | null;
+  /** Number of checks since the next head has begun. */
+  headLooks: number;
   stuckLooks: number;
   bytesWritten: number;
   /** Whether the client has sent invalid data. The connection closes after the responses to earlier requests. */
@@ -76,6 +82,9 @@ export class ConnectionGuard {
       response: null,
       looks: 0,
       bytesRead: 0,
+      earlierBytes: 0,
+      dropped: null,
+      headLooks: 0,
       stuckLooks: 0,
       bytesWritten: 0,
       isBroken: false,
@@ -115,6 +124,9 @@ export class ConnectionGuard {
     connection.looks = 0;
     if (connection.underWay > 0) return;
     this.#countBusy(-1);
+    connection.earlierBytes = socket.bytesRead;
+    connection.dropped = isReceiving(connection) ? connection.request : null;
+    connection.headLooks = 0;
     connection.request = null;
     connection.response = null;
     if (connection.isBroken) socket.destroySoon();
@@ -141,10 +153,11 @@ export class ConnectionGuard {
     for (const socket of this.#connections.keys()) socket.destroy();
   }
 
-  /** Returns the number of connections that wait for an answer. */
+  /** Returns the number of connections that wait for an answer, or for the rest of one. */
   underWay(): number {
     let count = 0;
-    for (const { response } of this.#connections.values()) if (response !== null) count++;
+    for (const [socket, { request, response }] of this.#connections)
+      if (response !== null || (request === null && socket.writableLength > 0)) count++;
     return count;
   }
 
@@ -177,7 +190,7 @@ export class ConnectionGuard {
   /** Closes the connection that has been idle for longest. Returns false if there is none. */
   #makeRoom(): boolean {
     for (const [socket, { underWay }] of this.#connections) {
-      if (underWay > 0) continue;
+      if (underWay > 0 || socket.writableLength > 0) continue;
       this.#forget(socket);
       socket.destroySoon();
       return true;
@@ -211,14 +224,29 @@ export class ConnectionGuard {
     const stillMs = connection.looks * lookMs;
     if (request === null) {
       if (idleMsMax > 0 && stillMs >= idleMsMax) socket.destroySoon();
-      else if (socket.bytesRead === 0 && headMsMax > 0 && stillMs >= headMsMax)
-        this.broken(socket, "408 Request Timeout");
+      else if (headMsMax > 0) this.#judgeHead(socket, connection);
     } else if (socket.readableEnded && response?.headersSent === false) {
       if (stillMs >= halfClosedMsMax) socket.destroy();
       else if (request.httpVersion === "1.1") response.writeContinue();
+    } else if (socket.readableEnded && response !== null && socket.writableLength === 0) {
+      if (Math.min(stillMs, connection.stuckLooks * lookMs) >= halfClosedMsMax) socket.destroy();
     } else if (response !== null && headMsMax > 0 && stillMs >= headMsMax && isReceiving(connection)) {
       refuseSlow(request, response);
     }
+  }
+
+  /** Limits the time for a head, which Bun's `node:http` does not. The rest of an answered request has the same limit. */
+  #judgeHead(socket: GuardedSocket, connection: Guarded): void {
+    if (connection.dropped?.complete === true) {
+      connection.dropped = null;
+      connection.earlierBytes = socket.bytesRead;
+      connection.headLooks = 0;
+    }
+    const isIdle = connection.dropped === null && socket.bytesRead > 0 && socket.bytesRead === connection.earlierBytes;
+    // A client that has an answer to read may be waiting for the server to continue.
+    if (isIdle || socket.writableLength > 0 || connection.headLooks++ * lookMs < this.#limits.headMsMax) return;
+    if (connection.dropped === null) this.broken(socket, "408 Request Timeout");
+    else socket.destroySoon();
   }
 
   #cutStuck(untakenBytes: number): void {

@@ -6,25 +6,26 @@ import {
   responseOf,
 } from "../../core/ports/mod.ts";
 import { collectedBytesMax } from "./connection-guard.ts";
-import type { HttpCalls, HttpListener, IncomingRequest, ResponseClass } from "./node-http.ts";
+import type { HttpCalls, HttpListener, IncomingRequest, OutgoingResponse, ResponseClass } from "./node-http.ts";
 
 /** Returns a listener for `node:http` or `node:http2` that passes requests to the app. */
-export function fetchListener(calls: HttpCalls, app: HttpApp): HttpListener {
+export function fetchListener(calls: HttpCalls, app: HttpApp, version: "1.1" | "2.0"): HttpListener {
   const listen = calls.requestListener(
     // Always a promise. Otherwise a header that can't be sent would end the process, since the adapter does not catch
     // it.
-    async (request, { incoming }) => {
+    async (request, { incoming, outgoing }) => {
       if (incoming.given !== undefined) return responseOf(incoming.given);
       const raw = incoming.url ?? "/";
       // The adapter has resolved `..`, but the contract requires the path as sent.
       if (!request.url.endsWith(raw)) Object.defineProperty(request, "url", { value: urlOf(raw) });
-      if (incoming.httpVersion !== "2.0" && incoming.rawBody === undefined && request.method !== "GET") {
+      if (version === "1.1" && incoming.rawBody === undefined && request.method !== "GET") {
         let body: HttpRequest["body"] = null;
-        Object.defineProperty(request, "body", { get: () => (body ??= bodyOf(incoming)) });
+        Object.defineProperty(request, "body", { get: () => (body ??= bodyOf(incoming, outgoing)) });
       }
       return answerRequest(app, request, new SocketInfo(incoming.socket));
     },
-    { hostname: "localhost" },
+    // The adapter would close a connection half a second after an early answer. Clients that are still sending would lose it.
+    { hostname: "localhost", autoCleanupIncoming: version === "2.0" },
   );
   return (incoming, outgoing) => {
     const { given, rawBody, headers } = incoming;
@@ -42,8 +43,11 @@ export function fetchListener(calls: HttpCalls, app: HttpApp): HttpListener {
   };
 }
 
-/** Returns a body whose chunks the app may free. The adapter's stream would copy each one, and leave the first as garbage. */
-function bodyOf(incoming: IncomingRequest): ReadableStream<Uint8Array> {
+/**
+ * Returns a body whose chunks the app may free. The adapter's stream would copy each one, and leave the first as garbage. The body
+ * fails once the answer is sent.
+ */
+function bodyOf(incoming: IncomingRequest, outgoing: OutgoingResponse): ReadableStream<Uint8Array> {
   let isOver = false;
   const start = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
     const end = (isWhole: boolean): void => {
@@ -59,6 +63,7 @@ function bodyOf(incoming: IncomingRequest): ReadableStream<Uint8Array> {
     });
     incoming.on("end", () => end(true));
     incoming.on("close", () => end(false));
+    outgoing.on("close", () => end(false));
     if (incoming.destroyed) end(false);
   };
   const cancel = (): void => {

@@ -35,7 +35,7 @@ const lastStandIn = "GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
 const failure: HttpAnswer = { status: 500, headers: {}, body: null };
 
 /**
- * A client's connection in HTTP/1.1. A plain request with a short body goes straight to the app's shortcut, and a short answer straight to
+ * A client's connection in HTTP/1.1. A plain request with a short body goes straight to the app's shortcut, and a whole answer straight to
  * the socket. That saves about 10 µs of 30 against `node:http` and of 20 against `Bun.serve`. The library `node:http` does
  * everything else.
  *
@@ -160,13 +160,13 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
     const { socket } = this;
     const { http, guard } = this.#parts;
     const isLast = this.#head?.isLast === true || answer.headers["Connection"] === "close" || this.#isSilent();
-    const bytes = writePlainAnswer(http, answer, isLast);
-    if (bytes === null) this.#given = answer;
+    const pieces = writePlainAnswer(http, answer, isLast);
+    if (pieces === null) this.#given = answer;
     if (socket.destroyed) this.#closed();
-    else if (bytes === null) {
+    else if (pieces === null) {
       this.#pass(http.Buffer.from(isLast ? lastStandIn : standIn), "library");
     } else {
-      socket.write(bytes);
+      for (const piece of pieces) socket.write(piece);
       guard.ended(socket);
       // Nothing begins on a connection whose way stays "shortcut".
       if (isLast) socket.destroySoon();

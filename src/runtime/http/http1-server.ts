@@ -27,11 +27,13 @@ export class Http1Server {
     const guard = new ConnectionGuard(options, timers);
     const connections: Http1Parts["connections"] = new WeakMap();
     const connectionOf = (stream: object): Http1Connection => connections.get(stream) as Http1Connection;
-    const listen = fetchListener(http, app);
+    const listen = fetchListener(http, app, "1.1");
     const guarded: GuardedListener = (incoming, outgoing) => {
       const connection = connectionOf(incoming.socket);
       const { socket } = connection;
       outgoing.on("close", () => {
+        // Drops the rest of the body.
+        incoming.resume();
         guard.ended(socket);
         connection.answered();
       });

@@ -59,7 +59,7 @@ export class HttpsServer implements HttpServer {
     });
     const settings = { maxConcurrentStreams: streamsMax, maxHeaderListSize: headerBytesMax };
     const Http2ServerResponse = plainResponse(http.http2.Http2ServerResponse);
-    const listener = this.#timed(this.#counted(fetchListener(http, app)), headMsMax);
+    const listener = this.#timed(this.#counted(fetchListener(http, app, "2.0")), headMsMax);
     const h2 = http.http2.createServer({ Http2ServerResponse, settings }, listener);
     h2.on("sessionError", () => undefined);
     h2.on("session", (session) => {

@@ -29,7 +29,6 @@ type Done = (error?: Error | null) => void;
 /** A request, of either module. */
 export interface IncomingRequest {
   readonly url?: string | undefined;
-  readonly httpVersion: string;
   readonly destroyed: boolean;
   readonly headers: { readonly "content-length"?: string | undefined };
   readonly socket: {
@@ -149,9 +148,9 @@ export interface HttpCalls {
   requestListener(
     fetch: (
       request: Request & HttpRequest,
-      bindings: { readonly incoming: IncomingRequest },
+      bindings: { readonly incoming: IncomingRequest; readonly outgoing: OutgoingResponse },
     ) => Response | Promise<Response>,
-    options: { hostname: string },
+    options: { hostname: string; autoCleanupIncoming: boolean },
   ): HttpListener;
   readonly loadWebSockets: LoadWebSockets;
   /** Called with the error of each request that is not valid. */

@@ -45,7 +45,8 @@ export function readPlainHead(received: string): PlainHead | "incomplete" | "oth
   return { text, method, url: `http://localhost${target}`, headers, bodyBytes: Number(length), isLast };
 }
 
-const answerBytesMax = 64 * 1024;
+/** Longer bodies are not copied behind their head. */
+const joinedBytesMax = 64 * 1024;
 /** A valid header that concerns neither the connection nor the body's length. */
 const plainLine =
   /^(?!(?:connection|content-length|date|expect|keep-alive|trailer|transfer-encoding):)[\w-]+: [\t -~]*$/i;
@@ -62,25 +63,27 @@ interface HeadStart {
 const starts = new WeakMap<HttpAnswer["headers"], HeadStart>();
 
 /**
- * Returns an answer's head and body as `node:http` would write them. Null if the body is long or of unknown length, or a header is not
+ * Returns the pieces of an answer as `node:http` would write it. Null if the body is of unknown length, or a header is not
  * plain. `isLast`: the connection is closed afterwards.
  */
 export function writePlainAnswer(
   calls: HttpCalls,
   answer: HttpAnswer,
   isLast: boolean,
-): Uint8Array<ArrayBuffer> | null {
+): readonly Uint8Array<ArrayBuffer>[] | null {
   const { body } = answer;
-  if (!(body instanceof Uint8Array || typeof body === "string") || body.length > answerBytesMax) return null;
+  if (!(body instanceof Uint8Array || typeof body === "string")) return null;
   const start = headStartOf(calls, answer, isLast);
   if (start === null) return null;
   const bytes = typeof body === "string" ? calls.Buffer.from(body) : body;
   const rest = `${bytes.length}${headEnd}`;
-  const whole = calls.Buffer.allocUnsafe(start.length + rest.length + bytes.length);
+  const isJoined = bytes.length <= joinedBytesMax;
+  const whole = calls.Buffer.allocUnsafe(start.length + rest.length + (isJoined ? bytes.length : 0));
   whole.set(start);
   for (let at = 0; at < rest.length; at++) whole[start.length + at] = rest.charCodeAt(at);
+  if (!isJoined) return [whole, bytes];
   whole.set(bytes, start.length + rest.length);
-  return whole;
+  return [whole];
 }
 
 function headStartOf(calls: HttpCalls, { status, headers }: HttpAnswer, isLast: boolean): Uint8Array | null {

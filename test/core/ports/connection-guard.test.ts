@@ -25,3 +25,20 @@ test("a client keeps its connection as long as it reads one long answer", () => 
   for (let seconds = 0; seconds < 5; seconds++) look();
   expect(socket.destroy).toHaveBeenCalledOnce();
 });
+
+test("a connection is not idle until its last answer has left", () => {
+  const socket = {
+    ...{ bytesRead: 0, bytesWritten: 9, writableLength: 9, readableEnded: false, destroyed: false },
+    ...{ destroy: vi.fn(), destroySoon: vi.fn(), end: vi.fn(), once: vi.fn() },
+  };
+  const guard = new ConnectionGuard(
+    { headerBytesMax: 10, connectionsMax: 10, headMsMax: 0, idleMsMax: 0 },
+    { after: () => () => undefined, soon: () => undefined },
+  );
+  guard.connected(socket);
+  guard.closeIdle();
+  expect([guard.underWay(), socket.destroySoon.mock.calls.length]).toEqual([1, 0]);
+  socket.writableLength = 0;
+  guard.closeIdle();
+  expect([guard.underWay(), socket.destroySoon.mock.calls.length]).toEqual([0, 1]);
+});

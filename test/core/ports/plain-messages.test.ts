@@ -72,7 +72,7 @@ test("answers with the same headers keep their own status, length and end", () =
   const headers = { "X-A": "b" };
   const write = (status: number, body: string, isLast: boolean): string =>
     new TextDecoder()
-      .decode(writePlainAnswer(httpCalls, { status, headers, body }, isLast) ?? undefined)
+      .decode(writePlainAnswer(httpCalls, { status, headers, body }, isLast)?.[0])
       .replace(/Date: .*/, "Date");
   const head = "\r\nX-A: b\r\nDate\r\nConnection:";
   expect(write(200, "ä", false)).toBe(`HTTP/1.1 200 OK${head} keep-alive\r\nContent-Length: 2\r\n\r\nä`);
