@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { BusyClients } from "./busy-clients.ts";
 import { Child, type Runtime, runtimes } from "./child.ts";
 import type { Seen, Stats } from "./http-fixture.ts";
-import { ask, exchange, RawConnection, type RawResponse, readResponses, requestText } from "./raw-http.ts";
+import { ask, exchange, RawConnection, type RawResponse, readResponses, requestText, takenPieces } from "./raw-http.ts";
 import { probedInMs, showsTimers } from "./silence-probes.ts";
 import { hasIpv6 } from "./system-addresses.ts";
 
@@ -319,11 +319,8 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     const connection = new RawConnection(port);
     const piece = Buffer.alloc(mebibyte, 66);
     connection.send("POST /read-held HTTP/1.1\r\nHost: x\r\nContent-Length: 1073741824\r\n\r\n");
-    for (let i = 0; i < 256; i++) connection.send(piece);
+    expect(await takenPieces(connection.socket, piece, 128)).toBeLessThan(64);
     await until((now) => now.readBytes > before.readBytes);
-    await later(300);
-    const waiting = connection.socket.writableLength;
-    expect(waiting, "most of it still waits at the client").toBeGreaterThan(128 * mebibyte);
     connection.leave("reset");
     await ask(port, "/go-on");
     expect((await until((now) => now.readErrors > before.readErrors)).readErrors).toBe(before.readErrors + 1);

@@ -4,7 +4,7 @@ import { connect } from "node:tls";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { Child, runtimes } from "./child.ts";
 import type { Seen, Stats } from "./http-fixture.ts";
-import { ask } from "./raw-http.ts";
+import { ask, takenPieces } from "./raw-http.ts";
 import { probedInMs, showsTimers } from "./silence-probes.ts";
 
 const mebibyte = 1024 * 1024;
@@ -126,10 +126,8 @@ describe.each(runtimes)("the HTTPS server on %s", (runtime) => {
     // Always close it, since the server waits for it at its end.
     onTestFinished(() => void socket.destroy());
     socket.write("POST /read-held HTTP/1.1\r\nHost: x\r\nContent-Length: 1073741824\r\n\r\n");
-    for (let nth = 0; nth < 128; nth++) socket.write(Buffer.alloc(mebibyte, 66));
+    expect(await takenPieces(socket, Buffer.alloc(mebibyte, 66), 128)).toBeLessThan(64);
     await until((now) => now.readBytes > before.readBytes);
-    await later(200);
-    expect(socket.writableLength, "most of it still waits at the client").toBeGreaterThan(64 * mebibyte);
     socket.destroy();
     await askH1(port, "/go-on", agent);
     await until((now) => now.readErrors > before.readErrors);

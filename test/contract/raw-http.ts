@@ -131,3 +131,15 @@ export async function ask(port: number, target: string, method = "GET", headers 
   const [response] = await exchange(port, requestText(target, method, headers, body), [method]);
   return response ?? { status: 0, headers: {}, body: Buffer.alloc(0) };
 }
+
+/** Sends a piece again and again, until the other side takes none for half a second. Resolves to the number that it has taken. */
+export async function takenPieces(socket: Socket, piece: Uint8Array, countMax: number): Promise<number> {
+  for (let count = 0; count < countMax; count++) {
+    const isTaken = await new Promise<boolean>((resolve) => {
+      socket.write(piece, () => resolve(true));
+      setTimeout(resolve, 500, false);
+    });
+    if (!isTaken) return count;
+  }
+  return countMax;
+}

@@ -15,6 +15,7 @@ export const httpCalls: HttpCalls = {
       const server = http.createServer({ ...options, ServerResponse }, (incoming, outgoing) => {
         // Bun does not check that on connections that are passed to a server.
         const isHostless = incoming.httpVersion === "1.1" && incoming.headers.host === undefined;
+        holdBackBody(incoming);
         if (isHostless) outgoing.writeHead(400, { Connection: "close" }).end();
         else listener(incoming, outgoing);
       });
@@ -42,6 +43,23 @@ async function withLength(response: Response, method: string): Promise<Response>
   const measured = new Response(body, response);
   if (!(body instanceof ReadableStream)) measured.headers.set("Content-Length", String(body?.length ?? 0));
   return measured;
+}
+
+/** Pauses a connection while its request's body waits to be read. Bun continues it, but would receive a whole upload into memory. */
+function holdBackBody(incoming: http.IncomingMessage): void {
+  const { push, socket } = incoming;
+  let isHeld = false;
+  incoming.push = (chunk: Uint8Array | null) => {
+    const wantsMore = push.call(incoming, chunk);
+    if (chunk === null) {
+      // `_read` would continue the connection, but is not called after the end.
+      if (isHeld) incoming._read(0);
+    } else if (!wantsMore) {
+      isHeld = true;
+      socket.pause();
+    }
+    return wantsMore;
+  };
 }
 
 /** Lets the writes of one moment leave together. Bun writes a head, each chunk and its length one by one. */
