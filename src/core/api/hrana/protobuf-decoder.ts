@@ -51,7 +51,7 @@ interface Level extends Span {
   itemEnd: number | null;
 }
 
-/** Lengths of values by their wire types, besides a varint. Groups are refused. */
+/** Lengths of values by wire type, not counting a varint. Wire types without an entry, such as groups, are refused. */
 const fixedBytes: Readonly<Record<number, number>> = { 0: 0, 1: 8, 5: 4 };
 const notProtobuf = "the body is not a protobuf message";
 const nowhere: Span = { start: 0, end: 0 };

@@ -85,6 +85,7 @@ export class StatementForwarder {
     const statements = new ForwardedStatements(this.#ways, call, caller, hasBaton ? "baton" : write);
     const leader = host.cluster.leaderMember;
     const mayCall = leader !== null && leader.id !== host.cluster.id;
+    // A request that may run on this node counts against its database's share there.
     const task = client.admit(caller, mayCall ? call.terms.options.database : undefined);
     if (task === null) return Promise.resolve(fullReply);
     const timeoutMs = Math.max(0, call.terms.timeoutMs);

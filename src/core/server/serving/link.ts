@@ -86,7 +86,7 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
   readonly #post: (batch: Batch, transfer: readonly ArrayBuffer[]) => void;
   readonly #methods: Own;
   #items: unknown[] = [];
-  /** By method; null: results. */
+  /** The last arguments in each direction, by method. The key null is for results. */
   readonly #sent = new Map<string | null, RepeatedValue>();
   readonly #received = new Map<string | null, RepeatedValue>();
   #bodies: Uint8Array[] = [];
@@ -317,7 +317,7 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
   #send(message: Message): void {
     const items = this.#items;
     if (items.length === 0) this.#timers.soon(this.#flush);
-    // Requests and their answers are the frequent ones.
+    // Only calls and results with a whole body are packed: requests and their answers, which are the frequent messages.
     if ((message.type === "call" || message.type === "result") && typeof message.value?.body === "number") {
       const method = message.type === "call" ? message.method : null;
       items.push(method, message.id);

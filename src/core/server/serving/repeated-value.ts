@@ -2,7 +2,7 @@ import { assert } from "../../base/mod.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Bits of a mask. */
+/** Most properties of a value. Each takes one bit of the mask. */
 const fieldsMax = 30;
 
 /**
@@ -55,6 +55,6 @@ export class RepeatedValue {
   }
 }
 
-/** Equals no property. It also stands for objects, which may change and take memory. */
+/** A placeholder that equals no property. Objects are remembered as this, because they may change and would take memory. */
 const unknown = {};
 const isObject = (field: unknown): boolean => typeof field === "object" && field !== null;

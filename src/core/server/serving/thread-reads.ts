@@ -91,7 +91,7 @@ export class ThreadReads {
       answered(null);
       return;
     }
-    // In this order, the cell shows each commit that the ring lacks before `ringAt`.
+    // The ring is read before the cell. So the cell shows every commit before `ringAt` that the ring lacks.
     const ringAt = ringEnd(this.#data.ring);
     const version = Atomics.load(this.#data.versions, readsCell);
     if (ringAt !== this.#ringAt && version === this.#view?.version && this.#askedMs === null) this.#takeCommits(ringAt);
@@ -101,7 +101,7 @@ export class ThreadReads {
   #takeCommits(ringAt: number): void {
     const frames = readCommits(this.#data.ring, this.#ringAt, ringAt);
     const last = frames?.at(-1);
-    // A view without levels may lack commits.
+    // A view without levels may be one of a store that was not open, so it may lack commits.
     if (frames === null || last === undefined || this.#view?.levels.length === 0) return;
     this.#store?.history.add(frames, last.index);
     this.#ringAt = ringAt;
@@ -163,7 +163,7 @@ export class ThreadReads {
 
   #open({ data, base }: ReadingStart): void {
     const history = new History(base);
-    // The main thread counts this one as a reader for as long as it runs.
+    // The main thread counts this thread as a reader until the thread ends.
     const unreported = (): void => undefined;
     const reads = new ShortReads(this.#ports, {
       history,

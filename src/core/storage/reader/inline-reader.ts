@@ -39,7 +39,7 @@ export class InlineReader extends ReaderView {
   readonly #connections: SnapshotConnections;
   /** Connections for direct reads, which are not limited to short statements. */
   readonly #directConnections: SnapshotConnections;
-  /** It stays taken between direct reads, which saves 1 % of their time. Null until the next one. */
+  /** The connection that stays taken between direct reads, which saves 1 % of their time. Null until the next direct read. */
   #directOpen: SnapshotConnection | null = null;
   /** Checks of the limit that never stop a short read. */
   readonly #unstopped: number;

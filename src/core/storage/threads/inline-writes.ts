@@ -89,7 +89,7 @@ export class InlineWrites {
   readonly #events: InlineWritesEvents;
   readonly #budget = new InlineBudget();
   #program: InlineWriteProgram | null = null;
-  /** True while the program or SQLite is loaded, and for good if that has failed. */
+  /** True while the program or SQLite is being loaded. Stays true after a failure, so there is no second attempt. */
   #isLoading = false;
   /** "broken": a write has failed. As in the engine thread this is final, and nothing may be written after it. */
   #lease: "none" | "requested" | "held" | "broken" = "none";
