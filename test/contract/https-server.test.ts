@@ -8,7 +8,6 @@ import { ask, takenPieces } from "./raw-http.ts";
 import { probedInMs, showsTimers } from "./silence-probes.ts";
 
 const mebibyte = 1024 * 1024;
-const later = (delayMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delayMs));
 
 interface Answer {
   readonly status: number;
