@@ -239,6 +239,30 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     connection.leave("fin");
   });
 
+  test.runIf(isShared)("a long pipeline is worked off a few requests at a time", async () => {
+    const before = await stats();
+    const slow = ["\r\n", "Content-Length: 2\r\n\r\n[]", "Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n"]
+      .map((rest) => `POST /slow?ms=0 HTTP/1.1\r\nHost: x\r\n${rest}`)
+      .join("");
+    const connection = new RawConnection(port).send(`GET /held HTTP/1.1\r\nHost: x\r\n\r\n${slow.repeat(300)}`);
+    connection.leave("fin");
+    await until((now) => now.slow > before.slow);
+    await later(100);
+    expect((await stats()).slow - before.slow).toBeLessThan(16);
+    await ask(port, "/go-on");
+    await connection.closed;
+    expect(readResponses(connection.received).length).toBe(901);
+  });
+
+  test.runIf(isShared)("requests that wait behind others have a limit for all clients together", async () => {
+    const pipeline = Buffer.from("GET /held HTTP/1.1\r\nHost: x\r\n\r\n".repeat(10_000));
+    const connections = Array.from({ length: 400 }, () => new RawConnection(port).send(pipeline));
+    await expect.poll(() => connections.some(({ socket }) => socket.closed), { timeout: 10_000 }).toBe(true);
+    expect(connections.every(({ socket }) => socket.closed)).toBe(false);
+    for (const { socket } of connections) socket.destroy();
+    await ask(port, "/go-on");
+  });
+
   // Serving threads of the fixture pass every request on.
   test.runIf(isShared && !process.env["QUOLITE_HTTP_THREADS"])("a connection returns to the shortcut", async () => {
     const connection = new RawConnection(port);
@@ -445,6 +469,9 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     const connection = new RawConnection(port);
     connection.send("POST /wait HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n[]");
     await until((now) => now.waiting > before.waiting);
+    // Some clients send an empty line after a body.
+    if (isShared) await later(50).then(() => connection.send("\r\n"));
+    await later(50);
     connection.leave(how);
     expect((await until((now) => now.gone > before.gone)).gone).toBe(before.gone + 1);
   });

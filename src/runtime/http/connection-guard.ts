@@ -27,6 +27,9 @@ const lookMs = 1_000;
 const halfClosedMsMax = 5_000;
 /** Most unsent data for all clients together. Above it, connections of clients that read nothing are closed. */
 const untakenBytesMax = 64 * 1024 * 1024;
+/** Most bytes of requests that wait behind others: for each allowed connection, and at least. Bun receives up to 512 KiB at once. */
+const pipelinedBytesEach = 4096;
+const pipelinedBytesMin = 8 * 1024 * 1024;
 /** Number of checks without progress after which a client counts as stuck. */
 const stuckLooksMin = 5;
 /** Number of connections above the limit that are accepted, to answer them with 503. */
@@ -46,6 +49,7 @@ interface Guarded {
   dropped: GuardedRequest | null;
   /** Number of checks since the next head has begun. */
   headLooks: number;
+  pipelinedBytes: number;
   stuckLooks: number;
   bytesWritten: number;
   /** Whether the client has sent invalid data. The connection closes after the responses to earlier requests. */
@@ -63,6 +67,7 @@ export class ConnectionGuard {
   readonly #connections = new Map<GuardedSocket, Guarded>();
   /** Number of connections with a request. */
   #busy = 0;
+  #pipelinedBytes = 0;
   #isLooking = false;
 
   constructor(limits: ClientLimits, timers: Timers) {
@@ -85,6 +90,7 @@ export class ConnectionGuard {
       earlierBytes: 0,
       dropped: null,
       headLooks: 0,
+      pipelinedBytes: 0,
       stuckLooks: 0,
       bytesWritten: 0,
       isBroken: false,
@@ -130,6 +136,19 @@ export class ConnectionGuard {
     connection.request = null;
     connection.response = null;
     if (connection.isBroken) socket.destroySoon();
+  }
+
+  /** Notes the bytes that wait behind a request of the connection. Closes it if they grow beyond the limit for all connections. */
+  keepsPipelined(socket: GuardedSocket, bytes: number): void {
+    const connection = this.#connections.get(socket);
+    if (connection === undefined) return;
+    const moreBytes = bytes - connection.pipelinedBytes;
+    connection.pipelinedBytes = bytes;
+    this.#pipelinedBytes += moreBytes;
+    const bytesMax = Math.max(pipelinedBytesMin, this.#limits.connectionsMax * pipelinedBytesEach);
+    if (moreBytes <= 0 || bytes <= pipelinedBytesEach || this.#pipelinedBytes <= bytesMax) return;
+    this.#forget(socket);
+    socket.destroy();
   }
 
   /** Handles data that is not a valid request. Earlier requests are still answered before the connection closes. */
@@ -183,6 +202,7 @@ export class ConnectionGuard {
 
   #forget(socket: GuardedSocket): void {
     if ((this.#connections.get(socket)?.underWay ?? 0) > 0) this.#countBusy(-1);
+    this.#pipelinedBytes -= this.#connections.get(socket)?.pipelinedBytes ?? 0;
     this.#connections.delete(socket);
     this.#count();
   }

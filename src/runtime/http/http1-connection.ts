@@ -1,10 +1,9 @@
-import { freeBytes } from "../../core/base/mod.ts";
 import type { ConnectionInfo, HttpAnswer, HttpApp, HttpRequest } from "../../core/ports/mod.ts";
 import type { ClientSocket, PeerCalls } from "../shared/mod.ts";
 import type { ConnectionGuard, GuardedRequest, GuardedResponse } from "./connection-guard.ts";
-import type { HandedServer, HttpCalls, SocketStream } from "./node-http.ts";
+import { LibraryFeed } from "./library-feed.ts";
+import type { HandedServer, HttpCalls } from "./node-http.ts";
 import { type PlainHead, readPlainHead, writePlainAnswer } from "./plain-messages.ts";
-import { streamOver } from "./socket-stream.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -23,8 +22,8 @@ export interface Http1Parts {
 /** Longest head and longest body of the shortcut. The app counts the memory of longer bodies. */
 const headBytesMax = 4096;
 const bodyBytesMax = 64 * 1024;
-/** Shorter pieces may lie in a buffer that others share, and are left to the garbage collector. */
-const freedBytesMin = 16 * 1024;
+/** Most received bytes that wait while the socket goes on receiving. */
+const waitingBytesMax = 4096;
 /** Time for the rest of a request that has begun. Then `node:http` waits for it, with its limits. */
 const restMsMax = 50;
 
@@ -43,8 +42,6 @@ const failure: HttpAnswer = { status: 500, headers: {}, body: null };
  */
 export class Http1Connection implements ConnectionInfo, GuardedResponse {
   readonly socket: ClientSocket;
-  /** Whether the connection has become a WebSocket. */
-  isUpgraded = false;
   readonly #parts: Http1Parts;
   /** The way of the request in progress. "library-only" is final. */
   #way: "none" | "shortcut" | "library" | "library-only" = "none";
@@ -57,7 +54,7 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
   #head: PlainHead | null = null;
   /** An answer of the shortcut that the library has to send. */
   #given: HttpAnswer | null = null;
-  #stream: SocketStream | null = null;
+  #feed: LibraryFeed | null = null;
 
   constructor(parts: Http1Parts, socket: ClientSocket) {
     this.#parts = parts;
@@ -88,8 +85,18 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
     return { end: (body) => this.#send({ status, headers, body }) };
   }
 
-  /** Returns the answer to the request that the library has just read, if the shortcut has one. */
-  takeGiven(): HttpAnswer | null {
+  /** The connection has become a WebSocket. */
+  upgraded(): void {
+    if (this.#feed !== null) this.#feed.isUpgraded = true;
+  }
+
+  /** The library has read the head of a request. Returns the answer, if the shortcut has one. */
+  began(request: GuardedRequest): HttpAnswer | null {
+    this.#feed?.began(request);
+    return this.#takeGiven();
+  }
+
+  #takeGiven(): HttpAnswer | null {
     const given = this.#given;
     this.#given = null;
     return given;
@@ -99,7 +106,8 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
   answered(): void {
     // The library is still reading a body, or is closing the connection.
     if (this.#way === "library")
-      this.#way = this.#bodyBytesLeft > 0 || this.#stream?.writableEnded ? "library-only" : "none";
+      this.#way = this.#bodyBytesLeft > 0 || this.#feed?.stream.writableEnded ? "library-only" : "none";
+    this.#feed?.answered();
   }
 
   #received(bytes: Bytes): void {
@@ -111,7 +119,7 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
     const all = this.#held === null ? bytes : this.#parts.http.Buffer.concat([this.#held, bytes]);
     this.#held = all;
     if (this.#way === "none") this.#begin(all);
-    else this.#parts.peers.pause(this.socket, true);
+    else this.#holdBack();
   }
 
   /** Chooses the way of the request with which `bytes` begin. */
@@ -212,24 +220,28 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
 
   /** Passes bytes to the library; null: their end. */
   #pass(bytes: Bytes | null, way: "library" | "library-only"): void {
-    const { http, peers, library, connections } = this.#parts;
+    const { http, library, connections } = this.#parts;
     this.#way = way;
-    if (this.#stream === null) {
-      this.#stream = streamOver(http, this.socket, () => peers.pause(this.socket, false));
-      connections.set(this.#stream, this);
-      library.emit("connection", this.#stream);
-      // The library's listener comes first, and copies the bytes. An upload of 200 MB would leave 150 MB of garbage on Bun.
-      this.#stream.on("data", (read) => {
-        if (read.length >= freedBytesMin && !this.isUpgraded) freeBytes(read);
-      });
+    if (this.#feed === null) {
+      this.#feed = new LibraryFeed(http, library, this.socket, () => this.#holdBack());
+      connections.set(this.#feed.stream, this);
     }
-    peers.pause(this.socket, !this.#stream.push(bytes));
+    this.#feed.add(bytes);
+  }
+
+  /** Pauses the socket while many bytes wait. A paused socket would not notice that its client has left. */
+  #holdBack(): void {
+    const { peers, guard } = this.#parts;
+    const heldBytes = this.#way === "shortcut" ? (this.#held?.length ?? 0) : 0;
+    const keptBytes = this.#feed?.keptBytes ?? 0;
+    peers.pause(this.socket, heldBytes + keptBytes > waitingBytesMax);
+    guard.keepsPipelined(this.socket, heldBytes + (this.#feed?.isPipelined === true ? keptBytes : 0));
   }
 
   #closed(): void {
     this.#takeHeld();
-    this.#stream?.destroy();
-    const body = this.takeGiven()?.body;
+    this.#feed?.close();
+    const body = this.#takeGiven()?.body;
     const reader = body instanceof ReadableStream ? body.getReader() : null;
     reader?.cancel().catch(() => undefined);
   }

@@ -37,7 +37,7 @@ export class Http1Server {
         guard.ended(socket);
         connection.answered();
       });
-      const given = connection.takeGiven();
+      const given = connection.began(incoming);
       if (given !== null) listen(Object.assign(incoming, { given }), outgoing);
       else if (guard.begins(socket, incoming, outgoing)) listen(incoming, outgoing);
     };
@@ -49,7 +49,7 @@ export class Http1Server {
     const upgrades = new WebSocketUpgrades(http.loadWebSockets, this.#webSockets, timers);
     library.on("upgrade", (incoming, stream, head) => {
       const connection = connectionOf(stream);
-      connection.isUpgraded = true;
+      connection.upgraded();
       if (guard.upgraded(connection.socket, incoming)) void upgrades.upgrade(incoming, stream, head);
       else refuseUpgrade(stream, "503 Service Unavailable");
     });

@@ -17,9 +17,9 @@ type Bytes = Uint8Array<ArrayBuffer>;
 export interface SocketStream {
   readonly writableEnded: boolean;
   readonly writableFinished: boolean;
-  /** Returns false if the reader has enough for now. Null is the end. */
-  push(bytes: Bytes | null): boolean;
-  on(event: "data", listener: (bytes: Bytes) => void): unknown;
+  /** Null is the end. */
+  push(bytes: Bytes | null): unknown;
+  on(event: "data", listener: () => void): unknown;
   end(finished: () => void): unknown;
   destroy(): unknown;
 }
@@ -166,7 +166,11 @@ export interface HttpCalls {
   }) => SocketStream;
   readonly Buffer: {
     from(text: string): Bytes;
-    from(buffer: ArrayBuffer, at: number, length: number): { toString(encoding: "latin1"): string };
+    from(
+      buffer: ArrayBuffer,
+      at: number,
+      length: number,
+    ): { toString(encoding: "latin1"): string; indexOf(text: string): number };
     concat(chunks: readonly Uint8Array[]): Bytes;
     allocUnsafe(sizeBytes: number): Bytes;
   };

@@ -4,13 +4,10 @@ import type { HttpCalls, SocketStream } from "./node-http.ts";
 /** Pieces of up to this size together are sent in one call of the system. */
 const joinedBytesMax = 128 * 1024;
 
-/**
- * Returns a stream that stands for a socket in `node:http`. It writes to the socket, but receives only what its owner pushes.
- * `resume` is called when it wants more of that.
- */
-export function streamOver(calls: HttpCalls, socket: ClientSocket, resume: () => void): SocketStream {
+/** Returns a stream that stands for a socket in `node:http`. It writes to the socket, but receives only what its owner pushes. */
+export function streamOver(calls: HttpCalls, socket: ClientSocket): SocketStream {
   const stream: SocketStream = new calls.Duplex({
-    read: resume,
+    read: () => undefined,
     writev(pieces, written) {
       const chunks = pieces.map(({ chunk }) => chunk);
       const sizeBytes = chunks.reduce((sum, { length }) => sum + length, 0);
