@@ -67,7 +67,9 @@ export const threadRows: readonly Row<ThreadsBench>[] = [...readLoads, ...insert
       const turns = new Map(nodes.map((node): [ThreadsNode, Result[]] => [node, []]));
       for (let round = 0; round < rounds; round++)
         for (const node of round % 2 === 0 ? nodes : nodes.toReversed())
-          turns.get(node)?.push(await run(node, `${name}, ${node.threads} threads`));
+          turns
+            .get(node)
+            ?.push(await run(node, `${name}, ${node.threads} ${node.threads === 1 ? "thread" : "threads"}`));
       return [...turns.values()].flatMap((results) => {
         const rate = median(results.map(({ value }) => value));
         const result = results.find(({ value }) => value === rate);

@@ -162,7 +162,7 @@ const load = hasWrk ? "wrk" : "scripts/bench-client.ts";
 const known = syncMs > 0 ? {} : rqliteWith(nodes);
 const verdicts = judge(results, nodes, known);
 const disks = syncMs > 0 ? `, syncs of ${syncMs} ms` : "";
-const subject = `${values.url ?? runtime}${nodes === 1 ? "" : `, ${nodes} nodes`}${disks}`;
+const subject = `${values.url ?? runtime}${nodes === 1 ? "" : `, ${nodes} nodes`}${disks}${values.pin ? ", pinned" : ""}`;
 console.log(`\n${subject}, ${machine.cpus} x ${machine.model}, load by ${load}, ${seconds} s a row\n`);
 console.log(table(results, known));
 console.log(`\n${verdictLines(verdicts)}`);
