@@ -3,7 +3,14 @@ import type { ClientSocket, PeerCalls } from "../shared/mod.ts";
 import type { ConnectionGuard, GuardedRequest, GuardedResponse } from "./connection-guard.ts";
 import { LibraryFeed } from "./library-feed.ts";
 import type { HandedServer, HttpCalls } from "./node-http.ts";
-import { type PlainHead, readPlainHead, writePlainAnswer } from "./plain-messages.ts";
+import {
+  type BodyReader,
+  type PlainHead,
+  readPlainHead,
+  sendChunks,
+  writeChunkedHead,
+  writePlainAnswer,
+} from "./plain-messages.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -34,7 +41,7 @@ const lastStandIn = "GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
 const failure: HttpAnswer = { status: 500, headers: {}, body: null };
 
 /**
- * A client's connection in HTTP/1.1. A plain request with a short body goes straight to the app's shortcut, and a whole answer straight to
+ * A client's connection in HTTP/1.1. A plain request with a short body goes straight to the app's shortcut, and its answer straight to
  * the socket. That saves about 10 µs of 30 against `node:http` and of 20 against `Bun.serve`. The library `node:http` does
  * everything else.
  *
@@ -54,6 +61,8 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
   #head: PlainHead | null = null;
   /** An answer of the shortcut that the library has to send. */
   #given: HttpAnswer | null = null;
+  /** The body of an answer of the shortcut that is being sent in chunks. */
+  #chunks: BodyReader | null = null;
   #feed: LibraryFeed | null = null;
 
   constructor(parts: Http1Parts, socket: ClientSocket) {
@@ -74,7 +83,7 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
   }
 
   get headersSent(): boolean {
-    return this.#way !== "shortcut";
+    return this.#way !== "shortcut" || this.#chunks !== null;
   }
 
   writeContinue(): void {
@@ -166,22 +175,37 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
 
   readonly #send = (answer: HttpAnswer): void => {
     const { socket } = this;
-    const { http, guard } = this.#parts;
+    const { http } = this.#parts;
     const isLast = this.#head?.isLast === true || answer.headers["Connection"] === "close" || this.#isSilent();
-    const pieces = writePlainAnswer(http, answer, isLast);
-    if (pieces === null) this.#given = answer;
-    if (socket.destroyed) this.#closed();
-    else if (pieces === null) {
-      this.#pass(http.Buffer.from(isLast ? lastStandIn : standIn), "library");
-    } else {
-      for (const piece of pieces) socket.write(piece);
-      guard.ended(socket);
-      // Nothing begins on a connection whose way stays "shortcut".
-      if (isLast) socket.destroySoon();
-      else this.#way = "none";
+    const stream = answer.body instanceof ReadableStream ? answer.body : null;
+    const pieces = stream === null ? writePlainAnswer(http, answer, isLast) : writeChunkedHead(http, answer, isLast);
+    if (pieces === null || socket.destroyed) {
+      this.#given = answer;
+      if (socket.destroyed) this.#closed();
+      else this.#pass(http.Buffer.from(isLast ? lastStandIn : standIn), "library");
+      this.#goOn();
+      return;
     }
-    if (!socket.destroyed) this.#goOn();
+    for (const piece of pieces) socket.write(piece);
+    if (stream === null) this.#sent(isLast);
+    else {
+      this.#chunks = stream.getReader();
+      // An answer that breaks off must not look complete.
+      sendChunks(http, socket, this.#chunks).then(
+        () => this.#sent(isLast),
+        () => socket.destroy(),
+      );
+    }
   };
+
+  #sent(isLast: boolean): void {
+    this.#chunks = null;
+    this.#parts.guard.ended(this.socket);
+    // Nothing begins on a connection whose way stays "shortcut".
+    if (isLast) this.socket.destroySoon();
+    else this.#way = "none";
+    this.#goOn();
+  }
 
   readonly #fail = (): void => this.#send(failure);
 
@@ -192,7 +216,7 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
 
   /** Handles bytes and an end that had to wait for an answer of the shortcut. */
   #goOn(): void {
-    if (this.#way === "shortcut") return;
+    if (this.#way === "shortcut" || this.socket.destroyed) return;
     if (this.#way === "none" && this.#isSilent()) this.socket.destroySoon();
     else if (this.#held !== null || this.socket.readableEnded) this.#giveUp();
   }
@@ -242,7 +266,7 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
     this.#takeHeld();
     this.#feed?.close();
     const body = this.#takeGiven()?.body;
-    const reader = body instanceof ReadableStream ? body.getReader() : null;
+    const reader = body instanceof ReadableStream ? body.getReader() : this.#chunks;
     reader?.cancel().catch(() => undefined);
   }
 }

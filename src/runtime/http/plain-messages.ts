@@ -1,4 +1,5 @@
 import { asksForWebSocket, type HttpAnswer } from "../../core/ports/mod.ts";
+import type { ClientSocket } from "../shared/mod.ts";
 import type { HttpCalls } from "./node-http.ts";
 
 // HTTP/1.1 messages in their plain form. `node:http` reads and writes all other forms, and refuses invalid ones.
@@ -51,6 +52,11 @@ const joinedBytesMax = 64 * 1024;
 const plainLine =
   /^(?!(?:connection|content-length|date|expect|keep-alive|trailer|transfer-encoding):)[\w-]+: [\t -~]*$/i;
 
+export interface BodyReader {
+  read(): Promise<{ readonly done: false; readonly value: Uint8Array } | { readonly done: true }>;
+  cancel(): Promise<void>;
+}
+
 /** The bytes of an answer's head up to the body's length, and what they depend on besides the headers. */
 interface HeadStart {
   readonly bytes: Uint8Array;
@@ -76,7 +82,7 @@ export function writePlainAnswer(
   const start = headStartOf(calls, answer, isLast);
   if (start === null) return null;
   const bytes = typeof body === "string" ? calls.Buffer.from(body) : body;
-  const rest = `${bytes.length}${headEnd}`;
+  const rest = `Content-Length: ${bytes.length}${headEnd}`;
   const isJoined = bytes.length <= joinedBytesMax;
   const whole = calls.Buffer.allocUnsafe(start.length + rest.length + (isJoined ? bytes.length : 0));
   whole.set(start);
@@ -84,6 +90,29 @@ export function writePlainAnswer(
   if (!isJoined) return [whole, bytes];
   whole.set(bytes, start.length + rest.length);
   return [whole];
+}
+
+/** Returns the head of an answer whose body follows in chunks. Null if a header is not plain. */
+export function writeChunkedHead(
+  calls: HttpCalls,
+  answer: HttpAnswer,
+  isLast: boolean,
+): readonly Uint8Array<ArrayBuffer>[] | null {
+  const start = headStartOf(calls, answer, isLast);
+  return start && [calls.Buffer.concat([start, calls.Buffer.from(`Transfer-Encoding: chunked${headEnd}`)])];
+}
+
+/** Sends a body in chunks, no faster than the socket takes them. Rejects if either fails. Through `node:http` a long read takes a tenth more. */
+export async function sendChunks(calls: HttpCalls, socket: ClientSocket, reader: BodyReader): Promise<void> {
+  for (let next = await reader.read(); !next.done; next = await reader.read()) {
+    const chunk = next.value as Uint8Array<ArrayBuffer>;
+    // An empty chunk would be the end.
+    if (chunk.length === 0) continue;
+    socket.write(calls.Buffer.from(`${chunk.length.toString(16)}\r\n`));
+    await new Promise<void>((resolve, reject) => socket.write(chunk, (error) => (error ? reject(error) : resolve())));
+    socket.write(calls.Buffer.from("\r\n"));
+  }
+  socket.write(calls.Buffer.from(`0${headEnd}`));
 }
 
 function headStartOf(calls: HttpCalls, { status, headers }: HttpAnswer, isLast: boolean): Uint8Array | null {
@@ -100,7 +129,7 @@ function headStartOf(calls: HttpCalls, { status, headers }: HttpAnswer, isLast: 
       ...own,
       `Date: ${new Date(second * 1000).toUTCString()}`,
     ],
-    ...[`Connection: ${isLast ? "close" : "keep-alive"}`, "Content-Length: "],
+    ...[`Connection: ${isLast ? "close" : "keep-alive"}`, ""],
   ];
   const bytes = calls.Buffer.from(lines.join("\r\n"));
   starts.set(headers, { bytes, status, isLast, second });
