@@ -52,6 +52,7 @@ const joinedBytesMax = 64 * 1024;
 const plainLine =
   /^(?!(?:connection|content-length|date|expect|keep-alive|trailer|transfer-encoding):)[\w-]+: [\t -~]*$/i;
 
+/** The used part of a stream's reader. */
 export interface BodyReader {
   read(): Promise<{ readonly done: false; readonly value: Uint8Array } | { readonly done: true }>;
   cancel(): Promise<void>;
