@@ -1,5 +1,5 @@
 import { joinBytes, type LogIndex } from "../base/mod.ts";
-import type { ConnectionInfo, Timers } from "../ports/mod.ts";
+import { type ConnectionInfo, endOfTurn, type Timers } from "../ports/mod.ts";
 import type { ChangesCall, RowPosition } from "../service/mod.ts";
 import { type ChangeFeed, FeedForm, type FeedPlace } from "./change-feed.ts";
 import type { EventSource } from "./event-stream.ts";
@@ -119,7 +119,7 @@ export class FollowingClient implements EventSource {
         if (batch.events.length > 0) this.#ready = batch.events;
         isNewest = batch.isNewest && !this.#isStale;
         // The node's other work runs between two batches while a client catches up.
-        if (!batch.isNewest) await new Promise<void>((resolve) => this.#timers.soon(resolve));
+        if (!batch.isNewest) await endOfTurn(this.#timers);
       }
       this.#isReading = false;
       if (this.#ready !== null) this.#events.changed();

@@ -1,5 +1,5 @@
 import { joinBytes, type LogIndex, logIndex } from "../base/mod.ts";
-import { type Clock, delay, type Timers } from "../ports/mod.ts";
+import { type Clock, delay, endOfTurn, type Timers } from "../ports/mod.ts";
 import type { RowChanges } from "../service/mod.ts";
 import type { ChangedTable } from "../storage/rows/mod.ts";
 import { ChangeReader, type ChangeSelection, CommitWriter } from "./commit-writer.ts";
@@ -102,7 +102,7 @@ export class WebhookBatches {
         } else if (item === null) {
           if (items.length === 0) this.confirm();
           // Other work of the node goes on while nothing is wanted.
-          await new Promise<void>((resolve) => timers.soon(resolve));
+          await endOfTurn(timers);
         } else {
           if (items.length === 0) endMs = clock.monotonicMs() + batchDelayMs;
           items.push(item);

@@ -13,3 +13,7 @@ export function delay(timers: Pick<Timers, "after">, delayMs: number, signal?: A
     if (signal?.aborted === true) over();
   });
 }
+
+/** Resolves after the events that have already arrived. See `Timers.soon`. */
+export const endOfTurn = (timers: Pick<Timers, "soon">): Promise<void> =>
+  new Promise((resolve) => timers.soon(resolve));

@@ -1,7 +1,7 @@
 /** ports: interfaces that a runtime implements. */
 export { AsyncFile, AsyncFiles, blockingFiles, type FileCall } from "./async-files.ts";
 export type { Clock, Entropy, Timers } from "./clock.ts";
-export { delay } from "./delay.ts";
+export { delay, endOfTurn } from "./delay.ts";
 export type { Dns, DnsService } from "./dns.ts";
 export { failureText, isDiskFull, unlessDiskFull } from "./failure-text.ts";
 export { fileStream } from "./file-stream.ts";

@@ -1,3 +1,4 @@
+import { endOfTurn } from "../../ports/mod.ts";
 import { FileFault, type Work } from "../../tabular/reading/mod.ts";
 import { type Answer, bodyFaultAnswer, type RouteContext } from "../http/mod.ts";
 
@@ -49,7 +50,7 @@ export class ImportBudget {
   async pause(): Promise<void> {
     if (!this.isPauseDue) return;
     const { config, caller } = this.#context;
-    await new Promise<void>((resolve) => config.timers.soon(resolve));
+    await endOfTurn(config.timers);
     if (caller.isClosed()) throw new ImportEnd(bodyFaultAnswer("aborted", config));
     this.#sliceEndMs = config.clock.monotonicMs() + sliceMs;
   }

@@ -1,4 +1,4 @@
-import type { HttpRequest } from "../../ports/mod.ts";
+import { endOfTurn, type HttpRequest } from "../../ports/mod.ts";
 import { choiceOf } from "../../sql/results/mod.ts";
 import { type Answer, refusalAnswer } from "./answers.ts";
 import { type Bytes, useBody } from "./body.ts";
@@ -7,7 +7,7 @@ import { emptyEnvelope } from "./envelope.ts";
 import { bodyFaultAnswer } from "./statements.ts";
 
 /** Puts the statements of a body into the queue (`/db/execute?queue`). They run later, in a batch with others. */
-export async function enqueueBody(request: HttpRequest, context: RouteContext): Promise<Answer> {
+export function enqueueBody(request: HttpRequest, context: RouteContext): Answer | Promise<Answer> {
   const { config, bodyMemory } = context;
   const startedMs = context.parameters.timings ? config.clock.monotonicMs() : 0;
   return useBody(request, config.bodyBytesMax, bodyMemory, (body) =>
@@ -20,6 +20,8 @@ async function enqueue(body: Bytes, startedMs: number, context: RouteContext): P
   const { wait, noleader, timeoutMs, timings, pretty } = parameters;
   const choice = choiceOf(parameters.terms.execute.options);
   const reply = await service.enqueue({ body, wait, noleader, timeoutMs, ...choice }, caller);
+  // An answer between two requests would wake the client each time, and hold up the queue's batch.
+  await endOfTurn(config.timers);
   const elapsedMs = timings ? config.clock.monotonicMs() - startedMs : null;
   switch (reply.type) {
     case "queued":

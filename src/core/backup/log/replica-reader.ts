@@ -1,5 +1,5 @@
 import { done, failed, type Hasher, type Outcome, present } from "../../base/mod.ts";
-import type { FileHandle, Timers } from "../../ports/mod.ts";
+import { endOfTurn, type FileHandle, type Timers } from "../../ports/mod.ts";
 import type { LtxHeader, Txid } from "../../storage/ltx/mod.ts";
 import type { ReplicaPlace } from "../objects/mod.ts";
 import { DatabaseFile } from "./database-file.ts";
@@ -135,7 +135,7 @@ export class ReplicaReader {
     for await (const chunk of content) {
       events.received(chunk.length);
       yield chunk;
-      await new Promise<void>((resolve) => this.#timers.soon(resolve));
+      await endOfTurn(this.#timers);
       this.#signal.throwIfAborted();
     }
   }

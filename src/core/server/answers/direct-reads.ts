@@ -1,6 +1,6 @@
 import type { NodeHost, NodeThreads } from "../../cluster/host/mod.ts";
 import { isLoneVoter } from "../../consensus/raft/mod.ts";
-import type { Timers } from "../../ports/mod.ts";
+import { endOfTurn, type Timers } from "../../ports/mod.ts";
 import type { DirectRow } from "../../storage/reader/mod.ts";
 
 /** Time for one read on the caller's thread, if other threads can take it over. */
@@ -43,7 +43,7 @@ export class DirectReads {
       this.#timers.soon(() => {
         this.#turnSinceMs = null;
       });
-    } else if (nowMs - this.#turnSinceMs >= turnMs) await new Promise<void>((resolve) => this.#timers.soon(resolve));
+    } else if (nowMs - this.#turnSinceMs >= turnMs) await endOfTurn(this.#timers);
   }
 
   get #isPossible(): boolean {
