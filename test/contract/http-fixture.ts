@@ -166,6 +166,8 @@ async function answer(request: HttpRequest, connection: ConnectionInfo): Promise
       return text("grüße \u{1f600} \u0000");
     case "/none":
       return { status: 404, headers, body: null };
+    case "/bad-header":
+      return { ...silentStream(), headers: { Location: "/a\r\nX: b" } };
     case "/refuse":
       return { status: 400, headers, body: "no\n" };
     case "/throw":

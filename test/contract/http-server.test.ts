@@ -54,9 +54,12 @@ function upload(port: number, path: string, pieces: Iterable<Uint8Array>): Promi
   });
 }
 
-/** A server's name, its runtime and the fixture's scheme. Deno has another server for nodes with little memory. */
+const isRelayed = Number(process.env["QUOLITE_HTTP_THREADS"]) > 0;
+/** A server's name, its runtime and the fixture's scheme. Deno has another server for nodes with little memory, and for threads. */
 const servers: readonly (readonly [name: string, runtime: Runtime, scheme: string])[] = [
-  ...runtimes.map((runtime) => [runtime, runtime, "http"] as const),
+  ...runtimes
+    .filter((runtime) => !isRelayed || runtime !== "deno")
+    .map((runtime) => [runtime, runtime, "http"] as const),
   ["deno with little memory", "deno", "limited"],
 ];
 
@@ -172,10 +175,16 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     expect((await ask(port, "/x")).status).toBe(200);
   });
 
+  test.runIf(isShared && !isRelayed)("a header that can't be sent makes a 500, and cancels the body", async () => {
+    const { cancels } = await stats();
+    expect((await ask(port, "/bad-header")).status).toBe(500);
+    expect((await until((now) => now.cancels > cancels)).cancels).toBe(cancels + 1);
+  });
+
   test("bodies come out as they are", async () => {
     for (const count of [0, 1, 256, 16_384, 16_385, 3 * mebibyte]) {
       const { body, headers } = await ask(port, `/bytes?count=${count}`);
-      if (!process.env["QUOLITE_HTTP_THREADS"]) expect(headers["content-length"]).toBe(String(count));
+      if (!isRelayed) expect(headers["content-length"]).toBe(String(count));
       expect(body.length).toBe(count);
       expect(body.every((byte, at) => byte === at % 256)).toBe(true);
     }
@@ -264,7 +273,7 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
   });
 
   // Serving threads of the fixture pass every request on.
-  test.runIf(isShared && !process.env["QUOLITE_HTTP_THREADS"])("a connection returns to the shortcut", async () => {
+  test.runIf(isShared && !isRelayed)("a connection returns to the shortcut", async () => {
     const connection = new RawConnection(port);
     const post = (target: string, length: number): string =>
       `POST ${target} HTTP/1.1\r\nHost: x\r\nContent-Length: ${length}\r\n\r\n`;

@@ -255,7 +255,7 @@ export class ConnectionGuard {
     }
   }
 
-  /** Limits the time for a head, which Bun's `node:http` does not. The rest of an answered request has the same limit. */
+  /** Limits the time for a head. The rest of an answered request has the same limit. */
   #judgeHead(socket: GuardedSocket, connection: Guarded): void {
     if (connection.dropped?.complete === true) {
       connection.dropped = null;

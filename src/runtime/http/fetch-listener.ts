@@ -1,10 +1,4 @@
-import {
-  answerRequest,
-  type ConnectionInfo,
-  type HttpApp,
-  type HttpRequest,
-  responseOf,
-} from "../../core/ports/mod.ts";
+import { answerRequest, type ConnectionInfo, type HttpApp, type HttpRequest } from "../../core/ports/mod.ts";
 import { collectedBytesMax } from "./connection-guard.ts";
 import type { HttpCalls, HttpListener, IncomingRequest, OutgoingResponse, ResponseClass } from "./node-http.ts";
 
@@ -14,7 +8,6 @@ export function fetchListener(calls: HttpCalls, app: HttpApp, version: "1.1" | "
     // Always a promise. Otherwise a header that can't be sent would end the process, since the adapter does not catch
     // it.
     async (request, { incoming, outgoing }) => {
-      if (incoming.given !== undefined) return responseOf(incoming.given);
       const raw = incoming.url ?? "/";
       // The adapter has resolved `..`, but the contract requires the path as sent.
       if (!request.url.endsWith(raw)) Object.defineProperty(request, "url", { value: urlOf(raw) });
@@ -28,8 +21,8 @@ export function fetchListener(calls: HttpCalls, app: HttpApp, version: "1.1" | "
     { hostname: "localhost", autoCleanupIncoming: version === "2.0" },
   );
   return (incoming, outgoing) => {
-    const { given, rawBody, headers } = incoming;
-    if (given !== undefined || rawBody !== undefined || !(Number(headers["content-length"]) <= collectedBytesMax)) {
+    const { rawBody, headers } = incoming;
+    if (rawBody !== undefined || !(Number(headers["content-length"]) <= collectedBytesMax)) {
       listen(incoming, outgoing);
       return;
     }
@@ -111,7 +104,7 @@ export function plainResponse(Response: ResponseClass): ResponseClass {
 const capitalized = (name: string): string => name.replace(/^www|(?:^|-)[a-z]/g, (start) => start.toUpperCase());
 
 /** The connection of a request, over its socket. */
-class SocketInfo implements ConnectionInfo {
+export class SocketInfo implements ConnectionInfo {
   readonly #socket: IncomingRequest["socket"];
 
   constructor(socket: IncomingRequest["socket"]) {

@@ -1,16 +1,10 @@
-import type { ConnectionInfo, HttpAnswer, HttpApp, HttpRequest } from "../../core/ports/mod.ts";
+import type { HttpAnswer, HttpApp, HttpRequest } from "../../core/ports/mod.ts";
 import type { ClientSocket, PeerCalls } from "../shared/mod.ts";
 import type { ConnectionGuard, GuardedRequest, GuardedResponse } from "./connection-guard.ts";
+import { SocketInfo } from "./fetch-listener.ts";
 import { LibraryFeed } from "./library-feed.ts";
 import type { HandedServer, HttpCalls } from "./node-http.ts";
-import {
-  type BodyReader,
-  type PlainHead,
-  readPlainHead,
-  sendChunks,
-  writeChunkedHead,
-  writePlainAnswer,
-} from "./plain-messages.ts";
+import { type BodyReader, type PlainHead, readPlainHead, sendChunks, writeAnswer } from "./plain-messages.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -35,9 +29,6 @@ const waitingBytesMax = 4096;
 const restMsMax = 50;
 
 const arrived: GuardedRequest = { complete: true, httpVersion: "1.1", headers: {} };
-/** Requests for the library, which sends an answer only to a request that it has read. */
-const standIn = "GET / HTTP/1.1\r\nHost: a\r\n\r\n";
-const lastStandIn = "GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
 const failure: HttpAnswer = { status: 500, headers: {}, body: null };
 
 /**
@@ -47,9 +38,10 @@ const failure: HttpAnswer = { status: 500, headers: {}, body: null };
  *
  * The library gets one request at a time while their ends are known. After any other request it keeps the connection.
  */
-export class Http1Connection implements ConnectionInfo, GuardedResponse {
+export class Http1Connection implements GuardedResponse {
   readonly socket: ClientSocket;
   readonly #parts: Http1Parts;
+  readonly #info: SocketInfo;
   /** The way of the request in progress. "library-only" is final. */
   #way: "none" | "shortcut" | "library" | "library-only" = "none";
   /** Bytes of the body that the library has yet to get. */
@@ -59,8 +51,6 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
   #cancelWait: (() => void) | null = null;
   /** The last request of the shortcut. Most clients send the same head again and again. */
   #head: PlainHead | null = null;
-  /** An answer of the shortcut that the library has to send. */
-  #given: HttpAnswer | null = null;
   /** The body of an answer of the shortcut that is being sent in chunks. */
   #chunks: BodyReader | null = null;
   #feed: LibraryFeed | null = null;
@@ -68,18 +58,11 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
   constructor(parts: Http1Parts, socket: ClientSocket) {
     this.#parts = parts;
     this.socket = socket;
+    this.#info = new SocketInfo(socket);
     socket.on("data", (bytes) => this.#received(bytes));
     socket.on("end", () => this.#goOn());
     socket.on("error", () => undefined);
     socket.on("close", () => this.#closed());
-  }
-
-  get remoteAddress(): string {
-    return this.socket.remoteAddress ?? "";
-  }
-
-  isClosed(evenHalf = false): boolean {
-    return this.socket.destroyed || (evenHalf && this.socket.readableEnded);
   }
 
   get headersSent(): boolean {
@@ -99,16 +82,9 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
     if (this.#feed !== null) this.#feed.isUpgraded = true;
   }
 
-  /** The library has read the head of a request. Returns the answer, if the shortcut has one. */
-  began(request: GuardedRequest): HttpAnswer | null {
+  /** The library has read the head of a request. */
+  began(request: GuardedRequest): void {
     this.#feed?.began(request);
-    return this.#takeGiven();
-  }
-
-  #takeGiven(): HttpAnswer | null {
-    const given = this.#given;
-    this.#given = null;
-    return given;
   }
 
   /** The library has sent its answer. */
@@ -161,7 +137,7 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
     try {
       const body = new Uint8Array(head.bodyBytes);
       body.set(new Uint8Array(bytes.buffer, bytes.byteOffset + head.text.length, body.length));
-      answer = app.shortcut(new WholeRequest(head, body), this);
+      answer = app.shortcut(new WholeRequest(head, body), this.#info);
     } catch {
       // The answer is a 500.
     }
@@ -178,12 +154,13 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
     const { http } = this.#parts;
     const isLast = this.#head?.isLast === true || answer.headers["Connection"] === "close" || this.#isSilent();
     const stream = answer.body instanceof ReadableStream ? answer.body : null;
-    const pieces = stream === null ? writePlainAnswer(http, answer, isLast) : writeChunkedHead(http, answer, isLast);
-    if (pieces === null || socket.destroyed) {
-      this.#given = answer;
-      if (socket.destroyed) this.#closed();
-      else this.#pass(http.Buffer.from(isLast ? lastStandIn : standIn), "library");
-      this.#goOn();
+    const pieces = socket.destroyed ? null : writeAnswer(http, answer, isLast);
+    if (pieces === null) {
+      stream
+        ?.getReader()
+        .cancel()
+        .catch(() => undefined);
+      if (!socket.destroyed) this.#fail();
       return;
     }
     for (const piece of pieces) socket.write(piece);
@@ -265,9 +242,7 @@ export class Http1Connection implements ConnectionInfo, GuardedResponse {
   #closed(): void {
     this.#takeHeld();
     this.#feed?.close();
-    const body = this.#takeGiven()?.body;
-    const reader = body instanceof ReadableStream ? body.getReader() : this.#chunks;
-    reader?.cancel().catch(() => undefined);
+    this.#chunks?.cancel().catch(() => undefined);
   }
 }
 

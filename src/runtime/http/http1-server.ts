@@ -12,7 +12,6 @@ import { WebSockets } from "./web-sockets.ts";
 const refusals: Readonly<Record<string, string>> = {
   HPE_HEADER_OVERFLOW: "431 Request Header Fields Too Large",
   HPE_CHUNK_EXTENSIONS_OVERFLOW: "413 Payload Too Large",
-  ERR_HTTP_REQUEST_TIMEOUT: "408 Request Timeout",
 };
 
 /** Serves HTTP/1.1 and WebSockets on the connections that it is given, with or without TLS. */
@@ -37,9 +36,8 @@ export class Http1Server {
         guard.ended(socket);
         connection.answered();
       });
-      const given = connection.began(incoming);
-      if (given !== null) listen(Object.assign(incoming, { given }), outgoing);
-      else if (guard.begins(socket, incoming, outgoing)) listen(incoming, outgoing);
+      connection.began(incoming);
+      if (guard.begins(socket, incoming, outgoing)) listen(incoming, outgoing);
     };
     const ServerResponse = plainResponse(http.http.ServerResponse);
     const library = http.http.createServer({ ...httpOptions(options), ServerResponse }, guarded);
@@ -57,7 +55,6 @@ export class Http1Server {
       http.refused?.(fault);
       guard.broken(connectionOf(stream).socket, refusals[fault.code ?? ""] ?? "400 Bad Request");
     });
-    library.emit("listening");
     this.#parts = { http, peers, app, guard, library, connections, headerBytesMax: options.headerBytesMax };
     this.#sharing = options.sharing;
   }
@@ -69,7 +66,7 @@ export class Http1Server {
 
   /** Lets clients leave, and then closes all connections. `front` is the owner of the port, with its own requests. */
   async close(front: Pick<PartingServer, "underWay" | "stopListening">, times: ClosingTimes): Promise<void> {
-    const { app, guard, library, peers } = this.#parts;
+    const { app, guard, peers } = this.#parts;
     this.#webSockets.leave();
     const parting = {
       app,
@@ -81,6 +78,5 @@ export class Http1Server {
     await untilParted(parting, peers.timers, times);
     this.#webSockets.end();
     guard.closeAll();
-    library.close();
   }
 }

@@ -1,10 +1,4 @@
-import {
-  asksForWebSocket,
-  type ClientLimits,
-  type Clock,
-  type HttpAnswer,
-  type HttpRequest,
-} from "../../core/ports/mod.ts";
+import { asksForWebSocket, type ClientLimits, type Clock, type HttpRequest } from "../../core/ports/mod.ts";
 import type { ClientSocket } from "../shared/mod.ts";
 import type { GuardedRequest, GuardedResponse } from "./connection-guard.ts";
 import type { LoadWebSockets, UpgradedSocket, UpgradingRequest } from "./web-socket-upgrades.ts";
@@ -38,8 +32,6 @@ export interface IncomingRequest {
   };
   /** The whole body. If it is set, the stream is not read. */
   rawBody?: Uint8Array;
-  /** The app's answer, if it was called already. */
-  given?: HttpAnswer;
   on(event: "data", listener: (chunk: Uint8Array) => void): unknown;
   on(event: "end" | "close", listener: () => void): unknown;
   pause(): unknown;
@@ -67,9 +59,6 @@ export type GuardedListener = {
 /** A server of `node:http` that does not listen, but serves the connections that are passed to it. */
 export interface HandedServer {
   emit(event: "connection", socket: SocketStream): unknown;
-  /** Starts the server's time limits for slow clients. `close` ends them. */
-  emit(event: "listening"): unknown;
-  close(): unknown;
   on(event: "clientError", listener: (fault: HttpFault, socket: object) => void): unknown;
   /** The server lets go of the connection. */
   on(
@@ -112,17 +101,13 @@ interface OfferingRequest {
 export interface HttpOptions {
   shouldUpgradeCallback(request: OfferingRequest): boolean;
   readonly maxHeaderSize: number;
-  readonly headersTimeout: number;
-  readonly requestTimeout: number;
   readonly keepAliveTimeout: number;
 }
 
-/** Returns the options of a server. `ConnectionGuard` enforces the other limits. */
-export const httpOptions = ({ headerBytesMax, headMsMax }: ClientLimits): HttpOptions => ({
+/** Returns the options of a server. It checks no times, because it never listens: `ConnectionGuard` enforces the other limits. */
+export const httpOptions = ({ headerBytesMax }: ClientLimits): HttpOptions => ({
   shouldUpgradeCallback,
   maxHeaderSize: headerBytesMax,
-  headersTimeout: headMsMax,
-  requestTimeout: 0,
   // No limit, which also saves a timer for each response.
   keepAliveTimeout: 0,
 });
@@ -165,7 +150,7 @@ export interface HttpCalls {
     destroy(error: Error | null, destroyed: Done): void;
   }) => SocketStream;
   readonly Buffer: {
-    from(text: string): Bytes;
+    from(text: string, encoding?: "latin1"): Bytes;
     from(
       buffer: ArrayBuffer,
       at: number,

@@ -2,7 +2,7 @@ import { asksForWebSocket, type HttpAnswer } from "../../core/ports/mod.ts";
 import type { ClientSocket } from "../shared/mod.ts";
 import type { HttpCalls } from "./node-http.ts";
 
-// HTTP/1.1 messages in their plain form. `node:http` reads and writes all other forms, and refuses invalid ones.
+// HTTP/1.1 messages in their plain form. `node:http` reads all other forms, and refuses invalid ones.
 
 /** A request's head that has only one reading, and whose body has a known length. */
 export interface PlainHead {
@@ -48,9 +48,10 @@ export function readPlainHead(received: string): PlainHead | "incomplete" | "oth
 
 /** Longer bodies are not copied behind their head. */
 const joinedBytesMax = 64 * 1024;
-/** A valid header that concerns neither the connection nor the body's length. */
-const plainLine =
-  /^(?!(?:connection|content-length|date|expect|keep-alive|trailer|transfer-encoding):)[\w-]+: [\t -~]*$/i;
+const validLine = /^[\w-]+: [\t -~\x80-\xff]*$/;
+/** Headers that only the server sets. */
+const serverHeader = /^(?:connection|content-length|date|keep-alive|trailer|transfer-encoding)$/i;
+const noBytes = new Uint8Array(0);
 
 /** The used part of a stream's reader. */
 export interface BodyReader {
@@ -58,8 +59,10 @@ export interface BodyReader {
   cancel(): Promise<void>;
 }
 
-/** The bytes of an answer's head up to the body's length, and what they depend on besides the headers. */
+/** An answer's head up to the body's length, and what it depends on besides the headers. */
 interface HeadStart {
+  readonly text: string;
+  /** The same with the name of the header for a known length. */
   readonly bytes: Uint8Array;
   readonly status: number;
   readonly isLast: boolean;
@@ -70,37 +73,29 @@ interface HeadStart {
 const starts = new WeakMap<HttpAnswer["headers"], HeadStart>();
 
 /**
- * Returns the pieces of an answer as `node:http` would write it. Null if the body is of unknown length, or a header is not
- * plain. `isLast`: the connection is closed afterwards.
+ * Returns the pieces of an answer, or null if a header is not valid. A stream has to follow in chunks. `isLast`: the connection is
+ * closed afterwards.
  */
-export function writePlainAnswer(
+export function writeAnswer(
   calls: HttpCalls,
   answer: HttpAnswer,
   isLast: boolean,
 ): readonly Uint8Array<ArrayBuffer>[] | null {
   const { body } = answer;
-  if (!(body instanceof Uint8Array || typeof body === "string")) return null;
   const start = headStartOf(calls, answer, isLast);
   if (start === null) return null;
-  const bytes = typeof body === "string" ? calls.Buffer.from(body) : body;
-  const rest = `Content-Length: ${bytes.length}${headEnd}`;
+  if (body instanceof ReadableStream)
+    return [calls.Buffer.from(`${start.text}Transfer-Encoding: chunked${headEnd}`, "latin1")];
+  const bytes = typeof body === "string" ? calls.Buffer.from(body) : (body ?? noBytes);
+  const rest = `${bytes.length}${headEnd}`;
+  const restAt = start.bytes.length;
   const isJoined = bytes.length <= joinedBytesMax;
-  const whole = calls.Buffer.allocUnsafe(start.length + rest.length + (isJoined ? bytes.length : 0));
-  whole.set(start);
-  for (let at = 0; at < rest.length; at++) whole[start.length + at] = rest.charCodeAt(at);
+  const whole = calls.Buffer.allocUnsafe(restAt + rest.length + (isJoined ? bytes.length : 0));
+  whole.set(start.bytes);
+  for (let at = 0; at < rest.length; at++) whole[restAt + at] = rest.charCodeAt(at);
   if (!isJoined) return [whole, bytes];
-  whole.set(bytes, start.length + rest.length);
+  whole.set(bytes, restAt + rest.length);
   return [whole];
-}
-
-/** Returns the head of an answer whose body follows in chunks. Null if a header is not plain. */
-export function writeChunkedHead(
-  calls: HttpCalls,
-  answer: HttpAnswer,
-  isLast: boolean,
-): readonly Uint8Array<ArrayBuffer>[] | null {
-  const start = headStartOf(calls, answer, isLast);
-  return start && [calls.Buffer.concat([start, calls.Buffer.from(`Transfer-Encoding: chunked${headEnd}`)])];
 }
 
 /** Sends a body in chunks, no faster than the socket takes them. Rejects if either fails. Through `node:http` a long read takes a tenth more. */
@@ -116,23 +111,19 @@ export async function sendChunks(calls: HttpCalls, socket: ClientSocket, reader:
   socket.write(calls.Buffer.from(`0${headEnd}`));
 }
 
-function headStartOf(calls: HttpCalls, { status, headers }: HttpAnswer, isLast: boolean): Uint8Array | null {
+function headStartOf(calls: HttpCalls, { status, headers }: HttpAnswer, isLast: boolean): HeadStart | null {
   const second = Math.floor(calls.clock.nowMs() / 1000);
   const known = starts.get(headers);
-  if (known?.second === second && known.status === status && known.isLast === isLast) return known.bytes;
-  const own = Object.entries(headers)
-    .map(([name, value]) => `${name}: ${value}`)
-    .filter((line) => line !== "Connection: close");
-  if (!own.every((line) => plainLine.test(line))) return null;
-  const lines = [
-    ...[
-      `HTTP/1.1 ${status} ${calls.http.STATUS_CODES[status]}`,
-      ...own,
-      `Date: ${new Date(second * 1000).toUTCString()}`,
-    ],
-    ...[`Connection: ${isLast ? "close" : "keep-alive"}`, ""],
-  ];
-  const bytes = calls.Buffer.from(lines.join("\r\n"));
-  starts.set(headers, { bytes, status, isLast, second });
-  return bytes;
+  if (known?.second === second && known.status === status && known.isLast === isLast) return known;
+  const own = Object.entries(headers).flatMap(([name, value]) => (serverHeader.test(name) ? [] : `${name}: ${value}`));
+  if (!own.every((line) => validLine.test(line))) return null;
+  const text = [
+    `HTTP/1.1 ${status} ${calls.http.STATUS_CODES[status]}`,
+    ...own,
+    `Date: ${new Date(second * 1000).toUTCString()}`,
+    `Connection: ${isLast ? "close" : "keep-alive"}\r\n`,
+  ].join("\r\n");
+  const start = { text, bytes: calls.Buffer.from(`${text}Content-Length: `, "latin1"), status, isLast, second };
+  starts.set(headers, start);
+  return start;
 }
