@@ -1,9 +1,9 @@
 /**
- * A quolite cluster and one of another server with the same API and flags, such as `rqlited`. Both run all the time and
+ * A quolite node or cluster, and one of another server with the same API and flags, such as `rqlited`. Both run all the time and
  * are loaded in turns of a second. So other work on the machine affects both alike.
  */
 import { join } from "node:path";
-import { ClusterBench, type Place, places } from "./bench-cluster.ts";
+import { ClusterBench, type Place, placesWith } from "./bench-cluster.ts";
 import { type NamedLoad, warmUpLoad } from "./bench-loads.ts";
 import type { BenchContext, Result } from "./bench-node.ts";
 
@@ -42,7 +42,8 @@ export class BesideBench {
 
   async #warmUp(): Promise<void> {
     for (const bench of [this.#ours, this.#theirs])
-      for (const place of places) for (let turn = 0; turn < warmUpTurns; turn++) await bench.runBare(warmUpLoad, place);
+      for (const place of placesWith(bench.nodes))
+        for (let turn = 0; turn < warmUpTurns; turn++) await bench.runBare(warmUpLoad, place);
     this.#isWarm = true;
   }
 

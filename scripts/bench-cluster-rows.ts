@@ -3,19 +3,22 @@
  * follower.
  */
 import { catchUp } from "./bench-catch-up.ts";
-import { type ClusterBench, places } from "./bench-cluster.ts";
+import { type ClusterBench, placesWith } from "./bench-cluster.ts";
 import { failover, graceful } from "./bench-failover.ts";
 import { idleResults, idleUse } from "./bench-idle.ts";
-import { insertLoads, type NamedLoad, readLoads, scanLoad, updateLoad } from "./bench-loads.ts";
+import { insertLoads, readLoads, scanLoad, updateLoad } from "./bench-loads.ts";
 import type { Result } from "./bench-node.ts";
 import { type Row, yardsticks } from "./bench-yardsticks.ts";
 
-const loadRows = (load: NamedLoad): readonly Row<Pick<ClusterBench, "run">>[] =>
-  places.map((place) => ({
-    name: place === "leader" ? load.name : `${load.name}-${place}`,
-    needs: "process",
-    run: async (bench) => [await bench.run(load, place)],
-  }));
+/** Returns the rows that can be compared with another server. */
+export const loadRows = (nodes: number): readonly Row<Pick<ClusterBench, "run">>[] =>
+  [...insertLoads, updateLoad, ...readLoads, scanLoad].flatMap((load) =>
+    placesWith(nodes).map((place) => ({
+      name: place === "leader" ? load.name : `${load.name}-${place}`,
+      needs: "process",
+      run: async (bench) => [await bench.run(load, place)],
+    })),
+  );
 
 async function idle(bench: ClusterBench): Promise<readonly Result[]> {
   const members = [await bench.member("leader"), await bench.member("follower")].map(({ server }) => server);
@@ -25,13 +28,10 @@ async function idle(bench: ClusterBench): Promise<readonly Result[]> {
   return [...idleResults("", leader, one), ...idleResults("-follower", follower, one)];
 }
 
-/** The rows that can be compared with another server's cluster. */
-export const clusterLoadRows = [...insertLoads, updateLoad, ...readLoads, scanLoad].flatMap(loadRows);
-
 export const clusterRows: readonly Row<ClusterBench>[] = [
   ...yardsticks,
   { name: "idle", needs: "process", run: idle },
-  ...clusterLoadRows,
+  ...loadRows(3),
   { name: "failover", needs: "process", run: failover },
   { name: "graceful", needs: "process", run: graceful },
   { name: "catch-up", needs: "process", run: catchUp },

@@ -7,8 +7,9 @@ import { Bench, type BenchContext, type Driven, measure, type Result } from "./b
 import { ClusterProcess, type MemberProcess } from "./cluster-process.ts";
 
 /** The node that clients send their requests to. */
-export const places = ["leader", "follower"] as const;
-export type Place = (typeof places)[number];
+export type Place = "leader" | "follower";
+
+export const placesWith = (nodes: number): readonly Place[] => (nodes === 1 ? ["leader"] : ["leader", "follower"]);
 
 const agreementMs = 60_000;
 const lookMs = 20;
@@ -92,7 +93,7 @@ export class ClusterBench {
 
   /** Runs one load through one place. */
   runBare({ name, run }: NamedLoad, place: Place): Promise<Result> {
-    return run(this.#through(place), place === "leader" ? name : `${name}-${place}`);
+    return run(this.nodes === 1 ? this.#alone : this.#through(place), place === "leader" ? name : `${name}-${place}`);
   }
 
   #through(place: Place): Driven {

@@ -100,8 +100,8 @@ export class Bench implements Driven {
     folder = join(this.context.folder, `data-${this.#folders++}`),
     more: readonly string[] = [],
   ): Promise<ServerProcess> {
-    const { runtime, flags, under } = this.context;
-    return ServerProcess.start({ runtime, folder, flags: [...flags, ...more], under });
+    const { runtime, flags, binary, under } = this.context;
+    return ServerProcess.start({ runtime, folder, flags: [...flags, ...more], binary, under });
   }
 
   async server(): Promise<ServerProcess | null> {

@@ -16,12 +16,13 @@ export interface Verdict {
 /** Judges the targets whose numbers were all measured in this run. `known` has rqlite's numbers for runs without it. */
 export function judge(results: readonly Result[], nodes = 1, known: Known = rqliteWith(nodes)): readonly Verdict[] {
   const values = new Map(results.map(({ name, value }) => [name, value]));
-  const rqlite = new Map(results.flatMap(({ name, beside }) => (beside === undefined ? [] : [[name, beside]])));
+  const besides = new Map(results.flatMap(({ name, beside }) => (beside === undefined ? [] : [[name, beside]])));
   const verdicts: Verdict[] = [];
   for (const { sentence, measured, goal, better } of targetsWith(nodes)) {
     const value = measured(
       (name) => values.get(name) ?? Number.NaN,
-      (name) => rqlite.get(name) ?? known[name] ?? Number.NaN,
+      (name) => besides.get(name) ?? known[name] ?? Number.NaN,
+      (name) => besides.get(name) ?? Number.NaN,
     );
     if (Number.isNaN(value)) continue;
     verdicts.push({ sentence, measured: value, goal, met: better === "higher" ? value >= goal : value <= goal });

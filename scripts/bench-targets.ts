@@ -39,16 +39,31 @@ export function rqliteWith(nodes: number): Readonly<Record<string, number>> {
   return nodes === 1 ? rqliteAlone : rqliteCluster;
 }
 
+type Numbers = (row: string) => number;
+
 export interface Target {
   readonly sentence: string;
-  /** Returns NaN if a number is missing. `rqlite` returns its number from this run, or else a known one. */
-  readonly measured: (value: (name: string) => number, rqlite: (name: string) => number) => number;
+  /** Returns NaN if a number is missing. `beside` has the other server's of this run, and `rqlite` adds the known ones. */
+  readonly measured: (value: Numbers, rqlite: Numbers, beside: Numbers) => number;
   readonly goal: number;
   readonly better: "higher" | "lower";
 }
 
+const timesBeside = (name: string, sentence: string, goal: number): Target => ({
+  sentence: `${sentence} / the other server's, if that is rqlite`,
+  measured: (v, _, beside) => v(name) / beside(name),
+  goal,
+  better: "higher",
+});
+
 /** Goals for one node, as ratios of numbers from the same run or as absolute limits. */
 const targetsAlone: readonly Target[] = [
+  timesBeside("insert-1", "inserts at 1 client", 1.8),
+  timesBeside("insert-64", "inserts at 64 clients", 2.5),
+  timesBeside("queued-64", "queued inserts at 64 clients", 2),
+  timesBeside("update-random", "random updates at 64 clients", 2),
+  // The single executable should reach 3.
+  timesBeside("read-weak-64", "point reads at 64 clients", 2.5),
   {
     sentence: "inserts at 64 clients / do-nothing POST",
     measured: (v) => v("insert-64") / v("do-nothing-64"),

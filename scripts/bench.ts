@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { BesideBench } from "./bench-beside.ts";
 import { ClusterBench } from "./bench-cluster.ts";
-import { clusterLoadRows, clusterRows } from "./bench-cluster-rows.ts";
+import { clusterRows, loadRows } from "./bench-cluster-rows.ts";
 import { hasWrk } from "./bench-load.ts";
 import { Bench, type Result } from "./bench-node.ts";
 import { judge, short, table, verdictLines } from "./bench-report.ts";
@@ -68,7 +68,8 @@ if (nodes > 1 && values.url !== undefined) throw new Error("--url is one node: l
 
 const runtime = runtimeNamed(values.runtime);
 const { beside } = values;
-if (nodes === 1 && beside !== undefined) throw new Error("--beside compares clusters: give --nodes, too");
+if (beside !== undefined && (values.url ?? values.threads) !== undefined)
+  throw new Error("--beside starts both servers: leave --url and --threads away");
 if (beside?.includes("/") && !existsSync(beside)) throw new Error(`--beside: there is no ${beside}`);
 
 const syncMs = Number(values["sync-ms"] ?? 0);
@@ -88,7 +89,7 @@ const wanted = values.only?.split(",");
 const isPart = (name: string, part: string): boolean => name === part || name.startsWith(`${part}-`);
 const isWanted = (name: string): boolean => wanted === undefined || wanted.some((part) => isPart(name, part));
 const singleRows = threads === undefined ? rows : threadRows;
-const names = (beside !== undefined ? clusterLoadRows : nodes === 1 ? singleRows : clusterRows).map(({ name }) => name);
+const names = (beside !== undefined ? loadRows(nodes) : nodes === 1 ? singleRows : clusterRows).map(({ name }) => name);
 const unknown = wanted?.filter((part) => !names.some((name) => isPart(name, part))) ?? [];
 if (unknown.length > 0) throw new Error(`--only: there is no ${unknown.join(", ")} among ${names.join(", ")}`);
 
@@ -116,7 +117,7 @@ const flags = values.flags.split(" ").filter((flag) => flag !== "");
 const context = { runtime, url: values.url?.replace(/\/$/, "") ?? null, folder, seconds, flags, under };
 const bench =
   beside !== undefined
-    ? plan<BesideBench>(new BesideBench(context, nodes, beside), clusterLoadRows)
+    ? plan<BesideBench>(new BesideBench(context, nodes, beside), loadRows(nodes))
     : threads !== undefined
       ? plan(new ThreadsBench(context, threads, values.pin), threadRows)
       : nodes === 1

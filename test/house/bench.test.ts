@@ -101,6 +101,12 @@ test("what stood beside a cluster in its run is what it is judged by", () => {
   expect(table(results)).toContain("2.50");
 });
 
+test("one node is judged against rqlite only by numbers of the same run", () => {
+  const result = { name: "insert-64", value: 24_000, unit: "per second" as const };
+  expect(judge([result])).toEqual([]);
+  expect(judge([{ ...result, beside: 12_000 }])).toMatchObject([{ measured: 2, goal: 2.5, met: false }]);
+});
+
 test("a number stands beside that of one node, if there is one", () => {
   const [head, , first, second] = table([
     { name: "insert-1", value: 30, unit: "per second", oneNode: 40 },
@@ -135,7 +141,7 @@ test.each([
   { flags: ["--only", "restart", "--nodes", "3"], says: "insert-64, insert-64-follower" },
   { flags: ["--nodes", "3", "--url", "http://localhost:4001"], says: "--url is one node" },
   { flags: ["--nodes", "0"], says: "--nodes must be" },
-  { flags: ["--beside", "rqlited"], says: "--beside compares clusters" },
+  { flags: ["--beside", "rqlited", "--threads", "1"], says: "--beside starts both servers" },
 ])("the bench refuses $flags", ({ flags, says }) => {
   const run = spawnSync("node", [join(import.meta.dirname, "../../scripts/bench.ts"), ...flags], { encoding: "utf8" });
   expect(run.stderr).toContain(says);
