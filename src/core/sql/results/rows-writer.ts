@@ -55,7 +55,7 @@ export class RowsWriter implements ResultSink {
     this.count = 0;
     if (hasRow) shape.inferTypes(statement, options.exact);
     if (options.associative) this.#writeTypesByName(shape);
-    else if (shape.count > 0) this.#writeHead(shape);
+    else if (shape.count > 0) this.#writeHead(shape, statement);
     if (hasRow) this.#openList();
   }
 
@@ -97,8 +97,8 @@ export class RowsWriter implements ResultSink {
   }
 
   /** Writes names and types. Keeping their JSON saves 10 % of a point read's SQL. */
-  #writeHead(shape: ColumnShape): void {
-    if (shape.head === null && shape.isCacheable)
+  #writeHead(shape: ColumnShape, statement: SqlStatement): void {
+    if (shape.head === null && statement.isRepeated && shape.isCacheable)
       shape.head = writeNamesAndTypes(new JsonOutput(headBytes), shape).take();
     if (shape.head === null || this.#options.pretty) writeNamesAndTypes(this.#output, shape);
     else {

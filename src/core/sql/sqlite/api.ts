@@ -97,6 +97,8 @@ export interface SqlStatement {
    * names and types.
    */
   readonly preparations: number;
+  /** Whether it has begun to run more than once. A text with its values in it seldom does. */
+  readonly isRepeated: boolean;
   /** Returns how many times full scans of tables have gone on to a next row since the last call. */
   takeScanSteps(): number;
   columnCount(): number;

@@ -59,6 +59,8 @@ export const statusDeferredForeignKeys = 10;
 export const statusScanSteps = 1;
 /** `SQLITE_STMTSTATUS_REPREPARE`. */
 export const statusPreparations = 5;
+/** `SQLITE_STMTSTATUS_RUN`. */
+export const statusRuns = 6;
 
 /** `SQLITE_PREPARE_PERSISTENT`: the statement will be kept. */
 export const preparePersistent = 1;

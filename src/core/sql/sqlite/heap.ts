@@ -6,6 +6,8 @@ import { wasmFunction } from "./wasm-functions.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+/** Shorter ASCII strings skip the decoder. A new statement has about ten names and types, and a call costs more than their letters. */
+const shortNameBytesMax = 24;
 
 /**
  * Access to WASM memory. Each growth of the memory detaches all views, so read `bytes` again after every call into
@@ -64,11 +66,18 @@ export class Heap {
 
   /** Returns a view of the C string at `pointer`. */
   text(pointer: number): Uint8Array {
-    const bytes = this.bytes;
-    return bytes.subarray(pointer, bytes.indexOf(0, pointer));
+    return this.view(pointer, this.bytes.indexOf(0, pointer) - pointer);
   }
 
   string(pointer: number): string {
+    const { bytes } = this;
+    let text = "";
+    for (let at = pointer; at < pointer + shortNameBytesMax; at++) {
+      const byte = bytes[at] ?? 0;
+      if (byte === 0) return text;
+      if (byte > 0x7f) break;
+      text += String.fromCharCode(byte);
+    }
     return decoder.decode(this.text(pointer));
   }
 

@@ -63,7 +63,7 @@ export function allowsShortWrite(
   }
 }
 
-const decoder = new TextDecoder("latin1");
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 /** Quoted names and strings, starts of comments, parameters such as `$a(b)`, words, and other characters one by one. */
 const tokens =
   /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--|\/\*|[:@$#][\w$:\u0080-\uffff]+\(?|[a-z_\u0080-\uffff][\w$\u0080-\uffff]*|\S/g;

@@ -1,5 +1,5 @@
 import type { Decode, SqlError, SqlStatement } from "./api.ts";
-import { ResultCode, statusPreparations, statusScanSteps, transientDestructor } from "./codes.ts";
+import { ResultCode, statusPreparations, statusRuns, statusScanSteps, transientDestructor } from "./codes.ts";
 import type { Connection } from "./connection.ts";
 import type { Heap } from "./heap.ts";
 import type { TableChange } from "./inner-tables.ts";
@@ -148,6 +148,10 @@ export class Statement implements SqlStatement {
 
   get preparations(): number {
     return this.#exports.sqlite3_stmt_status(this.pointer, statusPreparations, 0);
+  }
+
+  get isRepeated(): boolean {
+    return this.#exports.sqlite3_stmt_status(this.pointer, statusRuns, 0) > 1;
   }
 
   takeScanSteps(): number {
