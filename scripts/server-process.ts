@@ -86,7 +86,7 @@ export interface ServerOptions {
   /** By default the working folder of this process. */
   readonly workingFolder?: string;
   /** The executable, if it is not `dist/quolite`, and its emulator. */
-  readonly binary?: string;
+  readonly binary?: string | undefined;
   readonly emulator?: Emulator | null;
   /** Another program instead of the node, for example `scripts/do-nothing-server.ts` with its arguments. */
   readonly command?: (port: number) => readonly string[];

@@ -5,11 +5,10 @@ import { type DirectRow, type JsonReply, type Move, move } from "../../sql/resul
 import { type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import { PageVersions, SnapshotPages } from "../files/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
-import type { FolderPorts, InlineRequest, StatementSettings } from "../work/mod.ts";
+import type { FolderPorts, InlineRequest, SqliteData, StatementSettings } from "../work/mod.ts";
 import { DeadlineExceeded, KnownSlowStatements, RunCounter, type RunCounts, StatementDeadline } from "../work/mod.ts";
 import { ReaderView, type SnapshotConnection, SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
-const cacheBytes = 4 * 1024 * 1024;
 const resultBytesMax = 64 * 1024;
 /** Time for a read that opens a connection, because SQLite reads the whole schema then. */
 const openingMs = 20;
@@ -44,7 +43,7 @@ export class InlineReader extends ReaderView {
   /** Checks of the limit that never stop a short read. */
   readonly #unstopped: number;
 
-  constructor(sqlite: Sqlite, parts: InlineReaderOptions & FolderPorts, base: BaseShape) {
+  constructor(sqlite: Sqlite, parts: InlineReaderOptions & FolderPorts & Pick<SqliteData, "memory">, base: BaseShape) {
     const bounds = { ...parts.bounds, resultBytesMax: Math.min(resultBytesMax, parts.bounds.resultBytesMax) };
     super(sqlite, { ...parts, bounds }, base);
     this.#counter = new RunCounter(parts.counts);
@@ -52,6 +51,7 @@ export class InlineReader extends ReaderView {
     this.#direct = new DirectRunner(parts.clock);
     this.#unstopped = parts.isPatient === true ? questionsMin : 0;
     const { onPageRead } = this.#limit;
+    const cacheBytes = parts.memory.sizes.shortCacheBytes;
     this.#connections = new SnapshotConnections(this, SnapshotPages, 1, { cacheBytes, isShort: true, onPageRead });
     // Direct reads keep foreign keys (`foreignKeysOf`), which `PRAGMA foreign_keys` shows.
     this.#directConnections = new SnapshotConnections(this, SnapshotPages, 1, { foreignKeys: true, onPageRead });

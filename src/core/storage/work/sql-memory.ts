@@ -6,6 +6,8 @@ export interface MemorySizes {
   readonly writerCacheBytes: number;
   /** Page cache of a connection that reads. Null: SQLite's own size, 16 MiB. */
   readonly readerCacheBytes: number | null;
+  /** Page cache for short reads, in the main thread and in each serving thread. A page that it lacks makes a point read a fifth slower. */
+  readonly shortCacheBytes: number;
   /** Memory in use by an instance from which on its page caches stop growing. Null: no limit. */
   readonly softHeapBytes: number | null;
   /** Pages of an open transaction in memory. The rest is in a file. */
@@ -31,6 +33,7 @@ export function memorySizes(nodeBytes: number): MemorySizes {
   return {
     writerCacheBytes: part(32, 4, 64),
     readerCacheBytes: nodeBytes >= 1024 * mebibyte ? null : part(64, 2, 16),
+    shortCacheBytes: part(64, 4, 32),
     softHeapBytes: nodeBytes >= 1024 * mebibyte ? null : part(12, 10, 128),
     transactionBytes: part(32, 4, 64),
     temporaryBytes: part(128, 1, 8),
