@@ -26,6 +26,7 @@ export { freeBytes, garbage } from "./garbage.ts";
 export { formatGoDuration, parseGoDuration } from "./go-duration.ts";
 export { goDuration, goTime } from "./go-time.ts";
 export { hexOf } from "./hex.ts";
+export { IdMap } from "./id-map.ts";
 export { joinBytes } from "./join-bytes.ts";
 export { MemberReader, type Members, membersOf, parseMembers } from "./json-members.ts";
 export { isJsonObject, type JsonObject } from "./json-object.ts";

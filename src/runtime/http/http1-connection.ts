@@ -111,10 +111,8 @@ export class Http1Connection implements GuardedResponse {
   #begin(bytes: Bytes): void {
     this.#bodyBytesLeft = 0;
     const lengthMax = Math.min(headBytesMax, this.#parts.headerBytesMax);
-    const textOf = (length: number): string =>
-      this.#parts.http.Buffer.from(bytes.buffer, bytes.byteOffset, Math.min(bytes.length, length)).toString("latin1");
     const last = this.#head;
-    const head = last !== null && textOf(last.text.length) === last.text ? last : readPlainHead(textOf(lengthMax));
+    const head = last !== null && beginsWith(bytes, last.text) ? last : this.#readHead(bytes, lengthMax);
     if (head === "incomplete" && bytes.length < lengthMax) this.#awaitRest();
     // A client that does not read its answers gets the library's backpressure.
     else if (typeof head === "string" || this.socket.writableLength > 0) this.#giveUp();
@@ -128,6 +126,12 @@ export class Http1Connection implements GuardedResponse {
     }
   }
 
+  #readHead({ buffer, byteOffset, length }: Bytes, lengthMax: number): ReturnType<typeof readPlainHead> {
+    return readPlainHead(
+      this.#parts.http.Buffer.from(buffer, byteOffset, Math.min(length, lengthMax)).toString("latin1"),
+    );
+  }
+
   #tryShortcut(head: PlainHead, bytes: Bytes): void {
     const { app, guard } = this.#parts;
     this.#takeHeld();
@@ -135,9 +139,7 @@ export class Http1Connection implements GuardedResponse {
     if (!guard.begins(this.socket, arrived, this)) return;
     let answer: ReturnType<HttpApp["shortcut"]> = failure;
     try {
-      const body = new Uint8Array(head.bodyBytes);
-      body.set(new Uint8Array(bytes.buffer, bytes.byteOffset + head.text.length, body.length));
-      answer = app.shortcut(new WholeRequest(head, body), this.#info);
+      answer = app.shortcut(new WholeRequest(head, copyFrom(bytes, head.text.length)), this.#info);
     } catch {
       // The answer is a 500.
     }
@@ -245,6 +247,17 @@ export class Http1Connection implements GuardedResponse {
     this.#chunks?.cancel().catch(() => undefined);
   }
 }
+
+// These two make no view of an ordinary array. On Bun the first view costs 0.6 µs, and more in the garbage collector.
+
+function beginsWith(bytes: Bytes, text: string): boolean {
+  for (let at = 0; at < text.length; at++) if (bytes[at] !== text.charCodeAt(at)) return false;
+  return true;
+}
+
+/** The `slice` of Node's `Buffer` is no copy. */
+const copyFrom = (bytes: Bytes, from: number): Bytes =>
+  bytes.constructor === Uint8Array ? bytes.slice(from) : new Uint8Array(bytes.subarray(from));
 
 class WholeRequest implements HttpRequest {
   readonly method: string;

@@ -1,4 +1,4 @@
-import { assert, present, type RequestId } from "../../base/mod.ts";
+import { assert, IdMap, present, type RequestId } from "../../base/mod.ts";
 import type { NodeEffect } from "../../consensus/node/mod.ts";
 import type { StorageThreads } from "../../storage/threads/mod.ts";
 import { type PackedResults, packRequests, type StatementRequest, unpackResults } from "../../storage/work/mod.ts";
@@ -21,7 +21,7 @@ export class PendingCommits {
   readonly #tasks: Pick<RequestTable, "get">;
   readonly #threads: StorageThreads;
   readonly #shares: WriterShares;
-  readonly #logged = new Map<number, Logged>();
+  readonly #logged = new IdMap<number, Logged>();
 
   constructor(tasks: Pick<RequestTable, "get">, threads: StorageThreads, shares: WriterShares) {
     this.#shares = shares;
@@ -35,7 +35,7 @@ export class PendingCommits {
       assert(task instanceof StatementTask, "a group is made of statement requests");
       return task;
     });
-    this.#logged.set(ticket, { requests: ids, results: null });
+    this.#logged.add(ticket, { requests: ids, results: null });
     const post = (): void => {
       const { packed, transfer } = packRequests(requestsOf(tasks));
       this.#threads.toEngine({ type, ticket, term, requests: packed }, transfer);
@@ -52,14 +52,14 @@ export class PendingCommits {
   install({ type, ticket, term, request }: Of<"install">): void {
     const task = this.#tasks.get(request);
     const { image, hasDatabases } = present(task instanceof UploadTask ? task.held : null, "an image that was checked");
-    this.#logged.set(ticket, { requests: [request], results: null });
+    this.#logged.add(ticket, { requests: [request], results: null });
     this.#threads.toEngine({ type, ticket, term, image, hasDatabases });
   }
 
   changeSettings({ type, ticket, term, request }: Of<"append-settings">): void {
     const task = this.#tasks.get(request);
     const change = present(task instanceof EventTask ? task.change : null, "a request for other settings");
-    this.#logged.set(ticket, { requests: [request], results: null });
+    this.#logged.add(ticket, { requests: [request], results: null });
     this.#threads.toEngine({ type, ticket, term, change });
   }
 

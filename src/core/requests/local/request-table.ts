@@ -1,4 +1,4 @@
-import { mayTakeMore, type RequestId, requestId } from "../../base/mod.ts";
+import { IdMap, mayTakeMore, type RequestId, requestId } from "../../base/mod.ts";
 import type { CancelTokenPool } from "../../storage/threads/mod.ts";
 import { cancelTokensMax } from "../../storage/work/mod.ts";
 import type { Task } from "./task.ts";
@@ -6,7 +6,7 @@ import type { Task } from "./task.ts";
 /** Requests in progress, each with a cancel token. */
 export class RequestTable {
   readonly #cancelTokens: CancelTokenPool;
-  readonly #tasks = new Map<RequestId, Task>();
+  readonly #tasks = new IdMap<RequestId, Task>();
   /** Number of requests of each named database that has any. */
   readonly #counts = new Map<string, number>();
   #lastId = 0;
@@ -24,7 +24,7 @@ export class RequestTable {
   }
 
   has(task: Task): boolean {
-    return this.#tasks.has(task.id);
+    return this.#tasks.get(task.id) !== undefined;
   }
 
   /** Gives a request its ID and its cancel token. Returns false if all tokens are in use, or its named database has its share. */
@@ -36,7 +36,7 @@ export class RequestTable {
     task.id = requestId(++this.#lastId);
     task.cancelToken = token;
     if (database !== undefined) this.#counts.set(database, count + 1);
-    this.#tasks.set(task.id, task);
+    this.#tasks.add(task.id, task);
     return true;
   }
 
@@ -55,22 +55,22 @@ export class RequestTable {
    * checked from the second call after its request on.
    */
   cancelAbandoned(nowMs: number, idleMsMax: number): void {
-    for (const task of this.#tasks.values()) {
+    for (const [, task] of this.#tasks.entries()) {
       if ((task.isOld && task.isAbandoned) || task.idleMs(nowMs) >= idleMsMax) task.cancel();
       task.isOld = true;
     }
   }
 
   checkTime(nowMs: number): void {
-    for (const task of this.#tasks.values()) task.checkTime(nowMs);
+    for (const [, task] of this.#tasks.entries()) task.checkTime(nowMs);
   }
 
   cancelAll(): void {
-    for (const task of [...this.#tasks.values()]) task.cancel();
+    for (const [, task] of this.#tasks.entries()) task.cancel();
   }
 
   /** Ends every request because the node has failed. */
   failAll(reason: string): void {
-    for (const task of [...this.#tasks.values()]) task.nodeFailed(reason);
+    for (const [, task] of this.#tasks.entries()) task.nodeFailed(reason);
   }
 }

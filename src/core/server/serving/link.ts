@@ -1,4 +1,4 @@
-import { AssertionError, joinBytes } from "../../base/mod.ts";
+import { AssertionError, IdMap, joinBytes } from "../../base/mod.ts";
 import { type ConnectionInfo, failureText, type Timers } from "../../ports/mod.ts";
 import { RepeatedValue } from "./repeated-value.ts";
 
@@ -90,9 +90,9 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
   readonly #sent = new Map<string | null, RepeatedValue>();
   readonly #received = new Map<string | null, RepeatedValue>();
   #bodies: Uint8Array[] = [];
-  readonly #calls = new Map<number, OwnCall>();
+  readonly #calls = new IdMap<number, OwnCall>();
   /** The clients of the other side's calls. */
-  readonly #clients = new Map<number, RemoteClient>();
+  readonly #clients = new IdMap<number, RemoteClient>();
   /** Streams that the other side may read. */
   readonly #streams = new Map<number, ReadableStream<Uint8Array> | ReadableStreamDefaultReader<Uint8Array>>();
   #lastId = 0;
@@ -149,10 +149,12 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
   /** Ends all calls and streams, because the other thread has ended. */
   close(): void {
     this.#isClosed = true;
-    for (const client of this.#clients.values()) client.state = "closed";
+    for (const [, client] of this.#clients.entries()) client.state = "closed";
     for (const stream of [...this.#streams.keys()]) this.#cancel(stream);
-    for (const { reject } of this.#calls.values()) reject(new Error("the other thread has ended"));
-    this.#calls.clear();
+    for (const [id, { reject }] of this.#calls.entries()) {
+      this.#calls.delete(id);
+      reject(new Error("the other thread has ended"));
+    }
   }
 
   #nextMessage(next: () => unknown): Message {
@@ -211,7 +213,7 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
       this.#clients.delete(id);
       this.#send({ type: "error", id, error: packError(error) });
     };
-    this.#clients.set(id, client);
+    this.#clients.add(id, client);
     try {
       const result = run();
       if (result instanceof Promise) result.then(done, failed);
@@ -224,7 +226,7 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
   #result<T>(id: number, client: Closing | null): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#isClosed) reject(new Error("the other thread has ended"));
-      else this.#calls.set(id, { resolve, reject, client, checks: 0, isHalfClosed: false });
+      else this.#calls.add(id, { resolve, reject, client, checks: 0, isHalfClosed: false });
     });
   }
 
@@ -238,7 +240,7 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
     this.#isChecking = true;
     this.#timers.after(checkIntervalMs, () => {
       this.#isChecking = false;
-      for (const [id, call] of this.#calls) {
+      for (const [id, call] of this.#calls.entries()) {
         if (call.client === null) continue;
         if (!this.#isChecking) this.#checkLater();
         // On Deno the first check costs as much as a request, and most calls end before their second one.

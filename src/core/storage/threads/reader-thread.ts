@@ -114,7 +114,7 @@ export class ReaderThread {
   readonly #parts: ReaderThreadParts;
   readonly #events: ReaderThreadEvents;
   /** The reads of its batch that have no result yet. */
-  readonly batch = new Map<RequestId, ReadJob>();
+  batch = new Map<RequestId, ReadJob>();
   readonly streams = new Map<RequestId, ReadStream>();
   readonly sessions = new Map<number, OpenSession>();
   /** Calls of `readPages` that have no answer yet. */
@@ -257,7 +257,8 @@ export class ReaderThread {
       if (!isBackup(work)) requests.push(cancelToken === work.cancelToken ? work : { ...work, cancelToken });
       else this.#handle.post({ type: "backup", frames, at, id, cancelToken, order: work });
     }
-    for (const read of reads) this.batch.set(read.id, read);
+    // A map that is used again would keep the reads of earlier batches alive: see `IdMap`.
+    this.batch = new Map(reads.map((read) => [read.id, read]));
     if (requests.length === 0) return;
     // A read may have to start again in another thread, so this one gets copies. Cloning a long body would make two.
     const { packed } = packRequests(requests);
