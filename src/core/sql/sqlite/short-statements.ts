@@ -75,8 +75,12 @@ const refused = new Set(["select", "values", "with", "from", "--", "/*", "'", '"
 /** The text in a parameter's brackets belongs to its name, even a quote. */
 const isOpenParameter = (token: string): boolean => token.length > 1 && token.endsWith("(");
 
-const tokensOf = (sql: Uint8Array, from: number): readonly string[] =>
-  sql.length - from > textBytesMax ? [] : (decoder.decode(sql.subarray(from)).toLowerCase().match(tokens) ?? []);
+function tokensOf(sql: Uint8Array, from: number): readonly string[] {
+  if (sql.length - from > textBytesMax) return [];
+  const text = decoder.decode(sql.subarray(from));
+  // SQLite takes a byte order mark for white space, but only where a token begins.
+  return text.includes("\ufeff") ? [] : (text.toLowerCase().match(tokens) ?? []);
+}
 
 /**
  * Returns true if the text from `from` on is one INSERT, UPDATE or DELETE that reads no other table. May return false

@@ -37,6 +37,7 @@ describe("a short read is one SELECT from one table at most", () => {
     "SELECT 1 /* ' */ FROM t, t u -- ' FROM t",
     "SELECT ' FROM t, t u",
     "SELECT 1 FROM t\u00a0where, t u",
+    "SELECT * FROM t \ufeffJOIN t u",
   ])("not %s", (sql) => expect(isShort(sql)).toBe(false));
 });
 
@@ -59,6 +60,7 @@ describe("a short write changes one table and reads no other", () => {
     "VACUUM",
     "EXPLAIN INSERT INTO t VALUES(1)",
     "INSERT INTO t SELECT * FROM t",
+    "INSERT INTO t \ufeffSELECT * \ufeffFROM t",
     "INSERT INTO t VALUES((SELECT max(id) FROM t))",
     "WITH a AS (VALUES(1)) INSERT INTO t SELECT * FROM a",
     "UPDATE t SET n = u.n FROM u WHERE u.id = t.id",
