@@ -402,10 +402,17 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     await later(1_100);
     second.forget();
     const slow = [new RawConnection(to), new RawConnection(to), second].map((connection) => connection.send(begun));
+    const behind = ["/x", "/slow?ms=100"].map((first) =>
+      new RawConnection(to).send(`GET ${first} HTTP/1.1\r\nHost: x\r\n\r\n${begun}`),
+    );
     const drops = setInterval(() => slow[0]?.send("a"), 300);
     onTestFinished(() => clearInterval(drops));
     const statuses = () => slow.map(({ received }) => readResponses(received)[0]?.status);
     await expect.poll(statuses, { timeout: 15_000 }).toEqual([408, 408, 408]);
+    for (const connection of behind)
+      await expect
+        .poll(() => readResponses(connection.received).map(({ status }) => status), { timeout: 15_000 })
+        .toEqual([200, 408]);
     await idle.send(requestText("/x")).closed;
     expect(readResponses(idle.received).map(({ status }) => status)).toEqual([400, 200]);
   });

@@ -47,6 +47,8 @@ interface Guarded {
   earlierBytes: number;
   /** The last request, if its body is still arriving after the answer. */
   dropped: GuardedRequest | null;
+  /** Whether a head is incomplete. Its bytes may have come with an earlier request. */
+  hasBegunHead: boolean;
   /** Number of checks since the next head has begun. */
   headLooks: number;
   pipelinedBytes: number;
@@ -89,6 +91,7 @@ export class ConnectionGuard {
       bytesRead: 0,
       earlierBytes: 0,
       dropped: null,
+      hasBegunHead: false,
       headLooks: 0,
       pipelinedBytes: 0,
       stuckLooks: 0,
@@ -149,6 +152,12 @@ export class ConnectionGuard {
     if (moreBytes <= 0 || bytes <= pipelinedBytesEach || this.#pipelinedBytes <= bytesMax) return;
     this.#forget(socket);
     socket.destroy();
+  }
+
+  /** Notes whether the connection waits for the rest of a head. */
+  awaitsHead(socket: GuardedSocket, hasBegunHead: boolean): void {
+    const connection = this.#connections.get(socket);
+    if (connection !== undefined) connection.hasBegunHead = hasBegunHead;
   }
 
   /** Handles data that is not a valid request. Earlier requests are still answered before the connection closes. */
@@ -262,7 +271,8 @@ export class ConnectionGuard {
       connection.earlierBytes = socket.bytesRead;
       connection.headLooks = 0;
     }
-    const isIdle = connection.dropped === null && socket.bytesRead > 0 && socket.bytesRead === connection.earlierBytes;
+    const hasNoNewBytes = socket.bytesRead > 0 && socket.bytesRead === connection.earlierBytes;
+    const isIdle = hasNoNewBytes && connection.dropped === null && !connection.hasBegunHead;
     // A client that has an answer to read may be waiting for the server to continue.
     if (isIdle || socket.writableLength > 0 || connection.headLooks++ * lookMs < this.#limits.headMsMax) return;
     if (connection.dropped === null) this.broken(socket, "408 Request Timeout");

@@ -1,6 +1,7 @@
-import { answerRequest, type ConnectionInfo, type HttpApp, type HttpRequest } from "../../core/ports/mod.ts";
+import { answerRequest, type HttpApp, type HttpRequest } from "../../core/ports/mod.ts";
 import { collectedBytesMax } from "./connection-guard.ts";
 import type { HttpCalls, HttpListener, IncomingRequest, OutgoingResponse, ResponseClass } from "./node-http.ts";
+import { SocketInfo } from "./socket-info.ts";
 
 /** Returns a listener for `node:http` or `node:http2` that passes requests to the app. */
 export function fetchListener(calls: HttpCalls, app: HttpApp, version: "1.1" | "2.0"): HttpListener {
@@ -102,20 +103,3 @@ export function plainResponse(Response: ResponseClass): ResponseClass {
 }
 
 const capitalized = (name: string): string => name.replace(/^www|(?:^|-)[a-z]/g, (start) => start.toUpperCase());
-
-/** The connection of a request, over its socket. */
-export class SocketInfo implements ConnectionInfo {
-  readonly #socket: IncomingRequest["socket"];
-
-  constructor(socket: IncomingRequest["socket"]) {
-    this.#socket = socket;
-  }
-
-  isClosed(evenHalf = false): boolean {
-    return this.#socket.destroyed || (evenHalf && this.#socket.readableEnded);
-  }
-
-  get remoteAddress(): string {
-    return this.#socket.remoteAddress ?? "";
-  }
-}

@@ -1,10 +1,10 @@
 import type { HttpAnswer, HttpApp, HttpRequest } from "../../core/ports/mod.ts";
 import type { ClientSocket, PeerCalls } from "../shared/mod.ts";
 import type { ConnectionGuard, GuardedRequest, GuardedResponse } from "./connection-guard.ts";
-import { SocketInfo } from "./fetch-listener.ts";
 import { LibraryFeed } from "./library-feed.ts";
 import type { HandedServer, HttpCalls } from "./node-http.ts";
 import { type BodyReader, type PlainHead, readPlainHead, sendChunks, writeAnswer } from "./plain-messages.ts";
+import { SocketInfo } from "./socket-info.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -238,6 +238,7 @@ export class Http1Connection implements GuardedResponse {
     const heldBytes = this.#way === "shortcut" ? (this.#held?.length ?? 0) : 0;
     const keptBytes = this.#feed?.keptBytes ?? 0;
     peers.pause(this.socket, heldBytes + keptBytes > waitingBytesMax);
+    guard.awaitsHead(this.socket, this.#feed?.hasBegunHead === true);
     guard.keepsPipelined(this.socket, heldBytes + (this.#feed?.isPipelined === true ? keptBytes : 0));
   }
 
@@ -248,14 +249,13 @@ export class Http1Connection implements GuardedResponse {
   }
 }
 
-// These two make no view of an ordinary array. On Bun the first view costs 0.6 µs, and more in the garbage collector.
-
+/** Compares without a view of the bytes. On Bun an array's first view costs 0.6 µs, and more in the garbage collector. */
 function beginsWith(bytes: Bytes, text: string): boolean {
   for (let at = 0; at < text.length; at++) if (bytes[at] !== text.charCodeAt(at)) return false;
   return true;
 }
 
-/** The `slice` of Node's `Buffer` is no copy. */
+/** Returns a copy, without a view if possible. The `slice` of Node's `Buffer` would be no copy. */
 const copyFrom = (bytes: Bytes, from: number): Bytes =>
   bytes.constructor === Uint8Array ? bytes.slice(from) : new Uint8Array(bytes.subarray(from));
 

@@ -28,6 +28,7 @@ export class LibraryFeed {
   #isUnread = false;
   #isFeeding = false;
   #requests = 0;
+  #hasBegunHead = false;
   /** Bytes of the last request's body that the library has yet to get, if their number is known. */
   #bodyBytesLeft = 0;
   #lastRequest: GuardedRequest | null = null;
@@ -55,6 +56,11 @@ export class LibraryFeed {
     return this.#requests > 1;
   }
 
+  /** Whether the library has a part of a head, and lacks the rest. */
+  get hasBegunHead(): boolean {
+    return this.#hasBegunHead;
+  }
+
   /** Takes over received bytes; null: their end. */
   add(bytes: Bytes | null): void {
     this.#chunks.push(bytes);
@@ -65,6 +71,7 @@ export class LibraryFeed {
   /** The library has read the head of a request. */
   began(request: GuardedRequest): void {
     this.#requests++;
+    this.#hasBegunHead = false;
     this.#lastRequest = request;
     this.#bodyBytesLeft = Number(request.headers["content-length"] ?? 0);
   }
@@ -102,6 +109,7 @@ export class LibraryFeed {
     // The library keeps a piece that the app does not read, and no limit counts those.
     const rest = chunk.subarray(from, this.isPipelined ? from + pipelinedPieceBytesMax : chunk.length);
     const piece = this.isUpgraded ? rest : rest.subarray(0, this.#bodyBytesLeft || this.#afterEmptyLine(rest));
+    if (this.#bodyBytesLeft === 0 && this.#lastRequest?.complete !== false) this.#hasBegunHead = true;
     this.#bodyBytesLeft = Math.max(0, this.#bodyBytesLeft - piece.length);
     this.#passedBytes += piece.length;
     this.#isUnread = true;

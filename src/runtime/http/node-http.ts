@@ -104,7 +104,7 @@ export interface HttpOptions {
   readonly keepAliveTimeout: number;
 }
 
-/** Returns the options of a server. It checks no times, because it never listens: `ConnectionGuard` enforces the other limits. */
+/** Returns the options of a server. `ConnectionGuard` enforces the other limits, and all times. */
 export const httpOptions = ({ headerBytesMax }: ClientLimits): HttpOptions => ({
   shouldUpgradeCallback,
   maxHeaderSize: headerBytesMax,

@@ -62,7 +62,7 @@ export interface BodyReader {
 /** An answer's head up to the body's length, and what it depends on besides the headers. */
 interface HeadStart {
   readonly text: string;
-  /** The same with the name of the header for a known length. */
+  /** `text` and `Content-Length: `, as bytes. */
   readonly bytes: Uint8Array;
   readonly status: number;
   readonly isLast: boolean;
