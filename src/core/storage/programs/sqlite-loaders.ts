@@ -48,6 +48,6 @@ export function sqliteLoaders(
     writer: loader(sizes.writerFreeBytes, Number.POSITIVE_INFINITY),
     reader: loader(sizes.readerFreeBytes, 1024 * mebibyte),
     /** For short statements only. */
-    inline: loader(48 * mebibyte, 4 * mebibyte),
+    inline: loader(44 * mebibyte + sizes.shortCacheBytes, 4 * mebibyte),
   };
 }
