@@ -1,3 +1,5 @@
+import { assert } from "./assert.ts";
+
 /**
  * A map for entries that soon leave, with rising IDs. A busy `Map` keeps replacing its table, and each old table points to the next
  * one. Until a full collection that chain keeps most deleted values alive, and they are copied to the old generation.
@@ -28,6 +30,7 @@ export class IdMap<Id extends number, Value extends object> {
 
   /** Adds an entry whose ID the map does not have. */
   add(id: Id, value: Value): void {
+    assert(this.get(id) === undefined, "an ID is added once");
     const slot = id & this.#mask;
     const olderId = this.#ids[slot];
     if (olderId !== undefined) this.#older.set(olderId, this.#values[slot] as Value);

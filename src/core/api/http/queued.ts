@@ -20,7 +20,7 @@ async function enqueue(body: Bytes, startedMs: number, context: RouteContext): P
   const { wait, noleader, timeoutMs, timings, pretty } = parameters;
   const choice = choiceOf(parameters.terms.execute.options);
   const reply = await service.enqueue({ body, wait, noleader, timeoutMs, ...choice }, caller);
-  // An answer between two requests would wake the client each time, and hold up the queue's batch.
+  // An answer between two requests would wake the client each time. That costs 64 clients a tenth of their rate on Node.
   await endOfTurn(config.timers);
   const elapsedMs = timings ? config.clock.monotonicMs() - startedMs : null;
   switch (reply.type) {

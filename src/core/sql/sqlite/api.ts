@@ -97,7 +97,7 @@ export interface SqlStatement {
    * names and types.
    */
   readonly preparations: number;
-  /** Whether it has begun to run more than once. A text with its values in it seldom does. */
+  /** Whether the statement has begun at least two runs. */
   readonly isRepeated: boolean;
   /** Returns how many times full scans of tables have gone on to a next row since the last call. */
   takeScanSteps(): number;
