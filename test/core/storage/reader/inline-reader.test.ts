@@ -11,6 +11,7 @@ import { WatchedClock } from "../work/watched-clock.ts";
 import { type Ask, resultText, sqlite } from "../writer/group-fixture.ts";
 
 const clock = new WatchedClock();
+const sqlMemory = new SqlMemory(1 << 29);
 
 let node: SmallNode;
 let reader: Awaited<ReturnType<SmallNode["reader"]>>;
@@ -21,7 +22,7 @@ let known = 0;
 async function startQuick(slowMs = Number.POSITIVE_INFINITY): Promise<InlineReader> {
   const { folder, files, base } = node;
   const bounds = { sqlBytesMax: 1e9, resultBytesMax: 1 << 29 };
-  const memory = new SqlMemory(1 << 29).share();
+  const memory = sqlMemory.share();
   const data = {
     folder,
     wasm,
@@ -271,4 +272,11 @@ describe("a quick reader", () => {
     await node.execute({ sql: ["UPDATE t SET name = 'new'"], options: { database: "a" } });
     expect(named("a", "SELECT name FROM t WHERE id = 7")).toContain('[["new"]]');
   });
+});
+
+test("a full page cache takes nothing of the memory for all statements", async () => {
+  const rows = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 10000)";
+  await node.execute({ sql: ["CREATE TABLE wide(data)", `${rows} INSERT INTO wide SELECT zeroblob(3500) FROM c`] });
+  expect(quickly("SELECT sum(length(data)) FROM wide")).toContain("[[35000000]]");
+  expect(sqlMemory.takenBytes).toBe(0);
 });
