@@ -96,7 +96,7 @@ export class FakeNode {
       },
       readTimeoutMs: 0,
       clock: { nowMs: () => 0, monotonicMs: () => this.monotonicMs },
-      timers: { after: () => () => undefined, soon: () => undefined },
+      timers: { after: () => () => undefined, soon: (run) => void setImmediate(run) },
       metrics: this.metrics,
       registry: this.registry,
       answered: null,
