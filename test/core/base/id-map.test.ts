@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { IdMap } from "../../../src/core/base/mod.ts";
 
 test("has the same entries as a Map, also when IDs share a slot", () => {
-  const steps = fc.array(fc.tuple(fc.boolean(), fc.nat(9)), { size: "large" });
+  const steps = fc.array(fc.tuple(fc.boolean(), fc.nat(9)), { minLength: 30, maxLength: 60 });
   const property = fc.property(fc.constantFrom(0, 2 ** 31 - 20, 2 ** 40), steps, (first, drawn) => {
     const [map, model] = [new IdMap<number, object>(4), new Map<number, object>()];
     let last = first;
