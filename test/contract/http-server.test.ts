@@ -397,6 +397,7 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     const idle = new RawConnection(to).send("POST /refuse HTTP/1.1\r\nHost: x\r\nContent-Length: 99999\r\n\r\na");
     await idle.until((text) => text.includes("no\n"));
     idle.send(Buffer.alloc(99_998));
+    const padded = new RawConnection(to).send("POST /x HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\na\r\n");
     const second = new RawConnection(to).send(`${begun}\r\n\r\n`);
     await second.until((text) => text.includes("}"));
     await later(1_100);
@@ -415,6 +416,8 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
         .toEqual([200, 408]);
     await idle.send(requestText("/x")).closed;
     expect(readResponses(idle.received).map(({ status }) => status)).toEqual([400, 200]);
+    await padded.send(requestText("/x")).closed;
+    expect(readResponses(padded.received).map(({ status }) => status)).toEqual([200, 200]);
   });
 
   test("a download is made no faster than it is taken, and stops when the client leaves", async () => {

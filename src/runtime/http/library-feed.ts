@@ -109,7 +109,9 @@ export class LibraryFeed {
     // The library keeps a piece that the app does not read, and no limit counts those.
     const rest = chunk.subarray(from, this.isPipelined ? from + pipelinedPieceBytesMax : chunk.length);
     const piece = this.isUpgraded ? rest : rest.subarray(0, this.#bodyBytesLeft || this.#afterEmptyLine(rest));
-    if (this.#bodyBytesLeft === 0 && this.#lastRequest?.complete !== false) this.#hasBegunHead = true;
+    const isBody = this.#bodyBytesLeft > 0 || this.#lastRequest?.complete === false;
+    // Some clients send an empty line after a body.
+    this.#hasBegunHead ||= !isBody && piece.some((byte) => byte !== 0x0d && byte !== 0x0a);
     this.#bodyBytesLeft = Math.max(0, this.#bodyBytesLeft - piece.length);
     this.#passedBytes += piece.length;
     this.#isUnread = true;
