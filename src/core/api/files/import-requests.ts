@@ -16,6 +16,10 @@ export interface Failure {
   readonly message: string;
 }
 
+const fullDatabase = "database or disk is full";
+/** Errors that say nothing about a row. */
+export const noRoom = new RegExp(`^(?:out of memory|${fullDatabase}|the disk is full|no room for the log)`);
+
 /** Sends the requests of an import to the leader. The caller needs only the permission `execute`. */
 export class ImportRequests {
   readonly #context: RouteContext;
@@ -69,6 +73,13 @@ export class ImportRequests {
     }
   }
 
+  /** Returns the end of an import whose error matches `noRoom`. A quota is no fault of the server, and a retry would not help. */
+  roomFault(message: string): ImportEnd {
+    const { database } = this.#context.parameters;
+    if (database === null || !message.startsWith(fullDatabase)) return new ImportEnd(textError(507, message));
+    return new ImportEnd(textError(409, `${message}: the rows exceed the bytes_max of database ${database}`));
+  }
+
   async #submit<T>(format: BodyFormat, body: Bytes, isCleanup = false): Promise<T> {
     const { service, parameters, caller: own } = this.#context;
     const { authorization, remoteAddress } = own;
@@ -85,6 +96,7 @@ export class ImportRequests {
     const error: string | undefined = response.error ?? response.message;
     if (error === undefined) return response;
     const message = plainMessage({ message: error });
+    if (noRoom.test(message)) throw this.roomFault(message);
     throw /constraint failed/.test(message) ? new FileFault(message) : new ImportEnd(textError(500, message));
   }
 }

@@ -4,10 +4,9 @@ import { FileFault, insertOf, type Plan, rowsOf, type TableColumn } from "../../
 import { literal } from "../../tabular/writing/mod.ts";
 import { type HttpConfig, textError } from "../http/mod.ts";
 import { type ImportBudget, ImportEnd } from "./import-budget.ts";
-import type { Failure, ImportRequests, Span } from "./import-requests.ts";
+import { type Failure, type ImportRequests, noRoom, type Span } from "./import-requests.ts";
 
-/** Errors that say nothing about a row. */
-const noRoom = /^(?:out of memory|database or disk is full|the disk is full|no room for the log)/;
+/** Further errors that say nothing about a row. */
 const stopped = /^(?:execute timeout|interrupted|disk I\/O)/;
 /** A statement that always fails, and so undoes its transaction. */
 const undoing = "INSERT INTO";
@@ -101,7 +100,7 @@ export class TableWriter {
     requests.add(`CREATE TABLE ${waiting} (line INTEGER PRIMARY KEY, ${placesOf(plan)})`);
     const send = async (): Promise<void> => {
       const failure = await requests.send();
-      if (failure !== null) throw faultOf({ ...failure, span: null });
+      if (failure !== null) throw faultOf({ ...failure, span: null }, requests);
     };
     let lastLine = 0;
     for (const rows of rowsOf(plan, { isNumbered: true })) {
@@ -145,7 +144,7 @@ export class TableWriter {
       if (closer?.span == null || closer.span[0] < suspects[0]) break;
       failure = closer;
     }
-    throw faultOf(failure);
+    throw faultOf(failure, this.#requests);
   }
 }
 
@@ -154,9 +153,9 @@ const placesOf = ({ columns }: Plan): string => columns.map((_, at) => `c${at}`)
 
 const isAboutRow = ({ message }: Failure): boolean => !noRoom.test(message) && !stopped.test(message);
 
-function faultOf(failure: Failure): FileFault {
+function faultOf(failure: Failure, requests: ImportRequests): FileFault {
   const { span, message } = failure;
-  if (noRoom.test(message)) return new ImportEnd(textError(507, message));
+  if (noRoom.test(message)) return requests.roomFault(message);
   if (span === null || !isAboutRow(failure)) return new FileFault(message);
   return new FileFault(`${span[0] === span[1] ? `Line ${span[0]}` : `Lines ${span[0]} to ${span[1]}`}: ${message}`);
 }

@@ -113,6 +113,8 @@ function withNameIn(path: string, parameters: Outcome<Parameters>): Outcome<Para
 const prefixes = /^\/(?:db\/(?:execute|query|request|backup|load|sql)|remove|status|nodes|readyz)/;
 /** Clients of libSQL append their paths to the path in their URL. That prefix is ignored, except `namedPath`. */
 const hrana = /^\/.+(\/(?:v1\/(?:execute|batch)|v2\/pipeline|v3(?:-protobuf)?\/(?:pipeline|cursor)))$/;
+/** The clients first ask which versions of the protocol the server knows. */
+const hranaVersion = /\/dev\/[^/]+(\/v(?:[123]|3-protobuf))$/;
 const folders = /^\/(?:console|debug\/pprof)(?=[^/])/;
 
 /**
@@ -124,6 +126,7 @@ function routedPath(path: string): string {
   return (
     prefixes.exec(path)?.[0] ??
     hrana.exec(path)?.[1] ??
+    hranaVersion.exec(path)?.[1] ??
     path.replace(folders, (folder) => (folder === "/console" ? `${folder}/` : `${folder}//`))
   );
 }

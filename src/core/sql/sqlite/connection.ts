@@ -90,6 +90,8 @@ export class Connection implements SqlConnection {
   #refusal: string | null = null;
   /** True if the statement being prepared sets a PRAGMA of the connection. */
   #setsPragma = false;
+  /** True if a PRAGMA may have changed the temporary database of a writer, which all requests share. */
+  #isTempChanged = false;
   /** Query that answers the PRAGMA being prepared, which itself does nothing; null for none. */
   #answer: string | null = null;
   /** See `innerTablePrefixes`. Only short writes use it, and they can't change the schema. Null before the first use. */
@@ -290,6 +292,9 @@ export class Connection implements SqlConnection {
     const open = this.inTransaction;
     if (open) this.mustRun("ROLLBACK");
     this.settings.reset();
+    // SQLite discards the temporary database when the place for it changes.
+    if (this.#isTempChanged) this.mustRun("PRAGMA temp_store=MEMORY; PRAGMA temp_store=FILE");
+    this.#isTempChanged = false;
     if (!this.#attachments.detachAll()) throw new SqliteCrash("a database can't be detached");
     return open;
   }
@@ -385,7 +390,10 @@ export class Connection implements SqlConnection {
       return isAllowed ? Verdict.ok : Verdict.deny;
     }
     this.#guard.note(action, first, second);
-    if (action === Action.pragma) return this.#authorizePragma(heap.string(first).toLowerCase(), second);
+    if (action === Action.pragma) {
+      this.#isTempChanged ||= rights.isWriter && heap.stringOrNull(database)?.toLowerCase() === "temp";
+      return this.#authorizePragma(heap.string(first).toLowerCase(), second);
+    }
     const refusal = actionRefusal(heap, rights, action, first, database);
     return refusal === null ? Verdict.ok : this.#refuse(refusal);
   }

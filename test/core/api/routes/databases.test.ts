@@ -165,3 +165,15 @@ test("the leader frees the pages of a dropped database", async () => {
   await db.databases.drop("big");
   await expect.poll(free, { timeout: 20_000 }).toBeGreaterThan(4_800);
 });
+
+test("libSQL's clients find all versions of their protocol under the path of a database", async () => {
+  for (const version of ["v2", "v3", "v3-protobuf"]) expect(await ask("GET", `/dev/any/${version}`)).toBe("200 Hrana");
+});
+
+test.for([20_000, 200_000])("an import of %i rows beyond bytes_max is refused for good", async (rows) => {
+  const small = await db.databases.create(`small${rows}`, { limits: { bytesMax: 100_000 } });
+  const file = `a,b\n${"123456789,abcdefghijklmnopqrstuvwxyz\n".repeat(rows)}`;
+  expect(await ask("POST", `/db/import?db=small${rows}&table=t`, file)).toMatch(/^409 .*bytes_max of database small/);
+  expect(await small.query("SELECT name FROM sqlite_schema")).toEqual([]);
+  await db.databases.drop(`small${rows}`);
+});

@@ -117,3 +117,20 @@ test("a full disk undoes all databases of a group, and their schemas", () => {
   engine.storage.refusal = null;
   expect([counts(), engine.values("b", "SELECT * FROM u")]).toEqual([[0, 0, 0], "no such table: u"]);
 });
+
+test("no PRAGMA of one database changes what the next one reads", () => {
+  // The version of the data counts the connection's transactions.
+  const pragmas = engine.connection.firstColumn("PRAGMA pragma_list").filter((name) => name !== "data_version");
+  const read = (pragma: string): string => engine.in("b", `PRAGMA ${pragma}`);
+  const leaks = pragmas
+    .flatMap((name) => [name, `temp.${name}`])
+    .filter((pragma) => {
+      const others = [pragma, "cache_size"];
+      const before = JSON.stringify(others.map(read));
+      return [1, 4242].some((value) => {
+        engine.in("a", `PRAGMA ${pragma}=${value}`);
+        return JSON.stringify(others.map(read)) !== before;
+      });
+    });
+  expect(leaks).toEqual([]);
+});
