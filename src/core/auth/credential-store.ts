@@ -1,14 +1,14 @@
-import { andThen } from "../base/mod.ts";
+import { andThen, databaseNameFault } from "../base/mod.ts";
 import type { Entropy } from "../ports/mod.ts";
 import { basicHeader, readBasicHeader } from "./basic-header.ts";
-import { Credentials, type Recognition } from "./credentials.ts";
+import { Credentials, type Identity, type Recognition } from "./credentials.ts";
 import type { User } from "./credentials-file.ts";
 import type { PasswordChecks } from "./password-checks.ts";
-import { hasPermission, isAboutData, type Permission } from "./permission.ts";
+import { dataPermissions, hasPermission, isAboutData, narrowed, type Permission } from "./permission.ts";
 import { claimsBinding, type TokenFault, type WebTokens, webTokenOf } from "./web-tokens.ts";
 
-/** `busy`: too many passwords wait to be checked. */
-export type Denial = "deny" | "busy" | TokenFault;
+/** `busy`: too many passwords wait to be checked. `elsewhere`: the token lists its databases, and the request names none of them. */
+export type Denial = "deny" | "busy" | "elsewhere" | TokenFault;
 
 /** The decision for a user who has the permissions, but for one database only. Code that knows no databases takes it for a denial. */
 export interface Binding {
@@ -25,17 +25,25 @@ export interface RequestOrigin {
   readonly remoteAddress: string;
 }
 
-/** Decides whether a client has all of these permissions. */
-export type Authorizer = (origin: RequestOrigin, permissions: readonly Permission[]) => Decision | Promise<Decision>;
+/** Decides whether a client has all of these permissions. `database` is the name in its request, if there is one. */
+export type Authorizer = (
+  origin: RequestOrigin,
+  permissions: readonly Permission[],
+  database?: string | null,
+) => Decision | Promise<Decision>;
 
 /** Returns the name of the user whose credentials a request has. Null: it has none, or wrong ones. */
 export type FindUser = (origin: RequestOrigin) => string | null | Promise<string | null>;
+
+/** The namespace in which libSQL's server runs a request that names none. */
+const defaultNamespace = "default";
 
 /** The users of this node and their permissions, as in the current credentials file. */
 export class CredentialStore {
   readonly #entropy: Entropy;
   readonly #checks: PasswordChecks;
   readonly #ownName: string | null;
+  readonly #usesDatabases: () => boolean;
   #current: Credentials;
   #tokens: WebTokens | null;
   #own: string | null | "hashed" = null;
@@ -47,7 +55,9 @@ export class CredentialStore {
     ownName: string | null,
     entropy: Entropy,
     checks: PasswordChecks,
+    usesDatabases: () => boolean,
   ) {
+    this.#usesDatabases = usesDatabases;
     this.#entropy = entropy;
     this.#checks = checks;
     this.#ownName = ownName;
@@ -69,12 +79,31 @@ export class CredentialStore {
   }
 
   /** Skips the check of credentials if the user `*` has the permissions, unless the credentials choose the database. */
-  readonly authorize: Authorizer = (origin, permissions) => {
+  readonly authorize: Authorizer = (origin, permissions, database = null) => {
     const { everyone } = this.#current;
     const missing = permissions.filter((permission) => !hasPermission(everyone, permission));
     if (missing.length === 0 && !(this.#mayBeBound(origin) && permissions.some(isAboutData))) return "allow";
-    return andThen(this.#recognize(origin), (recognition) => decide(recognition, missing));
+    return andThen(this.#recognize(origin), (recognition) =>
+      decide(typeof recognition === "string" ? recognition : this.#inNamespace(recognition, database), missing),
+    );
   };
+
+  /** Narrows the holder of a libSQL token to the one database in which its request will run. */
+  #inNamespace(identity: Identity, requested: string | null): Identity | "elsewhere" {
+    const { namespaces, permissions } = identity;
+    if (namespaces === undefined) return identity;
+    const [only] = namespaces.size === 1 ? namespaces.keys() : [];
+    const database = identity.database ?? requested ?? only ?? defaultNamespace;
+    const access = namespaces.get(database);
+    if (access === undefined || databaseNameFault(database) !== null) return "elsewhere";
+    const holder = { ...identity, permissions: access === "rw" ? permissions : narrowed(permissions, ["query"]) };
+    // The first database holds the pages of all named ones, so it can stand for a namespace only while there are none.
+    const isFirst =
+      database === defaultNamespace && (identity.database ?? requested) === null && !this.#usesDatabases();
+    return isFirst
+      ? { ...holder, permissions: narrowed(holder.permissions, dataPermissions) }
+      : { ...holder, database };
+  }
 
   readonly userOf: FindUser = (origin) =>
     andThen(this.#recognize(origin), (recognition) => (typeof recognition === "string" ? null : recognition.name));
@@ -108,7 +137,7 @@ function headerOf(user: User | undefined): string | null | "hashed" {
   return user.secret.type === "bcrypt" ? "hashed" : basicHeader(user.name, user.secret.text);
 }
 
-function decide(recognition: Recognition, needed: readonly Permission[]): Decision {
+function decide(recognition: Recognition | "elsewhere", needed: readonly Permission[]): Decision {
   if (recognition === "unknown") return "busy";
   if (recognition === "nobody") return "deny";
   if (typeof recognition === "string") return recognition;

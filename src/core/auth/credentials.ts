@@ -3,17 +3,17 @@ import { joinBytes } from "../base/mod.ts";
 import { type BasicCredentials, bytesOf, byteText, textOfBytes } from "./basic-header.ts";
 import type { User } from "./credentials-file.ts";
 import type { PasswordChecks } from "./password-checks.ts";
-import { hasPermission, type Permissions, permissionsOf } from "./permission.ts";
-import type { Claims, TokenFault } from "./web-tokens.ts";
+import { narrowed, type Permissions, permissionsOf } from "./permission.ts";
+import type { Claims } from "./token-claims.ts";
+import type { TokenFault } from "./web-tokens.ts";
 
 /** A recognised user. */
-export type Identity = Pick<User, "name" | "permissions" | "database">;
+export type Identity = Pick<User, "name" | "permissions" | "database"> & Pick<Claims, "namespaces">;
 
 /** `nobody`: wrong credentials; `unknown`: too many checks are waiting. */
 export type Recognition = Identity | TokenFault | "nobody" | "unknown";
 
 const nothing = permissionsOf([]);
-const onlyQuery = permissionsOf(["query"]);
 /** The sender of a token without a user. Nobody can have this name. */
 const tokenHolder: Identity = { name: "", permissions: permissionsOf(["query", "execute"]) };
 
@@ -55,14 +55,13 @@ export class Credentials {
   }
 
   /** Returns the user for whom a token was made. */
-  withClaims({ subject, mayWrite, database }: Claims): Identity | "nobody" {
+  withClaims({ subject, mayWrite, database, namespaces }: Claims): Identity | "nobody" {
     const user = subject === null ? tokenHolder : this.#byName.get(subject);
     if (user === undefined) return "nobody";
     // A token narrows what its user may do, and never widens it.
     if (database !== undefined && database !== (user.database ?? database)) return "nobody";
-    const holder = database === undefined ? user : { ...user, database };
-    if (mayWrite) return holder;
-    return { ...holder, permissions: hasPermission(holder.permissions, "query") ? onlyQuery : nothing };
+    const permissions = mayWrite ? user.permissions : narrowed(user.permissions, ["query"]);
+    return { ...user, permissions, ...(database && { database }), ...(namespaces && { namespaces }) };
   }
 
   /** Checks credentials. `from` is the client's IP address. */

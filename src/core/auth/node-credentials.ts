@@ -19,16 +19,25 @@ export type CredentialPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" 
   readonly files: ReadFiles;
 };
 
-/** Reads the `-auth` file and the key for tokens, and again after each change. If one is invalid then, the last ones stay in use. */
+export type CredentialConfig = Pick<Config, "authFile" | "authTokenKeyFile" | "authAudience" | "joinAs">;
+
+/**
+ * Reads the `-auth` file and the keys for tokens, and again after each change. If one is invalid then, the last ones stay in use.
+ * `usesDatabases` tells whether the cluster may have named databases.
+ */
 export async function openCredentials(
   ports: CredentialPorts,
-  { authFile, authTokenKeyFile, joinAs }: Pick<Config, "authFile" | "authTokenKeyFile" | "joinAs">,
+  config: CredentialConfig,
   log: Logger,
+  usesDatabases = (): boolean => true,
 ): Promise<Outcome<NodeCredentials>> {
+  const { authFile, authTokenKeyFile, authAudience } = config;
+  if (authTokenKeyFile === null && authAudience !== null)
+    return failed("-auth-audience needs -auth-jwt-key, because only tokens have an audience");
   if (authFile === null && authTokenKeyFile !== null)
     return failed("-auth-jwt-key needs -auth, which names the users: without it everything is allowed");
   if (authFile === null) return done({ authorizer: null, userOf: () => null, own: null, onChange: () => undefined });
   // Most databases within a program do without.
   const { watchCredentials } = await import("./watched-credentials.ts");
-  return watchCredentials(ports, authFile, authTokenKeyFile, joinAs, log);
+  return watchCredentials(ports, { ...config, authFile }, log, usesDatabases);
 }

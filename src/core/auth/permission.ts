@@ -18,7 +18,7 @@ const permissions = [...clientPermissions, "join", "join-read-only"] as const;
 /** The permissions that a user can have. */
 export type Permission = (typeof permissions)[number];
 
-const dataPermissions: readonly Permission[] = ["execute", "query", "backup", "load"];
+export const dataPermissions: readonly Permission[] = ["execute", "query", "backup", "load"];
 
 /** Returns whether a permission is about the content of a database. */
 export const isAboutData = (permission: Permission): boolean => dataPermissions.includes(permission);
@@ -37,3 +37,7 @@ export const permissionsOf = (names: readonly string[]): Permissions =>
 
 export const hasPermission = (permissions: Permissions, permission: Permission): boolean =>
   permissions.has(permission) || permissions.has("all");
+
+/** Returns those of `kept` that `permissions` include. */
+export const narrowed = (permissions: Permissions, kept: readonly Permission[]): Permissions =>
+  new Set(kept.filter((permission) => hasPermission(permissions, permission)));

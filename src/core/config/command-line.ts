@@ -232,6 +232,7 @@ function buildConfig(
     shutdownStepdown: values["raft-shutdown-stepdown"],
     authFile: values.auth || null,
     authTokenKeyFile: values["auth-jwt-key"] || null,
+    authAudience: values["auth-audience"] || null,
     joinAs: values["join-as"] || null,
     join: Object.freeze(values.join === "" ? [] : values.join.split(",")),
     joinAttempts: notNegative(values["join-attempts"]),

@@ -121,8 +121,10 @@ export interface Config {
   readonly shutdownStepdown: boolean;
   /** File of users and their permissions; null: everybody may do everything. */
   readonly authFile: string | null;
-  /** Public key for JSON Web Tokens; null: there are none. */
+  /** Public keys for JSON Web Tokens; null: there are none. */
   readonly authTokenKeyFile: string | null;
+  /** The value that the claim `aud` of a token must include; null: the claim is ignored. */
+  readonly authAudience: string | null;
   /** User of `authFile` as whom this node joins and leaves a cluster; null: anonymous. */
   readonly joinAs: string | null;
   /** Raft addresses of nodes whose cluster to join. */

@@ -83,9 +83,12 @@ const security = {
   "auth-jwt-key": string(
     "",
     "FILE",
-    "PEM file of the public key (Ed25519) of JSON Web Tokens, which clients may send instead of passwords.",
+    "PEM file of the public keys (Ed25519) of JSON Web Tokens, which clients may send instead of passwords.",
     { ours: true },
   ),
+  "auth-audience": string("", "NAME", "Accept only JSON Web Tokens whose claim aud includes this value.", {
+    ours: true,
+  }),
   "http-ca-cert": string(
     "",
     "FILE",

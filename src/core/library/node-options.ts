@@ -104,8 +104,10 @@ export interface NodeOptions {
   readonly raftReapReadOnlyNodeTimeout?: string | undefined;
   /** `-auth`: JSON file of users, passwords and permissions; without it everything is allowed. */
   readonly auth?: string | undefined;
-  /** `-auth-jwt-key`: PEM file of the public key (Ed25519) of JSON Web Tokens, which clients may send instead of passwords. */
+  /** `-auth-jwt-key`: PEM file of the public keys (Ed25519) of JSON Web Tokens, which clients may send instead of passwords. */
   readonly authJwtKey?: string | undefined;
+  /** `-auth-audience`: Accept only JSON Web Tokens whose claim aud includes this value. */
+  readonly authAudience?: string | undefined;
   /** `-http-ca-cert`: PEM file of the authorities that HTTPS clients' certificates are checked against. */
   readonly httpCaCert?: string | undefined;
   /** `-http-cert`: PEM certificate; together with -http-key it turns HTTP into HTTPS. */

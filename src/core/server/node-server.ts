@@ -249,7 +249,9 @@ export class NodeServer {
     if (!tls.ok) return { type: "configuration", message: tls.error };
     const network = await this.#createNetwork(hasher, tls.value);
     this.#network = network;
-    const credentials = await openCredentials(ports, config, this.#log);
+    const usesDatabases = (): boolean =>
+      this.#host?.isOpen !== true || this.#host.store.settings.current.databases === true;
+    const credentials = await openCredentials(ports, config, this.#log, usesDatabases);
     if (!credentials.ok) return { type: "configuration", message: credentials.error };
     const joinAddresses = await createJoinAddresses(
       config,

@@ -54,7 +54,7 @@ class Gate {
     };
     const entropy = { fill: (into: Uint8Array) => crypto.getRandomValues(into) };
     const checks = new PasswordChecks(workers, this.world.timers);
-    this.store = new CredentialStore(this.users(users), null, ownName, entropy, checks);
+    this.store = new CredentialStore(this.users(users), null, ownName, entropy, checks, () => true);
   }
 
   users(entries: readonly object[]) {

@@ -1,3 +1,4 @@
+import { createPublicKey, generateKeyPairSync } from "node:crypto";
 import { expect, test } from "vitest";
 import { type NodeCredentials, openCredentials, type Permission } from "../../../src/core/auth/mod.ts";
 import type { Outcome } from "../../../src/core/base/mod.ts";
@@ -18,6 +19,7 @@ const users = [
 function open(
   key: string | null = issuer.publicKey,
   authFile: string | null = "users",
+  { authAudience = null as string | null, usesDatabases = true, logged = [] as string[] } = {},
 ): Promise<Outcome<NodeCredentials>> {
   const [files, world] = [new FewFiles(), new Loopback()];
   files.put("users", JSON.stringify(users));
@@ -30,8 +32,8 @@ function open(
     workers: { start: () => ({ post: () => undefined, terminate: () => undefined }) },
     verifyEd25519: createVerifyEd25519(() => crypto.subtle),
   };
-  const config = { authFile, authTokenKeyFile: key === null ? null : "key", joinAs: null };
-  return openCredentials(ports, config, { log: () => undefined });
+  const config = { authFile, authTokenKeyFile: key === null ? null : "key", authAudience, joinAs: null };
+  return openCredentials(ports, config, { log: (_, line) => void logged.push(line) }, () => usesDatabases);
 }
 
 const opened = await open();
@@ -111,4 +113,78 @@ test.each([
   [{ db: ["acme"] }, "invalid"],
 ])("the claim db binds a token, and never frees its user: %o", async (claims, decision) => {
   expect(await decide(issuer.header(claims))).toEqual(decision);
+});
+
+/** Returns the decision of a node about a token in a request that names `database`. */
+const decideIn = (
+  node: Outcome<NodeCredentials>,
+  authorization: string,
+  permission: Permission = "query",
+  database: string | null = null,
+) => node.ok && node.value.authorizer?.({ authorization, remoteAddress: "" }, [permission], database);
+
+const [acme, zeta] = [{ ns: ["acme"] }, { ns: ["zeta"] }];
+
+test.each([
+  [{ id: "acme" }, "acme", "rw in acme"],
+  [{ id: "acme" }, null, "rw in acme"],
+  [{ id: "zeta" }, "acme", "elsewhere"],
+  [{ id: "No Name" }, null, "elsewhere"],
+  [{ id: "acme", a: "ro" }, "acme", "ro in acme"],
+  [{ id: "acme", a: "roa" }, "acme", "ro in acme"],
+  [{ id: "default" }, null, "rw in default"],
+  [{ id: null, a: null, p: null }, "acme", "rw"],
+  [{ p: { ro: zeta } }, "acme", "elsewhere"],
+  [{ p: { ro: acme, rw: zeta } }, "acme", "ro in acme"],
+  [{ p: { ro: acme, rw: zeta } }, "zeta", "rw in zeta"],
+  [{ p: { ro: acme, rw: zeta } }, null, "elsewhere"],
+  [{ p: { rw: acme, ro: acme } }, "acme", "rw in acme"],
+  [{ p: { roa: acme, rw: null } }, "acme", "ro in acme"],
+  [{ p: { rwa: acme } }, "acme", "rw in acme"],
+  [{ p: { ddl: acme } }, "acme", "rw in acme"],
+  [{ p: {} }, "acme", "elsewhere"],
+  [{ p: { rw: { tags: ["acme"] } } }, "acme", "elsewhere"],
+  [{ id: "acme", p: { rw: zeta } }, "acme", "elsewhere"],
+  [{ a: "ro", p: { rw: acme } }, "acme", "rw in acme"],
+  [{ db: "acme", id: "zeta" }, "zeta", "elsewhere"],
+  [{ sub: "cy", p: { rw: zeta } }, "zeta", "elsewhere"],
+  [{ sub: "cy", p: { rw: acme } }, null, "ro in acme"],
+  [{ id: 7 }, "acme", "invalid"],
+  [{ p: [] }, "acme", "invalid"],
+  [{ p: { rw: { ns: "acme" } } }, "acme", "invalid"],
+  [{ perm: [{ t: ["notes"], a: ["data_read"] }] }, "acme", "unsupported"],
+  [{ gid: "group" }, "acme", "unsupported"],
+  [{ iat: 1, iss: "us", jti: "x", aud: "any" }, "acme", "rw"],
+])("libSQL's claims %j in a request for %s: %s", async (claims, database, expected) => {
+  const read = await decideIn(opened, issuer.header(claims), "query", database);
+  const access = (await decideIn(opened, issuer.header(claims), "execute", database)) === "deny" ? "ro" : "rw";
+  expect(typeof read === "object" ? `${access} in ${read.database}` : read === "allow" ? access : read).toBe(expected);
+});
+
+test("the namespace default is the first database while the cluster has no named ones", async () => {
+  const node = await open(undefined, undefined, { usesDatabases: false });
+  const header = issuer.header({ id: "default", sub: "ada" });
+  expect(await decideIn(node, header, "execute")).toBe("allow");
+  expect(await decideIn(node, header, "all")).toBe("deny");
+  expect(await decideIn(node, header, "query", "acme")).toBe("elsewhere");
+});
+
+test("every Ed25519 key in the file is accepted, and so is libSQL's bare key", async () => {
+  const [next, logged] = [new TokenIssuer(), [] as string[]];
+  const other = generateKeyPairSync("x25519").publicKey.export({ type: "spki", format: "pem" });
+  const node = await open(`${issuer.publicKey}${other}# next\n${next.publicKey}`, undefined, { logged });
+  const decisions = [issuer, next, new TokenIssuer()].map((signer) => decideIn(node, signer.header({})));
+  expect(await Promise.all(decisions)).toEqual(["allow", "allow", "invalid"]);
+  expect(logged).toEqual(["key: only 2 of 3 public keys are Ed25519 keys, and the others are ignored"]);
+  const bare = await open(`${createPublicKey(next.publicKey).export({ format: "jwk" }).x}\n`);
+  expect(await decideIn(bare, next.header({}))).toBe("allow");
+});
+
+test("with -auth-audience, a token must name that audience", async () => {
+  const node = await open(undefined, undefined, { authAudience: "shop" });
+  const audiences = ["shop", ["mail", "shop"], "shops", [], undefined];
+  const decisions = await Promise.all(audiences.map((aud) => decideIn(node, issuer.header({ aud }))));
+  expect(decisions).toEqual(["allow", "allow", "audience", "audience", "audience"]);
+  const keyless = await open(null, undefined, { authAudience: "shop" });
+  expect(keyless).toMatchObject({ error: expect.stringContaining("needs -auth-jwt-key") });
 });

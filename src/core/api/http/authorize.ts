@@ -11,12 +11,13 @@ export function authorize(
   caller: Caller,
   permissions: readonly Permission[],
   { authorizer, metrics }: HttpConfig,
+  { database }: Parameters,
 ): Decision | Promise<Decision> {
   if (authorizer === null) {
     metrics.http.auth_ok++;
     return "allow";
   }
-  return andThen(authorizer(caller, permissions), (decision) => {
+  return andThen(authorizer(caller, permissions, database), (decision) => {
     if (decision === "allow" || typeof decision === "object") metrics.http.auth_ok++;
     else metrics.http.auth_fail++;
     return decision;
@@ -34,7 +35,7 @@ export function admit(
   { caller, config, parameters }: Asking,
   permissions: readonly Permission[],
 ): Outcome<Parameters, Refused> | Promise<Outcome<Parameters, Refused>> {
-  return andThen(authorize(caller, permissions, config), (decision) => admitted(decision, parameters));
+  return andThen(authorize(caller, permissions, config, parameters), (decision) => admitted(decision, parameters));
 }
 
 /** Does the same for a decision that was made. */
@@ -49,11 +50,14 @@ export const boundText = ({ database }: Binding): string =>
   `unauthorized: this user reaches only the database ${database}`;
 
 /** Messages for tokens that don't count. */
-export const tokenFaults: Readonly<Record<TokenFault, string>> = {
+export const tokenFaults: Readonly<Record<TokenFault | "elsewhere", string>> = {
   invalid:
-    "unauthorized: the token is damaged, or not signed with the key of -auth-jwt-key, or its claim db, sub, a, exp or nbf has an impossible value",
+    "unauthorized: the token is damaged, or not signed with a key of -auth-jwt-key, or its claim db, sub, a, id, p, exp or nbf has an impossible value",
   expired: "unauthorized: the token has expired",
   immature: "unauthorized: the token is not valid yet",
+  unsupported: "unauthorized: the token has the claim perm or gid, which this server can't enforce: use db, id or p",
+  audience: "unauthorized: the token's claim aud does not include the value of -auth-audience",
+  elsewhere: "unauthorized: the token is not valid for this database: name one that its claim id or p lists",
 };
 
 /** Returns the answer to a caller who is not allowed to go on. */

@@ -12,7 +12,7 @@ export function eventTermsOf(c: ApiContext, permission: Permission = "query"): E
     format: c.req.header("Accept")?.includes("application/x-ndjson") === true ? "ndjson" : "sse",
     lastEventId: c.req.header("Last-Event-ID") || null,
     async isAllowed() {
-      const decision = await authorize(caller, [permission], config);
+      const decision = await authorize(caller, [permission], config, parameters);
       if (typeof decision === "string") return decision === "allow";
       return permission === "query" && decision.database === parameters.database;
     },

@@ -77,7 +77,7 @@ export function handlerOf(methods: Methods): ApiHandler {
     if (type !== undefined) c.header("Content-Type", type);
     if (counter !== undefined) config.metrics.http[counter]++;
     if (permissions !== null && !("isOpen" in route && route.isOpen?.(c))) {
-      const entry = entryTo(route, await authorize(caller, permissions, config), c.var.parameters);
+      const entry = entryTo(route, await authorize(caller, permissions, config, c.var.parameters), c.var.parameters);
       if (!entry.ok) return send(c, entry.error);
       c.set("parameters", entry.value);
     }

@@ -64,7 +64,7 @@ export function shortcutTo(
       const answer =
         permissions === null
           ? route.answer(request, context)
-          : andThen(authorize(caller, permissions, config), (decision) => {
+          : andThen(authorize(caller, permissions, config, context.parameters), (decision) => {
               if (decision === "allow" && route.isInDatabase === true) return route.answer(request, context);
               const entry = entryTo(route, decision, context.parameters);
               return entry.ok ? route.answer(request, { ...context, parameters: entry.value }) : entry.error;

@@ -1,4 +1,4 @@
-import type { Permission } from "../../auth/mod.ts";
+import type { Decision, Permission } from "../../auth/mod.ts";
 import type { CallArguments, CallName } from "../../peers/wire/mod.ts";
 
 type Needs = { readonly [N in CallName]: (args: CallArguments[N]) => readonly Permission[] };
@@ -42,11 +42,17 @@ function forStatements(endpoint: CallArguments["statements"]["endpoint"]): reado
 export const permissionsFor = <N extends CallName>(name: N, args: CallArguments[N]): readonly Permission[] =>
   needs[name](args);
 
-/** Returns whether a call stays within the one database that its user reaches. */
-export function staysIn(database: string, name: CallName, args: CallArguments[CallName]): boolean {
+/** Returns the named database in which a call runs, or null. */
+export function databaseOf(args: CallArguments[CallName]): string | null {
+  if ("terms" in args) return args.terms.options.database ?? null;
+  return "database" in args ? (args.database ?? null) : null;
+}
+
+/** Returns whether a decision allows a call. A bound user's call must stay within that user's database. */
+export function isAllowed(decision: Decision, name: CallName, args: CallArguments[CallName]): boolean {
+  if (decision === "allow") return true;
   // An index tells nothing of any database.
-  if (name === "read-index") return true;
-  if (!("terms" in args)) return "database" in args && args.database === database;
-  const { options } = args.terms;
-  return args.format !== "databases" && options.database === database && options.isConfined === true;
+  if (name === "read-index") return decision === "elsewhere" || typeof decision === "object";
+  if (typeof decision === "string" || databaseOf(args) !== decision.database) return false;
+  return !("terms" in args) || (args.format !== "databases" && args.terms.options.isConfined === true);
 }

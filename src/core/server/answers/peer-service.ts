@@ -22,7 +22,7 @@ import {
 } from "../../requests/local/mod.ts";
 import type { BackupReply, Caller } from "../../service/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
-import { permissionsFor, staysIn } from "./call-permissions.ts";
+import { databaseOf, isAllowed, permissionsFor } from "./call-permissions.ts";
 import { heartbeatOf } from "./heartbeat-call.ts";
 import type { NamedDatabases } from "./named-databases.ts";
 import { ownMeta } from "./node-probes.ts";
@@ -95,8 +95,7 @@ export class PeerService {
   #judged<N extends CallName>(decision: Decision, name: N, call: IncomingCall<N>): Promise<OutgoingAnswer<N>> {
     if (decision === "busy")
       return Promise.resolve(failed({ type: "refused", message: "too many passwords to check" }));
-    const isAllowed = typeof decision === "string" ? decision === "allow" : staysIn(decision.database, name, call.args);
-    if (!isAllowed) return Promise.resolve(failed({ type: "unauthorized" }));
+    if (!isAllowed(decision, name, call.args)) return Promise.resolve(failed({ type: "unauthorized" }));
     const isWrite = name === "statements" || name === "pipeline" || name === "databases" || name === "load";
     if ((!needsNoStore.has(name) && !this.#options.host.isOpen) || (isWrite && this.#options.isRestoring()))
       return Promise.resolve(failed({ type: "not-open" }));
@@ -110,7 +109,7 @@ export class PeerService {
     if (isForMembers(name)) return provesMembership(authorization, host.clusterId) ? "allow" : "deny";
     const permissions = permissionsFor(name, args);
     if (authorizer === null || permissions.length === 0) return "allow";
-    return authorizer({ authorization, remoteAddress: "another node" }, permissions);
+    return authorizer({ authorization, remoteAddress: "another node" }, permissions, databaseOf(args));
   }
 
   async #heartbeat(call: IncomingCall<"heartbeat">): Promise<OutgoingAnswer<"heartbeat">> {

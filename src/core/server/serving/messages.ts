@@ -82,7 +82,9 @@ export interface MainSide {
     request: Relayed & { readonly method: string; readonly url: string; readonly remoteAddress: string },
     client: Closing,
   ): Promise<Relayed & { readonly status: number }>;
-  authorize(call: RequestOrigin & { readonly permissions: readonly Permission[] }): Promise<{ decision: Decision }>;
+  authorize(
+    call: RequestOrigin & { readonly permissions: readonly Permission[]; readonly database: string | null },
+  ): Promise<{ decision: Decision }>;
   userOf(origin: RequestOrigin): Promise<{ readonly user: string | null }>;
   /** Asks for a `view`. The thread has the frames up to `newest`. */
   look(known: { readonly newest: LogIndex }): void;

@@ -61,12 +61,12 @@ export class RemoteUsers {
     this.#versions = versions;
   }
 
-  readonly authorize: Authorizer = (origin, permissions) => {
+  readonly authorize: Authorizer = (origin, permissions, database = null) => {
     const decisions = this.#current();
-    const key = `${permissions} ${origin.authorization ?? ""}`;
+    const key = `${permissions} ${database ?? ""} ${origin.authorization ?? ""}`;
     return (
       decisions.get(key) ??
-      this.#link.call("authorize", { ...originOf(origin), permissions }).then(({ decision }) => {
+      this.#link.call("authorize", { ...originOf(origin), permissions, database }).then(({ decision }) => {
         if (decision !== "busy" && decisions.size < decisionsMax) decisions.set(key, decision);
         return decision;
       })

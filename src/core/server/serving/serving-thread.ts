@@ -108,7 +108,9 @@ export class ServingThread {
       serve: ({ method, origin, ...call }, client) =>
         Reflect.apply(Reflect.get(service, method), service, [call, callerOf(origin, client)]),
       relay: (request, client) => answerRelayed(app, ports.timers, request, client),
-      authorize: async (call) => ({ decision: (await config.authorizer?.(call, call.permissions)) ?? "allow" }),
+      authorize: async (call) => ({
+        decision: (await config.authorizer?.(call, call.permissions, call.database)) ?? "allow",
+      }),
       userOf: async (origin) => ({ user: await config.userOf(origin) }),
       look: ({ newest }) => this.link.notify("view", this.#view(newest)),
       answered: (request) => config.answered?.(request),

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { CallArguments } from "../../../../src/core/peers/wire/mod.ts";
-import { staysIn } from "../../../../src/core/server/answers/call-permissions.ts";
+import { isAllowed } from "../../../../src/core/server/answers/call-permissions.ts";
 import { type BodyFormat, type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 
 const statements = (choice: DatabaseChoice, format: BodyFormat = "json"): CallArguments["statements"] => ({
@@ -15,11 +15,13 @@ const statements = (choice: DatabaseChoice, format: BodyFormat = "json"): CallAr
 
 test("the leader keeps a bound user's forwarded calls in that database, whatever the follower knows of the user", () => {
   const own = { database: "acme", isConfined: true };
-  expect(staysIn("acme", "statements", statements(own))).toBe(true);
+  expect(isAllowed({ database: "acme" }, "statements", statements(own))).toBe(true);
   for (const other of [{}, { ...own, database: "zeta" }, { ...own, isConfined: false }])
-    expect(staysIn("acme", "statements", statements(other))).toBe(false);
-  expect(staysIn("acme", "databases", statements(own, "databases"))).toBe(false);
-  expect(staysIn("acme", "backup", { format: "binary", vacuum: false, tables: [], noleader: false })).toBe(false);
-  expect(staysIn("acme", "load", {})).toBe(false);
-  expect(staysIn("acme", "remove", { id: "n1" })).toBe(false);
+    expect(isAllowed({ database: "acme" }, "statements", statements(other))).toBe(false);
+  expect(isAllowed({ database: "acme" }, "databases", statements(own, "databases"))).toBe(false);
+  expect(
+    isAllowed({ database: "acme" }, "backup", { format: "binary", vacuum: false, tables: [], noleader: false }),
+  ).toBe(false);
+  expect(isAllowed({ database: "acme" }, "load", {})).toBe(false);
+  expect(isAllowed({ database: "acme" }, "remove", { id: "n1" })).toBe(false);
 });

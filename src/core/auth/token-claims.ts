@@ -1,0 +1,61 @@
+import { databaseNameFault, isJsonObject, type JsonObject } from "../base/mod.ts";
+
+export type Access = "ro" | "rw";
+
+/** The claims of a valid token that quolite understands. */
+export interface Claims {
+  /** Name of a user. Null: the token stands for itself. */
+  readonly subject: string | null;
+  readonly mayWrite: boolean;
+  /** The only database that the token reaches. Absent: those of its user. */
+  readonly database?: string;
+  /** The only databases that the token reaches according to libSQL's claims, which call them namespaces. */
+  readonly namespaces?: ReadonlyMap<string, Access>;
+  /** The period of validity, in Unix seconds. */
+  readonly from: number;
+  readonly until: number;
+}
+
+/** Turso's restrictions to tables and to groups of databases. Ignoring them would grant more than the issuer intended. */
+const unsupportedClaims = ["perm", "gid"];
+
+/** The scopes in libSQL's claim `p`. Those that allow writing come last, so that they win. */
+const scopes = { ro: "ro", roa: "ro", rw: "rw", rwa: "rw", ddl: "rw" } as const;
+
+/** Returns whether the claims, valid or not, restrict the token to certain databases. */
+export const restrictsDatabases = (claims: JsonObject): boolean =>
+  claims["db"] !== undefined || ["id", "p", ...unsupportedClaims].some((name) => (claims[name] ?? null) !== null);
+
+/** Interprets the payload of a token. With an `audience`, the claim `aud` must name it. */
+export function readClaims(
+  claims: JsonObject,
+  audience: string | null,
+): Claims | "invalid" | "unsupported" | "audience" {
+  const { sub: subject = null, exp: until = Number.POSITIVE_INFINITY, nbf: from = 0, db: database } = claims;
+  if (subject !== null && (typeof subject !== "string" || subject === "")) return "invalid";
+  if (database !== undefined && (typeof database !== "string" || databaseNameFault(database) !== null))
+    return "invalid";
+  const rights = libsqlRights(claims);
+  if (typeof until !== "number" || typeof from !== "number" || rights === null) return "invalid";
+  if (unsupportedClaims.some((name) => (claims[name] ?? null) !== null)) return "unsupported";
+  if (audience !== null && ![claims["aud"]].flat().includes(audience)) return "audience";
+  return { subject, from, until, ...rights, ...(database === undefined ? {} : { database }) };
+}
+
+/** Reads `a`, `id` and `p` as libSQL's server does, where `p` overrides the other two. Returns null if one is malformed. */
+function libsqlRights({ a, id = null, p = null }: JsonObject): Pick<Claims, "mayWrite" | "namespaces"> | null {
+  const access = a ?? "rw";
+  if ((access !== "rw" && access !== "ro" && access !== "roa") || (id !== null && typeof id !== "string")) return null;
+  const mayWrite = access === "rw";
+  if (p === null) return id === null ? { mayWrite } : { mayWrite, namespaces: new Map([[id, "rw"]]) };
+  if (!isJsonObject(p)) return null;
+  const namespaces = new Map<string, Access>();
+  for (const [key, granted] of Object.entries(scopes)) {
+    const scope = p[key] ?? {};
+    // A scope can also list `tags`. They grant nothing, because no database has any.
+    const names = isJsonObject(scope) ? (scope["ns"] ?? []) : null;
+    if (!Array.isArray(names) || !names.every((name) => typeof name === "string")) return null;
+    for (const name of names) namespaces.set(name, granted);
+  }
+  return { mayWrite: true, namespaces };
+}
