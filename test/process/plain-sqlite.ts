@@ -138,8 +138,8 @@ export class PlainSqlite {
           const at = Number(capi.sqlite3_column_blob(pointer, column));
           return wasm.heap8u().slice(at, at + capi.sqlite3_column_bytes(pointer, column));
         };
-        const fill = (name: string): void => {
-          if (first && type === "") types[column] = name;
+        const fill = (name: string, isText = false): void => {
+          if (first ? type === "" : isText && type === "blob" && declared[column] === "") types[column] = name;
         };
         switch (storage) {
           case capi.SQLITE_NULL:
@@ -155,13 +155,12 @@ export class PlainSqlite {
             return number(capi.sqlite3_column_double(pointer, column));
           case capi.SQLITE_TEXT: {
             const text = decodeBytes(bytes());
-            fill("text");
+            fill("text", true);
             return timeTypes.has(type) ? timeOfText(text) : string(text);
           }
           default: {
-            const isUntyped = declared[column] === "" && (type === "" || type === "text");
-            const isText = isUntyped ? isUtf8(bytes()) : textLike.test(type);
-            fill(isText ? "text" : "blob");
+            const isText = declared[column] === "" ? isUtf8(bytes()) : textLike.test(type);
+            fill(isText ? "text" : "blob", isText);
             if (isText) return string(decodeBytes(bytes()));
             return `"${Buffer.from(bytes()).toString("base64")}"`;
           }

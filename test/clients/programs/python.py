@@ -39,6 +39,8 @@ with typed.cursor() as cursor:
     cursor.execute("INSERT INTO py_types VALUES(?, ?, ?, ?, ?)", (today, now, b"\x00\xff", 1.5, None))
     values = tuple(cursor.execute("SELECT * FROM py_types").fetchone())
     assert values == (today, now, b"\x00\xff", 1.5, None), values
+    assert [row[0] for row in cursor.execute("SELECT x'ff' UNION ALL SELECT 'Shop'").fetchall()] == ["/w==", "Shop"]
+    assert cursor.execute("SELECT max(b) FROM py_types").fetchone()[0] == b"\x00\xff"
 typed.close()
 
 print("half", flush=True)

@@ -44,7 +44,7 @@ function stepRows(
   if (isNew && typeof step !== "object") sink.begin(statement, step === "row");
   for (; step === "row"; step = statement.step()) {
     const answer = sink.row(statement);
-    if (answer === null && scope.hasChunk && sink !== ignoredRows) return "more";
+    if (answer === null && scope.hasChunk && sink !== ignoredRows && sink.holdsOutput !== true) return "more";
     if (answer !== null && answer !== "enough") return answer;
     // A write runs to its end, which may still fail. `PRAGMA incremental_vacuum` frees one page with each step.
     if (answer === "enough" && statement.readonly) break;

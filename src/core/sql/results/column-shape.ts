@@ -1,17 +1,19 @@
 import { joinBytes } from "../../base/mod.ts";
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import { type ColumnType, columnType, Encoding } from "./column-type.ts";
-import { isUtf8 } from "./text-encoding.ts";
 
 const encoder = new TextEncoder();
 const untyped = columnType("");
-const textType: ColumnType = { ...columnType("text"), encoding: Encoding.untyped };
-/** Types that are inferred from a value, by its storage class. */
+const inferredType = (name: string): ColumnType => ({ ...columnType(name), encoding: Encoding.untyped });
+/** The inferred type of a column that begins with a BLOB. Like rqlite we call it text, unless `RowsWriter` finds only binary data. */
+export const textOrBlob = inferredType("text");
+export const blobType = inferredType("blob");
+/** Types that are inferred from a value, by its storage class. They never change how the values are encoded. */
 const inferred: Readonly<Record<number, ColumnType>> = {
-  [StorageClass.integer]: columnType("integer"),
-  [StorageClass.real]: columnType("real"),
-  [StorageClass.text]: textType,
-  [StorageClass.blob]: columnType("blob"),
+  [StorageClass.integer]: inferredType("integer"),
+  [StorageClass.real]: inferredType("real"),
+  [StorageClass.text]: inferredType("text"),
+  [StorageClass.blob]: textOrBlob,
 };
 
 /** Limit for the total length of the names in a shape that is cached. */
@@ -45,16 +47,12 @@ export class ColumnShape {
     );
   }
 
-  /**
-   * Sets the missing types by the values of the first row. A BLOB that is UTF-8 counts as text, as in rqlite, unless
-   * `exact` is set.
-   */
+  /** Sets the missing types by the values of the first row. */
   inferTypes(statement: SqlStatement, exact: boolean): void {
     for (let column = 0; column < this.count; column++) {
       if (this.types[column] !== untyped) continue;
       const storage = statement.columnType(column);
-      const isText = storage === StorageClass.blob && !exact && isUtf8(statement.columnBytes(column));
-      this.types[column] = isText ? textType : (inferred[storage] ?? untyped);
+      this.types[column] = exact && storage === StorageClass.blob ? blobType : (inferred[storage] ?? untyped);
     }
   }
 

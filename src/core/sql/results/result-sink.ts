@@ -8,6 +8,8 @@ export interface ResultSink {
   /** Takes the current row. Returns "enough" if it needs no more rows, or the reason why it can't take this one. */
   row(statement: SqlStatement): StatementError | "enough" | null;
   end(statement: SqlStatement): void;
+  /** True while the sink may still change what it has written, so that no chunk may be sent. */
+  readonly holdsOutput?: boolean;
 }
 
 const nothing = (): null => null;

@@ -1,6 +1,6 @@
 import { outOfMemory, type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import { cachedByColumns } from "./column-cache.ts";
-import { ColumnShape } from "./column-shape.ts";
+import { blobType, ColumnShape, textOrBlob } from "./column-shape.ts";
 import { type ColumnType, Encoding } from "./column-type.ts";
 import { type HranaError, statementFault } from "./fault.ts";
 import { JsonOutput } from "./json-output.ts";
@@ -18,6 +18,8 @@ const noMemory = statementFault(outOfMemory);
 const infinite = (value: number): HranaError => statementFault(`json: unsupported value: ${value > 0 ? "+" : "-"}Inf`);
 /** Initial size of the buffer for names and types. Most fit. */
 const headBytes = 256;
+/** Most output that is held back to find out whether a column has only binary data. */
+const heldBytesMax = 1024 * 1024;
 const nothing = new Uint8Array(0);
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
@@ -38,6 +40,11 @@ export class RowsWriter implements ResultSink {
   /** The columns of an associative row in order, and their names as JSON strings. */
   #order: readonly number[] = [];
   #keys: readonly Uint8Array[] = [];
+  /**
+   * Untyped columns that have had only binary strings so far, with the offset of their type in the output. Clients such as pyrqlite
+   * decode every string in a `blob` column as base64, so the type becomes `blob` only after the last row.
+   */
+  readonly #binaryColumns = new Map<number, number>();
 
   constructor(response: ResponseWriter) {
     this.#response = response;
@@ -53,6 +60,7 @@ export class RowsWriter implements ResultSink {
     this.#options = options;
     this.#types = shape.types;
     this.count = 0;
+    if (this.#binaryColumns.size > 0) this.#binaryColumns.clear();
     if (hasRow) shape.inferTypes(statement, options.exact);
     if (options.associative) this.#writeTypesByName(shape);
     else if (shape.count > 0) this.#writeHead(shape, statement);
@@ -75,18 +83,35 @@ export class RowsWriter implements ResultSink {
       if (fault !== null) return fault;
     }
     output.close(associative ? "}" : "]");
+    if (this.#binaryColumns.size > 0) this.#checkBinaryColumns(statement);
     return this.isStreamed || output.length < output.bytesMax ? null : resultTooBig;
+  }
+
+  get holdsOutput(): boolean {
+    return this.#binaryColumns.size > 0;
+  }
+
+  #checkBinaryColumns(statement: SqlStatement): void {
+    if (this.count > 1 && this.#output.length > heldBytesMax) this.#binaryColumns.clear();
+    for (const column of this.#binaryColumns.keys()) {
+      const storage = statement.columnType(column);
+      if (storage === StorageClass.text || (storage === StorageClass.blob && isUtf8(statement.columnBytes(column))))
+        this.#binaryColumns.delete(column);
+    }
   }
 
   /** Writes an entry whose text has no statement. */
   emptyEntry(): void {
     this.#options = this.#response.options;
     this.count = 0;
+    this.#binaryColumns.clear();
     this.end();
   }
 
   end(): void {
     const { associative, rowsMax } = this.#options;
+    if (this.#binaryColumns.size > 0)
+      for (const offset of this.#binaryColumns.values()) this.#output.bytes.set(blobType.json, offset);
     if (associative && this.count === 0) this.#openList();
     if (associative || this.count > 0) this.#output.close("]");
     if (rowsMax > 0 && this.count > rowsMax) {
@@ -99,12 +124,26 @@ export class RowsWriter implements ResultSink {
   /** Writes names and types. Keeping their JSON saves 10 % of a point read's SQL. */
   #writeHead(shape: ColumnShape, statement: SqlStatement): void {
     if (shape.head === null && statement.isRepeated && shape.isCacheable)
-      shape.head = writeNamesAndTypes(new JsonOutput(headBytes), shape).take();
-    if (shape.head === null || this.#options.pretty) writeNamesAndTypes(this.#output, shape);
+      shape.head = this.#writeNamesAndTypes(new JsonOutput(headBytes), shape).take();
+    if (shape.head === null || this.#options.pretty) this.#writeNamesAndTypes(this.#output, shape);
     else {
       this.#output.item();
       this.#output.raw(shape.head);
     }
+  }
+
+  #writeNamesAndTypes(output: JsonOutput, { names, types }: ColumnShape): JsonOutput {
+    output.member("columns");
+    output.list(names, (name) => output.string(name));
+    output.member("types");
+    output.list(types.keys(), (column) => this.#writeType(output, column));
+    return output;
+  }
+
+  #writeType(output: JsonOutput, column: number): void {
+    const type = this.#types[column];
+    if (type === textOrBlob) this.#binaryColumns.set(column, output.length);
+    output.raw(type?.json ?? nothing);
   }
 
   #writeTypesByName(shape: ColumnShape): void {
@@ -116,7 +155,7 @@ export class RowsWriter implements ResultSink {
     output.open("{");
     for (const [i, column] of this.#order.entries()) {
       output.memberQuoted(this.#keys[i] ?? nothing);
-      output.raw(shape.types[column]?.json ?? nothing);
+      this.#writeType(output, column);
     }
     output.close("}");
   }
@@ -197,12 +236,4 @@ export class RowsWriter implements ResultSink {
     if (text !== null) this.#output.ascii(`"${text}"`);
     return text !== null;
   }
-}
-
-function writeNamesAndTypes(output: JsonOutput, { names, types }: ColumnShape): JsonOutput {
-  output.member("columns");
-  output.list(names, (name) => output.string(name));
-  output.member("types");
-  output.list(types, ({ json }) => output.raw(json));
-  return output;
 }

@@ -101,9 +101,11 @@ describe("types (http-api §7.1)", () => {
     ["SELECT 1, 1.5, 'x', x'41', NULL", '["integer","real","text","text",""]', '[[1,1.5,"x","A",null]]'],
     ["SELECT NULL UNION ALL SELECT 1", '[""]', "[[null],[1]]"],
     ["SELECT x'0102' UNION ALL SELECT x'41'", '["text"]', String.raw`[["\u0001\u0002"],["A"]]`],
-    ["SELECT x'ff' UNION ALL SELECT x'41'", '["blob"]', '[["/w=="],["QQ=="]]'],
+    ["SELECT x'ff' UNION ALL SELECT x'41'", '["text"]', '[["/w=="],["A"]]'],
+    ["SELECT x'ff' UNION ALL SELECT 'Shop'", '["text"]', '[["/w=="],["Shop"]]'],
+    ["VALUES(x'ff', x'ff'), (NULL, 'A'), (x'fe', 1)", '["blob","text"]', '[["/w==","/w=="],[null,"A"],["/g==",1]]'],
     ["SELECT 'A' UNION ALL SELECT x'ff'", '["text"]', '[["A"],["/w=="]]'],
-    ["SELECT 1 UNION ALL SELECT x'41'", '["integer"]', '[[1],["QQ=="]]'],
+    ["SELECT 1 UNION ALL SELECT x'41'", '["integer"]', '[[1],["A"]]'],
     ["SELECT NULL UNION ALL SELECT x'41'", '[""]', '[[null],["A"]]'],
     ["SELECT max(d), +d FROM typed", '["text","text"]', '[["2021-01-02","2021-01-02"]]'],
     ["SELECT CAST(n AS TEXT) FROM typed", '["text"]', '[["5"]]'],
@@ -275,4 +277,15 @@ describe("in chunks", () => {
     }
     expect(database.reader.inTransaction).toBe(false);
   });
+});
+
+test("an untyped column is called blob only if all its strings are base64, however the answer is split", () => {
+  const rows = (count: number, last: string): string =>
+    `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count}) SELECT iif(i < ${count}, unhex(printf('%.1000c', 'f')), ${last}) AS v FROM n`;
+  const typesOf = (sql: string, options: Options = {}): unknown =>
+    JSON.parse(database.read("query", bodyOf([sql]), options, 1)).results[0].types;
+  expect(typesOf(rows(1000, "x'ff'"))).toEqual(["blob"]);
+  expect(typesOf(rows(3, "x'ff'"), { associative: true, pretty: true })).toEqual({ v: "blob" });
+  expect(typesOf("SELECT unhex(printf('%.4000000c', 'f'))")).toEqual(["blob"]);
+  for (const count of [1000, 3000]) expect(typesOf(rows(count, "'Shop'"))).toEqual(["text"]);
 });
