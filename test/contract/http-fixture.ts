@@ -206,7 +206,8 @@ const webSockets: WebSocketApp = {
     let isLeaving = false;
     const end = (): void => peer.close(1001, "the server stops");
     return {
-      received(message) {
+      received(given, isText) {
+        const message = isText === true && typeof given !== "string" ? new TextDecoder().decode(given) : given;
         if (message === "close") peer.close(4000, "as told");
         else if (message === "address") peer.send(peer.remoteAddress);
         else if (message === "subprotocol") peer.send(peer.subprotocol);

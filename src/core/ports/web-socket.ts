@@ -12,14 +12,18 @@ export interface WebSocketPeer {
   readonly subprotocol: string;
   /** Size of the messages that the client has not taken yet. */
   readonly unsentBytes: number;
-  send(message: WebSocketMessage): void;
+  /** `isText` with bytes: they are the UTF-8 of a text message. */
+  send(message: WebSocketMessage, isText?: boolean): void;
   /** Sends what is waiting, and then closes the connection. */
   close(code: number, reason: string): void;
 }
 
 /** Receives the events of one WebSocket. */
 export interface WebSocketListener {
-  received(message: WebSocketMessage): void;
+  /** `isText` with bytes: they are the UTF-8 of a text message. The listener may keep or free them. */
+  received(message: WebSocketMessage, isText?: boolean): void;
+  /** Reports how many bytes of the next message have arrived, if the runtime knows. Returning false ends the connection. */
+  receiving?(bytes: number): boolean;
   /** The server is about to stop. The listener closes the WebSocket as soon as its work is done. */
   leave(): void;
   /** The connection has ended, whoever ended it. */

@@ -2,6 +2,7 @@ import type { OpenWebSocket, WebSockets } from "../http/mod.ts";
 
 /** Silence after which Deno sends a ping, and closes the connection if no answer comes. */
 const silenceSeconds = 60;
+const decoder = new TextDecoder();
 
 /** Answers a request for a WebSocket. */
 export function upgrade(request: Request, remoteAddress: string, sockets: WebSockets): Response {
@@ -30,7 +31,7 @@ export function upgrade(request: Request, remoteAddress: string, sockets: WebSoc
       remoteAddress,
       subprotocol,
       unsentBytes: () => socket.bufferedAmount,
-      send: (message) => socket.send(message),
+      send: (message, isText) => socket.send(isText && typeof message !== "string" ? decoder.decode(message) : message),
       close: (code, reason) => socket.close(code, reason),
       // Deno has no other way to end one.
       end: () => socket.close(),

@@ -4,6 +4,8 @@ import type { OpenWebSocket, WebSockets } from "./web-sockets.ts";
 
 /** Interval of pings. A client that has not answered the last one is gone. */
 const pingMs = 30_000;
+/** Length of a client's ping or pong frame without its payload. */
+const controlHeadBytes = 6;
 
 /** The slice of a request of `node:http` that is used. */
 export interface UpgradingRequest {
@@ -17,18 +19,20 @@ export interface UpgradedSocket {
   readonly remoteAddress?: string | undefined;
   end(text: string): unknown;
   on(event: "error", listener: () => void): unknown;
+  prependListener(event: "data", listener: (bytes: Uint8Array) => void): unknown;
 }
 
 /** A WebSocket of the package ws. */
 interface LibrarySocket {
   readonly bufferedAmount: number;
   readonly protocol: string;
-  send(message: WebSocketMessage): void;
+  send(message: WebSocketMessage, options: { readonly binary: boolean }): void;
   ping(): void;
   close(code: number, reason: string): void;
   terminate(): void;
   on(event: "message", listener: (bytes: Uint8Array<ArrayBuffer>, isBinary: boolean) => void): unknown;
-  on(event: "pong" | "close" | "error", listener: () => void): unknown;
+  on(event: "ping" | "pong", listener: (bytes: Uint8Array) => void): unknown;
+  on(event: "close" | "error", listener: () => void): unknown;
 }
 
 interface UpgradingServer {
@@ -78,7 +82,7 @@ export class WebSocketUpgrades {
     const { url: target = "/" } = request;
     const url = target.startsWith("/") ? `http://localhost${target}` : target;
     if (!socket.destroyed)
-      server.handleUpgrade(request, socket, head, (opened) => this.#opened(opened, url, remoteAddress));
+      server.handleUpgrade(request, socket, head, (opened) => this.#opened(opened, socket, url, remoteAddress));
   }
 
   async #open(): Promise<UpgradingServer> {
@@ -93,18 +97,31 @@ export class WebSocketUpgrades {
     });
   }
 
-  #opened(socket: LibrarySocket, url: string, remoteAddress: string): void {
+  #opened(socket: LibrarySocket, connection: UpgradedSocket, url: string, remoteAddress: string): void {
     const open = this.#sockets.add({
       url,
       remoteAddress,
       subprotocol: socket.protocol,
       unsentBytes: () => socket.bufferedAmount,
-      send: (message) => socket.send(message),
+      send: (message, isText) => socket.send(message, { binary: !isText }),
       close: (code, reason) => socket.close(code, reason),
       end: () => socket.terminate(),
     });
     socket.on("error", () => undefined);
-    socket.on("message", (bytes, isBinary) => open.received(isBinary ? bytes : bytes.toString()));
+    // The library buffers a message until it is complete, and does not tell how much it has.
+    let bufferedBytes = 0;
+    connection.prependListener("data", ({ length }) => {
+      bufferedBytes += length;
+      if (!open.receiving(bufferedBytes)) socket.terminate();
+    });
+    for (const event of ["ping", "pong"] as const)
+      socket.on(event, ({ length }) => {
+        bufferedBytes = Math.max(0, bufferedBytes - length - controlHeadBytes);
+      });
+    socket.on("message", (bytes, isBinary) => {
+      bufferedBytes = 0;
+      open.received(bytes, !isBinary);
+    });
     this.#watch(socket, open);
   }
 

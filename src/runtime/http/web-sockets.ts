@@ -6,7 +6,7 @@ export interface WebSocketCalls {
   readonly remoteAddress: string;
   readonly subprotocol: string;
   unsentBytes(): number;
-  send(message: WebSocketMessage): void;
+  send(message: WebSocketMessage, isText: boolean): void;
   close(code: number, reason: string): void;
   /** Ends the connection without a word. */
   end(): void;
@@ -61,8 +61,8 @@ export class OpenWebSocket implements WebSocketPeer {
     return this.#calls.unsentBytes();
   }
 
-  send(message: WebSocketMessage): void {
-    if (this.#isOpen) this.#calls.send(message);
+  send(message: WebSocketMessage, isText = typeof message === "string"): void {
+    if (this.#isOpen) this.#calls.send(message, isText);
   }
 
   close(code: number, reason: string): void {
@@ -75,10 +75,15 @@ export class OpenWebSocket implements WebSocketPeer {
     this.#calls.close(code, reason.slice(0, reasonLengthMax));
   }
 
-  received(message: WebSocketMessage): void {
+  received(message: WebSocketMessage, isText?: boolean): void {
     if (!this.#isOpen) return;
     if (message.length > this.#messageBytesMax) this.close(tooBig, "the message is too big");
-    else this.#listener.received(message);
+    else this.#listener.received(message, isText);
+  }
+
+  /** Returns false if the connection must end at once, because there is no memory for its incomplete message. */
+  receiving(bytes: number): boolean {
+    return this.#listener.receiving?.(bytes) !== false;
   }
 
   leave(): void {

@@ -1,3 +1,4 @@
+import { Reservation } from "../../base/mod.ts";
 import { endOfTurn } from "../../ports/mod.ts";
 import { FileFault, type Work } from "../../tabular/reading/mod.ts";
 import { type Answer, bodyFaultAnswer, type RouteContext } from "../http/mod.ts";
@@ -18,28 +19,27 @@ const sliceMs = 4;
 /** The memory and the time that an import takes. */
 export class ImportBudget {
   readonly #context: RouteContext;
-  #bytes = 0;
+  readonly #memory: Reservation;
   #sliceEndMs = 0;
 
   constructor(context: RouteContext) {
     this.#context = context;
+    this.#memory = new Reservation(context.bodyMemory, context.parameters.database);
   }
 
-  /** Counts memory against that of all bodies. Throws if there is none. */
+  /** Reserves memory from the budget for request bodies, and throws when it is exhausted. */
   take(bytes: number): void {
-    const { bodyMemory, config } = this.#context;
-    if (this.#bytes + bytes > config.bodyBytesMax)
+    const { config } = this.#context;
+    if (this.#memory.bytes + bytes > config.bodyBytesMax)
       throw new FileFault(
         `This file needs more than ${config.bodyBytesMax} bytes of memory (-http-body-max). Split it. Excel files need far less as CSV.`,
       );
-    if (!bodyMemory.reserve(bytes)) throw new ImportEnd(bodyFaultAnswer("no-memory", config));
-    this.#bytes += bytes;
+    if (!this.#memory.add(bytes)) throw new ImportEnd(bodyFaultAnswer("no-memory", config));
   }
 
   /** Gives back some memory, or all. */
-  release(bytes = this.#bytes): void {
-    this.#bytes -= bytes;
-    this.#context.bodyMemory.release(bytes);
+  release(bytes = this.#memory.bytes): void {
+    this.#memory.resize(this.#memory.bytes - bytes);
   }
 
   get isPauseDue(): boolean {

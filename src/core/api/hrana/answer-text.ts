@@ -1,6 +1,7 @@
+import { freeBytes, joinBytes, type Reservation } from "../../base/mod.ts";
 import { hasOpenTransaction, outlineOf } from "../../sql/request/mod.ts";
 import type { HranaError } from "../../sql/results/mod.ts";
-import type { Answer, BodyShare, Bytes } from "../http/mod.ts";
+import type { Answer, Bytes } from "../http/mod.ts";
 
 /** Beginning of a cursor's last line if all went well. */
 export const cursorEnd = '{"type":"replication_index"';
@@ -14,6 +15,31 @@ export function responseTooLarge(pipeline: Bytes): HranaError {
   return mayHaveCommitted || isPartial || pipeline.buffer.detached
     ? { code: "ANSWER_TOO_LONG", message: "the request was carried out, but there is no memory for its whole response" }
     : { code: "RESPONSE_TOO_LARGE", message: "there is no memory for the whole response: read it through a cursor" };
+}
+
+/** Returns the bytes of an answer. Null: it is a stream of more than `bytesMax`, or `memory` has no room for it. */
+export async function wholeAnswer(
+  body: Answer["body"],
+  memory: Reservation,
+  bytesMax: number,
+): Promise<Uint8Array | null> {
+  if (body instanceof Uint8Array) return body;
+  if (!(body instanceof ReadableStream)) return new TextEncoder().encode(body ?? "");
+  const reader = body.getReader();
+  const chunks: Uint8Array[] = [];
+  try {
+    for (let leftBytes = bytesMax; ; ) {
+      const { done, value } = await reader.read();
+      if (done) return joinBytes(chunks);
+      chunks.push(value);
+      leftBytes -= value.length;
+      if (leftBytes < 0 || !memory.add(value.length)) break;
+    }
+    await reader.cancel().catch(() => undefined);
+    return null;
+  } finally {
+    if (chunks.length > 1) chunks.forEach(freeBytes);
+  }
 }
 
 /** The body of an answer as text, read line by line or as a whole. */
@@ -30,6 +56,11 @@ export class AnswerText {
     else this.#text = body ?? "";
   }
 
+  /** Number of characters that were received and not yet read. */
+  get bufferedLength(): number {
+    return this.#text.length;
+  }
+
   /** Returns the next line without its end. Null: there is none. */
   async line(): Promise<string | null> {
     for (;;) {
@@ -41,31 +72,25 @@ export class AnswerText {
         return line;
       }
       this.#searched = this.#text.length;
-      if ((await this.#more()) === null) return null;
+      if (!(await this.#more())) return null;
     }
   }
 
-  /** Returns the whole text. Null: the body is a stream of more than `bytesMax`, or `memory` has no room for it. */
-  async whole(memory: BodyShare | null = null, bytesMax = Number.POSITIVE_INFINITY): Promise<string | null> {
-    for (let leftBytes = bytesMax; ; ) {
-      const bytes = await this.#more();
-      if (bytes === null) return this.#text;
-      leftBytes -= bytes;
-      if (leftBytes < 0 || memory?.add(bytes) === false) break;
-    }
-    await this.cancel();
-    return null;
+  /** Returns all that was not read yet. */
+  async whole(): Promise<string> {
+    while (await this.#more());
+    return this.#text;
   }
 
   async cancel(): Promise<void> {
     await this.#reader?.cancel().catch(() => undefined);
   }
 
-  /** Returns the number of bytes that were read. Null: the body has ended. */
-  async #more(): Promise<number | null> {
+  /** Returns false if the body has ended. */
+  async #more(): Promise<boolean> {
     const next = await this.#reader?.read();
-    if (next === undefined || next.done) return null;
+    if (next === undefined || next.done) return false;
     this.#text += this.#decoder.decode(next.value, { stream: true });
-    return next.value.length;
+    return true;
   }
 }

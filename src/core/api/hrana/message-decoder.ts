@@ -1,5 +1,6 @@
+import { Reservation } from "../../base/mod.ts";
 import { delay } from "../../ports/mod.ts";
-import { type Api, BodyShare } from "../http/mod.ts";
+import type { Api } from "../http/mod.ts";
 import { requestBytesMax } from "./message-limits.ts";
 import { protobufToJson, protobufToJsonInPieces } from "./protobuf-decoder.ts";
 import { clientMessage } from "./protobuf-schema.ts";
@@ -7,36 +8,35 @@ import { clientMessage } from "./protobuf-schema.ts";
 /** Longer messages are decoded in pieces. */
 const shortBytesMax = 64 * 1024;
 type DecoderApi = Pick<Api, "config" | "bodyMemory">;
-const decoder = new TextDecoder();
 
 /** Converts a client's protobuf messages into JSON, in their order. Other clients don't wait while a long one is decoded. */
 export class MessageDecoder {
   readonly #api: DecoderApi;
-  readonly #decoded: (json: string) => void;
+  readonly #decoded: (json: Uint8Array) => void;
   readonly #failed: (error: unknown) => void;
   /** Settles once the messages that wait are decoded. Null: there are none. */
   #waiting: Promise<void> | null = null;
   #hasEnded = false;
 
-  /** `decoded` gets each message as JSON, or an empty text for bytes that are no message. */
-  constructor(api: DecoderApi, decoded: (json: string) => void, failed: (error: unknown) => void) {
+  /** `decoded` gets each message as JSON, or nothing for bytes that are no message. */
+  constructor(api: DecoderApi, decoded: (json: Uint8Array) => void, failed: (error: unknown) => void) {
     this.#api = api;
     this.#decoded = decoded;
     this.#failed = failed;
   }
 
   /** Returns false if there is no memory for a message that has to wait. */
-  decode(message: Uint8Array): boolean {
+  decode(message: Uint8Array, database: string | null = null): boolean {
     if (this.#waiting === null && message.length <= shortBytesMax) {
-      this.#decoded(textOf(protobufToJson(clientMessage, message, requestBytesMax)));
+      this.#decoded(jsonOf(protobufToJson(clientMessage, message, requestBytesMax)));
       return true;
     }
-    const memory = new BodyShare(this.#api.bodyMemory);
+    const memory = new Reservation(this.#api.bodyMemory, database);
     if (!memory.add(message.length)) return false;
     const turn = this.#decodeAfter(this.#waiting, message)
       .catch(this.#failed)
       .then(() => {
-        memory.shrink(0);
+        memory.resize(0);
         if (this.#waiting === turn) this.#waiting = null;
       });
     this.#waiting = turn;
@@ -54,8 +54,8 @@ export class MessageDecoder {
     // A message with one long text has no pause of its own.
     if (before !== null && message.length > shortBytesMax) await pause();
     if (this.#hasEnded) return;
-    this.#decoded(textOf(await protobufToJsonInPieces(clientMessage, message, requestBytesMax, pause)));
+    this.#decoded(jsonOf(await protobufToJsonInPieces(clientMessage, message, requestBytesMax, pause)));
   }
 }
 
-const textOf = (json: ReturnType<typeof protobufToJson>): string => (json.ok ? decoder.decode(json.value) : "");
+const jsonOf = (json: ReturnType<typeof protobufToJson>): Uint8Array => (json.ok ? json.value : new Uint8Array(0));

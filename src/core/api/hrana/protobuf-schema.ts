@@ -54,12 +54,9 @@ const statement = [
   field(4, "named_args", [field(1, "name", "text", "required"), field(2, "value", value)], "list"),
   field(5, "want_rows", "bool"),
 ];
-const rows = field(2, "rows", row, "list");
-/** The rows of a result, without its other fields. */
-export const resultRows: Message = [rows];
 const statementResult = [
   field(1, "cols", column, "list"),
-  rows,
+  field(2, "rows", row, "list"),
   field(3, "affected_row_count", "int"),
   field(4, "last_insert_rowid", "decimal"),
   field(6, "rows_read", "int"),

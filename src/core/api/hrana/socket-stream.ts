@@ -1,15 +1,24 @@
-import { done, failed, type JsonObject, type Outcome } from "../../base/mod.ts";
-import { hasOpenTransaction, isResting } from "../../sql/request/mod.ts";
+import { done, failed, joinBytes, type Outcome, type Reservation } from "../../base/mod.ts";
+import { hasOpenTransaction, isResting, textOf, textsLengthMax } from "../../sql/request/mod.ts";
 import { emptyResult, type HranaFormat } from "../../sql/results/mod.ts";
 import { readTransactionVerb, WordReader } from "../../sql/words/mod.ts";
-import type { Answer, BodyShare } from "../http/mod.ts";
-import { AnswerText, cursorEnd, responseTooLarge } from "./answer-text.ts";
+import type { Answer, Bytes } from "../http/mod.ts";
+import { AnswerText, cursorEnd, responseTooLarge, wholeAnswer } from "./answer-text.ts";
+import { type ClientRequest, withTexts } from "./client-message.ts";
+import { noTexts } from "./stored-texts.ts";
 
-/** The JSON text of a response, or of an error. */
-export type SocketReply = Outcome<string>;
+/** The JSON of a response, as a text or in UTF-8, or that of an error. */
+export type SocketReply = Outcome<string | Uint8Array>;
 
 /** Runs the body of an HTTP request. `always`: also if the client has left. */
-export type RunBody = (format: HranaFormat, body: JsonObject, always?: "always") => Promise<Answer>;
+export type RunBody = (format: HranaFormat, body: Bytes, always?: "always") => Promise<Answer>;
+
+/** A request with the stored SQL texts that it names, and its memory, which grows by the response. */
+export interface SocketRequest {
+  readonly request: ClientRequest;
+  readonly texts: ReadonlyMap<unknown, string>;
+  readonly memory: Reservation;
+}
 
 /** The text around the result of a pipeline with one request. */
 const pipelineHead = '{"base_url":null,"results":[';
@@ -19,6 +28,8 @@ const errorHead = '{"type":"error","error":';
 
 /** Size of a cursor's entries in one response, after which no more are added. */
 const entriesLengthMax = 1024 * 1024;
+/** Longest request in which a COMMIT or ROLLBACK is recognised after the transaction was lost. */
+const endingBytesMax = 64 * 1024;
 
 const encoder = new TextEncoder();
 
@@ -33,6 +44,8 @@ export class SocketStream {
   readonly #responseBytesMax: number;
   #baton: string | null = null;
   #cursor: AnswerText | null = null;
+  /** IDs of the SQL texts that are stored on the stream itself (`#storeTexts`). */
+  #textIds: readonly unknown[] = [];
   /** The error with which the server has ended the transaction, or has lost temporary objects. Requests get it until a COMMIT or ROLLBACK. */
   #lost: string | null = null;
 
@@ -50,46 +63,85 @@ export class SocketStream {
     return this.hasTransaction || isResting(this.#baton ?? "");
   }
 
-  /** Answers a request. The previous request must have its answer. `memory` grows by the response. */
-  async answer(request: JsonObject, memory: BodyShare): Promise<SocketReply> {
+  /** Length of the cursor's entries that wait to be fetched. */
+  get cursorLength(): number {
+    return this.#cursor?.bufferedLength ?? 0;
+  }
+
+  /** Answers a request. The previous request must have its answer. */
+  async answer(asked: SocketRequest): Promise<SocketReply> {
+    const { request } = asked;
     const { type } = request;
-    if (type === "open_cursor") return this.#openCursor(request);
-    if (type === "fetch_cursor") return this.#fetch(Number(request["max_count"]));
+    if (type === "fetch_cursor")
+      return this.#fetch(typeof request.max_count === "symbol" ? 0 : Number(request.max_count));
     if (type === "close_stream") await this.close();
     else if (type === "close_cursor") await this.#closeCursor();
-    else if (type !== "open_stream") return this.#execute(request, memory);
-    return responseTo(request);
+    else if (type !== "open_stream") return this.#runSql(asked);
+    return responseTo(type);
   }
 
   /** Rolls back what is open. */
   async close(): Promise<void> {
     await this.#closeCursor();
-    if (this.#hasState) await this.#run("pipeline", { baton: this.#baton, requests: [{ type: "close" }] }, "always");
+    if (this.#hasState) await this.#run("pipeline", this.#pipelineOf(encoder.encode('{"type":"close"}')), "always");
     this.#baton = null;
   }
 
-  async #execute(request: JsonObject, memory: BodyShare): Promise<SocketReply> {
-    if (this.#lost !== null) return this.#afterLoss(request, this.#lost);
-    const pipeline = { baton: this.#baton, requests: [request] };
-    const { status, body } = await this.#run("pipeline", pipeline);
-    const text = await new AnswerText(body).whole(memory, this.#responseBytesMax);
+  /** Copies stored texts into the request. If it names them too often for that, the stream stores them while it runs. */
+  async #runSql({ request, texts, memory }: SocketRequest): Promise<SocketReply> {
+    const isCursor = request.type === "open_cursor";
+    if (isCursor) await this.#closeCursor();
+    const inlined = texts.size === 0 ? request.json : withTexts(request.json, texts, textsLengthMax);
+    const json = inlined ?? request.json;
+    if (this.#lost !== null) return this.#afterLoss(json, this.#lost);
+    const refusal =
+      inlined === null || this.#textIds.length > 0 ? await this.#storeTexts(inlined ? noTexts : texts) : null;
+    if (refusal !== null) return refusal;
+    const reply = await (isCursor ? this.#openCursor(json) : this.#execute(json, memory));
+    if (inlined === null) await this.#storeTexts(noTexts);
+    return reply;
+  }
+
+  /** Replaces the texts that are stored on the stream. Returns the error, or null. */
+  async #storeTexts(texts: SocketRequest["texts"]): Promise<SocketReply | null> {
+    const requests = [
+      ...this.#textIds.map((id) => ({ type: "close_sql", sql_id: id })),
+      ...[...texts].map(([id, sql]) => ({ type: "store_sql", sql_id: id, sql })),
+    ];
+    const { status, body } = await this.#run(
+      "pipeline",
+      encoder.encode(JSON.stringify({ baton: this.#baton, requests })),
+    );
+    const text = await new AnswerText(body).whole();
+    if (status !== 200) return this.#failed(status, text);
+    this.#baton = JSON.parse(text).baton;
+    this.#textIds = [...texts.keys()];
+    return null;
+  }
+
+  #pipelineOf(request: Uint8Array): Bytes {
+    return enclosed(`{"baton":${JSON.stringify(this.#baton)},"requests":[`, request, "]}");
+  }
+
+  async #execute(request: Uint8Array, memory: Reservation): Promise<SocketReply> {
+    const { status, body } = await this.#run("pipeline", this.#pipelineOf(request));
+    const json = await wholeAnswer(body, memory, this.#responseBytesMax);
     // The next baton is lost, too.
-    if (text === null)
-      return this.#failed(400, JSON.stringify(responseTooLarge(encoder.encode(JSON.stringify(pipeline)))));
+    if (json === null) return this.#failed(400, JSON.stringify(responseTooLarge(this.#pipelineOf(request))));
     if (status !== 200) {
-      const reply = this.#failed(status, text);
+      const reply = this.#failed(status, textOf(json));
       return this.#lost === null ? reply : this.#afterLoss(request, this.#lost);
     }
-    const end = text.lastIndexOf(pipelineEnd);
-    this.#baton = JSON.parse(text.slice(end + pipelineEnd.length, -1));
-    const result = text.slice(pipelineHead.length, end);
-    return result.startsWith(okHead)
-      ? done(result.slice(okHead.length, -1))
-      : failed(result.slice(errorHead.length, -1));
+    const end = json.findLastIndex((byte, at) => byte === 0x5d && hasAt(json, at, pipelineEnd));
+    this.#baton = JSON.parse(textOf(json.subarray(end + pipelineEnd.length, -1)));
+    const result = json.subarray(pipelineHead.length, end - 1);
+    return hasAt(result, 0, okHead)
+      ? done(result.subarray(okHead.length))
+      : failed(textOf(result.subarray(errorHead.length)));
   }
 
   /** Answers a request on a transaction that the server has ended. */
-  #afterLoss(request: JsonObject, lost: string): SocketReply {
+  #afterLoss(request: Uint8Array, lost: string): SocketReply {
     const ending = endingIn(request);
     if (ending !== null) this.#lost = null;
     // Nothing is left to roll back.
@@ -105,16 +157,17 @@ export class SocketStream {
     return failed(error);
   }
 
-  async #openCursor(request: JsonObject): Promise<SocketReply> {
-    await this.#closeCursor();
-    if (this.#lost !== null) return failed(this.#lost);
-    const { status, body } = await this.#run("cursor", { baton: this.#baton, batch: request["batch"] });
+  async #openCursor(request: Uint8Array): Promise<SocketReply> {
+    // The request has the batch. The baton comes first, where the node looks for it, and last, to override one of the client.
+    const baton = `"baton":${JSON.stringify(this.#baton)}`;
+    const members = request.subarray(request.indexOf(0x7b) + 1, -1);
+    const { status, body } = await this.#run("cursor", enclosed(`{${baton},`, members, `,${baton}}`));
     const text = new AnswerText(body);
     const head = await text.line();
-    if (status !== 200 || head === null) return this.#failed(status, (await text.whole()) ?? "");
+    if (status !== 200 || head === null) return this.#failed(status, await text.whole());
     this.#baton = JSON.parse(head).baton;
     this.#cursor = text;
-    return responseTo(request);
+    return responseTo("open_cursor");
   }
 
   /** Returns up to `count` entries, and fewer once the response has `entriesLengthMax`. */
@@ -139,14 +192,26 @@ export class SocketStream {
   }
 }
 
-const responseTo = ({ type }: JsonObject): SocketReply => done(JSON.stringify({ type }));
+function hasAt(bytes: Uint8Array, at: number, ascii: string): boolean {
+  let same = 0;
+  while (same < ascii.length && bytes[at + same] === ascii.charCodeAt(same)) same++;
+  return same === ascii.length;
+}
+
+/** Returns JSON in UTF-8 between two more pieces. */
+export const enclosed = (head: string, middle: Uint8Array, end: string): Bytes =>
+  joinBytes([encoder.encode(head), middle, encoder.encode(end)]);
+
+const responseTo = (type: string): SocketReply => done(JSON.stringify({ type }));
 
 const rolledBack = JSON.stringify({ type: "execute", result: emptyResult });
 
 /** Returns how a client ends its transaction. Null: the request does something else. */
-function endingIn({ type, stmt }: JsonObject): "commit" | "rollback" | null {
-  if (type !== "execute" || typeof stmt !== "object" || stmt === null || !("sql" in stmt)) return null;
-  const sql = encoder.encode(String(stmt.sql));
+function endingIn(request: Uint8Array): "commit" | "rollback" | null {
+  if (request.length > endingBytesMax) return null;
+  const { type, stmt } = JSON.parse(textOf(request));
+  if (type !== "execute" || typeof stmt?.sql !== "string") return null;
+  const sql = encoder.encode(stmt.sql);
   const verb = readTransactionVerb(sql);
   return verb === null || verb.type === "begin" || !new WordReader(sql, verb.end).isAtEnd ? null : verb.type;
 }

@@ -46,7 +46,7 @@ export async function submitHrana(
   const { config, bodyMemory } = context;
   const access = await accessOf(context);
   if (!access.ok) return access.error;
-  return useBody(request, config.bodyBytesMax, bodyMemory, (body) => {
+  return useBody(request, config.bodyBytesMax, bodyMemory, access.value.parameters.database, (body) => {
     if (body.ok) return submit(format, body.value, access.value, context);
     if (body.error === "no-memory") return errorAnswer(503, "too many requests under way");
     if (body.error === "too-large") return errorAnswer(400, `the body is larger than ${config.bodyBytesMax} bytes`);

@@ -1,4 +1,4 @@
-import { assert, done, failed, isJsonObject, type JsonObject, messageOf } from "../../base/mod.ts";
+import { assert, Budget, done, failed, messageOf, Reservation } from "../../base/mod.ts";
 import {
   delay,
   type WebSocketApp,
@@ -6,15 +6,22 @@ import {
   type WebSocketMessage,
   type WebSocketPeer,
 } from "../../ports/mod.ts";
-import { storeText } from "../../sql/request/mod.ts";
-import { type Api, BodyShare, type Parameters } from "../http/mod.ts";
+import type { Api, Bytes, Parameters } from "../http/mod.ts";
 import { AnswerText } from "./answer-text.ts";
+import { type ClientRequest, invalid, readMessage } from "./client-message.ts";
 import { MessageDecoder } from "./message-decoder.ts";
 import { protobufResultBytesMax, requestBytesMax } from "./message-limits.ts";
-import { jsonToProtobuf } from "./protobuf-encoder.ts";
+import { jsonToProtobufInPieces } from "./protobuf-encoder.ts";
 import { hasRequest, serverMessage } from "./protobuf-schema.ts";
-import { errorText, type RunBody, type SocketReply, SocketStream } from "./socket-stream.ts";
-import { withStoredTexts } from "./stored-texts.ts";
+import {
+  enclosed,
+  errorText,
+  type RunBody,
+  type SocketReply,
+  type SocketRequest,
+  SocketStream,
+} from "./socket-stream.ts";
+import { noTexts, SocketTexts } from "./stored-texts.ts";
 import { accessOf, errorAnswer, type HranaContext, submitBody } from "./submit-hrana.ts";
 
 /** Subprotocols in the order of preference. */
@@ -25,6 +32,15 @@ const streamsMax = 16_384;
 const unansweredMax = 2 * streamsMax;
 /** Memory of a waiting request besides its text. */
 const requestBytes = 1024;
+/** Memory of an open stream, and of a message that waits for its answer. */
+const entryBytes = 256;
+/** Memory that a WebSocket's entries and its incomplete message may always take. The limit on connections bounds it. */
+const unreservedBytes = 32 * 1024;
+/** Memory for the response of a running request. Longer responses are counted as they arrive. */
+const responseBytes = 256 * 1024;
+const mebibyte = 1024 * 1024;
+/** Limit for one response in JSON, unless `-http-body-max` is higher. */
+const responseBytesMax = 256 * mebibyte;
 /** Size of unsent responses above which the next requests wait. */
 const unsentBytesMax = 1024 * 1024;
 const unsentCheckMs = 20;
@@ -32,12 +48,34 @@ const unsentCheckMs = 20;
 const leaveMsMax = 5_000;
 
 /** Codes with which a WebSocket ends. */
-const closing = { leaving: 1001, wrongKind: 1003, unreadable: 1007, misused: 1008, broken: 1011 } as const;
+const closing = {
+  leaving: 1001,
+  wrongKind: 1003,
+  unreadable: 1007,
+  misused: 1008,
+  broken: 1011,
+  overloaded: 1013,
+} as const;
 
 const encoder = new TextEncoder();
+const [noJson, noIds] = [new Uint8Array(0), new Set<never>()];
+const noMemory = failed(errorText("UNAVAILABLE", "too many requests under way"));
+
+/** The budgets that all WebSockets share. */
+interface SocketBudgets {
+  /** Incomplete messages, streams, cursors and stored texts. */
+  readonly state: Budget;
+  /** Responses of running requests. When it is exhausted, a WebSocket runs one request at a time. */
+  readonly responses: Budget;
+}
 
 /** Serves libSQL's clients over WebSockets. */
-export const hranaWebSockets = (api: Api): WebSocketApp => ({
+export function hranaWebSockets(api: Api): WebSocketApp {
+  const bytes = Math.min(api.config.bodiesBytesMax, 256 * mebibyte) + 8 * mebibyte;
+  return appOf(api, { state: new Budget(bytes), responses: new Budget(Math.ceil(bytes / 2)) });
+}
+
+const appOf = (api: Api, budgets: SocketBudgets): WebSocketApp => ({
   messageBytesMax: Math.min(requestBytesMax, api.config.bodyBytesMax),
   subprotocolFor(headers) {
     // Browsers let any page open a WebSocket. So the node itself has to keep foreign pages out.
@@ -53,15 +91,13 @@ export const hranaWebSockets = (api: Api): WebSocketApp => ({
     const own = api.targets.read(`http://localhost/${database === null ? "" : `?db=${database}`}`).parameters;
     assert(own.ok, "the name was checked");
     const mayNameOne = /\/dev\/|[?&]db\b/.test(peer.url);
-    return new HranaWebSocket(api, peer, own.value, !parameters.ok && mayNameOne ? parameters.error : null);
+    return new HranaWebSocket(api, budgets, peer, own.value, !parameters.ok && mayNameOne ? parameters.error : null);
   },
 });
 
 /** A request that waits for its stream, or runs. */
-interface Waiting {
+interface Waiting extends SocketRequest {
   readonly id: number;
-  readonly request: JsonObject;
-  readonly memory: BodyShare;
 }
 
 interface OpenStream {
@@ -70,6 +106,7 @@ interface OpenStream {
   isBusy: boolean;
   /** The client's number for the cursor. A stream has one at most. Null: there is none. */
   cursorId: unknown;
+  cursorMemory: Reservation | null;
 }
 
 /** One client's WebSocket. Its streams run beside one another, the requests of each in order. */
@@ -82,8 +119,17 @@ class HranaWebSocket implements WebSocketListener {
   readonly #decoder: MessageDecoder;
   readonly #version: number;
   readonly #parameters: Parameters;
-  /** SQL texts that the client has stored under numbers of its choice, for all streams. */
-  readonly #texts = new Map<unknown, string>();
+  readonly #budgets: SocketBudgets;
+  /** The database whose share of the budgets the client uses. A bound user's is known after `hello`. */
+  #database: string | null;
+  #memory: Reservation;
+  #textMemory: Reservation;
+  readonly #texts = new SocketTexts(() => this.#textMemory);
+  /** Received bytes of the next message. */
+  #incompleteBytes = 0;
+  /** Number of requests that run SQL, and the streams that wait for memory to run theirs. */
+  #running = 0;
+  readonly #blocked: (() => void)[] = [];
   /** Streams by the client's numbers, and by those of their cursors. */
   readonly #streams = new Map<unknown, OpenStream>();
   readonly #cursors = new Map<unknown, OpenStream>();
@@ -99,7 +145,7 @@ class HranaWebSocket implements WebSocketListener {
   #isClosed = false;
   #isLeaving = false;
 
-  constructor(api: Api, peer: WebSocketPeer, parameters: Parameters, urlFault: string | null) {
+  constructor(api: Api, budgets: SocketBudgets, peer: WebSocketPeer, parameters: Parameters, urlFault: string | null) {
     this.#urlFault = urlFault;
     this.#api = api;
     this.#peer = peer;
@@ -108,30 +154,69 @@ class HranaWebSocket implements WebSocketListener {
     // Clients that name no subprotocol speak the first version.
     this.#version = Number(/\d/.exec(peer.subprotocol)?.[0] ?? 1);
     this.#parameters = parameters;
+    this.#budgets = budgets;
+    this.#database = parameters.database;
+    this.#memory = this.#reservation();
+    this.#textMemory = this.#reservation();
   }
 
-  received(given: WebSocketMessage): void {
-    if (this.#isProtobuf === (typeof given === "string"))
+  receiving(bytes: number): boolean {
+    this.#incompleteBytes = bytes;
+    return this.#account();
+  }
+
+  received(given: WebSocketMessage, isText = typeof given === "string"): void {
+    const bytes = typeof given === "string" ? encoder.encode(given) : given;
+    this.#incompleteBytes = 0;
+    if (this.#isProtobuf === isText)
       this.#peer.close(closing.wrongKind, `messages must be ${this.#isProtobuf ? "binary" : "text"}`);
     else if (++this.#unanswered > unansweredMax) this.#misused("too many requests without an answer");
-    else if (typeof given === "string") this.#read(given);
-    else if (!this.#decoder.decode(given)) this.#misused("too many requests under way");
+    else if (!this.#account()) return;
+    else if (isText) this.#read(bytes);
+    else if (!this.#decoder.decode(bytes, this.#database)) this.#misused("too many requests under way");
   }
 
   /** Reads a message in JSON. */
-  #read(text: string): void {
+  #read(json: Uint8Array): void {
     if (this.#isClosed) return;
-    const message = parsed(text);
+    const message = readMessage(json);
+    const { type, request_id: id, request } = message ?? {};
     if (message === null) this.#peer.close(closing.unreadable, "the message can't be decoded");
-    else if (message["type"] === "hello" && (this.#greeted === null || this.#version > 1)) this.#greet(message["jwt"]);
-    else if (message["type"] !== "request" || !isJsonObject(message["request"])) this.#misused("unknown message");
+    else if (type === "hello" && (this.#greeted === null || this.#version > 1)) this.#greet(message.jwt);
+    else if (type !== "request" || !request) this.#misused("unknown message");
     else if (this.#greeted === null) this.#misused("the first message must be hello");
-    else if (!hasRequest(this.#version, message["request"]["type"]))
+    else if (!hasRequest(this.#version, request.type))
       this.#misused(`version ${this.#version} of the protocol has no such request`);
-    // `Number` and `String` throw for some objects.
-    else if (message["request_id"] instanceof Object || message["request"]["sql"] instanceof Object)
-      this.#misused("request_id must be a number, and sql a string");
-    else this.#request(Number(message["request_id"]), message["request"], text.length);
+    else if (id === invalid || request.sql === invalid) this.#misused("request_id must be a number, and sql a string");
+    else this.#request(Number(id), request);
+  }
+
+  #reservation(budget = this.#budgets.state): Reservation {
+    return new Reservation(budget, this.#database);
+  }
+
+  /** Reserves memory for the streams, the unanswered messages and the incomplete one. Closes the connection if there is none. */
+  #account(): boolean {
+    const neededBytes = (this.#streams.size + this.#unanswered) * entryBytes + this.#incompleteBytes - unreservedBytes;
+    const bytes = this.#isClosed ? 0 : Math.max(0, neededBytes);
+    const fits = this.#memory.covers(bytes);
+    if (fits) this.#memory.resize(bytes);
+    else this.#peer.close(closing.overloaded, "not enough memory for this connection's streams and messages");
+    return fits;
+  }
+
+  /** Moves the reservations to the share of the database that the client has authenticated for. */
+  #chargeTo(database: string | null): void {
+    if (database === this.#database) return;
+    this.#database = database;
+    const moved = (old: Reservation): Reservation => {
+      const reservation = this.#reservation();
+      reservation.resize(old.bytes);
+      old.resize(0);
+      return reservation;
+    };
+    this.#memory = moved(this.#memory);
+    this.#textMemory = moved(this.#textMemory);
   }
 
   leave(): void {
@@ -143,6 +228,8 @@ class HranaWebSocket implements WebSocketListener {
   closed(): void {
     this.#isClosed = true;
     this.#decoder.end();
+    this.#account();
+    this.#texts.closeAll();
     for (const open of this.#streams.values()) this.#wake(open);
   }
 
@@ -168,35 +255,44 @@ class HranaWebSocket implements WebSocketListener {
     const answer = async (): Promise<void> => {
       await before;
       const access = await this.#accessOf(this.#contextOf());
-      if (access.ok) return this.#send('{"type":"hello_ok"}');
+      if (access.ok) {
+        this.#chargeTo(access.value.parameters.database);
+        return this.#send(encoder.encode('{"type":"hello_ok"}'));
+      }
       const error = await new AnswerText(access.error.body).whole();
-      this.#send(`{"type":"hello_error","error":${error}}`);
+      await this.#send(encoder.encode(`{"type":"hello_error","error":${error}}`));
       this.#misused("unauthorized");
     };
     this.#greeted = answer().catch(this.#broken);
   }
 
-  #request(id: number, request: JsonObject, length: number): void {
+  #request(id: number, request: ClientRequest): void {
     const { type, sql_id: textId, sql } = request;
     if (type === "store_sql") {
-      const error = storeText(this.#texts, textId, String(sql));
+      const error = this.#texts.store(textId, String(sql));
       this.#replyLater(id, error === null ? done('{"type":"store_sql"}') : failed(JSON.stringify(error)));
     } else if (type === "close_sql") {
-      this.#texts.delete(textId);
+      this.#texts.close(textId);
       this.#replyLater(id, done('{"type":"close_sql"}'));
     } else {
       const open = this.#streamOf(request);
-      const memory = new BodyShare(this.#api.bodyMemory);
+      const memory = this.#reservation(this.#api.bodyMemory);
       if (open === null) this.#misused("the number of a stream or cursor is unknown or taken, or there are too many");
-      else if (memory.add(length + requestBytes) || type === "open_stream" || type === "close_stream") {
-        open.waiting.push({ id, request: withStoredTexts(request, this.#texts), memory });
+      else if (type === "open_stream" || type === "close_stream") {
+        open.waiting.push({ id, request: { type, json: noJson, textIds: noIds }, texts: noTexts, memory });
         this.#wake(open);
-      } else this.#replyLater(id, failed(errorText("UNAVAILABLE", "too many requests under way")));
+      } else if (memory.add(request.json.length + requestBytes)) {
+        // A short message may be a view of a much longer buffer, which it would keep alive.
+        if (request.json.buffer.byteLength > request.json.length + requestBytes)
+          request.json = new Uint8Array(request.json);
+        open.waiting.push({ id, request, texts: this.#texts.retain(request.textIds), memory });
+        this.#wake(open);
+      } else this.#replyLater(id, noMemory);
     }
   }
 
   /** Returns the stream for a request. Null: the client has used a wrong number. */
-  #streamOf({ type, stream_id: id, cursor_id: cursorId }: JsonObject): OpenStream | null {
+  #streamOf({ type, stream_id: id, cursor_id: cursorId }: ClientRequest): OpenStream | null {
     if (type === "fetch_cursor" || type === "close_cursor") {
       const open = this.#cursors.get(cursorId) ?? null;
       if (type === "close_cursor") this.#cursors.delete(cursorId);
@@ -205,8 +301,11 @@ class HranaWebSocket implements WebSocketListener {
     const known = this.#streams.get(id) ?? null;
     if (type === "open_stream") {
       if (known !== null || this.#streams.size === streamsMax) return null;
-      const stream = new SocketStream(this.#run, this.#isProtobuf ? protobufResultBytesMax : Number.POSITIVE_INFINITY);
-      const open = { stream, waiting: [], isBusy: false, cursorId: null };
+      const stream = new SocketStream(
+        this.#run,
+        this.#isProtobuf ? protobufResultBytesMax : Math.max(this.#api.config.bodyBytesMax, responseBytesMax),
+      );
+      const open = { stream, waiting: [], isBusy: false, cursorId: null, cursorMemory: null };
       this.#streams.set(id, open);
       return open;
     }
@@ -232,14 +331,42 @@ class HranaWebSocket implements WebSocketListener {
     this.#busyStreams++;
     await this.#greeted;
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
-      await this.#untilTaken();
-      if (!this.#isClosed) this.#reply(next.id, await stream.answer(next.request, next.memory).catch(brokenOff));
-      next.memory.shrink(0);
+      await this.#answer(open, next);
+      this.#texts.release(next.texts);
+      next.memory.resize(0);
     }
-    if (this.#isClosed) await stream.close();
+    if (this.#isClosed) {
+      open.cursorMemory?.resize(0);
+      await stream.close();
+    }
     open.isBusy = false;
     this.#busyStreams--;
     this.#leaveWhenIdle();
+  }
+
+  /** Answers a request as soon as there is memory for its response. The memory stays reserved while the client does not read. */
+  async #answer(open: OpenStream, next: Waiting): Promise<void> {
+    const { stream } = open;
+    const { type, json } = next.request;
+    const response = this.#reservation(this.#budgets.responses);
+    // Running requests may be waiting for the lock of this stream's transaction.
+    const mayWait = json !== noJson && !stream.hasTransaction;
+    while (mayWait && this.#running > 0 && !response.add(responseBytes))
+      await new Promise<void>((resume) => this.#blocked.push(resume));
+    this.#running++;
+    if (response.bytes > 0) this.#blocked.shift()?.();
+    await this.#untilTaken();
+    if (!this.#isClosed) {
+      open.cursorMemory ??= this.#reservation();
+      // The length of a cursor's entries is known only after its statements have run.
+      const isRefused = type === "open_cursor" && !open.cursorMemory.add(entryBytes);
+      await this.#reply(next.id, isRefused ? noMemory : await stream.answer(next).catch(brokenOff));
+      open.cursorMemory.resize(stream.cursorLength);
+      await this.#untilTaken();
+    }
+    response.resize(0);
+    this.#running--;
+    this.#blocked.shift()?.();
   }
 
   /** Waits until the client has read enough of its pending responses. */
@@ -260,7 +387,7 @@ class HranaWebSocket implements WebSocketListener {
     context.config.metrics.http.requests++;
     const access = await this.#accessOf(context);
     if (!access.ok) return access.error;
-    return submitBody(format, encoder.encode(JSON.stringify(body)), access.value, context, this.#isProtobuf);
+    return submitBody(format, body, access.value, context, this.#isProtobuf);
   };
 
   #accessOf(context: HranaContext): ReturnType<typeof accessOf> {
@@ -282,29 +409,22 @@ class HranaWebSocket implements WebSocketListener {
       .catch(this.#broken);
   }
 
-  #reply(id: number, reply: SocketReply): void {
-    this.#send(
-      reply.ok
-        ? `{"type":"response_ok","request_id":${id},"response":${reply.value}}`
-        : `{"type":"response_error","request_id":${id},"error":${reply.error}}`,
-    );
+  async #reply(id: number, reply: SocketReply): Promise<void> {
+    const head = `{"type":"response_${reply.ok ? "ok" : "error"}","request_id":${id},"${reply.ok ? "response" : "error"}":`;
+    const value = reply.ok ? reply.value : reply.error;
+    const json = typeof value === "string" ? encoder.encode(`${head}${value}}`) : enclosed(head, value, "}");
+    await this.#send(json);
   }
 
   /** Sends the answer to one message. */
-  #send(json: string): void {
+  async #send(json: Bytes): Promise<void> {
+    const pause = (): Promise<void> => delay(this.#api.config.timers, 0);
+    const message = this.#isProtobuf ? await jsonToProtobufInPieces(serverMessage, json, pause) : json;
     this.#unanswered--;
-    this.#peer.send(this.#isProtobuf ? jsonToProtobuf(serverMessage, JSON.parse(json)) : json);
+    this.#account();
+    this.#peer.send(message, !this.#isProtobuf);
   }
 }
 
 /** Returns the reply to a long read that has broken off. */
 const brokenOff = (error: unknown): SocketReply => failed(errorText("FAILED", messageOf(error)));
-
-function parsed(text: string): JsonObject | null {
-  try {
-    const message: unknown = JSON.parse(text);
-    return isJsonObject(message) ? message : null;
-  } catch {
-    return null;
-  }
-}

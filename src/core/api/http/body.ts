@@ -1,4 +1,4 @@
-import { done, failed, freeBytes, joinBytes, type Outcome } from "../../base/mod.ts";
+import { Budget, done, failed, freeBytes, joinBytes, type Outcome, Reservation } from "../../base/mod.ts";
 import { beginsAsGzip, gunzip } from "../../base/streams/mod.ts";
 import type { HttpRequest, Timers } from "../../ports/mod.ts";
 
@@ -24,8 +24,7 @@ interface PendingRead {
 }
 
 /** Limits the memory for request bodies, and the time that clients take to send them. */
-export class BodyMemoryLimit {
-  #leftBytes: number;
+export class BodyMemoryLimit extends Budget {
   readonly #timers: Timers;
   readonly #readTimeoutMs: number;
   readonly #reads = new Set<PendingRead>();
@@ -33,7 +32,7 @@ export class BodyMemoryLimit {
 
   /** `readTimeoutMs` 0: no limit. */
   constructor(bytes: number, timers: Timers, readTimeoutMs: number) {
-    this.#leftBytes = bytes;
+    super(bytes);
     this.#timers = timers;
     this.#readTimeoutMs = readTimeoutMs;
   }
@@ -59,58 +58,20 @@ export class BodyMemoryLimit {
       this.#check();
     });
   }
-
-  /** Returns false if less is left. */
-  reserve(bytes: number): boolean {
-    if (bytes > this.#leftBytes) return false;
-    this.#leftBytes -= bytes;
-    return true;
-  }
-
-  release(bytes: number): void {
-    this.#leftBytes += bytes;
-  }
-}
-
-/** The part of the memory that one body takes, or one message and its response. */
-export class BodyShare {
-  readonly #memory: BodyMemoryLimit;
-  #bytes = 0;
-
-  constructor(memory: BodyMemoryLimit) {
-    this.#memory = memory;
-  }
-
-  /** Grows the share to `bytes`. Returns false if too little memory is left. */
-  covers(bytes: number): boolean {
-    if (bytes <= this.#bytes) return true;
-    if (!this.#memory.reserve(bytes - this.#bytes)) return false;
-    this.#bytes = bytes;
-    return true;
-  }
-
-  /** Grows the share by `bytes`. Returns false if too little memory is left. */
-  add(bytes: number): boolean {
-    return this.covers(this.#bytes + bytes);
-  }
-
-  shrink(bytes: number): void {
-    this.#memory.release(this.#bytes - bytes);
-    this.#bytes = bytes;
-  }
 }
 
 /** Receives a body, or the reason why there is none. Returns the answer to its request. */
 type UseBody<T> = (body: Outcome<Bytes, BodyFault>) => T | Promise<T>;
 
 /**
- * Reads a request's whole body, `bytesMax` at most, and returns what `use` makes of it. The body's memory counts until then.
+ * Reads a request's whole body, `bytesMax` at most, and returns what `use` makes of it. Until then the body counts for `database`.
  * Calls `use` at once if the server has read the body already.
  */
 export function useBody<T>(
   request: HttpRequest,
   bytesMax: number,
   memory: BodyMemoryLimit,
+  database: string | null,
   use: UseBody<T>,
 ): T | Promise<T> {
   const { wholeBody } = request;
@@ -119,7 +80,7 @@ export function useBody<T>(
   if (declared !== null && !(Number(declared) <= bytesMax)) return use(failed("too-large"));
   if (declared !== null && Number(declared) <= uncountedBytesMax)
     return memory.withTimeout(request.arrayBuffer()).then(wrap, aborted).then(use);
-  return useStream(request.body, bytesMax, memory, use, Number(declared ?? 0));
+  return useStream(request.body, bytesMax, memory, database, use, Number(declared ?? 0));
 }
 
 /** Reads a request's whole body, for routes that need little memory for it. */
@@ -127,7 +88,7 @@ export const readBody = async (
   request: HttpRequest,
   bytesMax: number,
   memory: BodyMemoryLimit,
-): Promise<Outcome<Bytes, BodyFault>> => useBody(request, bytesMax, memory, (body) => body);
+): Promise<Outcome<Bytes, BodyFault>> => useBody(request, bytesMax, memory, null, (body) => body);
 
 const wrap = (buffer: ArrayBuffer | "timeout"): Outcome<Bytes, BodyFault> =>
   buffer === "timeout" ? failed(buffer) : done(new Uint8Array(buffer));
@@ -150,17 +111,18 @@ export async function useStream<T>(
   stream: ReadableStream<Uint8Array> | null,
   bytesMax: number,
   memory: BodyMemoryLimit,
+  database: string | null,
   use: UseBody<T>,
   expectedBytes = 0,
 ): Promise<T> {
   if (stream === null) return use(done(new Uint8Array(0)));
-  const share = new BodyShare(memory);
+  const share = new Reservation(memory, database);
   if (!share.covers(Math.min(firstBytesMax, expectedBytes || uncountedBytesMax))) return use(failed("no-memory"));
   try {
     const parts = new BodyParts(expectedBytes <= bytesMax ? expectedBytes : 0);
     return await use(await collect(stream.getReader(), bytesMax, memory, share, parts));
   } finally {
-    share.shrink(0);
+    share.resize(0);
   }
 }
 
@@ -211,7 +173,7 @@ async function collect(
   reader: Reader,
   bytesMax: number,
   memory: BodyMemoryLimit,
-  share: BodyShare,
+  share: Reservation,
   parts: BodyParts,
 ): Promise<Outcome<Bytes, BodyFault>> {
   let length = 0;
@@ -227,7 +189,7 @@ async function collect(
       }
       parts.add(next.value);
     }
-    share.shrink(length);
+    share.resize(length);
     return done(parts.take());
   } catch {
     return failed("aborted");

@@ -18,7 +18,6 @@ export { type Api, createApi } from "./api.ts";
 export { admit, admitted, authorize, boundText, deniedAnswer, tokenFaults } from "./authorize.ts";
 export {
   type BodyMemoryLimit,
-  BodyShare,
   type Bytes,
   beginsAsSqlite,
   readBody,

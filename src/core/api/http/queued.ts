@@ -10,7 +10,7 @@ import { bodyFaultAnswer } from "./statements.ts";
 export function enqueueBody(request: HttpRequest, context: RouteContext): Answer | Promise<Answer> {
   const { config, bodyMemory } = context;
   const startedMs = context.parameters.timings ? config.clock.monotonicMs() : 0;
-  return useBody(request, config.bodyBytesMax, bodyMemory, (body) =>
+  return useBody(request, config.bodyBytesMax, bodyMemory, context.parameters.database, (body) =>
     body.ok ? enqueue(body.value, startedMs, context) : bodyFaultAnswer(body.error, config),
   );
 }

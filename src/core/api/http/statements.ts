@@ -17,7 +17,7 @@ export function submitBody(
   context: RouteContext,
 ): Answer | Promise<Answer> {
   const { config, bodyMemory } = context;
-  return useBody(request, config.bodyBytesMax, bodyMemory, (body) =>
+  return useBody(request, config.bodyBytesMax, bodyMemory, context.parameters.database, (body) =>
     !body.ok
       ? bodyFaultAnswer(body.error, config)
       : format === "text" && beginsAsJson(body.value)

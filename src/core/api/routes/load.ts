@@ -43,6 +43,7 @@ async function loadUnpacked(c: ApiContext, { head, body }: Unpacked): Promise<Re
     body,
     config.bodyBytesMax,
     bodyMemory,
+    c.var.parameters.database,
     async (sql) => {
       if (!sql.ok) return send(c, bodyFaultAnswer(sql.error, config));
       // rqlite sends this JSON as text.

@@ -17,7 +17,7 @@ export const sql: ApiHandler = async (c) => {
     if (parameters.q === null) return send(c, textError(400, "query not specified"));
     return analyse(c, "text", parameters.q.slice());
   }
-  return useBody(c.req.raw, config.bodyBytesMax, bodyMemory, (body) =>
+  return useBody(c.req.raw, config.bodyBytesMax, bodyMemory, parameters.database, (body) =>
     body.ok ? analyse(c, "json", body.value) : send(c, bodyFaultAnswer(body.error, config)),
   );
 };

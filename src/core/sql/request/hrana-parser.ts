@@ -23,6 +23,8 @@ import { type Items, type ParsedStatement, type Statements, upToNul } from "./pa
 import { StoredTexts } from "./stored-text.ts";
 
 const conditionDepthMax = 100;
+/** Each request has a result, so their number bounds the length of the shortest answer. */
+const requestsMax = 2_000_000;
 
 /** The place of a step or of one of its conditions. */
 interface Place {
@@ -121,7 +123,9 @@ function onlyRequest(form: HranaBody["form"], stmt: Stmt, batch: Batch, { texts 
 function readPipeline(json: BodyReader, before: StoredTexts): Requests {
   const texts = before.copy();
   let [count, isClosed] = [0, false];
-  const check = (): HranaRequest => {
+  const check = (_: BodyReader, place: number): HranaRequest => {
+    if (place === requestsMax)
+      refuse(`a pipeline may have ${requestsMax} requests at most: send the rest in another one`);
     const request = readRequest(json, texts);
     if (isClosed) refuse("no request can follow close");
     isClosed = request.type === "close";

@@ -1,5 +1,6 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
 import type { ChangeCounters, ConnectionSettings, SqlConnection } from "../sqlite/mod.ts";
+import { storeText, textsLengthMax } from "./stored-text.ts";
 
 /** State of a connection that a client's stream keeps between two requests. */
 export interface ConnectionState {
@@ -36,6 +37,8 @@ export function restoreCounters(connection: SqlConnection, { counters, totalChan
   connection.totalChanges = totalChanges;
 }
 
+/** Clients can forge batons. In a real one, JSON escapes make the stored texts six times as long at most. */
+const batonLengthMax = 7 * textsLengthMax;
 const pattern = /^0\.(-?\d{1,19})\.(\d{1,15})\.(\d{1,15})(?:\.(\[.+))?$/s;
 
 /** Returns the baton for a stream: version, counters, and a list of its settings and stored texts if there are any. */
@@ -65,15 +68,14 @@ export const hasTemporaryObjects = (connection: SqlConnection): boolean =>
 export function decodeBaton(baton: string): Outcome<HranaStream> {
   if (hasOpenTransaction(baton) || isResting(baton)) return failed(lostStream(baton));
   const [, lastInsertRowid, changes, totalChanges, kept] = pattern.exec(baton) ?? [];
-  if (lastInsertRowid === undefined) return failed("unknown baton");
+  if (lastInsertRowid === undefined || baton.length > batonLengthMax) return failed("unknown baton");
   const texts = new Map<number, string>();
   const settings: Record<string, string> = {};
   for (const entry of listOf(kept)) {
     const [name, value]: readonly unknown[] = Array.isArray(entry) ? entry : [];
     if (typeof value !== "string") return failed("unknown baton");
-    if (typeof name === "number") texts.set(name, value);
-    else if (typeof name === "string") settings[name] = value;
-    else return failed("unknown baton");
+    if (typeof name === "string") settings[name] = value;
+    else if (typeof name !== "number" || storeText(texts, name, value) !== null) return failed("unknown baton");
   }
   const rowid = BigInt.asIntN(64, BigInt(lastInsertRowid));
   const counters = { lastInsertRowid: rowid, changes: Number(changes) };

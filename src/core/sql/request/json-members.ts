@@ -1,6 +1,6 @@
 /** Readers for the JSON of libSQL's clients. Its members may come in any order, and unknown ones are ignored. */
 import { BodyFault, type BodyReader, refuse } from "./body-reader.ts";
-import { closeList, closeObject, openList, openObject } from "./json-scanner.ts";
+import { closeList, closeObject, type JsonScanner, openList, openObject } from "./json-scanner.ts";
 import { type JsonString, textOf, utf8Of } from "./json-text.ts";
 
 /** A function that reads the next value. `context` has what it needs from outside of that value. */
@@ -85,7 +85,7 @@ export const wordOf =
   };
 
 /** Reads any value, but skips what is in a list or an object. */
-export function scalar(json: BodyReader): Scalar {
+export function scalar(json: JsonScanner): Scalar {
   const kind = json.kind();
   if (kind === "string") return json.readString();
   if (kind === "number") return json.readNumber();

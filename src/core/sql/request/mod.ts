@@ -46,6 +46,9 @@ export {
   restoreCounters,
   stateOf,
 } from "./hrana-stream.ts";
+export { isString, scalar } from "./json-members.ts";
+export { closeList, closeObject, JsonScanner, NotJson } from "./json-scanner.ts";
+export { textOf, utf8Of } from "./json-text.ts";
 export { plainWrite, type RequestOutline } from "./outline.ts";
 export { type ClientOrder, limitRules, limitsOverHttp, parseOrder } from "./parse-order.ts";
 export {
@@ -57,5 +60,5 @@ export {
 } from "./parsed-body.ts";
 export { outlineOf } from "./read-outline.ts";
 export { sqlOutline } from "./sql-outline.ts";
-export { storeText } from "./stored-text.ts";
+export { storeText, textsLengthMax } from "./stored-text.ts";
 export { writtenDatabases } from "./written-databases.ts";

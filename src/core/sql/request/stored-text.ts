@@ -4,7 +4,7 @@ import { upToNul } from "./parsed-body.ts";
 const encoder = new TextEncoder();
 const textsMax = 150;
 /** Limit for all stored texts together. For streams over HTTP they travel in the baton. */
-const textsLengthMax = 256 * 1024;
+export const textsLengthMax = 256 * 1024;
 
 /** Stores an SQL text under a number of the client's choice, and replaces an earlier text with that number. Returns the error, or null. */
 export function storeText<Id>(texts: Map<Id, string>, id: Id, sql: string): HranaError | null {

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { protobufToJson, protobufToJsonInPieces } from "../../../../src/core/api/hrana/protobuf-decoder.ts";
-import { jsonToProtobuf } from "../../../../src/core/api/hrana/protobuf-encoder.ts";
+import { jsonToProtobuf, jsonToProtobufInPieces } from "../../../../src/core/api/hrana/protobuf-encoder.ts";
 import {
   clientMessage,
   cursorRequest,
@@ -212,4 +212,15 @@ describe("responses in protobuf", () => {
       },
     });
   });
+});
+
+test("a long response that is encoded in pieces has the same bytes", async () => {
+  const text = { type: "text", value: "é".repeat(100_000) };
+  const result = { cols: [{ name: "a" }], rows: [[text, text], [{ type: "null" }]], affected_row_count: 1 };
+  const errors = Array.from({ length: 9_000 }, (_, at) => (at % 2 ? null : { message: `error ${at}`, code: "X" }));
+  const batch = { type: "batch", result: { step_results: [null, result], step_errors: errors } };
+  const response = { baton: "b", results: [{ type: "ok", response: batch }] };
+  const json = new TextEncoder().encode(JSON.stringify(response));
+  const bytes = await jsonToProtobufInPieces(pipelineResponse, json, async () => undefined);
+  expect(Buffer.from(bytes).equals(jsonToProtobuf(pipelineResponse, response))).toBe(true);
 });

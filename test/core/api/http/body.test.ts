@@ -89,7 +89,7 @@ test("a body's memory counts until its request is answered", async () => {
     answer = resolve;
   });
   const used = new Promise<void>((resolve) => {
-    useBody(request, 1_000_000, memory, () => {
+    useBody(request, 1_000_000, memory, null, () => {
       resolve();
       return answered;
     });
@@ -115,7 +115,7 @@ test("a body arrives whole, whatever length was expected", async () => {
         },
       });
       const memory = new BodyMemoryLimit(100_000, timers, 0);
-      const body = await useStream(stream, 1_000, memory, (outcome) => outcome, expected ?? whole.length);
+      const body = await useStream(stream, 1_000, memory, null, (outcome) => outcome, expected ?? whole.length);
       expect(body).toEqual({ ok: true, value: whole });
     }),
   );

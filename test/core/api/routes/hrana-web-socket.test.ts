@@ -36,7 +36,7 @@ class Client {
   closedWith: number | null = null;
   /** Size of the responses that it has not taken. */
   unsentBytes = 0;
-  readonly #listener: WebSocketListener;
+  readonly listener: WebSocketListener;
   #requests = 0;
 
   constructor(
@@ -52,15 +52,17 @@ class Client {
     };
     this.node = new FakeNode({ submit }, config);
     const unsentBytes = (): number => this.unsentBytes;
-    this.#listener = this.node.app.webSockets.connected({
+    this.listener = this.node.app.webSockets.connected({
       url: `http://here:4001${path}`,
       remoteAddress: "127.0.0.1",
       subprotocol,
       get unsentBytes() {
         return unsentBytes();
       },
-      send: (message) =>
-        void this.received.push(typeof message === "string" ? JSON.parse(message) : serverMessage.decode(message)),
+      send: (message, isText) => {
+        const bytes = Buffer.from(message);
+        this.received.push(isText ? JSON.parse(bytes.toString()) : serverMessage.decode(bytes));
+      },
       close: (code) => {
         this.closedWith ??= code;
       },
@@ -68,7 +70,7 @@ class Client {
   }
 
   say(message: Json | string): this {
-    this.#listener.received(typeof message === "string" ? message : JSON.stringify(message));
+    this.listener.received(typeof message === "string" ? message : JSON.stringify(message));
     return this;
   }
 
@@ -78,16 +80,16 @@ class Client {
   }
 
   sendBinary(message = new Uint8Array(0)): this {
-    this.#listener.received(message);
+    this.listener.received(message);
     return this;
   }
 
   leave(): void {
-    this.#listener.leave();
+    this.listener.leave();
   }
 
   disconnect(): void {
-    this.#listener.closed();
+    this.listener.closed();
   }
 
   async hears(count: number): Promise<readonly Json[]> {
@@ -376,3 +378,53 @@ test.each(["/dev/", "/dev/Acme/", "/dev/a/b/", "/dev/acme/?level=wrong"])(
     expect([client.received[0]?.["type"], client.node.calls]).toEqual(["hello_error", []]);
   },
 );
+
+test("a text that a batch names very often is stored on the stream instead of copied", async () => {
+  const sql = "x".repeat(200_000);
+  const batch = { steps: Array.from({ length: 2_000 }, () => ({ stmt: { sql_id: 3 } })) };
+  const client = new Client([ok("0.1.1"), ok("0.2.2"), ok("0.3.3")]).say({ type: "hello" });
+  client.ask(open, { type: "store_sql", sql_id: 3, sql }, { type: "batch", stream_id: 7, batch }, execute("a"));
+  await client.hears(5);
+  expect(client.bodies).toMatchObject([
+    { baton: null, requests: [{ type: "store_sql", sql_id: 3, sql }] },
+    { baton: "0.1.1", requests: [{ batch }] },
+    { baton: "0.2.2", requests: [{ type: "close_sql", sql_id: 3 }] },
+    { baton: "0.3.3", requests: [{ stmt: { sql: "a" } }] },
+  ]);
+});
+
+test("a stored text replaces its ID wherever the other members stand", async () => {
+  const client = new Client().say({ type: "hello" }).ask(open, { type: "store_sql", sql_id: 3, sql: 'é"' });
+  const stmt = { sql_id: 3, sql: null, args: [{ type: "text", value: "v", sql_id: 3 }] };
+  await client.ask({ type: "execute", stream_id: 7, stmt }).hears(4);
+  expect(client.bodies).toMatchObject([{ requests: [{ stmt: { ...stmt, sql_id: null, sql: 'é"' } }] }]);
+});
+
+test("closed texts count until the waiting requests that name them have run", async () => {
+  const { promise, resolve } = Promise.withResolvers<Reply>();
+  const client = new Client([promise]).say({ type: "hello" }).ask(open, execute("slow"));
+  const store = (number: number): Json => ({ type: "store_sql", sql_id: 1, sql: `${number}`.padEnd(250_000) });
+  for (let number = 0; number < 30; number++)
+    client.ask(store(number), { type: "execute", stream_id: 7, stmt: { sql_id: 1 } });
+  expect((await client.hears(32)).at(-1)).toMatchObject({ error: { code: "SQL_STORE_TOO_LARGE" } });
+  resolve(ok("0.0.0"));
+  await client.hears(63);
+  expect((await client.ask(store(30)).hears(64)).at(-1)).toMatchObject({ type: "response_ok" });
+});
+
+test("requests of many streams wait for memory for their responses", async () => {
+  const { promise, resolve } = Promise.withResolvers<Reply>();
+  const client = new Client(Array.from({ length: 200 }, () => promise)).say({ type: "hello" });
+  for (let id = 0; id < 200; id++) client.ask({ ...open, stream_id: id }, { ...execute("a"), stream_id: id });
+  await client.hears(201);
+  expect(client.bodies.length).toBeLessThan(30);
+  resolve(ok("0.0.0"));
+  await client.hears(401);
+  expect(client.bodies).toHaveLength(200);
+});
+
+test("an incomplete message for which there is no memory ends the connection", () => {
+  const client = new Client();
+  expect([client.listener.receiving?.(4_000_000), client.closedWith]).toEqual([true, null]);
+  expect([client.listener.receiving?.(40_000_000), client.closedWith]).toEqual([false, 1013]);
+});

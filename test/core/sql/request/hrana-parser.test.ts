@@ -196,3 +196,13 @@ test("texts and values are views of the body, even with escapes", () => {
   const views = [statement?.sql, ...(statement?.parameters ?? []).map(({ value }) => value)];
   expect(views.map((view) => view instanceof Uint8Array && view.buffer === body.buffer)).toEqual([true, true, true]);
 });
+
+test("a pipeline has two million requests at most", () => {
+  const body = `{"requests":[${'{"type":"get_autocommit"},'.repeat(2_000_000)}{"type":"close"}]}`;
+  expect(parse(body)).toBe("a pipeline may have 2000000 requests at most: send the rest in another one");
+});
+
+test("a forged baton can't carry more texts than a stream may store", () => {
+  const texts = new Map(Array.from({ length: 151 }, (_, id) => [id, "SELECT 1"]));
+  expect(parse(JSON.stringify({ baton: encodeBaton({ ...newStream, texts }), requests: [] }))).toBe("unknown baton");
+});
