@@ -53,3 +53,26 @@ test("a client that was given only the leader survives its death: no write twice
     last = n;
   }
 });
+
+test("a planned stop of the leader fails none of the transactions that compete for the lock", async () => {
+  const cluster = await startCluster(threeNodes, patient);
+  const leader = await cluster.leader();
+  const urls = (await cluster.followers()).map(({ url }) => url);
+  const clients = await Promise.all([...urls, ...urls].map((url) => open({ url })));
+  onTestFinished(async () => void (await Promise.all(clients.map((db) => db.close()))));
+  await clients[0]?.exec("CREATE TABLE foo(n)");
+  let [committed, last] = [0, Number.POSITIVE_INFINITY];
+  const stopLeader = async (): Promise<void> => {
+    await leader.stop();
+    last = committed + 10;
+  };
+  await Promise.all(
+    [...clients, ...clients].map(async (db) => {
+      while (committed < last) {
+        await db.transaction((tx) => tx.execute("INSERT INTO foo VALUES(1)"));
+        if (++committed === 10) void stopLeader();
+      }
+    }),
+  );
+  expect(await clients[0]?.query("SELECT count(*) AS n FROM foo")).toEqual([{ n: committed }]);
+});

@@ -231,17 +231,10 @@ export class LocalOperations {
     // Raft may get to the transfer only after a group of writes. Without `wait` the response is sent earlier.
     const fault = stepdownFault(cluster, target);
     if (fault !== null) return { type: "refused", reason: fault };
-    if (this.#host.writeLock.isTaken) {
-      const ended = this.transactions.writerEnded(writerMsMax);
-      if (!wait) {
-        ended.then(() => this.stepDown({ target, wait: true }));
-        return { type: "done" };
-      }
-      await ended;
-    }
     const to = target === null ? null : nodeId(target);
     const question = ({ id }: EventTask): NodeEvent => ({ type: "transfer", request: id, target: to });
-    const outcome = askNode(this.#host, null, question, (event) => stepdownOutcome(clusterEnd(event), wait));
+    const transfer = () => askNode(this.#host, null, question, (event) => stepdownOutcome(clusterEnd(event), wait));
+    const outcome = this.transactions.drain(transfer, writerMsMax);
     return wait ? outcome : Promise.race([outcome, { type: "done" } as const]);
   }
 

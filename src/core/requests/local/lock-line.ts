@@ -14,6 +14,8 @@ export class LockLine {
   #isTaken = false;
   /** Whether the last turn was a transaction's. */
   #isWritesTurn = false;
+  /** The transaction that was next in line when the last holder was preempted. */
+  #successor: WriteTurn | null = null;
 
   /** Whether a write or a transaction waits for the lock. */
   get isWanted(): boolean {
@@ -28,6 +30,17 @@ export class LockLine {
   /** Whether nothing has the lock, uses it or waits for it. */
   get isIdle(): boolean {
     return !this.#isTaken && this.#running === 0 && !this.isWanted;
+  }
+
+  /**
+   * Returns whether the holder, whose time is up, must be rolled back because others wait. Its successor then yields only to
+   * ordinary writes. Otherwise two programs that retry a long transaction, such as a migration, would preempt each other for ever.
+   */
+  preempts(): boolean {
+    const isSuccessor = this.#successor?.isWaiting === false && !this.#successor.hasLeft;
+    if (this.#writes.length === 0 && (isSuccessor || this.#transactions.length === 0)) return false;
+    this.#successor = this.#transactions[0] ?? null;
+    return true;
   }
 
   /** Calls `begin` when an ordinary write may begin, which may be at once. */

@@ -112,7 +112,6 @@ export class OpenTransaction {
   /** The error of a COMMIT of this request, if its outcome is unknown. */
   #unknown: HranaError | null = null;
   #isBroken = false;
-  /** The reason for which the server has ended it. */
   #error: HranaError | null = null;
 
   constructor(parts: OpenTransactionParts, since: LogIndex, user: string | null) {
@@ -137,6 +136,11 @@ export class OpenTransaction {
 
   #watchIdle(): void {
     this.#cancelIdle = this.#parts.timers.after(this.#parts.limits.idleMsMax, () => this.abort(expired));
+  }
+
+  /** The reason for which the server has ended it, or null. */
+  get error(): HranaError | null {
+    return this.#error;
   }
 
   get isBusy(): boolean {
@@ -354,7 +358,9 @@ export class OpenTransaction {
   #watchLock(ms: number): void {
     this.#cancelLock();
     this.#cancelLock = this.#parts.timers.after(ms, () => {
-      if (this.#parts.host.writeLock.isWantedIn(this.#lockedNames)) this.abort(tookTooLong);
+      const { writeLock } = this.#parts.host;
+      const names = this.#lockedNames;
+      if (this.#isClientNodeLost ? writeLock.isWantedIn(names) : writeLock.preempts(names)) this.abort(tookTooLong);
       else this.#watchLock(lockCheckMs);
     });
   }

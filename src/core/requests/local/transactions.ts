@@ -9,7 +9,7 @@ import { isResting, lostStream } from "../../sql/request/mod.ts";
 import { failedReply, type HranaError, plainOptions } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
 import { answerLost, expired, failure, notKept, OpenTransaction } from "./open-transaction.ts";
-import type { LocalReply } from "./refusal-reply.ts";
+import type { LocalReply, NotLeader } from "./refusal-reply.ts";
 import { unknownReply } from "./refusal-reply.ts";
 import { copyOf, RepeatedAnswers } from "./repeated-answers.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
@@ -22,11 +22,14 @@ const endedMax = 1_000;
 const idBytes = 16;
 /** Longest time for the transaction that may write, once this node has to stop or another one shall lead. */
 const writerMsMax = 5_000;
+/** Further time for all other transactions. */
+const othersMsMax = 500;
 
 const tooMany = failure("too many transactions are open", "TRANSACTION_BUSY");
 const tooManyInOne = failure("too many transactions are open in this database", "TRANSACTION_BUSY");
 const usedBaton = failure("this baton was used before", "INVALID_REQUEST");
 const leaderChanged = failure(lostStream("1."), "SQLITE_BUSY");
+const notBegun: NotLeader = { type: "not-leader", isRead: false };
 const objectsLost = failure(lostStream("2."), "SQLITE_BUSY");
 const partlyLost = failure("the request was carried out, at least in part, but its answer is lost", "ANSWER_LOST");
 const notYours = failure("another user has begun this transaction", "SQLITE_AUTH");
@@ -94,6 +97,10 @@ export class Transactions {
   readonly #ended = new Map<string, HranaError>();
   /** The term in which this node has last led, and the end of its log when it began to. */
   #led: { readonly term: Term; readonly since: LogIndex } | null = null;
+  /** Stops and handovers of leadership that are under way. No transaction begins until they are over. */
+  readonly #drains = new Set<Promise<unknown>>();
+  /** Callbacks that wait until no transaction is open. */
+  readonly #whenQuiet = new Set<() => void>();
 
   constructor(
     host: RequestContext,
@@ -120,10 +127,48 @@ export class Transactions {
       transaction.abort(transaction.isResting ? objectsLost : leaderChanged);
   }
 
-  /** Rolls back all, because this node stops. The one that may write can end before (`writerEnded`). */
-  async end(limitMs?: number): Promise<void> {
-    await this.writerEnded(limitMs);
-    this.#rollBackAll();
+  /** Rolls back the transactions that outlast a `drain`, because this node stops. */
+  end(limitMs?: number): Promise<void> {
+    return this.drain(() => this.#rollBackAll(), limitMs);
+  }
+
+  /** True if no stream is in a transaction. */
+  get #isQuiet(): boolean {
+    return [...this.#open.values()].every(({ transaction }) => transaction.isResting);
+  }
+
+  /**
+   * Gives the open transactions time to end, and then calls `action`. Those that may write get `limitMs`. New transactions wait
+   * until the action has settled, and then begin on the node that leads.
+   */
+  drain<T>(action: () => T | Promise<T>, limitMs = writerMsMax): Promise<T> {
+    const drained = Promise.resolve(this.#isQuiet ? action() : this.#ending(limitMs).then(action));
+    this.#drains.add(drained);
+    void Promise.allSettled([drained]).then(() => this.#drains.delete(drained));
+    return drained;
+  }
+
+  async #ending(limitMs: number): Promise<void> {
+    const { writeLock } = this.#host;
+    const forWriters = (done: () => void) => {
+      const turn = writeLock.acquireTaken(done);
+      return () => turn.leave();
+    };
+    const forOthers = (done: () => void) => {
+      this.#whenQuiet.add(done);
+      return () => this.#whenQuiet.delete(done);
+    };
+    const isInTime = !writeLock.isTaken || (await this.#waitFor(limitMs, forWriters));
+    if (isInTime && !this.#isQuiet) await this.#waitFor(othersMsMax, forOthers);
+  }
+
+  /** Returns whether an event has come within `limitMs`. `subscribe` returns the function that unsubscribes. */
+  #waitFor(limitMs: number, subscribe: (done: () => void) => () => void): Promise<boolean> {
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const cleanUps = [this.#ports.timers.after(limitMs, () => resolve(false)), subscribe(() => resolve(true))];
+    return promise.finally(() => {
+      for (const cleanUp of cleanUps) cleanUp();
+    });
   }
 
   /** Handles the end of a member's process. See `NetworkEvents`. */
@@ -138,21 +183,6 @@ export class Transactions {
     return member !== undefined && node.raftStatus.peers.some(({ id, isSilent }) => id === member.id && isSilent);
   }
 
-  /** Waits for the end of the transactions that may write, `limitMs` at most. No other one gets their locks before. */
-  writerEnded(limitMs = writerMsMax): Promise<void> {
-    const { writeLock } = this.#host;
-    return new Promise((resolve) => {
-      if (!writeLock.isTaken) return resolve();
-      const end = (): void => {
-        cancelTimer();
-        turn.leave();
-        resolve();
-      };
-      const cancelTimer = this.#ports.timers.after(limitMs, end);
-      const turn = writeLock.acquireTaken(end);
-    });
-  }
-
   /** Runs a request on a stream with a state, or one that may give it such a state. */
   run(work: StatementWork, outline: RequestOutline, caller: Caller): LocalReply | Promise<LocalReply> {
     const { baton } = outline;
@@ -162,6 +192,7 @@ export class Transactions {
   }
 
   async #begin(outline: RequestOutline, work: StatementWork, caller: Caller, user: string | null): Promise<LocalReply> {
+    if (this.#drains.size > 0) return this.#postponed();
     if (this.#open.size >= this.#limits.openMax) return failedReply(tooMany);
     const { database = null } = work.terms.options;
     if (database !== null && !this.#hasRoomFor(database)) return failedReply(tooManyInOne);
@@ -201,20 +232,28 @@ export class Transactions {
     this.#count(stream, outline.leavesOpen ?? (outline.isTemporary ? null : "deferred"));
     const mustWait = work.endpoint !== "query" && outline.needsLock;
     const locked = mustWait ? await transaction.acquireLock() : null;
-    if (locked !== null) {
-      transaction.abort(locked);
-      return failedReply(locked);
+    if (locked !== null || this.#drains.size > 0) {
+      transaction.abort(locked ?? leaderChanged);
+      return locked === null || locked === leaderChanged ? this.#postponed() : failedReply(locked);
     }
     const end = await this.#operations.readIndex(null, caller);
     if (end.type !== "index") {
       transaction.abort(leaderChanged);
-      return end.type === "not-leader" ? { type: "not-leader", isRead: false } : { type: "error", message: end.reason };
+      return end.type === "not-leader" ? notBegun : { type: "error", message: end.reason };
     }
+    if (transaction.error === leaderChanged) return this.#postponed();
     if (!transaction.open()) transaction.abort(leaderChanged);
     const reply = await this.#run(stream, work, caller, mayArriveAgain(work, outline));
     // The client may have left during the wait for the lock. Then it has no baton to continue the transaction.
     if (caller.isClosed(true)) transaction.abort(expired);
-    return reply;
+    const isUndone = transaction.error === leaderChanged && !leadsIn(this.#host, term) && outline.commits === "never";
+    return isUndone && !outline.isPartial ? this.#postponed() : reply;
+  }
+
+  /** Answers a request that would begin a transaction and has had no effect, so that its node sends it to the leader again. */
+  async #postponed(): Promise<NotLeader> {
+    await Promise.allSettled(this.#drains);
+    return notBegun;
   }
 
   /** Returns whether a named database may have another stream. Each counts twice, so it leaves two thirds to the others. */
@@ -347,6 +386,7 @@ export class Transactions {
     this.#answers.end(stream.transaction.baton);
     this.#host.metrics.transactions.open--;
     this.#countEnd(stream, error);
+    if (this.#whenQuiet.size > 0 && this.#isQuiet) for (const done of this.#whenQuiet) done();
     // A client that asks again gets the outcome of a COMMIT from the log.
     if (error === null || error.code === unknownOutcome.code || stream.transaction.hasCommitted) return;
     this.#ended.set(id, error);

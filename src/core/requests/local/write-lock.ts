@@ -28,6 +28,13 @@ export class WriteLock {
     return names.length === 0 ? this.#first.isWanted : names.some((name) => this.#named.get(name)?.isWanted === true);
   }
 
+  /** Returns whether the transaction that has held these locks for too long must be rolled back. See `LockLine.preempts`. */
+  preempts(names: readonly string[]): boolean {
+    return names.length === 0
+      ? this.#first.preempts()
+      : names.some((name) => this.#named.get(name)?.preempts() === true);
+  }
+
   /** Calls `begin` when an ordinary write to these databases may begin, which may be at once. */
   enter(begin: (turn: WriteTurn) => void, names = noNames): WriteTurn {
     return names.length === 0 ? this.#first.enter(begin) : this.#pass([...names.toSorted(), null], asWrite, begin);

@@ -128,55 +128,6 @@ test("the next leader knows what was committed after a refused COMMIT of the sam
   expect(await next.send("COMMIT; DELETE FROM t", baton)).toContain("ANSWER_LOST");
 });
 
-test("the transaction that may write can end before the node stops", async () => {
-  const leader = new Leader();
-  const writer = await leader.send("BEGIN IMMEDIATE");
-  const reader = await leader.send("BEGIN");
-  const waiting = leader.send("BEGIN IMMEDIATE");
-  let hasEnded = false;
-  const end = leader.transactions.end().then(() => {
-    hasEnded = true;
-  });
-  leader.pass(4_000);
-  const next = await leader.send("SELECT 1", writer);
-  expect([next, hasEnded]).toEqual([expect.stringMatching(/^1\./), false]);
-  leader.answer = (order) => (order.type === "end" ? null : { type: "done", reply: replyOf("over"), isOpen: false });
-  expect(await leader.send("COMMIT", next)).toBe("over");
-  await end;
-  expect(await waiting).toContain("the leader has changed");
-  expect(await leader.send("SELECT 1", reader)).toContain("the leader has changed");
-});
-
-test("a COMMIT that is repeated while the node stops gets its answer", async () => {
-  const leader = new Leader();
-  const baton = await leader.send("BEGIN CONCURRENT");
-  const reply = await leader.commitReply;
-  let committed: (answer: Reply) => void = () => undefined;
-  leader.commitReply = new Promise((resolve) => {
-    committed = resolve;
-  });
-  leader.answer = (order) => {
-    if (order.type === "run") return { type: "commit", body: new Uint8Array(1) };
-    return order.type === "end" ? null : { type: "done", reply: replyOf("over"), isOpen: false };
-  };
-  const first = leader.send("COMMIT", baton);
-  while (leader.commits.length === 0) await Promise.resolve();
-  await leader.transactions.end();
-  const second = leader.send("COMMIT", baton);
-  committed(reply);
-  expect(await Promise.all([first, second])).toEqual(["over", "over"]);
-});
-
-test("a transaction that does not end holds up a stop for 5 s", async () => {
-  const leader = new Leader({ lockMsMax: 60_000 });
-  const baton = await leader.send("BEGIN IMMEDIATE");
-  const end = leader.transactions.end();
-  leader.pass(5_000);
-  await end;
-  expect(await leader.send("COMMIT", baton)).toContain("the leader has changed");
-  await leader.transactions.end();
-});
-
 test("only the user who has begun a transaction can continue it", async () => {
   const leader = new Leader();
   const [ada, bob] = ["ada", "bob"].map((authorization) => ({ ...caller, authorization }));
@@ -203,6 +154,23 @@ test("a transaction keeps others from writing for a limited time", async () => {
   leader.pass(250);
   expect(hasBegun).toBe(true);
   expect(leader.orders.at(-1)).toEqual({ type: "end" });
+  expect(await leader.send("COMMIT", next)).toContain("TRANSACTION_TIMEOUT");
+});
+
+test("a transaction that has preempted another yields only to ordinary writes, so that one of two long ones ends", async () => {
+  const leader = new Leader();
+  const first = await leader.send("BEGIN IMMEDIATE");
+  const waiting = leader.send("BEGIN IMMEDIATE");
+  leader.pass(5_000);
+  expect(await leader.send("COMMIT", first)).toContain("TRANSACTION_TIMEOUT");
+  const second = await waiting;
+  const retry = leader.send("BEGIN IMMEDIATE");
+  leader.pass(8_000);
+  expect(await retry).toContain("database is locked");
+  const next = await leader.send("SELECT 1", second);
+  expect(next).toMatch(/^1\./);
+  leader.host.writeLock.enter(() => undefined);
+  leader.pass(250);
   expect(await leader.send("COMMIT", next)).toContain("TRANSACTION_TIMEOUT");
 });
 
@@ -384,8 +352,7 @@ test("a BEGIN IMMEDIATE waits for the one before", async () => {
   expect(await second).toMatch(/^1\./);
   const third = leader.send("BEGIN IMMEDIATE");
   leader.answer = (order) => (order.type === "end" ? null : { type: "stopped" });
-  leader.pass(4_999);
-  leader.pass(1);
+  await leader.send("ROLLBACK", await second);
   expect(await third).toContain("STREAM_EXPIRED");
 });
 
