@@ -109,16 +109,20 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     expect(new URL(seen(await ask(port, "http://elsewhere/db/query?a")).url).pathname).toBe("/db/query");
   });
 
-  test("without Host: 400 on HTTP/1.1, an answer on HTTP/1.0", async () => {
-    const [newer] = await exchange(port, "GET /x?y HTTP/1.1\r\nConnection: close\r\n\r\n");
-    expect(newer?.status).toBe(400);
+  test("HTTP/1.0 needs no Host", async () => {
     const [older] = await exchange(port, "GET /x?y HTTP/1.0\r\n\r\n");
-    // Deno does not report the version.
-    expect(older?.status).toBe(name === "deno" ? 400 : 200);
-    if (older?.status === 200) expect(seen(older).url).toMatch(/^http:\/\/[^/]+\/x\?y$/);
+    expect(seen(older as RawResponse).url).toMatch(/^http:\/\/[^/]+\/x\?y$/);
   });
 
-  test.each(["example.com:4001", "EXAMPLE.com", "[::1]:4001", "a_b-c.d"])("Host: %s is not looked at", async (host) => {
+  test.each([
+    "example.com:4001",
+    "EXAMPLE.com",
+    "[::1]:4001",
+    "a_b-c.d",
+    "[0:0:0:0:0:0:0:1]:4001",
+    "localhost:",
+    "x:99999",
+  ])("Host: %s is not looked at", async (host) => {
     const [response] = await exchange(port, `GET /db/query HTTP/1.1\r\nHost: ${host}\r\nConnection: close\r\n\r\n`);
     expect(seen(response as RawResponse).url).toMatch(/\/db\/query$/);
   });
@@ -248,16 +252,15 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     connection.leave("fin");
   });
 
-  test.runIf(isShared)("a long pipeline is worked off a few requests at a time", async () => {
+  test.runIf(isShared)("a long pipeline is worked off one request at a time", async () => {
     const before = await stats();
     const slow = ["\r\n", "Content-Length: 2\r\n\r\n[]", "Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n"]
       .map((rest) => `POST /slow?ms=0 HTTP/1.1\r\nHost: x\r\n${rest}`)
       .join("");
     const connection = new RawConnection(port).send(`GET /held HTTP/1.1\r\nHost: x\r\n\r\n${slow.repeat(300)}`);
     connection.leave("fin");
-    await until((now) => now.slow > before.slow);
-    await later(100);
-    expect((await stats()).slow - before.slow).toBeLessThan(16);
+    await later(200);
+    expect((await stats()).slow).toBe(before.slow);
     await ask(port, "/go-on");
     await connection.closed;
     expect(readResponses(connection.received).length).toBe(901);

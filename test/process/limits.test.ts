@@ -137,15 +137,15 @@ describe.each(sharedServers)("connections on $runtime", ({ runtime, flags }) => 
     expect((await ask(server.port, "/readyz")).status).toBe(200);
   });
 
-  test("garbage behind a pipelined write doesn't take the place of its answer", async () => {
+  test("pipelined writes are stored in order, and garbage behind them doesn't take the place of an answer", async () => {
     const server = await startNode(runtime, undefined, flags);
-    const body = '["CREATE TABLE t(a)"]';
-    const connection = new RawConnection(server.port).send(
-      `${headOf("/db/execute", body.length)}${body}\u0001no request\r\n\r\n`,
-    );
+    const inserts = [70_000, 1, 20_000, 1].map((padding, i) => `INSERT INTO t VALUES(${i}) -- ${"x".repeat(padding)}`);
+    const bodies = ["CREATE TABLE t(a)", ...inserts].map((sql) => JSON.stringify([sql]));
+    const requests = bodies.map((body) => headOf("/db/execute", body.length) + body);
+    const connection = new RawConnection(server.port).send(`${requests.join("")}\u0001no request\r\n\r\n`);
     await connection.closed;
     const statuses = readResponses(connection.received).map(({ status }) => status);
-    expect(statuses[0]).toBe(200);
-    expect(await post(server.url, "/db/query", ["SELECT count(*) FROM t"])).toContain("[[0]]");
+    expect(statuses.slice(0, 5)).toEqual(Array(5).fill(200));
+    expect(await post(server.url, "/db/query", ["SELECT a FROM t"])).toContain("[[0],[1],[2],[3]]");
   });
 });

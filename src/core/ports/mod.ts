@@ -69,6 +69,7 @@ export {
   type WebSocketListener,
   type WebSocketMessage,
   type WebSocketPeer,
+  webSocketRefusal,
 } from "./web-socket.ts";
 export type {
   WorkerEvents,

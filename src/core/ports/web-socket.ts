@@ -42,3 +42,7 @@ export interface WebSocketApp {
 /** Returns whether a request asks for a WebSocket. */
 export const asksForWebSocket = ({ method, headers }: Pick<HttpRequest, "method" | "headers">): boolean =>
   method === "GET" && headers.get("upgrade")?.toLowerCase() === "websocket";
+
+/** The message for a client to which `subprotocolFor` has denied a WebSocket. */
+export const webSocketRefusal =
+  "WebSocket refused: expected a subprotocol of libSQL (hrana1 to hrana3), and no foreign web page (see -http-allow-origin)";

@@ -13,11 +13,8 @@ export const httpCalls: HttpCalls = {
     createServer(options, listener) {
       const ServerResponse = options.ServerResponse as typeof http.ServerResponse;
       const server = http.createServer({ ...options, ServerResponse }, (incoming, outgoing) => {
-        // Bun does not check that on connections that are passed to a server.
-        const isHostless = incoming.httpVersion === "1.1" && incoming.headers.host === undefined;
         holdBackBody(incoming);
-        if (isHostless) outgoing.writeHead(400, { Connection: "close" }).end();
-        else listener(incoming, outgoing);
+        listener(incoming, outgoing);
       });
       return server.on("connection", joinWrites);
     },

@@ -47,7 +47,7 @@ export const serveHttp: ServeHttp = async (app, options) => {
       };
       const handle = (request: Request, info: Info): Response | Promise<Response> => {
         if (closing && socket === null) return refused();
-        if (isHostless(request, stand)) return badRequest();
+        mergeLengths(request);
         if (asksForWebSocket(request)) return upgrade(request, info.remoteAddr.hostname, webSockets);
         underWay++;
         info.completed.then(ended, ended);
@@ -82,7 +82,6 @@ export const serveHttp: ServeHttp = async (app, options) => {
       };
       const rest = (): void => void setTimeout(replace, restMs);
       server.finished.catch(rest);
-      const stand = `http://localhost:${port}/`;
       const close = async (times: ClosingTimes): Promise<void> => {
         const stopListening = (): void => {
           closing = true;
@@ -109,14 +108,14 @@ export const serveHttp: ServeHttp = async (app, options) => {
   );
 };
 
-/**
- * Returns whether a request has no `Host`, which HTTP/1.1 requires. Deno's URL then has a default host, so other URLs
- * need no check. Deno does not report HTTP/1.0, which needs no `Host`.
- */
-const isHostless = (request: Request, stand: string): boolean =>
-  request.url.startsWith(stand) && !request.headers.get("host");
-
-const badRequest = (): Response => new Response(null, { status: 400 });
+/** Deno accepts a repeated `Content-Length` if the values are equal, but reports them as a list. */
+function mergeLengths(request: Request): void {
+  const length = request.headers.get("content-length");
+  if (length === null || !length.includes(",")) return;
+  const headers = new Headers(request.headers);
+  headers.set("content-length", length.slice(0, length.indexOf(",")));
+  Object.defineProperty(request, "headers", { value: headers });
+}
 
 /** Returns the answer of a closing server that can't stop listening. */
 const refused = (): Response => new Response(null, { status: 503, headers: { connection: "close" } });

@@ -1,3 +1,5 @@
+import { messageOf } from "../../core/base/mod.ts";
+import { webSocketRefusal } from "../../core/ports/mod.ts";
 import type { OpenWebSocket, WebSockets } from "../http/mod.ts";
 
 /** Silence after which Deno sends a ping, and closes the connection if no answer comes. */
@@ -7,7 +9,7 @@ const decoder = new TextDecoder();
 /** Answers a request for a WebSocket. */
 export function upgrade(request: Request, remoteAddress: string, sockets: WebSockets): Response {
   const subprotocol = sockets.app.subprotocolFor(request.headers);
-  if (subprotocol === null) return new Response(null, { status: 400 });
+  if (subprotocol === null) return new Response(`${webSocketRefusal}\n`, { status: 400 });
   // Deno finds the subprotocol only in a list with blanks behind its commas.
   const headers = new Headers(request.headers);
   if (subprotocol !== "") headers.set("sec-websocket-protocol", subprotocol);
@@ -19,8 +21,8 @@ export function upgrade(request: Request, remoteAddress: string, sockets: WebSoc
       idleTimeout: silenceSeconds,
       ...(subprotocol !== "" && { protocol: subprotocol }),
     });
-  } catch {
-    return new Response(null, { status: 400 });
+  } catch (error) {
+    return new Response(`${messageOf(error)}\n`, { status: 400 });
   }
   const { socket, response } = upgraded;
   socket.binaryType = "arraybuffer";

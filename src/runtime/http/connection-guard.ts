@@ -8,7 +8,7 @@ type GuardedSocket = Omit<ClientSocket, "on" | "write" | "pause" | "resume">;
 export interface GuardedRequest {
   readonly complete: boolean;
   readonly httpVersion: string;
-  readonly headers: { readonly "content-length"?: string | undefined };
+  readonly headers: Readonly<Partial<Record<"content-length" | "expect" | "host", string | undefined>>>;
 }
 
 /** The response, which the guard may send instead of the app. */
@@ -161,15 +161,13 @@ export class ConnectionGuard {
   }
 
   /** Handles data that is not a valid request. Earlier requests are still answered before the connection closes. */
-  broken(socket: GuardedSocket, status: string): void {
+  broken(socket: GuardedSocket, status: string, cause: string): void {
     const connection = this.#connections.get(socket);
     if (connection !== undefined && connection.underWay > 0 && !isReceiving(connection)) {
       connection.isBroken = true;
       return;
     }
-    const isFirst = connection === undefined || connection.underWay < 2;
-    if (isFirst && connection?.response?.headersSent !== true)
-      socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`);
+    if (connection?.response?.headersSent !== true) socket.end(refusalText(status, cause));
     socket.destroySoon();
   }
 
@@ -275,7 +273,12 @@ export class ConnectionGuard {
     const isIdle = hasNoNewBytes && connection.dropped === null && !connection.hasBegunHead;
     // A client that has an answer to read may be waiting for the server to continue.
     if (isIdle || socket.writableLength > 0 || connection.headLooks++ * lookMs < this.#limits.headMsMax) return;
-    if (connection.dropped === null) this.broken(socket, "408 Request Timeout");
+    if (connection.dropped === null)
+      this.broken(
+        socket,
+        "408 Request Timeout",
+        "request timeout: the headers did not arrive within -http-request-timeout",
+      );
     else socket.destroySoon();
   }
 
@@ -306,7 +309,12 @@ const sum = (counts: Int32Array): number => counts.reduce((total, count) => tota
 
 const isReceiving = ({ request }: Guarded): boolean => request !== null && !request.complete;
 
-function say(response: GuardedResponse, status: 408 | 503, message: string): void {
+/** Returns a whole response that ends its connection. `status` is the code and its words, and `cause` is ASCII. */
+export const refusalText = (status: string, cause: string): string =>
+  `HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: ${cause.length + 1}\r\n\r\n${cause}\n`;
+
+/** Refuses a request, and closes its connection. */
+export function say(response: GuardedResponse, status: 400 | 408 | 417 | 503, message: string): void {
   const headers = { "Content-Type": "text/plain; charset=utf-8", Connection: "close" };
   response.writeHead(status, status === 503 ? { ...headers, "Retry-After": "1" } : headers).end(`${message}\n`);
 }

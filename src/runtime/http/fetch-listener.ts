@@ -1,5 +1,6 @@
 import { answerRequest, type HttpApp, type HttpRequest } from "../../core/ports/mod.ts";
 import { collectedBytesMax } from "./connection-guard.ts";
+import { escapeTarget } from "./head-repair.ts";
 import type { HttpCalls, HttpListener, IncomingRequest, OutgoingResponse, ResponseClass } from "./node-http.ts";
 import { SocketInfo } from "./socket-info.ts";
 
@@ -19,10 +20,14 @@ export function fetchListener(calls: HttpCalls, app: HttpApp, version: "1.1" | "
       return answerRequest(app, request, new SocketInfo(incoming.socket));
     },
     // The adapter would close a connection half a second after an early answer. Clients that are still sending would lose it.
-    { hostname: "localhost", autoCleanupIncoming: version === "2.0" },
+    { hostname: "localhost", autoCleanupIncoming: version === "2.0", errorHandler },
   );
   return (incoming, outgoing) => {
-    const { rawBody, headers } = incoming;
+    const { rawBody, headers, url = "/" } = incoming;
+    incoming.url = url === "*" && incoming.method === "OPTIONS" ? "/" : escapeTarget(url);
+    // The adapter refuses a host that `URL` would write differently. The app still finds the original among the raw headers.
+    if (version === "1.1") headers.host = "localhost";
+    else Object.defineProperty(incoming, "authority", { value: "localhost" });
     if (rawBody !== undefined || !(Number(headers["content-length"]) <= collectedBytesMax)) {
       listen(incoming, outgoing);
       return;
@@ -65,6 +70,11 @@ function bodyOf(incoming: IncomingRequest, outgoing: OutgoingResponse): Readable
   };
   return new ReadableStream({ start, pull: async () => void incoming.resume(), cancel }, { highWaterMark: 0 });
 }
+
+const errorHandler = (error: unknown): Response =>
+  error instanceof Error && error.name === "RequestError"
+    ? new Response(`malformed HTTP request: ${error.message}\n`, { status: 400, headers: {} })
+    : new Response(null, { status: 500, headers: {} });
 
 const urlOf = (raw: string): string => (raw.startsWith("/") ? `http://localhost${raw}` : raw);
 

@@ -1,18 +1,32 @@
 import type { ClosingTimes, HttpApp, HttpServerOptions } from "../../core/ports/mod.ts";
 import type { ClientSocket } from "../shared/mod.ts";
-import { ConnectionGuard } from "./connection-guard.ts";
+import { ConnectionGuard, type GuardedRequest, refusalText, say } from "./connection-guard.ts";
 import { fetchListener, plainResponse } from "./fetch-listener.ts";
 import { Http1Connection, type Http1Parts } from "./http1-connection.ts";
-import { type GuardedListener, type HttpCalls, httpOptions } from "./node-http.ts";
+import { type GuardedListener, type HttpCalls, type HttpFault, httpOptions } from "./node-http.ts";
 import { PartingApp, type PartingServer, untilParted } from "./parting.ts";
-import { refuseUpgrade, WebSocketUpgrades } from "./web-socket-upgrades.ts";
+import { WebSocketUpgrades } from "./web-socket-upgrades.ts";
 import { WebSockets } from "./web-sockets.ts";
 
-/** Statuses by the codes of parser errors. All others get a 400. */
-const refusals: Readonly<Record<string, string>> = {
-  HPE_HEADER_OVERFLOW: "431 Request Header Fields Too Large",
-  HPE_CHUNK_EXTENSIONS_OVERFLOW: "413 Payload Too Large",
-};
+/** Returns the status and the message for an error of the parser. */
+function refusalOf({ code, reason, message }: HttpFault, headerBytesMax: number): [status: string, cause: string] {
+  if (code === "HPE_HEADER_OVERFLOW")
+    return [
+      "431 Request Header Fields Too Large",
+      `the URL and the headers exceed ${headerBytesMax} bytes: see -http-header-max`,
+    ];
+  const status = code === "HPE_CHUNK_EXTENSIONS_OVERFLOW" ? "413 Payload Too Large" : "400 Bad Request";
+  const hint = code === "HPE_INVALID_CONSTANT" ? " (write a space in a URL as %20)" : "";
+  return [status, `malformed HTTP request: ${reason ?? message}${hint}`];
+}
+
+/** Returns the status and the message if the headers rule a request out. */
+function headerRefusalOf({ httpVersion, headers }: GuardedRequest): [status: 400 | 417, cause: string] | null {
+  if (httpVersion === "1.1" && headers.host === undefined)
+    return [400, "malformed HTTP request: HTTP/1.1 requires a Host header"];
+  const isMet = httpVersion !== "1.1" || !headers.expect || /\b100-continue\b/i.test(headers.expect);
+  return isMet ? null : [417, "the header Expect must be empty or 100-continue"];
+}
 
 /** Serves HTTP/1.1 and WebSockets on the connections that it is given, with or without TLS. */
 export class Http1Server {
@@ -37,23 +51,30 @@ export class Http1Server {
         connection.answered();
       });
       connection.began(incoming);
-      if (guard.begins(socket, incoming, outgoing)) listen(incoming, outgoing);
+      if (!guard.begins(socket, incoming, outgoing)) return;
+      const refusal = headerRefusalOf(incoming);
+      if (refusal === null) listen(incoming, outgoing);
+      else say(outgoing, ...refusal);
     };
     const ServerResponse = plainResponse(http.http.ServerResponse);
     const library = http.http.createServer({ ...httpOptions(options), ServerResponse }, guarded);
     // Clients may close their sending side before they have the answer. The property is missing in the types.
     Object.assign(library, { httpAllowHalfOpen: true });
+    library.on("checkExpectation", guarded);
+    library.on("connect", (_, stream) =>
+      guard.broken(connectionOf(stream).socket, "405 Method Not Allowed", "this is a database, not a proxy"),
+    );
     this.#webSockets = new WebSockets(options.webSockets, timers);
     const upgrades = new WebSocketUpgrades(http.loadWebSockets, this.#webSockets, timers);
     library.on("upgrade", (incoming, stream, head) => {
       const connection = connectionOf(stream);
       connection.upgraded();
       if (guard.upgraded(connection.socket, incoming)) void upgrades.upgrade(incoming, stream, head);
-      else refuseUpgrade(stream, "503 Service Unavailable");
+      else stream.end(refusalText("503 Service Unavailable", "too many connections"));
     });
     library.on("clientError", (fault, stream) => {
       http.refused?.(fault);
-      guard.broken(connectionOf(stream).socket, refusals[fault.code ?? ""] ?? "400 Bad Request");
+      guard.broken(connectionOf(stream).socket, ...refusalOf(fault, options.headerBytesMax));
     });
     this.#parts = { http, peers, app, guard, library, connections, headerBytesMax: options.headerBytesMax };
     this.#sharing = options.sharing;

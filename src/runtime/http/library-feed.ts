@@ -1,19 +1,20 @@
 import { freeBytes } from "../../core/base/mod.ts";
 import type { ClientSocket } from "../shared/mod.ts";
 import type { GuardedRequest } from "./connection-guard.ts";
+import { HeadRepair } from "./head-repair.ts";
 import type { HandedServer, HttpCalls, SocketStream } from "./node-http.ts";
 import { streamOver } from "./socket-stream.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-/** Most unanswered requests of one connection. The library would begin all that it receives, and each takes memory. */
-const requestsMax = 16;
-const pipelinedPieceBytesMax = 16 * 1024;
 /** Shorter chunks may lie in a buffer that others share, and are left to the garbage collector. */
 const freedBytesMin = 16 * 1024;
 const emptyLine = "\r\n\r\n";
 
-/** Passes the bytes of a connection to `node:http`, one head at a time and no faster than they are read. */
+/**
+ * Passes the bytes of a connection to `node:http`, no faster than they are read. The library would run all pipelined requests at once, and
+ * so reorder their writes. Therefore it gets a request only when the one before has been answered.
+ */
 export class LibraryFeed {
   readonly stream: SocketStream;
   /** Whether the connection has become a WebSocket, which keeps the bytes that it gets. */
@@ -29,6 +30,7 @@ export class LibraryFeed {
   #isFeeding = false;
   #requests = 0;
   #hasBegunHead = false;
+  #repair = new HeadRepair();
   /** Bytes of the last request's body that the library has yet to get, if their number is known. */
   #bodyBytesLeft = 0;
   #lastRequest: GuardedRequest | null = null;
@@ -51,9 +53,9 @@ export class LibraryFeed {
     return this.#keptBytes;
   }
 
-  /** Whether a request waits behind another one. */
+  /** Whether further bytes have to wait for the answer to a request that has arrived completely. */
   get isPipelined(): boolean {
-    return this.#requests > 1;
+    return this.#requests > 0 && this.#lastRequest?.complete !== false;
   }
 
   /** Whether the library has a part of a head, and lacks the rest. */
@@ -72,6 +74,7 @@ export class LibraryFeed {
   began(request: GuardedRequest): void {
     this.#requests++;
     this.#hasBegunHead = false;
+    this.#repair = new HeadRepair();
     this.#lastRequest = request;
     this.#bodyBytesLeft = Number(request.headers["content-length"] ?? 0);
   }
@@ -96,32 +99,55 @@ export class LibraryFeed {
         this.#chunks.shift();
         this.stream.push(null);
       } else if (this.#passedBytes === chunk.length) this.#dropFirst(chunk);
-      else if (this.#requests < requestsMax || this.#lastRequest?.complete === false) this.#passPiece(chunk);
+      else if (this.#isGap(chunk[this.#passedBytes])) this.#passedBytes++;
+      // After an answer that closes the connection, no further request may run.
+      else if (!this.isPipelined && (!this.stream.writableEnded || this.#isInBody || this.isUpgraded))
+        this.#passPiece(chunk);
       else break;
     }
     this.#isFeeding = false;
     this.#fed();
   }
 
-  /** Passes the bytes up to the next place where a head or a body could end. A wrong guess changes only the size of a piece. */
-  #passPiece(chunk: Bytes): void {
-    const from = this.#passedBytes;
-    // The library keeps a piece that the app does not read, and no limit counts those.
-    const rest = chunk.subarray(from, this.isPipelined ? from + pipelinedPieceBytesMax : chunk.length);
-    const piece = this.isUpgraded ? rest : rest.subarray(0, this.#bodyBytesLeft || this.#afterEmptyLine(rest));
-    const isBody = this.#bodyBytesLeft > 0 || this.#lastRequest?.complete === false;
-    // Some clients send an empty line after a body.
-    this.#hasBegunHead ||= !isBody && piece.some((byte) => byte !== 0x0d && byte !== 0x0a);
-    this.#bodyBytesLeft = Math.max(0, this.#bodyBytesLeft - piece.length);
-    this.#passedBytes += piece.length;
-    this.#isUnread = true;
-    this.stream.push(piece);
+  get #isInBody(): boolean {
+    return this.#bodyBytesLeft > 0 || this.#lastRequest?.complete === false;
   }
 
-  /** Returns the length up to the end of the first empty line, or the whole length. */
-  #afterEmptyLine({ buffer, byteOffset, length }: Bytes): number {
-    const at = this.#http.Buffer.from(buffer, byteOffset, length).indexOf(emptyLine);
-    return at < 0 ? length : at + emptyLine.length;
+  /** Returns whether the next byte belongs to an empty line between requests, which some clients send after a body. */
+  #isGap(byte: number | undefined): boolean {
+    return (byte === 0x0d || byte === 0x0a) && !this.#hasBegunHead && !this.#isInBody && !this.isUpgraded;
+  }
+
+  /** Passes the bytes up to the next place where a head or a body could end. */
+  #passPiece(chunk: Bytes): void {
+    const rest = chunk.subarray(this.#passedBytes);
+    const piece = this.isUpgraded ? rest : rest.subarray(0, this.#bodyBytesLeft || this.#afterEmptyLine(chunk));
+    const isHead = !this.#isInBody && !this.isUpgraded;
+    this.#hasBegunHead ||= isHead;
+    this.#bodyBytesLeft = Math.max(0, this.#bodyBytesLeft - piece.length);
+    this.#passedBytes += piece.length;
+    const passed = isHead ? this.#repaired(piece) : piece;
+    if (passed.length === 0) return;
+    this.#isUnread = true;
+    this.stream.push(passed);
+  }
+
+  #repaired(piece: Bytes): Bytes {
+    const text = this.#http.Buffer.from(piece.buffer, piece.byteOffset, piece.length).toString("latin1");
+    const repaired = this.#repair.next(text);
+    return repaired === text ? piece : this.#http.Buffer.from(repaired, "latin1");
+  }
+
+  /** Returns the length of the chunk's rest up to the first place where an empty line could end, or its whole length. */
+  #afterEmptyLine(chunk: Bytes): number {
+    const from = this.#passedBytes;
+    const overlap = emptyLine.length - 1;
+    // The line may have begun in the previous chunk.
+    const early = from < overlap ? chunk.subarray(from, overlap).indexOf(0x0a) : -1;
+    if (early >= 0) return early + 1;
+    const start = from <= overlap ? 0 : from;
+    const at = this.#http.Buffer.from(chunk.buffer, chunk.byteOffset + start, chunk.length - start).indexOf(emptyLine);
+    return (at < 0 ? chunk.length : start + at + emptyLine.length) - from;
   }
 
   #dropFirst(chunk: Bytes): void {

@@ -13,7 +13,7 @@ export interface SocketStream {
   readonly writableFinished: boolean;
   /** Null is the end. */
   push(bytes: Bytes | null): unknown;
-  on(event: "data", listener: () => void): unknown;
+  on(event: "data" | "error", listener: () => void): unknown;
   end(finished: () => void): unknown;
   destroy(): unknown;
 }
@@ -22,9 +22,10 @@ type Done = (error?: Error | null) => void;
 
 /** A request, of either module. */
 export interface IncomingRequest {
-  readonly url?: string | undefined;
+  url?: string | undefined;
+  readonly method?: string | undefined;
   readonly destroyed: boolean;
-  readonly headers: { readonly "content-length"?: string | undefined };
+  readonly headers: { readonly "content-length"?: string | undefined; host?: string | undefined };
   readonly socket: {
     readonly destroyed: boolean;
     readonly readableEnded: boolean;
@@ -60,9 +61,10 @@ export type GuardedListener = {
 export interface HandedServer {
   emit(event: "connection", socket: SocketStream): unknown;
   on(event: "clientError", listener: (fault: HttpFault, socket: object) => void): unknown;
+  on(event: "checkExpectation", listener: GuardedListener): unknown;
   /** The server lets go of the connection. */
   on(
-    event: "upgrade",
+    event: "upgrade" | "connect",
     listener: (request: UpgradingRequest & GuardedRequest, socket: UpgradedSocket, head: Uint8Array) => void,
   ): unknown;
 }
@@ -77,6 +79,7 @@ export interface HandedHttp2Server {
 /** An error in the data of a client. */
 export interface HttpFault extends Error {
   readonly code?: string | undefined;
+  readonly reason?: string | undefined;
   /** The received data that has the error. */
   readonly rawPacket?: { readonly length: number } | undefined;
 }
@@ -102,6 +105,7 @@ export interface HttpOptions {
   shouldUpgradeCallback(request: OfferingRequest): boolean;
   readonly maxHeaderSize: number;
   readonly keepAliveTimeout: number;
+  readonly requireHostHeader: boolean;
 }
 
 /** Returns the options of a server. `ConnectionGuard` enforces the other limits, and all times. */
@@ -110,6 +114,8 @@ export const httpOptions = ({ headerBytesMax }: ClientLimits): HttpOptions => ({
   maxHeaderSize: headerBytesMax,
   // No limit, which also saves a timer for each response.
   keepAliveTimeout: 0,
+  // The library would refuse without saying why.
+  requireHostHeader: false,
 });
 
 /** The calls of a runtime for servers of `node:http` and `node:http2`. */
@@ -135,7 +141,7 @@ export interface HttpCalls {
       request: Request & HttpRequest,
       bindings: { readonly incoming: IncomingRequest; readonly outgoing: OutgoingResponse },
     ) => Response | Promise<Response>,
-    options: { hostname: string; autoCleanupIncoming: boolean },
+    options: { hostname: string; autoCleanupIncoming: boolean; errorHandler(error: unknown): Response },
   ): HttpListener;
   readonly loadWebSockets: LoadWebSockets;
   /** Called with the error of each request that is not valid. */

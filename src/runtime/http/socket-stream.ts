@@ -24,6 +24,8 @@ export function streamOver(calls: HttpCalls, socket: ClientSocket): SocketStream
       destroyed(error);
     },
   });
+  // The library stops listening when it lets go of a connection, and an error without a listener would end the process.
+  stream.on("error", () => undefined);
   const destroySoon = (): void => void stream.end(() => stream.destroy());
   return Object.assign(stream, { remoteAddress: socket.remoteAddress, destroySoon });
 }

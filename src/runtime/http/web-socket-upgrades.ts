@@ -1,5 +1,6 @@
 /// <reference path="./ws.d.ts" />
-import type { HttpRequest, Timers, WebSocketMessage } from "../../core/ports/mod.ts";
+import { type HttpRequest, type Timers, type WebSocketMessage, webSocketRefusal } from "../../core/ports/mod.ts";
+import { refusalText } from "./connection-guard.ts";
 import type { OpenWebSocket, WebSockets } from "./web-sockets.ts";
 
 /** Interval of pings. A client that has not answered the last one is gone. */
@@ -73,7 +74,7 @@ export class WebSocketUpgrades {
   async upgrade(request: UpgradingRequest, socket: UpgradedSocket, head: Uint8Array): Promise<void> {
     socket.on("error", () => undefined);
     if (this.#sockets.app.subprotocolFor(headersOf(request)) === null) {
-      refuseUpgrade(socket, "400 Bad Request");
+      socket.end(refusalText("400 Bad Request", webSocketRefusal));
       return;
     }
     this.#server ??= this.#open();
@@ -152,8 +153,3 @@ export class WebSocketUpgrades {
 const headersOf = ({ headers }: UpgradingRequest): HttpRequest["headers"] => ({
   get: (name) => [headers[name] ?? []].flat().join(", ") || null,
 });
-
-/** Answers a request that gets no WebSocket. `status` is the code and its words. */
-export function refuseUpgrade(socket: Pick<UpgradedSocket, "end">, status: string): void {
-  socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`);
-}

@@ -69,7 +69,7 @@ export async function accessOf(context: HranaContext): Promise<Outcome<Access, A
   const decision = entry.error;
   if (typeof decision === "object") return failed(errorAnswer(401, boundText(decision)));
   if (decision === "busy") return failed(errorAnswer(503, "too many passwords to check"));
-  if (decision !== "deny") return failed(errorAnswer(401, tokenFaults[decision], `AUTH_JWT_${decision.toUpperCase()}`));
+  if (decision !== "deny") return failed(errorAnswer(401, tokenFaults[decision], tokenCode(decision)));
   const message = "unauthorized: the token must be name:password of a user with the permission query";
   return failed(errorAnswer(401, message, refusalCode(context.caller.authorization)));
 }
@@ -115,6 +115,9 @@ function failedAnswer(body: Bytes, format: HranaFormat): Answer {
   if (retryLater.has(code)) return { status: 503, headers: retryHeaders, body };
   return { status: code.startsWith("SQLITE_") ? 500 : 400, headers: jsonHeaders, body };
 }
+
+const tokenCode = (fault: keyof typeof tokenFaults): string =>
+  fault === "expired" || fault === "immature" ? `AUTH_JWT_${fault.toUpperCase()}` : "AUTH_JWT_INVALID";
 
 /** Returns the code for a header whose credentials are missing or refused. */
 function refusalCode(authorization: string | null): string {

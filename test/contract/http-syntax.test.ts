@@ -1,0 +1,64 @@
+import { setTimeout as later } from "node:timers/promises";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { Child } from "./child.ts";
+import { ask, exchange, RawConnection, readResponses, requestText } from "./raw-http.ts";
+
+describe.each([
+  ["node", "node", "http"],
+  ["bun", "bun", "http"],
+  ["deno", "deno", "http"],
+  ["deno with little memory", "deno", "limited"],
+] as const)("unusual requests on %s", (name, runtime, scheme) => {
+  let child: Child;
+  let port = 0;
+  beforeAll(async () => {
+    child = new Child(runtime, "http-fixture.ts", [runtime, "localhost", scheme]);
+    port = Number(await child.line(0));
+  });
+  afterAll(() => child.end());
+
+  test("a target may have unescaped UTF-8, also in a later request of a connection", async () => {
+    const target = Buffer.from("/db/query?q='Köln😀'").toString("latin1");
+    const first = `POST ${target} HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n`;
+    const responses = await exchange(port, first + requestText(target));
+    expect(responses.map((response) => decodeURI(JSON.parse(response.body.toString()).url).split("?")[1])).toEqual(
+      Array(2).fill("q='Köln😀'"),
+    );
+  });
+
+  test("an empty Expect and a repeated Content-Length are accepted, however the bytes are split", async () => {
+    const body = "Content-Length: 2\r\nContent-Length: 2\r\n\xe9";
+    const length = `Content-Length: ${body.length}\r\n`;
+    const text = requestText("/whole", "POST", `${length}Expect:\r\n${length}`, body);
+    const answer = (await ask(port, "/whole", "POST", length, body)).body.toString();
+    expect(answer).toContain(`"length":${body.length}`);
+    expect((await exchange(port, text))[0]?.body.toString()).toBe(answer);
+    const dripping = new RawConnection(port);
+    for (const byte of text) await later(1).then(() => dripping.send(byte));
+    await dripping.closed;
+    expect(readResponses(dripping.received)[0]?.body.toString()).toBe(answer);
+  });
+
+  test.runIf(name !== "deno").each([
+    [requestText("/a b"), 400, "%20"],
+    [requestText("*"), 400, "URL"],
+    [requestText("/x", "POST", "Content-Length: 1\r\nContent-Length: 2\r\n"), 400, "Content-Length"],
+    [requestText("/x", "GET", "A B: c\r\n"), 400, "header"],
+    [requestText("/x", "GET", "Expect: a-miracle\r\n"), 417, "Expect"],
+    [requestText("localhost:1", "CONNECT"), 405, "proxy"],
+    ["GET /x HTTP/1.1\r\n\r\n", 400, "Host"],
+  ])("the refusal of %j names its cause", async (text, status, cause) => {
+    const [response] = await exchange(port, text);
+    expect([response?.status, response?.body.toString()]).toEqual([status, expect.stringContaining(cause)]);
+  });
+
+  test("a request behind one that closes the connection does not run", async () => {
+    const slowCount = async (): Promise<number> => JSON.parse((await ask(port, "/stats")).body.toString()).slow;
+    const before = await slowCount();
+    const responses = await exchange(
+      port,
+      requestText("/x", "GET", "Expect: 100-continue\r\n") + requestText("/slow?ms=0"),
+    );
+    expect([responses.map(({ status }) => status), await slowCount()]).toEqual([[200], before]);
+  });
+});
