@@ -75,9 +75,16 @@ describe("a cluster", () => {
     const headers = { "content-type": "text/plain", origin: "https://evil.example" };
     expect((await ask(node, "/db/execute", { method: "POST", headers, body: "DROP TABLE t" })).status).toBe(403);
     // `fetch` can't set `Host`.
-    const rebound = get(`${node.url}/db/query?q=SELECT+1`, { headers: { host: "evil.example" }, agent: false });
-    expect(await once(rebound, "response")).toMatchObject([{ statusCode: 403 }]);
-    rebound.destroy();
+    const browser = { host: "evil.example", "user-agent": "Mozilla/5.0", connection: "keep-alive" };
+    for (const [path, statusCode] of [
+      ["/db/query?q=SELECT+1", 403],
+      ["/console/session", 403],
+      ["/readyz", 200],
+    ] as const) {
+      const rebound = get(node.url + path, { headers: browser, agent: false });
+      expect(await once(rebound, "response")).toMatchObject([{ statusCode }]);
+      rebound.destroy();
+    }
     expect((await ask(node, "/readyz", { method: "HEAD" })).status).toBe(200);
   });
 

@@ -15,8 +15,7 @@ export class RequestCaller implements Caller {
   }
 
   get authorization(): string | null {
-    const { headers } = this.#request;
-    return headers.get("authorization") ?? this.#logins.authorizationOf(headers);
+    return this.#request.headers.get("authorization") ?? this.#logins.authorizationOf(this.#request);
   }
 
   get remoteAddress(): string {

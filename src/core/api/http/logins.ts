@@ -54,10 +54,10 @@ export class Logins {
   }
 
   /** Returns the `Authorization` header for which the request's cookie stands. Only the node's own pages may use a login. */
-  authorizationOf(headers: Headers): string | null {
+  authorizationOf({ headers, url }: HttpRequest): string | null {
     const login = this.#logins.size === 0 ? undefined : this.#logins.get(keyOf(headers) ?? "");
     if (login === undefined || login.endMs <= this.#config.clock.monotonicMs()) return null;
-    return this.#guard.pageOf(headers).type === "own" ? login.authorization : null;
+    return this.#guard.pageOf(headers, url).type === "own" ? login.authorization : null;
   }
 }
 

@@ -18,7 +18,7 @@ const own: Page = { type: "own" };
 const named: Page = { type: "named" };
 
 /** Addresses, names without a dot, and domains that nobody on the internet can own. */
-const localName = /^(?:[\d.]+|\[.*\]|[^.]*|(?:.*\.)?(?:localhost|localdomain|internal)\.?)$/;
+const localName = /^(?:[\d.]+|\[.*\]|[^.]*|(?:.*\.)?(?:localhost|localdomain|internal|lan|home\.arpa)\.?)$/;
 const loopbackName = /\/\/(?:127\.0\.0\.1|\[::1\])(?=:|$)/;
 const proxyHeaders = ["x-forwarded-for", "x-forwarded-host", "x-real-ip", "forwarded", "via"] as const;
 const shownLengthMax = 200;
@@ -38,22 +38,25 @@ export class PageGuard {
     this.#loopback = authorizer === null && allowOrigin !== "*" ? loopback : null;
   }
 
-  /** Judges a request to the node's own port. */
-  pageAtPort(headers: Headers): Page {
+  /** Judges a request to the node's own port. Health checks may use any host name, since their answer holds no data. */
+  pageAtPort(headers: Headers, route = "/"): Page {
     const host = headers.get("host");
-    if (host === null || host === this.#knownHost || this.#isOwnHost(host, headers)) return this.pageOf(headers);
-    return foreign(`${shown(host)} is no local host name: name it in -http-adv-addr, or use localhost`);
+    if (host === null || host === this.#knownHost || route === "/readyz" || !this.#mayBeRebound(host, headers))
+      return this.pageOf(headers);
+    const cure = "use localhost, name it in -http-adv-addr, or have your proxy send X-Forwarded-For";
+    return foreign(`a browser sent the host name ${shown(host)}, which is not a local one: ${cure}`);
   }
 
-  /** Judges a request that another server has passed on. That server decides about host names. */
-  pageOf(headers: Headers): Page {
+  /** Judges a request whose host name is another server's concern. `url` is the request's own, since a `Request` may lack `Host`. */
+  pageOf(headers: Headers, url = ""): Page {
     const origin = headers.get("origin");
     const site = headers.get("sec-fetch-site");
     if (site === "same-origin" || site === "none" || (site === null && origin === null)) return own;
     // Images, scripts and links have no `Origin`.
-    const source = origin ?? /^\w+:\/\/[^/]+/.exec(headers.get("referer") ?? "")?.[0] ?? "null";
+    const source = origin ?? originOf(headers.get("referer") ?? "") ?? "null";
     // Browsers send `Sec-Fetch-Site` to HTTPS and to localhost only.
-    if (site === null && ["host", "x-forwarded-host"].some((name) => headers.get(name) === hostOf(source))) return own;
+    const isOwnHost = ["host", "x-forwarded-host"].some((name) => headers.get(name) === hostOf(source));
+    if (site === null && (isOwnHost || source === originOf(url))) return own;
     if (this.#allowOrigin === "*" || this.#allowOrigin === source) return named;
     if (this.#service.memberUrls().some((url) => canonical(url) === canonical(source)))
       return { type: "member", origin: source };
@@ -61,7 +64,7 @@ export class PageGuard {
   }
 
   /** A page can point its own name at 127.0.0.1 (DNS rebinding). Then only `Host` gives the page away. */
-  #isOwnHost(host: string, headers: Headers): boolean {
+  #mayBeRebound(host: string, headers: Headers): boolean {
     const loopback = this.#loopback;
     const name = nameOf(host);
     const isLocal =
@@ -71,12 +74,30 @@ export class PageGuard {
       [...loopback.names, hostOf(this.#allowOrigin ?? "")].some((known) => nameOf(known) === name);
     if (isLocal) this.#knownHost = host;
     // Such a page can send the headers of a proxy, but it has to name the node's port.
-    return isLocal || (portOf(host) !== loopback.port && proxyHeaders.some((header) => headers.get(header) !== null));
+    return !isLocal && mayBeBrowser(headers) && (portOf(host) === loopback.port || !isProxied(headers));
   }
+}
+
+/**
+ * A page can't remove any of these headers. In Firefox it can change the values of `User-Agent` and `Accept-Language`, even to empty
+ * ones. Browsers send `Sec-Fetch-*` to trustworthy origins only, and then all of them, whereas Node's `fetch` sends the mode alone.
+ */
+function mayBeBrowser(headers: Headers): boolean {
+  if (headers.get("origin") !== null || headers.get("sec-fetch-site") !== null) return true;
+  if (headers.get("user-agent")?.startsWith("Mozilla/") === true) return true;
+  const hasBrowserEncodings = /deflate|identity/.test(headers.get("accept-encoding") ?? "");
+  return hasBrowserEncodings && headers.get("accept-language") !== null && headers.get("sec-fetch-mode") === null;
+}
+
+/** Browsers send `Connection: keep-alive` except for a WebSocket, and a page can't change that. Proxies drop or replace it. */
+function isProxied(headers: Headers): boolean {
+  const isDirect = /keep-alive/i.test(headers.get("connection") ?? "") || headers.get("upgrade") !== null;
+  return !isDirect || proxyHeaders.some((header) => headers.get(header) !== null);
 }
 
 const foreign = (reason: string): Page => ({ type: "foreign", message: `forbidden: ${reason}` });
 const shown = (text: string): string => JSON.stringify(text.slice(0, shownLengthMax));
+const originOf = (url: string): string | undefined => /^\w+:\/\/[^/]+/.exec(url)?.[0];
 const hostOf = (origin: string): string => origin.replace(/^https?:\/\//, "");
 const nameOf = (host: string): string => host.replace(/:\d*$/, "").toLowerCase();
 

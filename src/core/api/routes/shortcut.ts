@@ -39,7 +39,7 @@ export function shortcutTo(
     const route = routes.get(method)?.get(target.route);
     if (route === undefined || !target.parameters.ok) return null;
     if (strayDatabaseWord(target.parameters.value, request.headers) !== null) return null;
-    const page = guard.pageAtPort(request.headers);
+    const page = guard.pageAtPort(request.headers, target.route);
     const standard = headersFor(page, request.headers, standardHeaders);
     const startedMs = config.clock.monotonicMs();
     const caller = new RequestCaller(request, connection, logins);

@@ -7,6 +7,10 @@ const loopback = { names: ["127.0.0.1", "db.example.org"], port: 4001, hasTls: f
 const members = { memberUrls: () => ["http://localhost:4003", "https://N3.example.org:443"] };
 const nodeWith = (config: Partial<HttpConfig> = {}): FakeNode => new FakeNode(members, { loopback, ...config });
 const evil = "https://evil.example";
+/** The least that a page can make each browser send to a name that it has rebound. */
+const direct = { host: "evil.example:4001", connection: "keep-alive", "accept-encoding": "gzip, deflate" };
+const chromium = { ...direct, "user-agent": "Mozilla/5.0 (X11; Linux x86_64)" };
+const firefox = { ...direct, "user-agent": "", "accept-language": "" };
 
 /** Returns whether a write and a WebSocket pass. Both must agree. */
 async function passes(given: Headers, config: Partial<HttpConfig> = {}): Promise<boolean> {
@@ -34,13 +38,21 @@ test.each<[string, Headers, boolean]>([
   ["a sandboxed frame or a file", { origin: "null" }, false],
   ["a name that begins like the node's", { origin: "http://localhost:4001.evil.example" }, false],
   ["a rebound name", { host: "evil.example:4001", origin: "http://evil.example:4001" }, false],
-  ["the same, with the headers of a proxy", { host: "evil.example:4001", "x-forwarded-for": "10.0.0.1" }, false],
-  ["a foreign name without a proxy", { host: "evil.example" }, false],
-  ["a name that begins like a local one", { host: "localhost.evil.example:4001" }, false],
-  ["a proxy", { host: "shop.example", "x-forwarded-for": "10.0.0.1" }, true],
-  ["the advertised name", { host: "DB.example.org:4001" }, true],
-  ...["[::1]:4001", "127.0.0.1", "app.localhost:80", "host.docker.internal:4001", "laptop:4001"].map(
-    (host): [string, Headers, boolean] => [host, { host }, true],
+  ["the same, in a GET of Chromium", chromium, false],
+  ["the same, of Firefox", firefox, false],
+  ["the same, for a range", { ...firefox, "accept-encoding": "identity", range: "bytes=0-" }, false],
+  ["the same, with the headers of a proxy", { ...chromium, "x-forwarded-for": "10.0.0.1" }, false],
+  ["the same, through a forward proxy", { ...chromium, connection: "close" }, false],
+  ["the same, through a forwarded port", { ...chromium, host: "evil.example" }, false],
+  ["a name that begins like a local one", { ...chromium, host: "localhost.evil.example:4001" }, false],
+  ["curl or a health check with any name", { host: "shop.example:4001" }, true],
+  ["Python's requests", { ...direct, "user-agent": "python-requests/2.32" }, true],
+  ["Node's fetch", { ...direct, "accept-language": "*", "sec-fetch-mode": "cors" }, true],
+  ["a browser behind a proxy", { ...chromium, host: "shop.example", "x-forwarded-for": "10.0.0.1" }, true],
+  ["the same, if the proxy adds no header", { ...chromium, host: "shop.example", connection: "close" }, true],
+  ["the advertised name", { ...chromium, host: "DB.example.org:4001" }, true],
+  ...["[::1]:4001", "127.0.0.1", "app.localhost:80", "host.docker.internal:4001", "laptop:4001", "myhost.lan:4001"].map(
+    (host): [string, Headers, boolean] => [host, { ...chromium, host }, true],
   ),
 ])("%s", async (_, headers, expected) => expect(await passes(headers)).toBe(expected));
 
@@ -53,7 +65,7 @@ test("-http-allow-origin admits the page that it names", async () => {
 });
 
 test("host names count only on loopback, without users and without TLS", async () => {
-  const headers = { host: "db.example:4001" };
+  const headers = { ...chromium, host: "db.example:4001" };
   expect(await passes(headers, { loopback: null })).toBe(true);
   expect(await passes(headers, { loopback: { ...loopback, hasTls: true } })).toBe(true);
   expect(await passes(headers, { authorizer: listAuthorizer })).toBe(true);
@@ -61,6 +73,12 @@ test("host names count only on loopback, without users and without TLS", async (
   // The server of the user's program has its own names.
   expect((await nodeWith().app.request("/status", { headers })).status).toBe(200);
   expect((await nodeWith().app.request("/status", { headers: { origin: evil } })).status).toBe(403);
+});
+
+test("a Request without Host may have its own URL as its origin", async () => {
+  const statusOf = async (origin: string): Promise<number> =>
+    (await nodeWith().app.fetch(new Request("https://app.example/status", { headers: { origin } }))).status;
+  expect([await statusOf("https://app.example"), await statusOf("https://app.example:8443")]).toEqual([200, 403]);
 });
 
 describe("every route", () => {
