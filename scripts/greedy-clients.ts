@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { execute, queryNumber } from "./bench-api.ts";
 import { Crowd } from "./crowd-clients.ts";
+import { numbers, tenantTrials } from "./greedy-tenants.ts";
 import { MemoryGroup } from "./memory-group.ts";
 import { runtimeNamed, ServerProcess } from "./server-process.ts";
 
@@ -47,10 +48,10 @@ const pause = (delayMs: number): Promise<void> => new Promise((resolve) => setTi
 type Reading = "whole" | "head";
 
 /** Sends a POST. Resolves to what became of it in a word or two. `head`: leaves the answer unread for three seconds. */
-function post(path: string, body: string | Buffer, reading: Reading = "whole"): Promise<string> {
+function post(path: string, body: string | Buffer, reading: Reading = "whole", method = "POST"): Promise<string> {
   return new Promise((resolve) => {
     const headers = { "content-type": "application/json", "content-length": Buffer.byteLength(body) };
-    const sent = request(`${server.url}${path}`, { method: "POST", agent, headers }, (answer) => {
+    const sent = request(`${server.url}${path}`, { method, agent, headers }, (answer) => {
       const status = String(answer.statusCode);
       answer.on("error", () => resolve(`${status} cut off`));
       if (reading === "head") {
@@ -64,7 +65,7 @@ function post(path: string, body: string | Buffer, reading: Reading = "whole"): 
       answer.on("data", (bytes: Buffer) => {
         if (start.length < 400) start += bytes.toString("latin1", 0, 400);
       });
-      answer.on("end", () => resolve(`${status}${/"error":"([^"]*)"/.exec(start)?.[0] ?? ""}`));
+      answer.on("end", () => resolve(`${status}${/"(?:error|message)":"([^"]{0,80})/.exec(start)?.[0] ?? ""}`));
     });
     sent.on("error", () => resolve("cut off"));
     sent.end(body);
@@ -86,7 +87,8 @@ async function clients(count: number, rounds: number, ask: (client: number) => P
 
 const sql = (...statements: readonly string[]): string => JSON.stringify(statements);
 const rows = 200_000;
-const fill = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${rows}) INSERT INTO big(text) SELECT printf('%0100d', i) FROM n`;
+const fill = `${numbers(rows)} INSERT INTO big(text) SELECT printf('%0100d', i) FROM n`;
+const pages = (bytes: number): string => `${numbers(bytes / 4096)} INSERT INTO t(a) SELECT zeroblob(3900) FROM n`;
 const plainRead = `POST /db/query HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 12\r\n\r\n["SELECT 1"]`;
 
 /** Sends the same beginning of a request through many connections, and waits. */
@@ -208,6 +210,19 @@ const trials: Readonly<Record<string, () => Promise<string>>> = {
     const file = await backup("");
     return clients(2, 1, () => post("/db/load", file));
   },
+  "unread-writes": () => {
+    const body = sql(`INSERT INTO t(a) VALUES(1) RETURNING hex(zeroblob(${Math.floor(Number(values.body) / 9)}))`);
+    return clients(900, 1, () => post("/db/execute", body, "head"));
+  },
+  watches: () =>
+    clients(500, 1, (client) => post(`/db/watch?q=SELECT+${client},hex(zeroblob(400000))`, "", "head", "GET")),
+  "huge-transaction": () => post("/db/execute", sql(pages(20 * memoryBytes))),
+  "old-snapshot": async () => {
+    const stream = await post("/v3/pipeline", '{"requests":[{"type":"execute","stmt":{"sql":"BEGIN"}}]}');
+    const rewrite = sql("DELETE FROM t", pages(memoryBytes / 4).replace("zeroblob", "randomblob"));
+    return `${stream}, ${await clients(1, 40, () => post("/db/execute", rewrite))}`;
+  },
+  ...tenantTrials({ port: server.port, bodyBytes: Number(values.body), post, clients }),
 };
 
 let mostBytes = 0;
@@ -221,6 +236,8 @@ try {
     server.url,
     tables.map((table) => `CREATE TABLE ${table}`),
   );
+  for (const name of ["greedy", "modest"]) await post(`/databases/${name}`, "{}");
+  await execute(server.url, ["CREATE TABLE t(a)"], "?db=greedy");
   for (const [name, trial] of Object.entries(trials)) {
     if (only !== undefined && !only.includes(name)) continue;
     mostBytes = 0;

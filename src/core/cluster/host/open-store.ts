@@ -111,6 +111,7 @@ export class OpenStore {
     this.otherReaders?.committed(this.history.since(before), through - before);
     this.recent.commit(through);
     this.settings.commit(through);
+    this.pool.limitSnapshots();
     this.#lastCommitMs = this.#options.ports.clock.nowMs();
   }
 

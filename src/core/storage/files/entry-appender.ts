@@ -51,10 +51,13 @@ export interface NoRoom {
 /** Why the changes of an open transaction are not pending. "changed": something that it has read. */
 export type TransactionRefusal = "changed" | "disk full";
 
+const tooManyPages =
+  "out of memory: the transaction changes more pages than this node can index. Split it, or give the node more memory";
+
 /** Options of the appender. `pendingPath` is the scratch file for transactions that are too big for memory. */
 export type AppenderOptions = Pick<
   StorageOptions,
-  "files" | "hasher" | "clock" | "segmentBytes" | "transactionBytes"
+  "files" | "hasher" | "clock" | "segmentBytes" | "transactionBytes" | "memory"
 > & {
   readonly pendingPath: string;
 };
@@ -89,7 +92,13 @@ export class EntryAppender {
     this.#hasher = hasher;
     this.#log = log;
     this.#versions = versions;
-    this.#pending = new PendingPages(files, pendingPath, index.shape(index.newest).pageSize, transactionBytes);
+    this.#pending = new PendingPages(
+      files,
+      pendingPath,
+      index.shape(index.newest).pageSize,
+      transactionBytes,
+      options.memory?.sizes,
+    );
     this.pendingRows = new PendingRows(files, `${pendingPath}-rows`, transactionBytes);
     this.writerStore = new WriterStore(versions, log.writer, this.#pending, this.pendingRows);
     this.#changes = new ChangeFinder(hasher, this.writerStore, this.#pending, this.#hashes);
@@ -114,6 +123,10 @@ export class EntryAppender {
     if (!store.isTouched) {
       this.pendingRows.clear();
       return done(null);
+    }
+    if (this.#pending.isOverLimit) {
+      this.pendingRows.fail(tooManyPages);
+      return failed(tooManyPages);
     }
     const changes = this.#changes.find(this.checksum);
     if (changes.pgnos.length === 0 && changes.pageCount === store.pagesBefore) {

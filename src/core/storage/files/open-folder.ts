@@ -31,6 +31,8 @@ export interface StorageOptions {
   readonly keptBytesMax: number;
   /** Limit for pages of an open transaction in memory. The rest is in a file. */
   readonly transactionBytes: number;
+  /** Default: a transaction may have any number of pages. */
+  readonly memory?: { readonly sizes: { readonly transactionPagesMax: number } };
   /**
    * Requests a zero-filled file (`makeSpare`). Pass the file to `addSpare` when it is ready. Any method may call this.
    */

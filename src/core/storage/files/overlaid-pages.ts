@@ -48,6 +48,8 @@ export abstract class OverlaidPages implements WritablePageStore {
 
   writePage(pgno: number, bytes: Uint8Array): boolean {
     this.#isTouched = true;
+    // A rollback must be able to write, and it never enlarges the database.
+    if (pgno > this.#pagesBefore && this.pending.isOverLimit && !this.pending.has(pgno)) return false;
     try {
       this.pending.write(pgno, bytes);
     } catch (error) {

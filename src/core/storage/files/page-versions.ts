@@ -1,6 +1,6 @@
-import type { Hasher, LogIndex } from "../../base/mod.ts";
+import { garbage, type Hasher, type LogIndex } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
-import { type BaseShape, isDifference, PageIndex } from "../pages/mod.ts";
+import { type BaseShape, isDifference, manyVersions, PageIndex } from "../pages/mod.ts";
 import { BaseFile } from "./base-sums.ts";
 import { type LogBuffer, LogPages } from "./log-pages.ts";
 
@@ -65,7 +65,10 @@ export class PageVersions {
    */
   dropThrough(through: LogIndex): readonly string[] {
     const { pageSize, pageCount, base } = this.index.shape(through);
+    const { versionCount } = this.index;
     const bases = this.index.dropThrough({ index: through, file: base.file, pageSize, pageCount });
+    // An idle thread would keep the old index for good.
+    if (versionCount >= 4 * manyVersions) garbage.collect("all");
     this.#closeBases(bases);
     for (const file of this.#bases.values()) file.clearCache();
     this.#drops++;

@@ -1,11 +1,19 @@
-import { assert } from "../../base/mod.ts";
+import { assert, freeBytes, type Reservation } from "../../base/mod.ts";
 import type { FileHandle, Files } from "../../ports/mod.ts";
 import { absent, PageMap } from "../pages/mod.ts";
 import type { TransactionChanges } from "./transaction-changes.ts";
 
-const chunkBytes = 256 * 1024;
+const chunkBytes = 64 * 1024;
 /** Number of chunks that stay allocated between transactions: all that a small node may have. */
-const chunksKept = 16;
+const chunksKept = 64;
+
+/** Further limits for pending pages. */
+export interface PendingLimits {
+  /** Pays for the pages in memory. When it is refused, the rest goes to the file. */
+  readonly reservation?: Reservation;
+  /** See `MemorySizes`. */
+  readonly transactionPagesMax?: number;
+}
 
 /** Pages that the open transaction has written: in memory up to a limit, then in a scratch file. */
 export class PendingPages {
@@ -17,13 +25,18 @@ export class PendingPages {
   readonly #slots = new PageMap();
   #chunks: Uint8Array<ArrayBuffer>[] = [];
   #slotCount = 0;
+  /** Number of pages that are, or will be, in memory. */
+  #memorySlots: number;
+  readonly #limits: PendingLimits;
 
   /** `memoryMax`: limit for pages in memory. `path` is the scratch file. A file of an earlier process is removed. Throws FileError. */
-  constructor(files: Files, path: string, pageSize: number, memoryMax: number) {
+  constructor(files: Files, path: string, pageSize: number, memoryMax: number, limits: PendingLimits = {}) {
     this.#files = files;
     this.#path = path;
     this.#pageSize = pageSize;
     this.#memoryBytesMax = memoryMax;
+    this.#memorySlots = Math.floor(memoryMax / pageSize);
+    this.#limits = limits;
     files.remove(path);
   }
 
@@ -34,6 +47,11 @@ export class PendingPages {
   /** Size of all written pages, including those that were truncated since. */
   get bytesWritten(): number {
     return this.#slotCount * this.#pageSize;
+  }
+
+  /** True once there are more pages than the node's memory can index. */
+  get isOverLimit(): boolean {
+    return this.#slotCount > (this.#limits.transactionPagesMax ?? Number.POSITIVE_INFINITY);
   }
 
   /** Returns the page numbers, ascending. */
@@ -50,6 +68,8 @@ export class PendingPages {
     assert(bytes.length === this.#pageSize, "a page has the size of all");
     const known = this.#slots.get(pgno);
     const slot = known === absent ? this.#slotCount : known;
+    const needsChunk = slot < this.#memorySlots && slot * this.#pageSize >= this.#chunks.length * chunkBytes;
+    if (needsChunk && this.#limits.reservation?.add(chunkBytes) === false) this.#memorySlots = slot;
     if (slot < this.#memorySlots) this.#inMemory(slot).set(bytes);
     else this.#scratch().writeAt(bytes, (slot - this.#memorySlots) * this.#pageSize);
     if (known !== absent) return;
@@ -88,18 +108,18 @@ export class PendingPages {
     this.#chunks.length = Math.min(this.#chunks.length, chunksKept);
     this.#pageSize = pageSize;
     this.#slotCount = 0;
+    this.#memorySlots = Math.floor(this.#memoryBytesMax / pageSize);
     this.close();
   }
 
   close(): void {
+    const { reservation } = this.#limits;
+    if (reservation !== undefined) for (const chunk of this.#chunks.splice(0)) freeBytes(chunk);
+    reservation?.resize(0);
     if (this.#file === null) return;
     this.#file.close();
     this.#file = null;
     this.#files.remove(this.#path);
-  }
-
-  get #memorySlots(): number {
-    return Math.floor(this.#memoryBytesMax / this.#pageSize);
   }
 
   #inMemory(slot: number): Uint8Array {

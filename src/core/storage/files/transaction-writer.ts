@@ -20,6 +20,7 @@ import type { PendingRows } from "./pending-rows.ts";
 
 /** Size limit of an entry. Larger transactions are split into parts. */
 const entryBytesMax = 4 * 1024 * 1024;
+const entryBytesLeast = 1024 * 1024;
 
 /** Content of one entry of a transaction: numbers of pages, and of bytes of row changes. */
 interface Part {
@@ -29,7 +30,7 @@ interface Part {
 
 /** Converts a transaction's changes to entries. */
 export class TransactionWriter {
-  readonly #options: Pick<StorageOptions, "clock" | "segmentBytes">;
+  readonly #options: Pick<StorageOptions, "clock" | "segmentBytes" | "transactionBytes">;
   readonly #log: EntryLog;
   readonly #pending: PendingPages;
   readonly #rows: PendingRows;
@@ -39,7 +40,7 @@ export class TransactionWriter {
   #segments = new Uint32Array(0);
 
   constructor(
-    options: Pick<StorageOptions, "clock" | "segmentBytes">,
+    options: Pick<StorageOptions, "clock" | "segmentBytes" | "transactionBytes">,
     log: EntryLog,
     pending: PendingPages,
     rows: PendingRows,
@@ -61,7 +62,10 @@ export class TransactionWriter {
     const { pageSize } = this.#pending;
     if (this.#rows.fault !== null) return failed(this.#rows.fault);
     const whole = { pageCount: pgnos.length, rowBytes: this.#rows.bytes };
-    const parts = partsOf(whole, pageSize, this.#options.segmentBytes, answers.length);
+    const { segmentBytes, transactionBytes } = this.#options;
+    // The buffers of the log and of replication grow to the size of an entry, so a small node makes smaller ones.
+    const affordableBytes = Math.max(entryBytesLeast, Math.floor(transactionBytes / 4));
+    const parts = partsOf(whole, pageSize, Math.min(entryBytesMax, affordableBytes, segmentBytes), answers.length);
     const answersOf = (part: number): Uint8Array => (part === parts.length - 1 ? answers : noAnswers);
     const room = this.#log.reserve(
       parts.map(({ pageCount: count, rowBytes }, part) =>
@@ -128,8 +132,8 @@ export class TransactionWriter {
  * Divides a transaction into entries. Row changes that don't fit beside pages precede them, in entries without pages.
  * The last entry has some row changes if there are any.
  */
-function partsOf(whole: Part, pageSize: number, segmentBytes: number, answerBytes: number): readonly Part[] {
-  const bodyBytesMax = Math.min(entryBytesMax, segmentBytes) - segmentHeaderBytes - entryHeaderBytes;
+function partsOf(whole: Part, pageSize: number, entryBytes: number, answerBytes: number): readonly Part[] {
+  const bodyBytesMax = entryBytes - segmentHeaderBytes - entryHeaderBytes;
   let { pageCount, rowBytes } = whole;
   if (pagesBodyBytes(pageCount, pageSize, answerBytes, rowBytes) <= bodyBytesMax) return [whole];
   const parts: Part[] = [];

@@ -10,5 +10,11 @@ export {
   pagesPerChunk,
 } from "./page-chunk.ts";
 export { PageHashes, pageHash } from "./page-hashes.ts";
-export { type CheckpointPages, type DatabaseShape, type IndexedEntries, PageIndex } from "./page-index.ts";
+export {
+  type CheckpointPages,
+  type DatabaseShape,
+  type IndexedEntries,
+  manyVersions,
+  PageIndex,
+} from "./page-index.ts";
 export { absent, PageMap } from "./page-map.ts";

@@ -1,4 +1,13 @@
-import { assert, type LogIndex, logIndex, partitionPoint, present, type SegmentId, segmentId } from "../../base/mod.ts";
+import {
+  assert,
+  garbage,
+  type LogIndex,
+  logIndex,
+  partitionPoint,
+  present,
+  type SegmentId,
+  segmentId,
+} from "../../base/mod.ts";
 import { type BaseShape, type EntryFrames, isDifference } from "./entry-frames.ts";
 import { absent, PageMap } from "./page-map.ts";
 import { none, VersionChains, type VersionColumns } from "./version-chains.ts";
@@ -28,6 +37,9 @@ export interface IndexedEntries {
   readonly versions: VersionColumns;
 }
 
+/** Number of page versions whose index takes a megabyte. */
+export const manyVersions = 16_384;
+
 /** Number of pages after an entry. */
 interface EntryShape {
   readonly index: LogIndex;
@@ -56,6 +68,10 @@ export class PageIndex {
     return present(this.#bases[0], "a page index has a base");
   }
 
+  get versionCount(): number {
+    return this.#versions.length;
+  }
+
   /** Index of the latest entry that changed the database, or of the base. */
   get newest(): LogIndex {
     return this.#entries.at(-1)?.index ?? this.base.index;
@@ -71,6 +87,12 @@ export class PageIndex {
       this.#bases.push({ index, file: entryFrames.image, pageSize, pageCount });
     }
     this.#entries.push({ index, pageCount });
+    if (pgnos.length >= manyVersions) {
+      // Growing step by step would leave as much garbage as the index needs, on top of that of the transaction.
+      garbage.collect("all");
+      this.#versions.reserve(pgnos.length);
+      this.#newestOf.reserve(pgnos.length);
+    }
     for (let i = 0; i < pgnos.length; i++) {
       const pgno = pgnos[i] ?? 0;
       this.#push(index, pgno, segments[i] ?? 0, positions[i] ?? 0);
@@ -188,13 +210,18 @@ export class PageIndex {
     let count = 0;
     for (const pgno of this.#newestOf.keys()) {
       const location = pgno <= pageCount ? this.find(pgno, upTo) : -1;
-      if (location !== -1) for (const version of this.chainOf(location)) found[count++] = version;
+      if (location === -1) continue;
+      // A list for each whole page would leave megabytes of garbage.
+      if (!isDifference(versions.position(location))) found[count++] = location;
+      else for (const version of this.chainOf(location)) found[count++] = version;
     }
     const rows = found.subarray(0, count);
+    const positions = new Float64Array(count);
+    for (let row = 0; row < count; row++) positions[row] = versions.position(rows[row] ?? 0);
     return {
       pgnos: rows.map((row) => versions.pgno(row)),
       segments: rows.map((row) => versions.segment(row)),
-      positions: new Float64Array(rows).map((row) => versions.position(row)),
+      positions,
     };
   }
 
@@ -211,7 +238,7 @@ export class PageIndex {
     const old = this.#versions;
     let first = 0;
     while (first < old.length && old.index(first) <= base.index) first++;
-    this.#versions = new VersionChains(Math.max(64, (old.length - first) * 2));
+    this.#versions = new VersionChains(old.length - first + 64);
     this.#newestOf = new PageMap();
     for (let version = first; version < old.length; version++) {
       this.#push(old.index(version), old.pgno(version), old.segment(version), old.position(version));

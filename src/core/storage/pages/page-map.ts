@@ -4,6 +4,8 @@ export const absent = -1;
 /** The smallest map has 2 to the power of this many slots. */
 const slotBits = 6;
 
+const bitsFor = (keys: number): number => Math.max(slotBits, Math.ceil(Math.log2(Math.max(1, keys) * 2 + 1)));
+
 /**
  * Map from page numbers to non-negative integers: open addressing in two typed arrays, at most half full. Single
  * keys can't be removed, but `absent` is a valid value.
@@ -15,7 +17,7 @@ export class PageMap {
   #size = 0;
 
   constructor(keysExpected = 0) {
-    const bits = Math.max(slotBits, Math.ceil(Math.log2(Math.max(1, keysExpected) * 2 + 1)));
+    const bits = bitsFor(keysExpected);
     this.#keys = new Uint32Array(2 ** bits);
     this.#values = new Int32Array(2 ** bits);
     this.#shift = 32 - bits;
@@ -35,7 +37,7 @@ export class PageMap {
     let slot = this.#slotOf(pgno);
     if (this.#keys[slot] !== pgno) {
       if ((this.#size + 1) * 2 > this.#keys.length) {
-        this.#grow();
+        this.reserve(1);
         slot = this.#slotOf(pgno);
       }
       this.#keys[slot] = pgno;
@@ -78,12 +80,15 @@ export class PageMap {
     }
   }
 
-  #grow(): void {
+  /** Makes room for `count` more keys. */
+  reserve(count: number): void {
+    const bits = bitsFor(this.#size + count);
+    if (2 ** bits <= this.#keys.length) return;
     const keys = this.#keys;
     const values = this.#values;
-    this.#keys = new Uint32Array(keys.length * 2);
-    this.#values = new Int32Array(keys.length * 2);
-    this.#shift--;
+    this.#keys = new Uint32Array(2 ** bits);
+    this.#values = new Int32Array(2 ** bits);
+    this.#shift = 32 - bits;
     for (let from = 0; from < keys.length; from++) {
       const key = keys[from] ?? 0;
       if (key === 0) continue;

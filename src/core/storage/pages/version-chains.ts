@@ -20,7 +20,7 @@ export class VersionChains {
   #indexes: Float64Array<ArrayBuffer>;
   #pgnos: Uint32Array<ArrayBuffer>;
   #segments: Uint32Array<ArrayBuffer>;
-  #positions: Float64Array<ArrayBuffer>;
+  #positions: Uint32Array<ArrayBuffer>;
   #older: Int32Array;
   #jumps: Int32Array;
   #depths: Uint32Array;
@@ -30,7 +30,7 @@ export class VersionChains {
     this.#indexes = new Float64Array(capacity);
     this.#pgnos = new Uint32Array(capacity);
     this.#segments = new Uint32Array(capacity);
-    this.#positions = new Float64Array(capacity);
+    this.#positions = new Uint32Array(capacity);
     this.#older = new Int32Array(capacity);
     this.#jumps = new Int32Array(capacity);
     this.#depths = new Uint32Array(capacity);
@@ -42,7 +42,7 @@ export class VersionChains {
 
   /** Adds a version and returns its number. `older` is the page's newest version until now, or `none`. */
   push(index: number, pgno: number, segment: number, position: number, older: number): number {
-    if (this.#length === this.#indexes.length) this.#grow();
+    if (this.#length === this.#indexes.length) this.reserve(1);
     const version = this.#length++;
     this.#indexes[version] = index;
     this.#pgnos[version] = pgno;
@@ -64,7 +64,7 @@ export class VersionChains {
       indexes: this.#indexes.slice(first, end),
       pgnos: this.#pgnos.slice(first, end),
       segments: this.#segments.slice(first, end),
-      positions: this.#positions.slice(first, end),
+      positions: new Float64Array(this.#positions.subarray(first, end)),
     };
   }
 
@@ -116,12 +116,14 @@ export class VersionChains {
     return this.#depthOf(version) - this.#depthOf(this.#jumpOf(version));
   }
 
-  #grow(): void {
-    const capacity = Math.max(64, this.#indexes.length * 2);
+  /** Makes room for `count` more versions. */
+  reserve(count: number): void {
+    if (this.#length + count <= this.#indexes.length) return;
+    const capacity = this.#length + count + Math.max(1024, Math.floor(this.#length / 2));
     this.#indexes = widen(this.#indexes, new Float64Array(capacity));
     this.#pgnos = widen(this.#pgnos, new Uint32Array(capacity));
     this.#segments = widen(this.#segments, new Uint32Array(capacity));
-    this.#positions = widen(this.#positions, new Float64Array(capacity));
+    this.#positions = widen(this.#positions, new Uint32Array(capacity));
     this.#older = widen(this.#older, new Int32Array(capacity));
     this.#jumps = widen(this.#jumps, new Int32Array(capacity));
     this.#depths = widen(this.#depths, new Uint32Array(capacity));

@@ -4,6 +4,9 @@ import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 
 type DatabaseVersion = Pick<EntryFrames, "index" | "pageSize" | "pageCount" | "checksum">;
 
+/** The frames of an entry take as much memory as the index of this many pages. */
+const entryPages = 4;
+
 /** Returns the frames of the entries after `index`. `frames` are in order. */
 export function framesAfter(frames: readonly EntryFrames[], index: LogIndex): EntryFrames[] {
   let start = frames.length;
@@ -58,6 +61,18 @@ export class FrameHistory {
 
   get pageVersions(): number {
     return this.#pageVersions;
+  }
+
+  /** Returns the oldest snapshot behind which the threads index at most `pagesMax` pages. */
+  oldestAffordable(pagesMax: number): LogIndex {
+    let pages = this.#pageVersions + entryPages * this.#committed.length;
+    let oldest = this.#base.index;
+    for (const { index, pgnos } of this.#committed) {
+      if (pages <= pagesMax) break;
+      pages -= pgnos.length + entryPages;
+      oldest = index;
+    }
+    return oldest;
   }
 
   commit(through: LogIndex): void {

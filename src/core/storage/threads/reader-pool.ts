@@ -89,6 +89,13 @@ export class ReaderPool {
     return nowMs - sinceMs;
   }
 
+  /** Ends the transactions and long answers that hold back the checkpoint, if the index of pages would outgrow the memory. */
+  limitSnapshots(): void {
+    const { history } = this.#parts;
+    const oldest = history.oldestAffordable(this.memory.sizes.transactionPagesMax);
+    if (oldest > history.base.index) for (const reader of this.#readers.values()) reader.breakOlderThan(oldest);
+  }
+
   /** Reads that no thread has yet. */
   get waiting(): number {
     return this.#queue.length + this.#longReads.length + this.#heldBack.length;

@@ -71,6 +71,7 @@ interface ReadStream extends BoundWork {
   readonly read: ReadJob;
   /** Monotonic time of its beginning. */
   readonly sinceMs: number;
+  readonly at: LogIndex;
   readonly unpin: () => void;
   /** Chunks that were requested and that the client has not taken. */
   ahead: number;
@@ -89,7 +90,7 @@ export interface ReaderSession {
 /** Receiver of a session's steps. */
 export interface SessionEvents {
   stepped(step: SessionStep): void;
-  /** The thread has ended, and the transaction with it. */
+  /** The transaction can't go on: its thread has ended, or its snapshot is too old. */
   broken(reason: string): void;
 }
 
@@ -97,13 +98,19 @@ interface OpenSession extends BoundWork {
   readonly events: SessionEvents;
   /** Monotonic time since which it has a pin. */
   sinceMs: number;
+  /** The snapshot of its oldest pin. */
+  oldest: LogIndex;
   /** The snapshot for its next order. */
   at: LogIndex;
   /** Functions that end its pins. There are none between transactions. */
   readonly pins: (() => void)[];
+  /** True from its COMMIT until its next step. */
+  isCommitting: boolean;
   /** True once it was told to end. It may still read then. */
   isEnding: boolean;
 }
+
+const snapshotTooOld = "snapshot too old: the node has no memory to keep it beside all that was written since";
 
 /** One reader thread, with the batch that it runs and the streams that it produces. */
 export class ReaderThread {
@@ -148,6 +155,7 @@ export class ReaderThread {
       const session = this.sessions.get(id);
       if (session === undefined) return;
       session.askedMs = Infinity;
+      session.isCommitting = step.type === "commit";
       if (step.type === "snapshot" || (step.type === "done" && step.isResting === true)) unpinSession(session);
       if (!session.isEnding) session.events.stepped(step);
     },
@@ -220,7 +228,17 @@ export class ReaderThread {
     const at = this.#parts.history.newest;
     const sinceMs = this.#parts.clock.monotonicMs();
     const pins = [this.#events.pin(at)];
-    this.sessions.set(id, { events, database, askedMs: Infinity, sinceMs, at, pins, isEnding: false });
+    this.sessions.set(id, {
+      events,
+      database,
+      askedMs: Infinity,
+      sinceMs,
+      oldest: at,
+      at,
+      pins,
+      isCommitting: false,
+      isEnding: false,
+    });
     return { order: (order, isNewest) => this.#orderSession(id, order, isNewest) };
   }
 
@@ -233,6 +251,7 @@ export class ReaderThread {
     if (session.pins.length === 0) session.sinceMs = nowMs;
     if (isNewest && (session.at !== this.#framesThrough || session.pins.length === 0)) {
       session.at = this.#framesThrough;
+      if (session.pins.length === 0) session.oldest = session.at;
       session.pins.push(this.#events.pin(session.at));
     }
     this.#handle.post({ type: "session", frames, at: session.at, id, order });
@@ -333,6 +352,13 @@ export class ReaderThread {
     this.#handle.terminate();
   }
 
+  /** Breaks off the streams and transactions whose snapshots are older than `index`. */
+  breakOlderThan(index: LogIndex): void {
+    for (const [id, { at }] of this.streams) if (at < index) this.#handle.post({ type: "cancel-stream", id });
+    for (const { oldest, pins, isCommitting, isEnding, events } of this.sessions.values())
+      if (oldest < index && pins.length > 0 && !isCommitting && !isEnding) events.broken(snapshotTooOld);
+  }
+
   /** Ends all reads, streams and sessions of a thread that has exited. */
   breakReads(reason: string): void {
     this.#unpin();
@@ -367,10 +393,11 @@ export class ReaderThread {
   }
 
   #beginStream(read: ReadJob, result: Extract<UnpackedResult, { type: "stream" }>): void {
-    const unpin = this.#events.pin(present(this.#snapshot, "a batch has a snapshot").at);
+    const { at } = present(this.#snapshot, "a batch has a snapshot");
+    const unpin = this.#events.pin(at);
     const sinceMs = this.#parts.clock.monotonicMs();
     const chunks = { ahead: 0, owed: 0, askedMs: Infinity, chunkBytes: result.body.length };
-    const stream = { read, database: databaseOf(read), sinceMs, unpin, ...chunks };
+    const stream = { read, database: databaseOf(read), sinceMs, at, unpin, ...chunks };
     this.streams.set(result.id, stream);
     read.result(result);
     this.#requestChunks(stream);

@@ -12,6 +12,8 @@ export interface MemorySizes {
   readonly softHeapBytes: number | null;
   /** Pages of an open transaction in memory. The rest is in a file. */
   readonly transactionBytes: number;
+  /** Pages that one transaction may change, or that may pile up behind a snapshot. Every thread indexes them until a checkpoint. */
+  readonly transactionPagesMax: number;
   /** SQLite's temporary files in memory. The rest is on disk. */
   readonly temporaryBytes: number;
   /** Memory of the writer's instance that needs no share of the common limit. Ordinary statements need less. */
@@ -36,6 +38,7 @@ export function memorySizes(nodeBytes: number): MemorySizes {
     shortCacheBytes: part(64, 4, 32),
     softHeapBytes: nodeBytes >= 1024 * mebibyte ? null : part(12, 10, 128),
     transactionBytes: part(32, 4, 64),
+    transactionPagesMax: Math.floor(Math.max(nodeBytes - 48 * mebibyte, 80 * mebibyte) / 700),
     temporaryBytes: part(128, 1, 8),
     writerFreeBytes: part(4, 48, 192),
     readerFreeBytes: part(8, 32, 96),
@@ -59,12 +62,12 @@ const counter = (): BigInt64Array<SharedArrayBuffer> => new BigInt64Array(new Sh
 /** Creates the shares on the main thread, and takes back those of ended threads. */
 export class SqlMemory {
   readonly #bytesMax: number;
-  readonly #sizes: MemorySizes;
+  readonly sizes: MemorySizes;
   readonly #taken = counter();
 
   constructor(bytesMax: number, sizes: MemorySizes = memorySizes(Number.POSITIVE_INFINITY)) {
     this.#bytesMax = bytesMax;
-    this.#sizes = sizes;
+    this.sizes = sizes;
   }
 
   get takenBytes(): number {
@@ -86,7 +89,7 @@ export class SqlMemory {
   }
 
   share(): MemoryShare {
-    return { bytesMax: this.#bytesMax, taken: this.#taken, own: counter(), sizes: this.#sizes };
+    return { bytesMax: this.#bytesMax, taken: this.#taken, own: counter(), sizes: this.sizes };
   }
 
   /** Takes back the share of an ended thread. */

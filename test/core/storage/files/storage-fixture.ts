@@ -36,6 +36,7 @@ export function openStorage(
   segmentBytes: number,
   seed = 1,
   wanted: { path: string; sizeBytes: number }[] = [],
+  transactionPagesMax = Number.POSITIVE_INFINITY,
 ): Outcome<Storage> {
   const dice = new Prng(seed);
   let nowMs = 1_700_000_000_000;
@@ -46,6 +47,7 @@ export function openStorage(
     segmentBytes,
     keptBytesMax: 1 << 20,
     transactionBytes: 1 << 26,
+    memory: { sizes: { transactionPagesMax } },
     clock: { nowMs: () => nowMs++, monotonicMs: () => nowMs },
     entropy: { fill: (into) => into.set(into.map(() => dice.below(256))) },
     wantSpare: (path, sizeBytes) => wanted.push({ path, sizeBytes }),

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { logIndex, Prng, term } from "../../../../src/core/base/mod.ts";
+import { Budget, logIndex, Prng, Reservation, term } from "../../../../src/core/base/mod.ts";
 import { FileError } from "../../../../src/core/ports/mod.ts";
 import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts";
 import { PendingPages } from "../../../../src/core/storage/files/pending-pages.ts";
@@ -302,6 +302,26 @@ describe("transactions", () => {
     expect(files.exists("scratch")).toBe(true);
     pending.clear(4096);
     expect([files.exists("scratch"), pending.has(1)]).toEqual([false, false]);
+  });
+
+  test("pending pages go to the file once their budget is exhausted", () => {
+    const [files, budget] = [new FaultyFiles(), new Budget(64 * 1024)];
+    const pending = new PendingPages(files, "scratch", pageSize, megabyte, { reservation: new Reservation(budget) });
+    for (let pgno = 1; pgno <= 20; pgno++) pending.write(pgno, filled(pgno));
+    expect([pending.layout().pages.length, pending.view(20, filled(0))[0]]).toEqual([64 * 1024, 20]);
+    pending.close();
+    expect(budget.heldBy(null)).toBe(0);
+  });
+
+  test("a transaction with more pages than the node can index is refused, and the next one is not", () => {
+    const storage = mustOpen(openStorage(new FaultyFiles(), megabyte, 1, [], 2));
+    storage.saveHardState(firstTerm, "n1");
+    const written = [1, 2, 3, 4].map((pgno) => storage.writerStore.writePage(pgno, filled(pgno)));
+    expect(written).toEqual([true, true, true, false]);
+    expect(storage.appendPending(firstTerm)).toMatchObject({ error: expect.stringContaining("more pages than") });
+    storage.discardPending();
+    write(storage, { 1: 1 });
+    expect([storage.appendPending(firstTerm).ok, storage.room.fullReason]).toEqual([true, null]);
   });
 
   test("an entry of a term that was not saved is a broken invariant", () => {

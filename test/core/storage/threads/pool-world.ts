@@ -13,6 +13,7 @@ import {
   type CancelToken,
   type FromReader,
   isStopped,
+  memorySizes,
   type ReaderData,
   ResultPacker,
   SqlMemory,
@@ -204,7 +205,7 @@ export class PoolWorld {
       },
       this.cells,
       this.history,
-      { readersMin, readersMax, data, memory: new SqlMemory(1e9) },
+      { readersMin, readersMax, data, memory: new SqlMemory(1e9, { ...memorySizes(1e9), transactionPagesMax: 100 }) },
       {
         dispatch: (event) => {
           if (event.type === "pinned") this.pins.set(event.pin, event.at);

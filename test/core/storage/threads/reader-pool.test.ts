@@ -51,6 +51,22 @@ test.each<SessionStep>([
   expect([world.pins.size, world.pool.snapshotAgeMs]).toEqual([1, 3]);
 });
 
+test("a transaction ends when more pages pile up behind its snapshot than the node can index", () => {
+  const world = poolOf();
+  const broken: string[] = [];
+  const open = (name: string) => world.pool.openSession({ stepped: () => undefined, broken: () => broken.push(name) });
+  open("old");
+  open("committing");
+  world.thread(0).say({ type: "session", id: 2, step: { type: "commit", body: null } });
+  world.commit(1, 60);
+  world.pool.limitSnapshots();
+  open("young");
+  expect(broken).toEqual([]);
+  world.commit(2, 60);
+  world.pool.limitSnapshots();
+  expect(broken).toEqual(["old"]);
+});
+
 test("the age of the oldest snapshot is that of a transaction or a long read", () => {
   const world = poolOf(2);
   expect(world.pool.snapshotAgeMs).toBe(0);

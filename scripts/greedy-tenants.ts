@@ -1,0 +1,146 @@
+/** Trials of `greedy-clients.ts` in which clients keep state on the node: transactions, temporary objects and WebSockets. */
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
+
+/** The node under trial, and the helpers of `greedy-clients.ts`. */
+export interface TrialTools {
+  readonly port: number;
+  /** Length of long bodies. */
+  readonly bodyBytes: number;
+  post(path: string, body: string | Buffer, reading?: "head"): Promise<string>;
+  clients(count: number, rounds: number, ask: (client: number) => Promise<string>): Promise<string>;
+}
+
+export const numbers = (count: number): string =>
+  `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count}) `;
+const execute = (sql: string) => ({ type: "execute", stmt: { sql } });
+const pipeline = (...texts: readonly string[]): string => JSON.stringify({ requests: texts.map(execute) });
+
+/** A WebSocket client that can leave messages incomplete and responses unread. */
+class RawSocket {
+  readonly socket: Socket;
+  #requests = 0;
+  #heard = "";
+
+  constructor(port: number) {
+    this.socket = connect(port, "127.0.0.1").on("error", () => undefined);
+    const key = "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Version: 13";
+    const upgrade = "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Protocol: hrana3";
+    this.socket.write(`GET /dev/greedy/ HTTP/1.1\r\nHost: localhost\r\n${upgrade}\r\n${key}\r\n\r\n`);
+  }
+
+  async open(isReading: boolean): Promise<void> {
+    await Promise.race([once(this.socket, "data"), once(this.socket, "close")]).catch(() => undefined);
+    if (!isReading) this.socket.pause();
+    else
+      this.socket.on("data", (bytes: Buffer) => {
+        this.#heard = /"code":"\w+"/.exec(bytes.toString("latin1"))?.[0] ?? this.#heard;
+      });
+    this.send('{"type":"hello"}');
+    this.ask({ type: "open_stream", stream_id: 0 });
+  }
+
+  /** Sends a frame that announces `missingBytes` more than it has. */
+  send(text: string | Buffer, missingBytes = 0): void {
+    const head = Buffer.alloc(14);
+    head.writeUInt16BE(0x81ff);
+    head.writeBigUInt64BE(BigInt(text.length + missingBytes), 2);
+    this.socket.write(head);
+    this.socket.write(text);
+  }
+
+  ask(request: object): void {
+    this.send(JSON.stringify({ type: "request", request_id: this.#requests++, request }));
+  }
+
+  /** Disconnects. Returns the last error code that it has read, or what became of the connection. */
+  leave(): string {
+    const outcome = this.socket.destroyed ? "closed" : this.#heard || "open";
+    this.socket.destroy();
+    return outcome;
+  }
+}
+
+/** Returns the trials by name. They use the database `greedy`, which has a table `t(a)`. */
+export function tenantTrials({ port, bodyBytes, post, clients }: TrialTools) {
+  /** Runs a request of another database while the greedy one holds what it got. */
+  const withNeighbour = async (outcome: Promise<string>): Promise<string> =>
+    `${await outcome}; neighbour: ${await post("/dev/modest/v3/pipeline", pipeline("BEGIN", "SELECT 1", "COMMIT"))}`;
+  const streams = (path: string, count: number, ...texts: readonly string[]): Promise<string> =>
+    withNeighbour(clients(1, count, () => post(`${path}/v3/pipeline`, pipeline(...texts))));
+  const sockets = (count: number, isReading: boolean, act: (client: RawSocket) => void): Promise<string> =>
+    clients(count, 1, async () => {
+      const client = new RawSocket(port);
+      await client.open(isReading);
+      act(client);
+      await pause(6_000);
+      return client.leave();
+    });
+  const manyStreams = (client: RawSocket, count: number, request: (id: number) => object): void => {
+    for (let id = 1; id <= count; id++) {
+      client.ask({ type: "open_stream", stream_id: id });
+      client.ask({ ...request(id), stream_id: id });
+    }
+  };
+  const list = (item: string): string => `${item},`.repeat((bodyBytes - 200) / (item.length + 1)) + item;
+  const batchMessage = (step: string): string =>
+    `{"type":"request","request_id":9,"request":{"type":"batch","stream_id":0,"batch":{"steps":[${list(step)}]}}}`;
+  const sixMegabytes = `${numbers(1_500)} SELECT zeroblob(3900) FROM n`;
+  const longText = `SELECT 1 /*${"x".repeat(250_000)}*/`;
+  const longValue = "SELECT hex(zeroblob(100000))";
+  const longColumns = Array.from({ length: 1_500 }, (_, at) => `${at} + ${at} AS c${at}`).join();
+
+  return {
+    transactions: () => streams("", 250, "BEGIN CONCURRENT", `INSERT INTO t(a) ${sixMegabytes}`),
+    "named-transactions": () => streams("/dev/greedy", 250, "BEGIN CONCURRENT", `INSERT INTO t ${sixMegabytes}`),
+    "small-transactions": () => streams("", 250, "BEGIN CONCURRENT", "INSERT INTO t(a) VALUES(1)"),
+    "transaction-results": () => streams("", 250, "BEGIN", "SELECT hex(zeroblob(400000))"),
+    "temp-tables": () => streams("/dev/greedy", 250, `CREATE TEMP TABLE z AS ${sixMegabytes}`),
+    "temp-views": () =>
+      streams(
+        "/dev/greedy",
+        100,
+        ...Array.from("abcdefgh", (name) => `CREATE TEMP VIEW ${name} AS SELECT ${longColumns}`),
+      ),
+    schema: () =>
+      withNeighbour(
+        clients(1, 600, () =>
+          post(
+            "/dev/greedy/v3/pipeline",
+            pipeline(`CREATE VIEW v${Math.random().toString(36).slice(2)} AS SELECT ${longColumns}`),
+          ),
+        ),
+      ),
+    pipeline: () => post("/v3/pipeline", `{"requests":[${list('{"type":"get_autocommit"}')}]}`),
+    baton: () => post("/v3/pipeline", `{"baton":"0.0.0.0.[${list("[]")}]","requests":[]}`),
+    protobuf: () => {
+      // A pipeline of requests to execute "x", each of which has an error as its result.
+      const request = Buffer.from([0x12, 7, 0x12, 5, 0x0a, 3, 0x0a, 1, 0x78]);
+      return post("/v3-protobuf/pipeline", Buffer.alloc(request.length * Math.floor(bodyBytes / 100), request));
+    },
+    "stored-text": () =>
+      sockets(1, true, (client) => {
+        client.ask({ type: "store_sql", sql_id: 1, sql: longText });
+        client.ask({ type: "batch", stream_id: 0, batch: { steps: Array(20_000).fill({ stmt: { sql_id: 1 } }) } });
+      }),
+    "stored-texts": () => sockets(900, true, (client) => client.ask({ type: "store_sql", sql_id: 1, sql: longText })),
+    "socket-tree": () => sockets(1, true, (client) => client.send(batchMessage("{}"))),
+    "socket-bulk": () => sockets(1, true, (client) => client.send(batchMessage('{"stmt":{"sql":"SELECT 1"}}'))),
+    "socket-halves": () => {
+      const half = Buffer.alloc(bodyBytes - 1, " ");
+      return sockets(100, true, (client) => client.send(half, 1));
+    },
+    "socket-streams": () => sockets(20, false, (client) => manyStreams(client, 10_000, () => execute("SELECT 1"))),
+    "socket-unread": () => sockets(1, false, (client) => manyStreams(client, 5_000, () => execute(longValue))),
+    "sockets-unread": () => sockets(500, false, (client) => manyStreams(client, 50, () => execute(longValue))),
+    cursors: () =>
+      sockets(1, true, (client) =>
+        manyStreams(client, 5_000, (id) => ({
+          type: "open_cursor",
+          cursor_id: id,
+          batch: { steps: [execute(longValue)] },
+        })),
+      ),
+  };
+}
