@@ -18,7 +18,7 @@ export { Budget, Reservation } from "./budget.ts";
 export { build } from "./build-info.ts";
 export { createHasher, type Hasher } from "./checksum.ts";
 export { ConfigurationError } from "./configuration-error.ts";
-export { databaseNameFault } from "./database-name.ts";
+export { type DatabaseIdentity, databaseIdentity, databaseNameFault } from "./database-name.ts";
 export { equalBytes } from "./equal-bytes.ts";
 export { expandEnv } from "./expand-env.ts";
 export { mayTakeMore } from "./fair-share.ts";

@@ -75,7 +75,7 @@ export class DatabaseList implements Databases {
       const text = JSON.stringify(given, (_, value) => (Number.isNaN(value) ? "NaN" : value));
       const order = parseOrder(new TextEncoder().encode(text));
       if (!order.ok) throw failure("ARGS_INVALID", order.error);
-      await this.#send(order.value);
+      if ("name" in order.value) await this.#send(order.value);
     } catch (error) {
       throw fromCall(method, error);
     }

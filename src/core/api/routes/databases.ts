@@ -98,6 +98,9 @@ export const changeDatabase: ApiHandler = async (c) => {
 /** `DELETE /databases/NAME` */
 export const dropDatabase: ApiHandler = (c) => order(c, { type: "drop" }, 200);
 
+/** `POST /erase`: answers once no member's files hold anything of the databases that were dropped before. */
+export const eraseDropped: ApiHandler = (c) => submit(c, { type: "erase" }, { erased: true }, 200);
+
 /** Reads a body, which may be empty, and gives its limits the names of `DatabaseLimits`. The service checks the values. */
 async function wishesOf(c: ApiContext, members: readonly string[]): Promise<Outcome<JsonObject>> {
   const body = await readBody(c.req.raw, bodyBytesMax, c.var.bodyMemory);
@@ -114,17 +117,16 @@ async function wishesOf(c: ApiContext, members: readonly string[]): Promise<Outc
   return done({ ...parsed.value, limits });
 }
 
-async function order(c: ApiContext, members: JsonObject, status: 200 | 201): Promise<Response> {
+/** Submits an order for the database in the path. */
+const order = (c: ApiContext, members: JsonObject, status: 200 | 201): Promise<Response> =>
+  submit(c, { ...members, name: nameOf(c) }, { name: members["newName"] ?? nameOf(c) }, status);
+
+async function submit(c: ApiContext, members: JsonObject, answer: object, status: 200 | 201): Promise<Response> {
   const { service, parameters, caller } = c.var;
-  const name = nameOf(c);
-  const body = new TextEncoder().encode(JSON.stringify({ ...members, name }));
+  const body = new TextEncoder().encode(JSON.stringify(members));
   const terms = { ...parameters.terms.execute, options: plainOptions };
   const reply = await service.submit({ endpoint: "execute", format: "databases", body, terms }, caller);
   if (reply.type !== "json" && reply.type !== "stream") return refusal(c, reply);
   if (reply.failed) return send(c, textError(500, JSON.parse(await new Response(reply.body).text()).error));
-  return c.body(
-    JSON.stringify({ name: members["newName"] ?? name }),
-    status,
-    servedBy(reply.servedBy ?? c.var.config.servedBy),
-  );
+  return c.body(JSON.stringify(answer), status, servedBy(reply.servedBy ?? c.var.config.servedBy));
 }

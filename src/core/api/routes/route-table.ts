@@ -9,6 +9,7 @@ import {
   createDatabase,
   describeDatabase,
   dropDatabase,
+  eraseDropped,
   listDatabases,
   refuseNameless,
 } from "./databases.ts";
@@ -99,6 +100,7 @@ export const routeTable = ({ logins }: Api): RouteTable => ({
     PATCH: { type: json, permissions: ["all"], handler: changeDatabase },
     DELETE: { type: json, permissions: ["all"], handler: dropDatabase },
   },
+  "/erase": { POST: { type: json, permissions: ["all"], handler: eraseDropped } },
 
   // The database as a whole
   "/db/backup": { GET: { counter: "backups", permissions: ["backup"], isInDatabase, handler: backup } },

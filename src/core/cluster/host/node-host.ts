@@ -27,6 +27,7 @@ import {
 } from "../../storage/threads/mod.ts";
 import { type FromEngine, memorySizes, SqlMemory, type ToBackground } from "../../storage/work/mod.ts";
 import {
+  type FileEraser,
   type FullDisk,
   type LogFeed,
   Replication,
@@ -94,6 +95,7 @@ export class NodeHost implements RequestContext {
   readonly apiUrl: string;
   readonly sizes: DataFolderSizes;
   readonly disk: FullDisk;
+  readonly eraser: FileEraser;
   /** Packs files for replicas. */
   readonly packer: FilePacker;
   readonly cluster: ClusterState;
@@ -210,6 +212,7 @@ export class NodeHost implements RequestContext {
       options,
     );
     this.disk = this.#replication.disk;
+    this.eraser = this.#replication.eraser;
     this.packer = new FilePacker((message, transfer) => this.toBackground(message, transfer));
     this.sizes = new DataFolderSizes(ports, () => this.toBackground({ type: "measure" }));
   }

@@ -1,4 +1,6 @@
 /** cluster/replication: entries and snapshots sent to and received from other nodes. */
+
+export type { FileEraser } from "./file-eraser.ts";
 export { type FullDisk, roomForGrowth } from "./full-disk.ts";
 export type { LogFeed } from "./log-feed.ts";
 export { decodeConfiguration } from "./membership-codec.ts";

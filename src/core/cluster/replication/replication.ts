@@ -15,6 +15,7 @@ import type { EntryRows } from "../../storage/rows/mod.ts";
 import type { FrameHistory, SettingsHistory } from "../../storage/threads/mod.ts";
 import type { FromBackground, FromEngine, MessageHandlers, ToBackground, ToEngine } from "../../storage/work/mod.ts";
 import { EntrySender } from "./entry-sender.ts";
+import { FileEraser } from "./file-eraser.ts";
 import { FullDisk } from "./full-disk.ts";
 import { LogFeed } from "./log-feed.ts";
 import { decodeConfiguration, encodeConfiguration } from "./membership-codec.ts";
@@ -89,6 +90,7 @@ export class Replication {
   readonly rows: RowFeed;
   readonly snapshots: SnapshotServer;
   readonly disk: FullDisk;
+  readonly eraser: FileEraser;
   readonly #host: ReplicationHost;
   readonly #sender: EntrySender;
   readonly #receiver: SnapshotReceiver;
@@ -111,6 +113,7 @@ export class Replication {
     },
     "append-refused": ({ reason }) => this.#host.fail(`entries of the leader can't be stored: ${reason}`),
     "disk-full": ({ reason, isWaiting }) => this.disk.becameFull(reason, isWaiting),
+    "log-erased": ({ isDone }) => this.eraser.answered(isDone),
     "disk-free": () => this.disk.becameFree(),
     truncated: ({ ticket, lastIndex }) => {
       this.logged({ ticket });
@@ -135,6 +138,7 @@ export class Replication {
     "fetch-failed": (message) => this.#receiver.receive(message),
     "image-chunk": ({ id, bytes }) => this.snapshots.pagesRead(id, bytes),
     "rows-read": ({ id, found }) => this.rows.found(id, found),
+    "rows-erased": ({ isDone }) => this.eraser.answered(isDone),
     "rows-lost": ({ reason }) => this.#host.log.log("store", reason),
   } satisfies Partial<MessageHandlers<FromBackground>>;
 
@@ -177,6 +181,7 @@ export class Replication {
       },
       rows,
     );
+    this.eraser = new FileEraser(host, this.rows);
     this.snapshots = new SnapshotServer({
       history: () => host.history(),
       nowMs: () => clock.monotonicMs(),
@@ -293,7 +298,8 @@ export class Replication {
     if (cluster.others.length === 0) return through;
     let after = Math.max(0, through - this.#trailingEntries);
     for (const { matchIndex } of node.raftStatus.peers) if (matchIndex < after) after = matchIndex;
-    return logIndex(after);
+    // A node that is further behind gets a snapshot, because those entries have the pages of dropped databases.
+    return logIndex(Math.max(after, this.#host.settings().current.erasure ?? 0));
   }
 
   #truncate(ticket: number, from: LogIndex): void {

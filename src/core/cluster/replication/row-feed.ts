@@ -135,6 +135,12 @@ export class RowFeed implements RowChanges {
     if (order !== null) this.#host.toBackground({ type: "archive-rows", order });
   }
 
+  /** Has the background thread do the next step of erasing dropped databases from the archive. */
+  erase(): void {
+    this.#blocks = [];
+    this.#host.toBackground({ type: "erase-rows", order: this.#order() });
+  }
+
   /** Called after each change of the committed settings. */
   settingsChanged(): void {
     if (this.#host.settings().capture !== null) return;

@@ -111,6 +111,12 @@ export class SharedSettings implements SettingsService {
     return fault === null;
   }
 
+  /** Tells all nodes to erase their files, if this node leads. Returns whether that is committed. */
+  async announceErasure(): Promise<boolean> {
+    const { term } = this.#context.host.cluster;
+    return (await this.#inTurn(() => this.#change({ erasure: true }, term))) === null;
+  }
+
   async #change(change: Parameters<LocalOperations["changeSettings"]>[0], term: Term): Promise<string | null> {
     const { guard, local } = this.#context;
     const wasOn = this.current.capture !== null;

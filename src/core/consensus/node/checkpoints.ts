@@ -99,6 +99,10 @@ export class Checkpoints {
         if (event.request === null) this.start(effects);
         else this.#request(event.request, effects);
         break;
+      case "checkpoint-forced":
+        this.#pagesIndex = this.#commitIndex;
+        this.start(effects);
+        break;
       case "checkpoint-due":
         this.#due(effects);
         break;

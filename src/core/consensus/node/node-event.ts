@@ -88,6 +88,8 @@ export interface Executed {
 export type CheckpointEvent =
   /** Requests a checkpoint of everything committed now. `request` is null if no client waits for it. */
   | { readonly type: "checkpoint"; readonly request: RequestId | null }
+  /** Requests one even if no page has changed, because the committed entries have to leave the log. */
+  | { readonly type: "checkpoint-forced" }
   /** The interval of `-raft-snap-int` is over. */
   | { readonly type: "checkpoint-due" }
   /** `index` is null if there is nothing to copy. */

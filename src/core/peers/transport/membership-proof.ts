@@ -12,6 +12,7 @@ const forMembers: ReadonlySet<CallName> = new Set([
   "rows",
   "keep-capturing",
   "use-databases",
+  "erased",
   "disk-room",
   "node-state",
 ]);

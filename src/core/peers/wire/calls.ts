@@ -107,6 +107,8 @@ export interface CallArguments {
   readonly "keep-capturing": Nothing;
   /** Asks the leader to allow named databases. Needs the ability `databases`. */
   readonly "use-databases": Nothing;
+  /** Asks for the last `ClusterSettings.erasure` that the node has completed. Nodes up to commit 4db68345 do not know this call. */
+  readonly erased: Nothing;
   /**
    * Asks the leader for an index to read at (Raft thesis §6.4). The index is valid for reads that started in this term
    * of the caller.
@@ -166,6 +168,7 @@ export interface CallValues {
   /** Row changes can be had after this entry. */
   readonly "keep-capturing": { readonly since: LogIndex };
   readonly "use-databases": Nothing;
+  readonly erased: { readonly through: LogIndex };
   /** Null if the caller is not a member: it would wait for the index for ever. */
   readonly "read-index": { readonly index: LogIndex | null };
   readonly statements: StatementsValue;

@@ -1,5 +1,6 @@
+import type { DatabaseIdentity } from "../../base/mod.ts";
 import { type ConnectionInfo, type Entropy, randomInteger } from "../../ports/mod.ts";
-import { fileTooLarge, listedDatabase, listQuery, noSuchDatabase } from "../../sql/request/mod.ts";
+import { fileTooLarge, listedDatabase, listedIdentity, listQuery, noSuchDatabase } from "../../sql/request/mod.ts";
 import { plainOptions } from "../../sql/results/mod.ts";
 import { encodeNamedCommit } from "../../storage/work/mod.ts";
 import type { LocalOperations } from "./local-operations.ts";
@@ -12,6 +13,8 @@ import type { WriteLock } from "./write-lock.ts";
 const pieceBytes = 1024 * 1024;
 const wholeBackup = "the file holds named databases, so it can only replace all databases: load it without db";
 
+/** A checked file, and the database for which it was sent. */
+type HeldLoad = HeldUpload & { readonly identity: DatabaseIdentity };
 type Operations = Pick<LocalOperations, "statements" | "check" | "databases">;
 
 /** Loads of files into named databases. A file is checked like any other, and goes into the log in pieces, between other writes. */
@@ -51,7 +54,7 @@ export class NamedLoads {
     name: string,
     file: ReadableStream<Uint8Array>,
     caller: ConnectionInfo,
-  ): Promise<HeldUpload | UploadEnd> {
+  ): Promise<HeldLoad | UploadEnd> {
     const body = new TextEncoder().encode(listQuery({ name }));
     const query = { endpoint: "query", format: "text", body, terms: ownTerms("weak") } as const;
     const found = await this.#local.statements(query, ownCaller);
@@ -68,17 +71,18 @@ export class NamedLoads {
       },
     });
     const held = await this.#local.check(file.pipeThrough(bounded), caller);
-    return receivedBytes > bytesMax ? fileTooLarge(name, bytesMax) : held;
+    if (receivedBytes > bytesMax) return fileTooLarge(name, bytesMax);
+    return held.type === "held" ? { ...held, identity: listedIdentity(row) } : held;
   }
 
-  async #write(name: string, { image, hasDatabases, warning }: HeldUpload, key: number): Promise<UploadEnd> {
+  async #write(name: string, { image, hasDatabases, warning, identity }: HeldLoad, key: number): Promise<UploadEnd> {
     if (hasDatabases) return { type: "unsound", reason: wholeBackup };
     const { file, pageSize, pageCount } = image;
     const terms = ownTerms("weak", { ...plainOptions, database: name });
     for (let from = 1; ; from += pieceBytes / pageSize) {
       const through = Math.min(pageCount, from + pieceBytes / pageSize - 1);
       const isLast = through === pageCount;
-      const body = encodeNamedCommit({ type: "load", name, file, pageSize, pageCount, key, from, through });
+      const body = encodeNamedCommit({ type: "load", name, identity, file, pageSize, pageCount, key, from, through });
       const turn = await this.#writeLock.turn(isLast ? [name] : []);
       const reply = await this.#local.statements({ endpoint: "request", format: "commit", body, terms }, ownCaller);
       turn.leave();

@@ -79,6 +79,12 @@ export class WriterShares {
     }
   }
 
+  /** Called when a database has lost its name, so that the next one with that name does not rest for it. */
+  forget(name: string): void {
+    const account = this.#accounts.get(name);
+    if (account !== undefined) Object.assign(account, { costMs: costMsDefault, share: undefined, dueMs: 0 });
+  }
+
   /** Notes a write that is never held back. Undefined stands for the first database. */
   note(name: string | undefined): void {
     if (this.#accounts.size === 0) return;

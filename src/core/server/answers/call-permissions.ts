@@ -12,6 +12,7 @@ const needs: Needs = {
   "disk-room": () => [],
   "keep-capturing": () => [],
   "use-databases": () => [],
+  erased: () => [],
   "read-index": () => ["query"],
   statements: ({ endpoint }) => forStatements(endpoint),
   pipeline: ({ endpoint }) => forStatements(endpoint),

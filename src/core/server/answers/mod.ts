@@ -2,6 +2,7 @@
 export { ClientService } from "./client-service.ts";
 export { DirectReads } from "./direct-reads.ts";
 export { NamedDatabases } from "./named-databases.ts";
+export { NodeErasure } from "./node-erasure.ts";
 export { NodeProbes } from "./node-probes.ts";
 export { PeerService } from "./peer-service.ts";
 export type { VacuumTimes } from "./status-report.ts";

@@ -4,14 +4,22 @@ import type { SharedSettings } from "../../cluster/settings/mod.ts";
 import { type Clock, delay, type Timers } from "../../ports/mod.ts";
 import { type LocalOperations, type LocalReply, ownCaller, ownTerms } from "../../requests/local/mod.ts";
 import type { Caller, Refusal, Reply, Service, StatementCall } from "../../service/mod.ts";
-import { type DatabaseOrder, type DatabaseOrderAnswer, parseOrder } from "../../sql/request/mod.ts";
+import { type DatabaseOrder, type DatabaseOrderAnswer, isListMissing, parseOrder } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions, type StatementEndpoint } from "../../sql/results/mod.ts";
+import type { NodeErasure } from "./node-erasure.ts";
 
 /** A sweep rests this many times as long as it took, so that clients keep most of the writer's time. */
 const restFactor = 3;
 const restMsMin = 10;
 /** Pause after a sweep, or a change of the settings, has failed. */
 const retryMs = 5_000;
+/**
+ * Time from the end of the sweeps until all nodes erase their files, which takes a checkpoint. Drops share it, and the webhook
+ * gets their last changes.
+ */
+const erasureDelayMs = 10_000;
+const erasureRetryMs = 1_000;
+const erasurePollMs = 100;
 /** Time for which a name counts as known without another look, and the number of such names. */
 const knownMs = 1_000;
 const knownMax = 10_000;
@@ -21,14 +29,19 @@ const askMsMax = 30_000;
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
+/** See `storage/databases/erasure`. */
+const erasureQuery = "SELECT count(*) FROM sqlite_sweeps WHERE id = 0";
+const nothingToErase: Reply = { type: "json", body: encoder.encode("{}"), failed: false };
+
 interface NamedContext {
-  readonly host: Pick<NodeHost, "cluster" | "store">;
+  readonly host: Pick<NodeHost, "cluster" | "store" | "node" | "writerShares">;
   readonly local: Pick<LocalOperations, "statements"> & { readonly namedLoads: { readonly keys: readonly number[] } };
-  readonly settings: Pick<SharedSettings, "current" | "useDatabases">;
+  readonly settings: Pick<SharedSettings, "current" | "useDatabases" | "announceErasure">;
+  readonly erasure: Pick<NodeErasure, "unfinished">;
   readonly closing: AbortSignal;
 }
 
-/** A node's duties around named databases: older nodes are shut out before the first one, and the leader frees their pages. */
+/** A node's duties around named databases: older nodes are shut out before the first one, and the leader erases dropped ones. */
 export class NamedDatabases {
   readonly #context: NamedContext;
   readonly #service: Pick<Service, "submit">;
@@ -43,6 +56,7 @@ export class NamedDatabases {
   #sweptTerm = 0;
   #needsSweep = false;
   #isSweeping = false;
+  #erasure: "none" | "planned" | "due" = "none";
 
   constructor(
     context: NamedContext,
@@ -60,6 +74,7 @@ export class NamedDatabases {
     const order = parseOrder(call.body);
     if (!order.ok) return { type: "text", status: 400, message: order.error };
     if (!this.#context.settings.current.databases) {
+      if (order.value.type === "erase") return nothingToErase;
       // An order that fails anyway must not shut older nodes out.
       const database = order.value.type === "create" ? order.value.from : order.value.name;
       const missing = database === undefined ? null : await this.refusalOf({ database }, caller);
@@ -68,7 +83,30 @@ export class NamedDatabases {
     }
     const reply = await send();
     this.ordered(reply);
-    return reply;
+    const isErasing = order.value.type === "erase" && answerIn(reply) !== null;
+    return (isErasing ? await this.#awaitErasure(call.terms.timeoutMs, caller) : null) ?? reply;
+  }
+
+  /** Returns null once all members have erased what was dropped so far, or the reason why they have not in time. */
+  async #awaitErasure(timeoutMs: number, caller: Caller): Promise<Refusal | null> {
+    const { erasure, closing } = this.#context;
+    const { clock, timers } = this.#ports;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    const terms = { ...ownTerms("linearizable"), linearizableTimeoutMs: askMsMax, timeoutMs, redirect: false };
+    let isAnnounced = false;
+    for (;;) {
+      if (!isAnnounced) {
+        const body = encoder.encode(erasureQuery);
+        const reply = await this.#service.submit({ endpoint: "query", format: "text", body, terms }, caller);
+        const { values, error = "" } = firstResultIn(reply);
+        isAnnounced = values?.[0]?.[0] === 0 || isListMissing(error);
+      }
+      const fault = isAnnounced ? await erasure.unfinished() : "the leader is still overwriting pages";
+      if (fault === null) return null;
+      if (clock.monotonicMs() >= deadlineMs || caller.isClosed() || closing.aborted)
+        return { type: "text", status: 503, message: `the erasure goes on, but is not complete yet: ${fault}` };
+      await delay(timers, erasurePollMs, closing);
+    }
   }
 
   /** Returns the refusal of an order from another node, or null. */
@@ -79,7 +117,14 @@ export class NamedDatabases {
 
   /** Takes note of the reply to an order. */
   ordered(reply: LocalReply): void {
-    if (needsSweep(reply) === true) this.sweep();
+    const { needsSweep, needsErasure, isUrgent, vacated } = answerIn(reply) ?? {};
+    const { host } = this.#context;
+    if (vacated !== undefined) {
+      this.#known.delete(vacated);
+      host.writerShares.forget(vacated);
+    }
+    if (isUrgent && host.cluster.role === "leader") this.#erasure = "due";
+    if (needsSweep || needsErasure) this.sweep();
   }
 
   /** Takes note of the reply to a request in a named database. An older node may have loaded a file with such databases. */
@@ -132,7 +177,7 @@ export class NamedDatabases {
       { endpoint: "query", format: "text", body, terms: ownTerms("none") },
       ownCaller,
     );
-    if (reply.type === "json") this.#count = JSON.parse(decoder.decode(reply.body)).results[0]?.values?.[0][0] ?? 0;
+    if (reply.type === "json") this.#count = Number(firstResultIn(reply).values?.[0]?.[0] ?? 0);
   }
 
   /** Frees the pages that drops and copies have left, piece by piece, while this node leads. */
@@ -147,21 +192,44 @@ export class NamedDatabases {
     this.#isSweeping = true;
     // A sweep may have failed for lack of room. Dropped databases then go first.
     let onlyFrees = false;
+    let isAnnounced = false;
     await delay(timers, restMsMin, closing);
     while (this.#needsSweep && host.cluster.role === "leader" && !closing.aborted) {
       this.#needsSweep = false;
       const startedMs = clock.monotonicMs();
       const body = encoder.encode(
-        JSON.stringify({ type: "sweep", loads: local.namedLoads.keys, onlyFrees } satisfies DatabaseOrder),
+        JSON.stringify({ type: "sweep", loads: local.namedLoads.keys, onlyFrees, isAnnounced } satisfies DatabaseOrder),
       );
       const work = { endpoint: "execute", format: "databases", body, terms: ownTerms("weak") } as const;
-      const hasMore = needsSweep(await local.statements(work, ownCaller));
-      this.#needsSweep ||= onlyFrees || hasMore !== false;
+      const answer = answerIn(await local.statements(work, ownCaller));
+      const hasMore = answer?.needsSweep ?? null;
+      isAnnounced = answer?.needsErasure === true && (await this.#announceErasure());
+      this.#needsSweep ||= onlyFrees || isAnnounced || hasMore !== false;
       onlyFrees = hasMore === null || (onlyFrees && hasMore);
       const restMs = Math.max(restMsMin, restFactor * (clock.monotonicMs() - startedMs));
       await delay(timers, hasMore === null ? retryMs : Math.min(restMs, retryMs), closing);
     }
     this.#isSweeping = false;
+  }
+
+  /** Tells all nodes to erase their files if that is due, and plans it otherwise. Returns whether they were told. */
+  async #announceErasure(): Promise<boolean> {
+    const { host, settings, closing } = this.#context;
+    const isDue = this.#erasure === "due";
+    if (isDue) {
+      this.#erasure = "none";
+      // A node that is getting a snapshot needs the entries after it, or it would have to begin again.
+      const isCatchingUp = host.node.raftStatus.peers.some(({ state, isSilent }) => state === "snapshot" && !isSilent);
+      if (!isCatchingUp && (await settings.announceErasure())) return true;
+    }
+    if (this.#erasure !== "none") return false;
+    this.#erasure = "planned";
+    void delay(this.#ports.timers, isDue ? erasureRetryMs : erasureDelayMs, closing).then(() => {
+      if (this.#erasure !== "planned") return;
+      this.#erasure = "due";
+      this.sweep();
+    });
+    return false;
   }
 
   /** A former leader may have left work. */
@@ -179,8 +247,8 @@ export class NamedDatabases {
 }
 
 /** Returns null if the order has failed. */
-function needsSweep(reply: LocalReply): boolean | null {
-  if (reply.type !== "json" || reply.failed) return null;
-  const answer: DatabaseOrderAnswer = JSON.parse(decoder.decode(reply.body));
-  return answer.needsSweep;
-}
+const answerIn = (reply: LocalReply): DatabaseOrderAnswer | null =>
+  reply.type !== "json" || reply.failed ? null : JSON.parse(decoder.decode(reply.body));
+
+const firstResultIn = (reply: LocalReply): { readonly values?: readonly unknown[][]; readonly error?: string } =>
+  (reply.type === "json" ? JSON.parse(decoder.decode(reply.body)).results[0] : null) ?? {};

@@ -25,6 +25,7 @@ import type { ClusterWatch } from "../monitoring/mod.ts";
 import { databaseOf, isAllowed, permissionsFor } from "./call-permissions.ts";
 import { heartbeatOf } from "./heartbeat-call.ts";
 import type { NamedDatabases } from "./named-databases.ts";
+import type { NodeErasure } from "./node-erasure.ts";
 import { ownMeta } from "./node-probes.ts";
 
 /** Calls for database files and row changes, which `snapshotCalls` and `RowFeed` answer. */
@@ -43,6 +44,7 @@ export interface PeerServiceOptions {
   readonly membership: Membership;
   readonly settings: SharedSettings;
   readonly databases: NamedDatabases;
+  readonly erasure: Pick<NodeErasure, "through">;
   /** Whether the database that the cluster begins with is not loaded yet. */
   isRestoring(): boolean;
   /** Called when a node wants to found a cluster with this one. Returns the reason of a refusal, or null. */
@@ -71,6 +73,7 @@ export class PeerService {
       "disk-room": async () => answered({ roomBytes: options.host.roomBytes }),
       "keep-capturing": () => this.#keepCapturing(),
       "use-databases": () => this.#useDatabases(),
+      erased: async () => answered({ through: options.erasure.through }),
       "read-index": (call) => this.#readIndex(call),
       statements: (call) => this.#statements(call),
       pipeline: (call) => this.#statements(call),

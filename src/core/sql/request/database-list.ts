@@ -1,3 +1,4 @@
+import { type DatabaseIdentity, databaseIdentity } from "../../base/mod.ts";
 import type { DatabaseLimits } from "./database-order.ts";
 
 /**
@@ -38,9 +39,10 @@ export const isListMissing = (error: string): boolean => error.startsWith("no su
 /** Reads a row of that query. */
 export function listedDatabase([name, settings, pageSize, pageCount]: readonly unknown[]): ListedDatabase {
   const [size = 0, count = 0] = [pageSize, pageCount].map((hex) => Number.parseInt(`0${hex}`, 16));
-  return {
-    name: String(name),
-    bytes: (size === 1 ? 65_536 : size) * count,
-    limits: JSON.parse(String(settings)) ?? {},
-  };
+  const { identity: _, ...limits } = JSON.parse(String(settings)) ?? {};
+  return { name: String(name), bytes: (size === 1 ? 65_536 : size) * count, limits };
 }
+
+/** Reads the database's identity from such a row. */
+export const listedIdentity = ([, settings]: readonly unknown[]): DatabaseIdentity =>
+  databaseIdentity(JSON.parse(String(settings))?.identity);

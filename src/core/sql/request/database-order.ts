@@ -20,6 +20,8 @@ export type DatabaseOrder =
   | { readonly type: "create"; readonly name: string; readonly from?: string; readonly limits?: LimitChanges }
   | { readonly type: "change"; readonly name: string; readonly newName?: string; readonly limits?: LimitChanges }
   | { readonly type: "drop"; readonly name: string }
+  /** Asks for an erasure that also looks at what earlier releases and later writes of copies have left. */
+  | { readonly type: "erase" }
   /** Frees or joins a piece of the pages that drops and copies have left. */
   | {
       readonly type: "sweep";
@@ -27,11 +29,19 @@ export type DatabaseOrder =
       readonly loads?: readonly number[];
       /** Leaves out all work that may need room on the disk, also in the answer. */
       readonly onlyFrees?: boolean;
+      /** True if all nodes were told to erase after the last sweep. */
+      readonly isAnnounced?: boolean;
     };
 
 export interface DatabaseOrderAnswer {
   /** True while another `sweep` has work to do. */
   readonly needsSweep: boolean;
+  /** Present once only the files of the nodes still hold bytes of a dropped database. */
+  readonly needsErasure?: true;
+  /** Present if a client waits for the erasure. */
+  readonly isUrgent?: true;
+  /** The name that the order has taken from a database. */
+  readonly vacated?: string;
 }
 
 /** Returns the refusal of a request for an unknown database. */

@@ -19,6 +19,7 @@ export {
   type ListedDatabase,
   type ListRange,
   listedDatabase,
+  listedIdentity,
   listQuery,
   pgnoBits,
 } from "./database-list.ts";

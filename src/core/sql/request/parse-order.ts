@@ -38,23 +38,27 @@ const membersByType = new Map<unknown, readonly string[]>([
   ["create", ["name", "from", "limits"]],
   ["change", ["name", "newName", "limits"]],
   ["drop", ["name"]],
+  ["erase", []],
 ]);
 
-/** An order of a client. Only the leader itself gives a `sweep`. */
-export type ClientOrder = Exclude<DatabaseOrder, { type: "sweep" }>;
+/** An order of a client for one database. */
+export type ClientOrder = Extract<DatabaseOrder, { name: string }>;
+/** Only the leader itself gives a `sweep`. */
+type ParsedOrder = Exclude<DatabaseOrder, { type: "sweep" }>;
 
 /** Parses and checks an order. The error is the body of a 400. */
-export function parseOrder(body: Uint8Array): Outcome<ClientOrder> {
+export function parseOrder(body: Uint8Array): Outcome<ParsedOrder> {
   const parsed = parseJson(new TextDecoder().decode(body));
   const fault = parsed.ok && isJsonObject(parsed.value) ? orderFault(parsed.value) : unknownOrder;
-  return parsed.ok && fault === null ? done(parsed.value as ClientOrder) : failed(fault ?? unknownOrder);
+  return parsed.ok && fault === null ? done(parsed.value as ParsedOrder) : failed(fault ?? unknownOrder);
 }
 
 const unknownOrder = "no such change of databases";
 
 function orderFault({ type, ...members }: JsonObject): string | null {
-  const known = membersByType.get(type) ?? [];
-  if (!("name" in members && Object.keys(members).every((name) => known.includes(name)))) return unknownOrder;
+  const known = membersByType.get(type);
+  if (known === undefined || Object.keys(members).some((name) => !known.includes(name))) return unknownOrder;
+  if (known.includes("name") && !("name" in members)) return unknownOrder;
   const { limits = {}, ...names } = members;
   const faults = Object.values(names).map((name) => databaseNameFault(typeof name === "string" ? name : ""));
   return faults.find((fault) => fault !== null) ?? limitsFault(limits);

@@ -1,3 +1,5 @@
+import type { DatabaseIdentity } from "../../base/mod.ts";
+
 /** Options of a request with statements. `api/http` reads them from the query string. */
 export interface StatementOptions {
   readonly transaction: boolean;
@@ -22,14 +24,16 @@ export interface StatementOptions {
   readonly database?: string;
   /** True if the user may reach no other database, so that ATTACH is refused. */
   readonly isConfined?: boolean;
+  /** If present, a database of that name with another identity counts as missing. */
+  readonly identity?: DatabaseIdentity;
 }
 
 /** The options that say in which database a request runs. */
-export type DatabaseChoice = Pick<StatementOptions, "database" | "isConfined">;
+export type DatabaseChoice = Pick<StatementOptions, "database" | "isConfined" | "identity">;
 
 /** Returns only a request's choice of database, to be spread into other options. */
-export const choiceOf = ({ database, isConfined = false }: DatabaseChoice): DatabaseChoice =>
-  database === undefined ? {} : { database, isConfined };
+export const choiceOf = ({ database, isConfined = false, identity }: DatabaseChoice): DatabaseChoice =>
+  database === undefined ? {} : { database, isConfined, ...(identity !== undefined && { identity }) };
 
 /** Options of a request without a query string. */
 export const plainOptions: StatementOptions = Object.freeze({

@@ -145,6 +145,8 @@ export interface ChangeableSettings {
   change(settings: ConnectionSettings): void;
   /** Undoes changes of settings since `changed` has returned `before`. */
   restore(before: ConnectionSettings): void;
+  /** Sets the value to which `resetState` restores `PRAGMA secure_delete`. Also allowed in a transaction. */
+  setSecureDelete(isOn: boolean): void;
 }
 
 /**

@@ -4,6 +4,7 @@ import { autoVacuumPragma, foreignKeysPragma, pragmaRules } from "./pragma-rules
 
 /** PRAGMAs that don't return what was set. */
 const argumentPragmas: ReadonlySet<string> = new Set([autoVacuumPragma, "case_sensitive_like"]);
+const secureDeletePragma = "secure_delete";
 const settingPattern = /^-?\w{1,20}$/;
 
 type Owner = Pick<SqlConnection, "run" | "firstColumn"> & { mustRun(sql: string): void };
@@ -14,6 +15,7 @@ export class Settings implements ChangeableSettings {
   readonly arguments = new Map<string, string>();
   readonly #owner: Owner;
   #foreignKeys: boolean;
+  #isSecureDelete = false;
 
   constructor(owner: Owner, foreignKeys: boolean) {
     this.#owner = owner;
@@ -52,6 +54,12 @@ export class Settings implements ChangeableSettings {
     this.#setPragma(foreignKeysPragma, this.#initial(foreignKeysPragma));
   }
 
+  setSecureDelete(isOn: boolean): void {
+    if (isOn === this.#isSecureDelete) return;
+    this.#isSecureDelete = isOn;
+    this.#setPragma(secureDeletePragma, this.#initial(secureDeletePragma));
+  }
+
   #setPragma(pragma: string, value: string): void {
     // Only this PRAGMA needs the schema. If that can't be read, the client could not set it either.
     if (pragma === autoVacuumPragma) this.#owner.run(`PRAGMA ${pragma}=${value}`);
@@ -61,6 +69,7 @@ export class Settings implements ChangeableSettings {
   /** Returns the value to which `reset` restores the PRAGMA. */
   #initial(pragma: string): string {
     if (pragma === foreignKeysPragma) return this.#foreignKeys ? "1" : "0";
+    if (pragma === secureDeletePragma) return this.#isSecureDelete ? "1" : "0";
     if (pragma === autoVacuumPragma) return this.#owner.firstColumn(`PRAGMA ${autoVacuumPragma}`)[0] ?? "0";
     const rule = pragmaRules[pragma];
     assert(rule?.kind === "setting", `PRAGMA ${pragma} is a setting`);

@@ -1,6 +1,6 @@
 import { type Hasher, type LogIndex, logIndex, type SegmentId } from "../../base/mod.ts";
 import type { FileHandle, Files } from "../../ports/mod.ts";
-import { logFolder, openUnlessGone, segmentIdsOf, segmentPath } from "../files/mod.ts";
+import { logFolder, openUnlessGone, RecordFile, segmentIdsOf, segmentPath } from "../files/mod.ts";
 import {
   aligned,
   decodeEntryHeader,
@@ -70,7 +70,7 @@ export class LogCursor {
     }
     const segment = findSegment(options, after);
     if (segment === null) return null;
-    const cursor = new LogCursor(options, segment, startOf(segment.header));
+    const cursor = new LogCursor(options, segment, checkpointIn(options, segment, after) ?? startOf(segment.header));
     while (cursor.#place.index < after) {
       if (cursor.next() !== null) continue;
       cursor.close();
@@ -148,6 +148,19 @@ const startOf = ({ id, firstIndex }: SegmentHeader): LogPlace => ({
   segment: id,
   position: segmentHeaderBytes,
 });
+
+/** Returns the place of the last checkpoint, if it lies in this segment up to `after`. The entries before it may be erased. */
+function checkpointIn(
+  { files, folder, hasher }: LogOptions,
+  { header }: OpenSegment,
+  after: LogIndex,
+): LogPlace | null {
+  const opened = RecordFile.open(files, folder, hasher);
+  if (!opened.ok) return null;
+  const { index, segment, position } = opened.value.record;
+  opened.value.close();
+  return segment === header.id && position > 0 && index <= after ? { index, segment, position } : null;
+}
 
 const segmentIds = ({ files, folder }: LogOptions): SegmentId[] => segmentIdsOf(files.list(logFolder(folder)));
 

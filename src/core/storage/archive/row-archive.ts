@@ -41,6 +41,8 @@ interface RowFile {
   sizeBytes: number;
 }
 
+/** Name of a file while it is rewritten. */
+const draftName = "rewrite.tmp";
 const fileBytesMost = 16 * 1024 * 1024;
 const fileBytesLeast = 64 * 1024;
 /** The oldest file goes as a whole, so there should be several. */
@@ -73,6 +75,7 @@ export class RowArchive {
 
   /** Opens the archive and cuts an unfinished write at its end. Null: there is none. */
   static open(options: ArchiveOptions): RowArchive | null {
+    options.files.remove(`${changesFolder(options.folder)}/${draftName}`);
     const firsts = rowFilesOf(options.files.list(changesFolder(options.folder)));
     if (firsts.length === 0) return null;
     // A killed process may have begun the newest file without a sync of its name.
@@ -96,6 +99,7 @@ export class RowArchive {
   /** Removes all files, the oldest first. */
   static remove({ files, folder }: Pick<ArchiveOptions, "files" | "folder">): void {
     const firsts = rowFilesOf(files.list(changesFolder(folder)));
+    files.remove(`${changesFolder(folder)}/${draftName}`);
     for (const first of firsts) files.remove(rowFilePath(folder, first));
     if (firsts.length > 0) files.syncFolder(changesFolder(folder));
   }
@@ -111,6 +115,69 @@ export class RowArchive {
 
   get sizeBytes(): number {
     return this.#rowFiles.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  }
+
+  /** The files, each by the entry with which it begins. */
+  get files(): readonly LogIndex[] {
+    return this.#rowFiles.map(({ first }) => first);
+  }
+
+  /** Passes on the pieces of a file, unless it is gone. Returns false if it is damaged, or if entries are missing behind it. */
+  visit(file: LogIndex, take: (piece: ArchivedPiece) => void): boolean {
+    const nth = this.files.indexOf(file);
+    const { sizeBytes } = this.#rowFiles[nth] ?? {};
+    if (sizeBytes === undefined) return true;
+    this.writeOut();
+    const { files, folder, hasher } = this.#options;
+    const handle = files.open(rowFilePath(folder, file), "read");
+    try {
+      const reader = new PieceReader(handle, hasher, 0);
+      let reached = file - 1;
+      for (let piece = reader.next(); piece !== null; piece = reader.next()) {
+        reached = piece.index;
+        take(piece);
+      }
+      return reader.position === sizeBytes && reached + 1 >= (this.#rowFiles[nth + 1]?.first ?? 0);
+    } finally {
+      handle.close();
+    }
+  }
+
+  /** Replaces each piece of a file, unless it is gone. A crash leaves the old file or the new one. */
+  rewrite(file: LogIndex, change: (piece: ArchivedPiece) => ArchivedPiece): void {
+    const rowFile = this.#rowFiles[this.files.indexOf(file)];
+    if (rowFile === undefined) return;
+    const { files, folder, hasher } = this.#options;
+    const [draft, path] = [`${changesFolder(folder)}/${draftName}`, rowFilePath(folder, file)];
+    const handle = files.open(draft, "create");
+    let sizeBytes = 0;
+    try {
+      const isWhole = this.visit(file, (piece) => {
+        const bytes = encodePiece(change(piece), hasher);
+        handle.writeAt(bytes, sizeBytes);
+        sizeBytes += bytes.length;
+      });
+      if (!isWhole) this.removeThrough(file);
+      handle.dataSync();
+    } finally {
+      handle.close();
+    }
+    if (!this.#rowFiles.includes(rowFile)) {
+      files.remove(draft);
+      return;
+    }
+    if (rowFile === this.#newest) this.close();
+    files.rename(draft, path);
+    files.syncFolder(changesFolder(folder));
+    this.#handle ??= files.open(path, "write");
+    rowFile.sizeBytes = sizeBytes;
+    this.#places.clear();
+  }
+
+  /** Removes a file and those before it: a reader must not miss what was in between. */
+  removeThrough(file: LogIndex): void {
+    if (file === this.#newest.first) this.#begin();
+    while (this.#oldest.first <= file && this.removeOldest());
   }
 
   /** Adds the next piece. */
@@ -303,15 +370,11 @@ export class RowArchive {
     if (this.#places.size > placesMax && oldest !== undefined) this.#places.delete(oldest);
   }
 
-  /** Drops a damaged file and those before it: a reader must not miss what was in between. */
   #dropDamaged(nth: number): void {
-    const isNewest = nth === this.#rowFiles.length - 1;
-    if (isNewest) this.#begin();
     const { first } = present(this.#rowFiles[nth], "the file is known");
-    const kept = present(this.#rowFiles[nth + 1], "another file follows");
+    this.removeThrough(first);
     const path = rowFilePath(this.#options.folder, first);
-    this.#options.log(`${path} is damaged: this node has no row changes up to entry ${kept.first - 1} any more`);
-    while (this.#oldest !== kept) this.removeOldest();
+    this.#options.log(`${path} is damaged: this node has no row changes up to entry ${this.after} any more`);
   }
 }
 

@@ -9,6 +9,7 @@ import {
   type LaterPieces,
   RowArchive,
 } from "./row-archive.ts";
+import { eraseDropped } from "./row-eraser.ts";
 
 /** Row changes that belong into the archive. */
 export interface ArchiveOrder extends ArchiveLimits {
@@ -30,6 +31,8 @@ export class RowArchiver {
   #archive: RowArchive | null = null;
   /** Changes up to this entry were dropped for lack of room. The log may give them up at any time, so nobody reads them. */
   #droppedThrough = logIndex(0);
+  /** The erasure in progress. It begins again if the archive was opened anew. */
+  #erasure: { readonly archive: RowArchive; readonly steps: Generator<void, void> } | null = null;
 
   constructor(options: ArchiveOptions) {
     this.#options = options;
@@ -55,6 +58,21 @@ export class RowArchiver {
   /** Does what `RowArchive.read` does. Call `catchUp` with the same order before. */
   read({ through }: ArchiveOrder, after: RowPosition, bytesMax: number): FoundPieces | LaterPieces {
     return this.#archive?.read(after, bytesMax) ?? { type: "later", after: through };
+  }
+
+  /** Does the next step of erasing the changes of dropped databases. Returns true after the last one. */
+  erase(order: ArchiveOrder): boolean {
+    this.catchUp(order);
+    const archive = this.#archive;
+    if (archive === null) return true;
+    const steps = this.#erasure?.archive === archive ? this.#erasure.steps : eraseDropped(archive);
+    let isDone = false;
+    const hasRoom = this.#tryOnDisk(() => {
+      isDone = steps.next().done === true;
+    });
+    if (!hasRoom) this.#drop(order.through);
+    this.#erasure = isDone ? null : { archive, steps };
+    return isDone;
   }
 
   /** Removes the archive, because no changes are recorded any more. */

@@ -42,6 +42,11 @@ export class BackgroundFetches {
     if (!isNeeded) this.#ports.files.remove(`${this.#ports.folder}/${fetchFile}`);
   }
 
+  /** Removes the pages that an interrupted transfer has left for the next one. */
+  dropInterrupted(): void {
+    if (this.#current === null) this.drop(false);
+  }
+
   #goOn(id: number, fetch: SnapshotFetch, busyMs: number): void {
     for (const ask of fetch.asks()) this.#ports.post({ type: "fetch-ask", id, ask, busyMs });
     if (!fetch.isWhole) return;

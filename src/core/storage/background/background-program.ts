@@ -84,6 +84,10 @@ export function backgroundProgram(parts: BackgroundParts): MessageHandlers<ToBac
       post({ type: "rows-read", id, found }, found.type === "pieces" ? [found.bytes.buffer] : []);
     },
     "drop-rows": () => rows.remove(),
+    "erase-rows"({ order }) {
+      fetches.dropInterrupted();
+      post({ type: "rows-erased", isDone: order === null || rows.erase(order) });
+    },
     measure() {
       const logBytes = sizeOf(logFolder(folder));
       const changeBytes = sizeOf(changesFolder(folder));

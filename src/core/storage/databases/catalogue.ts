@@ -1,10 +1,17 @@
 /** The list of named databases, and the orders that change it. */
 import { unreachable } from "../../base/mod.ts";
-import { type DatabaseOrder, type DatabaseOrderAnswer, noSuchDatabase } from "../../sql/request/mod.ts";
+import {
+  type ClientOrder,
+  type DatabaseOrder,
+  type DatabaseOrderAnswer,
+  noSuchDatabase,
+} from "../../sql/request/mod.ts";
 import type { RunResult } from "../../sql/results/mod.ts";
 import type { SqlConnection } from "../../sql/sqlite/mod.ts";
 import { type DatabaseRows, rowOf, rowsOf, unusable } from "./database-rows.ts";
+import { beginAnnouncement, endAnnouncement, erasureState, requestErasure, scrub } from "./erasure.ts";
 import { abandonLoads, freeAtOnce, handOver, layersMax, markForSweep, nextMarked, removeName, sweep } from "./sweep.ts";
+import type { FirstPages } from "./unused-bytes.ts";
 
 /**
  * These tables never change: SQLite refuses ALTER for names with `sqlite_`, and `settings` (JSON) takes what comes later. That
@@ -34,24 +41,53 @@ const exists = (name: string): RunResult => ({ type: "text", status: 409, messag
 /** Returns SQL for `settings` with changes of limits, as JSON. */
 const patched = (settings: string, changes: string): string =>
   `nullif(json_patch(iif(json_valid(${settings}), ${settings}, '{}'), ${changes}), '{}')`;
+/** Gives an entry a new `DatabaseIdentity` with this sign. */
+const identify = (rows: DatabaseRows, id: number, sign: 1 | -1): void => {
+  const identity = `json_object('identity', ?2 * ((random() & ${2 ** 47 - 1}) + 1))`;
+  rows.run(`UPDATE sqlite_databases SET settings = ${patched("settings", identity)} WHERE id = ?1`, id, sign);
+};
+const answered = (answer: DatabaseOrderAnswer): RunResult => ({
+  type: "json",
+  body: encoder.encode(JSON.stringify(answer)),
+  failed: false,
+});
 
-/** Carries out an order in the open transaction. An order that is refused changes nothing. */
-export function carryOut(rows: DatabaseRows, order: DatabaseOrder): RunResult {
-  const refusal = change(rows, order);
-  if (refusal !== null) return refusal;
-  const onlyFrees = order.type === "sweep" && order.onlyFrees === true;
-  const hasTables = order.type !== "sweep" || rows.number(hasTablesSql) > 0;
-  if (order.type === "sweep" && hasTables) {
-    abandonLoads(rows, order.loads ?? []);
-    sweep(rows, onlyFrees);
+/** Returns the name that an order takes from its database, if it succeeds. */
+export function vacatedBy(order: DatabaseOrder): string | undefined {
+  const isRename = order.type === "change" && (order.newName ?? order.name) !== order.name;
+  return order.type === "drop" || isRename ? order.name : undefined;
+}
+
+/** Carries out an order in the open transaction, which a `sweep` must have to itself. An order that is refused changes nothing. */
+export function carryOut(rows: DatabaseRows, order: DatabaseOrder, first: FirstPages): RunResult {
+  if ("name" in order) {
+    const vacated = vacatedBy(order);
+    return change(rows, order) ?? answered({ ...workLeft(rows, false), ...(vacated !== undefined && { vacated }) });
   }
-  const answer: DatabaseOrderAnswer = { needsSweep: hasTables && nextMarked(rows, onlyFrees) !== null };
-  return { type: "json", body: encoder.encode(JSON.stringify(answer)), failed: false };
+  if (rows.number(hasTablesSql) === 0) return answered({ needsSweep: false });
+  if (order.type === "erase") {
+    rows.run("INSERT OR REPLACE INTO sqlite_sweeps SELECT DISTINCT base, 0 FROM sqlite_databases WHERE base > 0");
+    requestErasure(rows, true);
+    return answered({ ...workLeft(rows, false), isUrgent: true });
+  }
+  const { loads = [], onlyFrees = false, isAnnounced = false } = order;
+  if (!onlyFrees && nextMarked(rows, false) === null) scrub(rows, first);
+  if (isAnnounced) endAnnouncement(rows);
+  abandonLoads(rows, loads);
+  sweep(rows, onlyFrees);
+  const left = workLeft(rows, onlyFrees);
+  if (left.needsErasure) beginAnnouncement(rows);
+  return answered(left);
+}
+
+function workLeft(rows: DatabaseRows, onlyFrees: boolean): DatabaseOrderAnswer {
+  const erasure = onlyFrees ? null : erasureState(rows);
+  const needsSweep = nextMarked(rows, onlyFrees) !== null || (erasure ?? 0) > 0;
+  return needsSweep || erasure === null ? { needsSweep } : { needsSweep, needsErasure: true };
 }
 
 /** Returns the refusal, or null. */
-function change(rows: DatabaseRows, order: DatabaseOrder): RunResult | null {
-  if (order.type === "sweep") return null;
+function change(rows: DatabaseRows, order: ClientOrder): RunResult | null {
   const found = rows.find(order.name);
   if (order.type === "create") return found === null ? create(rows, order) : exists(order.name);
   if (found === null) return noSuchDatabase(order.name);
@@ -61,9 +97,11 @@ function change(rows: DatabaseRows, order: DatabaseOrder): RunResult | null {
       if (newName !== name && rows.find(newName) !== null) return exists(newName);
       const sql = `UPDATE sqlite_databases SET name = ?2, settings = ${patched("settings", "?3")} WHERE id = ?1`;
       rows.run(sql, found.id, newName, JSON.stringify(limits));
+      if (newName !== name && found.identity === 0) identify(rows, found.id, -1);
       return null;
     }
     case "drop":
+      requestErasure(rows, found.identity <= 0);
       if (freeAtOnce(rows, found)) return null;
       removeName(rows, found.id);
       markForSweep(rows, found.id);
@@ -81,7 +119,9 @@ function create(rows: DatabaseRows, { name, from, limits = {} }: DatabaseOrder &
       if (!made.ok) throw unusable(made.error.message);
     }
     const sql = `INSERT INTO sqlite_databases(name, settings) VALUES(?1, ${patched("NULL", "?2")}) RETURNING id`;
-    rows.write({ id: rows.number(sql, name, changes) }, 1, emptyDatabase());
+    const id = rows.number(sql, name, changes);
+    rows.write({ id }, 1, emptyDatabase());
+    identify(rows, id, 1);
     return null;
   }
   const original = rows.find(from);
@@ -96,7 +136,8 @@ function create(rows: DatabaseRows, { name, from, limits = {} }: DatabaseOrder &
     const added = rows.number(sql, id, newName, base, limitChanges);
     const firstPage = `SELECT data FROM sqlite_pages WHERE id = ${rowOf("?1", 1)}`;
     rows.run(`INSERT INTO sqlite_pages VALUES(${rowOf("?2", 1)}, (${firstPage}))`, id, added);
-    if (newName === from && layers.length >= layersMax) markForSweep(rows, added);
+    if (newName !== from) identify(rows, added, 1);
+    else if (layers.length >= layersMax) markForSweep(rows, added);
   };
   if (isChanged) {
     removeName(rows, id);

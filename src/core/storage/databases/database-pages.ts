@@ -1,12 +1,13 @@
-import { equalBytes } from "../../base/mod.ts";
+import { type DatabaseIdentity, equalBytes } from "../../base/mod.ts";
 import type { TransactionStore } from "../../sql/sqlite/mod.ts";
 import { stampStep } from "../files/mod.ts";
 import { type DatabaseRows, pgnoMax, type StoredDatabase } from "./database-rows.ts";
 import { pageCountIn } from "./packed-page.ts";
+import { clearSlack } from "./unused-bytes.ts";
 
-/** Returns the pages of the database with this name, or null if there is none. */
-export function pagesOf(rows: DatabaseRows, name: string): DatabasePages | null {
-  const database = rows.find(name);
+/** Returns the pages of the database that `DatabaseRows.find` finds, or null if there is none. */
+export function pagesOf(rows: DatabaseRows, name: string, identity?: DatabaseIdentity): DatabasePages | null {
+  const database = rows.find(name, identity);
   return database === null ? null : new DatabasePages(rows, database);
 }
 
@@ -45,6 +46,10 @@ export class DatabasePages implements TransactionStore {
     return this.#database.limits;
   }
 
+  get identity(): DatabaseIdentity {
+    return this.#database.identity;
+  }
+
   /** Number of pages that a transaction may leave. A database beyond its limit can still be changed and made smaller. */
   get pagesMax(): number {
     const allowed = Math.floor((this.limits.bytesMax ?? Number.POSITIVE_INFINITY) / this.pageSize);
@@ -81,14 +86,14 @@ export class DatabasePages implements TransactionStore {
       this.readPage(pgno + at / pageSize, into.subarray(at, at + pageSize));
   }
 
+  /** Clears the slack in `bytes`, too. */
   writePage(pgno: number, bytes: Uint8Array): boolean {
     if (pgno > this.#pagesMax) return false;
     this.#isOutdated = true;
-    if (pgno === 1) {
-      // SQLite writes it in each transaction.
-      if (equalBytes(bytes, this.#firstPage)) return true;
-      this.#firstPage.set(bytes);
-    }
+    // SQLite writes page 1 in each transaction.
+    if (pgno === 1 && equalBytes(bytes, this.#firstPage)) return true;
+    clearSlack(pgno, bytes, this.pageCount);
+    if (pgno === 1) this.#firstPage.set(bytes);
     this.written.add(pgno);
     this.#rows.write(this.#database, pgno, bytes);
     this.pageCount = Math.max(this.pageCount, pgno);

@@ -1,6 +1,7 @@
+import { type DatabaseIdentity, databaseIdentity } from "../../base/mod.ts";
 import { type DatabaseLimits, pgnoBits } from "../../sql/request/mod.ts";
 import { type SqlConnection, SqliteCrash, type SqlStatement } from "../../sql/sqlite/mod.ts";
-import { PagePacker, pageSizeIn, unpackPage } from "./packed-page.ts";
+import { PagePacker, pageCountIn, pageSizeIn, unpackPage } from "./packed-page.ts";
 
 export const pgnoMax = 2 ** pgnoBits - 1;
 
@@ -19,7 +20,7 @@ const truncateSql = `DELETE FROM sqlite_pages WHERE ${rowsOf("?1", "?2 + 1")}`;
 const encoder = new TextEncoder();
 const textBuffer = new Uint8Array(128);
 const decoder = new TextDecoder();
-const noLimits: DatabaseLimits = {};
+const noSettings = { limits: {}, identity: databaseIdentity(0) };
 
 /** An entry of `sqlite_databases`. Copies and sweeps give a database other numbers, so it is valid for one transaction. */
 export interface StoredDatabase {
@@ -27,6 +28,7 @@ export interface StoredDatabase {
   /** `id`, then the entries that have the pages which it lacks. Page 1 is always its own. */
   readonly layers: readonly number[];
   readonly limits: DatabaseLimits;
+  readonly identity: DatabaseIdentity;
 }
 
 type Value = number | string | Uint8Array | null;
@@ -40,23 +42,28 @@ export class DatabaseRows {
   readonly connection: SqlConnection;
   /** True while the transaction is about to be rolled back. Pages are not written then. */
   isDiscarding = false;
+  /** True once the whole first database was scrubbed. Another node's writes lead to another connection. */
+  isScrubbed = false;
+  /** Number of pages written since `keepPace` has last freed as many. */
+  unpaidPages = 0;
   readonly #packer = new PagePacker();
 
   constructor(connection: SqlConnection) {
     this.connection = connection;
   }
 
-  /** Returns null if there is no such database. */
-  find(name: string): StoredDatabase | null {
+  /** Returns null if there is no such database, or if it lacks the identity that is given. */
+  find(name: string, wanted?: DatabaseIdentity): StoredDatabase | null {
     const found = this.connection.runNested(
       findSql,
       (statement) => bind(statement, [name]),
-      (row) => ({ id: row.columnNumber(0), base: row.columnNumber(1), limits: limitsOf(row.columnBytes(2)) }),
+      (row) => ({ id: row.columnNumber(0), base: row.columnNumber(1), settings: settingsOf(row.columnBytes(2)) }),
     );
     if (!found.ok && found.error.message !== "no such table: sqlite_databases") throw unusable(found.error.message);
     if (!found.ok || found.value === null) return null;
-    const { id, base, limits } = found.value;
-    return { id, layers: this.layersOf(id, base), limits };
+    const { id, base, settings } = found.value;
+    const { limits, identity } = settings;
+    return (wanted ?? identity) === identity ? { id, layers: this.layersOf(id, base), limits, identity } : null;
   }
 
   /** `base` is 0 for none. */
@@ -85,6 +92,12 @@ export class DatabaseRows {
     });
   }
 
+  /** Returns null if page 1 is damaged. The sweeps of all other databases must go on then. */
+  pageCountOf(id: number): number | null {
+    const page = this.soundFirstPage(id);
+    return page === null || pageCountIn(page) > pgnoMax ? null : pageCountIn(page);
+  }
+
   /** Copies a page to memory that is not SQLite's. A page that was never written is blank. */
   read({ layers }: Pick<StoredDatabase, "layers">, pgno: number, into: Uint8Array): void {
     for (const layer of layers) {
@@ -96,6 +109,7 @@ export class DatabaseRows {
   }
 
   write({ id }: Pick<StoredDatabase, "id">, pgno: number, page: Uint8Array): void {
+    this.unpaidPages++;
     if (!this.isDiscarding) this.run(writeSql, id, pgno, this.#packer.pack(pgno, page));
   }
 
@@ -154,12 +168,13 @@ function bind(statement: SqlStatement, values: readonly Value[]): void {
 }
 
 /** Reads `settings`. A loaded file may have anything there, and later releases more keys. */
-function limitsOf(settings: Uint8Array): DatabaseLimits {
-  if (settings.length === 0) return noLimits;
+function settingsOf(settings: Uint8Array): Pick<StoredDatabase, "limits" | "identity"> {
+  if (settings.length === 0) return noSettings;
   try {
-    const entries = Object.entries(JSON.parse(decoder.decode(settings)));
-    return Object.fromEntries(entries.filter(([, value]) => typeof value === "number" && value > 0));
+    const { identity, ...limits } = JSON.parse(decoder.decode(settings));
+    for (const name in limits) if (!(typeof limits[name] === "number" && limits[name] > 0)) delete limits[name];
+    return { limits, identity: databaseIdentity(identity) };
   } catch {
-    return noLimits;
+    return noSettings;
   }
 }

@@ -89,6 +89,7 @@ export class NamedConnection {
 
   #switch(name: string, database: StoredDatabase): void {
     const opened = this.#opened;
+    const identity = opened?.pages.identity;
     opened?.pages.show(database);
     if (opened === null || !opened.schema.hasLayoutOf(opened.pages)) {
       this.close();
@@ -96,7 +97,7 @@ export class NamedConnection {
       return;
     }
     const { schema, pages, connection } = opened;
-    const isOther = name !== opened.name || database.id !== opened.id;
+    const isOther = name !== opened.name || database.id !== opened.id || database.identity !== identity;
     const isSame = schema.isIn(pages);
     if (!isSame) opened.schema = new StoredSchema(pages);
     if (!isSame || (isOther && schema.hasOwnState)) connection.forgetSchema();
@@ -109,6 +110,7 @@ export class NamedConnection {
     const schema = new StoredSchema(pages);
     try {
       const opened = this.#open(pages, { cacheBytes, attach: (other) => this.#attach(other) });
+      opened.connection.settings.setSecureDelete(true);
       return { ...opened, pages, schema, name, id: database.id };
     } catch (error) {
       throw unusable(messageOf(error));

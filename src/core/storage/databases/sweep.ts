@@ -6,12 +6,16 @@
  * the load's key. So its pages can be found and freed if the load never ends.
  */
 import { type DatabaseRows, pgnoMax, rowOf, rowsOf, type StoredDatabase } from "./database-rows.ts";
-import { pageCountIn } from "./packed-page.ts";
+import { fileHeaderBytes } from "./packed-page.ts";
+import { unreadPages } from "./unread-pages.ts";
 
 /** Rows that one sweep changes, at about 1 MiB of log and a few ms of the writer. */
 const rowsPerSweep = 256;
 /** Cost of a step besides its rows. */
 const rowsPerStep = 8;
+/** Pages of a base that one step examines. Most often that costs about as much as changing 16 rows. */
+const pagesPerPrune = 1024;
+const rowsPerPrune = 16;
 /**
  * Most layers of a database that is copied again and again. An old page takes a search in each. Beyond that the database gets its
  * own copy of all pages.
@@ -21,7 +25,7 @@ export const layersMax = 32;
 /** A listed entry. */
 interface Marked {
   readonly id: number;
-  /** The last page that `separate` has handled. */
+  /** The last page that `separate` or `prune` has handled. */
   readonly pgno: number;
   readonly isNamed: boolean;
   /** 0: none. */
@@ -57,12 +61,19 @@ export function nextMarked(rows: DatabaseRows, onlyFrees: boolean): Marked | nul
 }
 
 /** Does a piece of the work, in the open transaction. `onlyFrees`: see `DatabaseOrder`. */
-export function sweep(rows: DatabaseRows, onlyFrees: boolean): void {
-  for (let left = rowsPerSweep; left > 0; ) {
+export function sweep(rows: DatabaseRows, onlyFrees: boolean, rowsMax = rowsPerSweep): void {
+  for (let left = rowsMax; left > 0; ) {
     const marked = nextMarked(rows, onlyFrees);
     if (marked === null) return;
     left -= rowsPerStep + step(rows, marked, left);
   }
+}
+
+/** Frees as many pages of dropped databases as were written lately, so that no client can outrun the sweeps. */
+export function keepPace(rows: DatabaseRows): void {
+  if (rows.unpaidPages < rowsPerSweep) return;
+  sweep(rows, true, rows.unpaidPages);
+  rows.unpaidPages = 0;
 }
 
 /** Frees the first piece of a database that is dropped. Returns whether its entry is gone with that. */
@@ -81,10 +92,31 @@ function step(rows: DatabaseRows, marked: Marked, limit: number): number {
     const some = "SELECT id FROM sqlite_databases WHERE base = ?1 LIMIT ?3";
     return changed(rows, `UPDATE sqlite_databases SET base = nullif(?2, 0) WHERE id IN (${some})`, id, base, limit);
   }
-  if (rows.number(above, id, 1) === 0) return join(rows, id, child, limit);
-  unmark(rows, id);
-  return 0;
+  return rows.number(above, id, 1) === 0 ? join(rows, id, child, limit) : prune(rows, marked, limit);
 }
+
+/** Deletes the pages of a base that every database above it has replaced or cut off. */
+function prune(rows: DatabaseRows, { id, pgno, base }: Marked, limit: number): number {
+  const pageCount = rows.pageCountOf(id) ?? 0;
+  const first = Math.max(2, pgno + 1);
+  const pgnos = Array.from({ length: Math.min(pagesPerPrune, pageCount + 1 - first) }, (_, at) => first + at);
+  const { unread, visits } = unreadPages(rows, id, new Set(pgnos));
+  const deleted = unread.toSorted((left, right) => left - right).slice(0, limit);
+  for (const one of deleted) rows.run(`DELETE FROM sqlite_pages WHERE id = ${rowOf("?1", "?2")}`, id, one);
+  const last = (deleted.length < unread.length ? deleted : pgnos).at(-1) ?? pageCount;
+  if (last < pageCount) setProgress(rows, id, last);
+  else {
+    // Every database has a page 1 of its own. Only the sweeps read the header of this one.
+    const header = rows.soundFirstPage(id)?.fill(0, fileHeaderBytes);
+    if (header !== undefined) rows.write({ id }, 1, header);
+    unmark(rows, id);
+    if (base < id) markForSweep(rows, base);
+  }
+  return deleted.length + rowsPerPrune * visits;
+}
+
+const setProgress = (rows: DatabaseRows, id: number, pgno: number): void =>
+  rows.run("UPDATE sqlite_sweeps SET pgno = ?2 WHERE id = ?1", id, pgno);
 
 function changed(rows: DatabaseRows, sql: string, ...values: readonly number[]): number {
   rows.run(sql, ...values);
@@ -121,7 +153,7 @@ function join(rows: DatabaseRows, base: number, child: number, limit: number): n
   let count = 0;
   if (hasPages) {
     count = move(2, limit);
-    if (count < limit) count += remove(rows, base, (pageCountOf(rows, child) ?? pgnoMax) + 1, limit - count);
+    if (count < limit) count += remove(rows, base, (rows.pageCountOf(child) ?? pgnoMax) + 1, limit - count);
     if (count === limit) return count;
     move(1, 1);
   }
@@ -130,6 +162,8 @@ function join(rows: DatabaseRows, base: number, child: number, limit: number): n
     markForSweep(rows, child);
     return count;
   }
+  // The entry below may have pages that only the dropped database has read.
+  markForSweep(rows, rows.number("SELECT base FROM sqlite_databases WHERE id = ?1 AND base < id", base));
   handOver(rows, child, base);
   rows.run("DELETE FROM sqlite_databases WHERE id = ?1", child);
   return count;
@@ -150,7 +184,7 @@ export const removeName = (rows: DatabaseRows, id: number): void =>
 
 /** Gives a database its own copy of all pages, and then takes its base away. */
 function separate(rows: DatabaseRows, { id, pgno, base }: Marked, limit: number): number {
-  const pageCount = pageCountOf(rows, id);
+  const pageCount = rows.pageCountOf(id);
   if (pageCount === null) {
     unmark(rows, id);
     return 0;
@@ -160,17 +194,11 @@ function separate(rows: DatabaseRows, { id, pgno, base }: Marked, limit: number)
     WHERE id > ${rowOf("?2", "?3")} AND id <= ${rowOf("?2", "?4")}`;
   for (const layer of rows.layersOf(id, base).slice(1))
     rows.run(`INSERT OR IGNORE INTO sqlite_pages ${some}`, id, layer, pgno, last);
-  if (last < pageCount) rows.run("UPDATE sqlite_sweeps SET pgno = ?2 WHERE id = ?1", id, last);
+  if (last < pageCount) setProgress(rows, id, last);
   else {
     rows.run("UPDATE sqlite_databases SET base = NULL WHERE id = ?1", id);
     unmark(rows, id);
     markForSweep(rows, base);
   }
   return Math.max(0, last - pgno);
-}
-
-/** Returns null if page 1 is damaged. The sweeps of all other databases must go on then. */
-function pageCountOf(rows: DatabaseRows, id: number): number | null {
-  const page = rows.soundFirstPage(id);
-  return page === null || pageCountIn(page) > pgnoMax ? null : pageCountIn(page);
 }

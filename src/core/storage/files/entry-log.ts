@@ -1,4 +1,5 @@
-import { assert, type LogIndex, logIndex, type Outcome, type SegmentId } from "../../base/mod.ts";
+import { assert, equalBytes, type LogIndex, logIndex, type Outcome, type SegmentId } from "../../base/mod.ts";
+import type { FileHandle } from "../../ports/mod.ts";
 import {
   type CheckpointRecord,
   checksumAfter,
@@ -17,6 +18,7 @@ import {
   type SettingsEntry,
   SlotKind,
   type StoredBody,
+  segmentHeaderBytes,
   type VerifiedEntry,
 } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
@@ -25,9 +27,12 @@ import { LogReader } from "./log-reader.ts";
 import { LogWriter, type LogWriterOptions, type SealedEntry } from "./log-writer.ts";
 import { NewestEntries } from "./newest-entries.ts";
 import { segmentPath, truncationFile } from "./paths.ts";
-import { clearAfterEnd } from "./recovery.ts";
+import { clearAfterEnd, markEnd } from "./recovery.ts";
 import type { EntryBatch } from "./shapes.ts";
 import { SlotFile } from "./slot-file.ts";
+
+/** Bytes that are overwritten at once. */
+const zeroedBytes = 256 * 1024;
 
 /** State at the beginning of a log that earlier entries have defined. */
 export type StartOfLog = Pick<CheckpointRecord, "membership" | "settings">;
@@ -235,6 +240,36 @@ export class EntryLog {
     this.settings.dropThrough(index);
   }
 
+  /**
+   * Overwrites everything in the log's segments but their headers and its entries: earlier entries before its start, and behind the
+   * end of each segment what the file held before it was reused.
+   */
+  eraseAroundEntries(): void {
+    this.flush();
+    const { files, folder, hasher } = this.#options;
+    const { table, writer } = this;
+    const { start } = table;
+    const ends = new Map<SegmentId, number>();
+    for (let index = start.index; index <= table.lastIndex; index = logIndex(index + 1)) {
+      const { segment, position } = table.at(index);
+      ends.set(segment, position);
+    }
+    ends.set(writer.segment, writer.position);
+    for (const [segment, position] of ends) {
+      // Such a segment has no file yet.
+      if (position === 0) continue;
+      const handle = files.open(segmentPath(folder, segment), "write");
+      try {
+        if (segment === start.segment) zero(handle, segmentHeaderBytes, start.position);
+        zero(handle, position, handle.sizeBytes());
+        if (segment === writer.segment) markEnd(handle, hasher, { segment, position });
+        handle.dataSync();
+      } finally {
+        handle.close();
+      }
+    }
+  }
+
   close(): void {
     this.writer.close();
   }
@@ -257,5 +292,15 @@ export class EntryLog {
       const { entry, segment } = this.#reader.readOne(this.table, logIndex(index));
       this.frameIndexer.add(entry, segment);
     }
+  }
+}
+
+/** Writes only where there are no zeros yet, because the log waits meanwhile. */
+function zero(handle: FileHandle, from: number, to: number): void {
+  const [zeros, found] = [new Uint8Array(zeroedBytes), new Uint8Array(zeroedBytes)];
+  for (let at = from; at < to; at += zeroedBytes) {
+    const length = handle.readAt(found.subarray(0, to - at), at);
+    if (!equalBytes(found.subarray(0, length), zeros.subarray(0, length)))
+      handle.writeAt(zeros.subarray(0, length), at);
   }
 }

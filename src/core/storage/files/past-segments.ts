@@ -22,6 +22,11 @@ export class PastSegments {
     this.#release();
   }
 
+  /** True if no reader needs anything before the log's start. */
+  get isEmpty(): boolean {
+    return this.#checkpoints.length === 0;
+  }
+
   /** Notes a checkpoint, after which the log begins in `segment`. */
   checkpointed(index: LogIndex, segment: SegmentId): void {
     this.#checkpoints.push({ index, segment });

@@ -179,7 +179,7 @@ export function clearAfterEnd(
  * Writes the end mark if the segment has room for it. Otherwise the segment is full, and the next one has the same
  * effect.
  */
-function markEnd(handle: FileHandle, hasher: Hasher, { segment, position }: LogEnd): void {
+export function markEnd(handle: FileHandle, hasher: Hasher, { segment, position }: LogEnd): void {
   const start = new Uint8Array(segmentHeaderBytes);
   handle.readAt(start, 0);
   const header = decodeSegmentHeader(start, segment, hasher);

@@ -121,6 +121,14 @@ export class Spares {
     return surplus.length > 0;
   }
 
+  /** Replaces all spares by new ones, because those that were segments still have their entries. Throws FileError. */
+  renew(): void {
+    const { files, folder } = this.#options;
+    for (const { path } of this.#ready.splice(0)) files.remove(path);
+    files.syncFolder(logFolder(folder));
+    this.ask();
+  }
+
   /** Returns the next spare, for which `ensure` was called. Throws FileError. */
   take(): Spare {
     const spare = present(this.#ready.shift(), "the spare that a segment needs was made sure of");

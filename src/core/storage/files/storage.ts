@@ -433,6 +433,14 @@ export class Storage {
     this.#past.recycle(through);
   }
 
+  /** Erases all traces of the entries up to `through`. Returns false if the log or a reader still needs one of them. */
+  eraseLog(through: LogIndex): boolean {
+    if (Math.min(this.logStart, this.versions.index.base.index) < through || !this.#past.isEmpty) return false;
+    this.#log.eraseAroundEntries();
+    this.#spares.renew();
+    return true;
+  }
+
   /** Adds a file that `wantSpare` has requested. */
   addSpare(path: string): void {
     this.#spares.add(path);

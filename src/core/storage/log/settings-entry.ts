@@ -25,6 +25,8 @@ export interface ClusterSettings {
   readonly webhook: WebhookPosition | null;
   /** True, for ever, once the cluster may have named databases. Older nodes would ignore their names, so they can't read it. */
   readonly databases?: true;
+  /** Each node erases from its files what was dropped before this entry. Nodes of earlier releases ignore it. */
+  readonly erasure?: LogIndex;
 }
 
 /** The newest entry whose changes the webhook's receiver has confirmed. */
@@ -40,6 +42,8 @@ export interface SettingsChange {
   readonly capture?: boolean;
   readonly webhook?: WebhookPosition | null;
   readonly databases?: true;
+  /** Makes this entry the `erasure`. */
+  readonly erasure?: true;
 }
 
 /** Size limit of the body. The checkpoint's record must have room for the last one that was removed from the log. */
@@ -60,6 +64,7 @@ export function encodeSettings(former: ClusterSettings, change: SettingsChange):
     version: databases ? versionWithDatabases : firstVersion,
     capture: capture ? { since } : null,
     webhook: webhook && { through: webhook.through, time: webhook.timeMs },
+    erasure: change.erasure ?? former.erasure,
   };
   return new TextEncoder().encode(JSON.stringify(value));
 }
@@ -87,7 +92,9 @@ export function decodeSettings(index: LogIndex, body: Uint8Array): Outcome<Clust
   const capture = parseCapture(parsed.value.capture, index);
   const webhook = parseWebhook(parsed.value.webhook);
   if (capture === undefined || webhook === undefined) return failed("a settings entry with a broken setting");
-  return done(version === firstVersion ? { capture, webhook } : { capture, webhook, databases: true });
+  if (version === firstVersion) return done({ capture, webhook });
+  const erasure = parsed.value.erasure === true ? index : parsed.value.erasure;
+  return done({ capture, webhook, databases: true, ...(isNatural(erasure) && { erasure: logIndex(erasure) }) });
 }
 
 /** Returns undefined if the value is broken. Without a number, the changes begin after the entry at `index` itself. */

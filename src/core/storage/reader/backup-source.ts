@@ -3,7 +3,8 @@ import type { Files } from "../../ports/mod.ts";
 import { SqlDump } from "../../sql/dump/mod.ts";
 import type { RunLimit } from "../../sql/results/mod.ts";
 import type { SnapshotStore, SqlConnection, Sqlite } from "../../sql/sqlite/mod.ts";
-import { pagesOf, UnusableDatabase } from "../databases/mod.ts";
+import { pageCleaner, pagesOf, UnusableDatabase } from "../databases/mod.ts";
+import type { PageSource } from "../pages/mod.ts";
 import type { BackupOrder } from "../work/mod.ts";
 import { pageStream } from "./page-stream.ts";
 import type { ChunkSource } from "./read-streams.ts";
@@ -35,7 +36,19 @@ export function openBackup(
   if (tools === null && format === "sql") return done(openDump(shown.connection, tables, limit));
   pages.pin();
   if (tools !== null) return openVacuumed(tools, pages, limit);
-  return done(pageStream(pages, format === "binary" ? 2 : 1, () => pages.release()));
+  const source = database === undefined ? pages : cleaned(pages);
+  return done(pageStream(source, format === "binary" ? 2 : 1, () => pages.release()));
+}
+
+/** Leaves out what a named database, or the one that it was copied from, has deleted without overwriting it. */
+function cleaned(pages: PageSource): PageSource {
+  const { pageSize, pageCount } = pages;
+  const clean = pageCleaner(pages);
+  const readPages = (first: number, into: Uint8Array): void => {
+    pages.readPages(first, into);
+    for (let at = 0; at < into.length; at += pageSize) clean(first + at / pageSize, into.subarray(at, at + pageSize));
+  };
+  return { pageSize, pageCount, readPages };
 }
 
 function openDump(connection: SqlConnection, tables: readonly string[], limit: RunLimit): ChunkSource {

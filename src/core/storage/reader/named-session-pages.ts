@@ -37,6 +37,10 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
     return this.#below.limits;
   }
 
+  get identity(): DatabasePages["identity"] {
+    return this.#below.identity;
+  }
+
   /** Forgets what was read and written. SQLite must have no transaction here, and must read the schema again. */
   restart(below: DatabasePages): void {
     this.moveTo(below);
@@ -82,14 +86,14 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
 
   /** Returns what was read and written since `restart`. */
   changes(): DatabaseChanges {
-    const { name, pageCount, pending, firstPage } = this;
+    const { name, identity, pageCount, pending, firstPage } = this;
     const { pgnos, pages, file } = pending.layout();
     // SQLite writes page 1 in each transaction.
     if (pending.has(1) && equalBytes(pending.view(1, new Uint8Array(this.pageSize)), firstPage))
       pgnos[pgnos.indexOf(1)] = 0;
     const read = Uint32Array.from(this.#read);
     const hashes = BigUint64Array.from(this.#read, (pgno) => this.#hashes.get(pgno));
-    return { name, firstPage, read, hashes, pageCount, pgnos, pages, file };
+    return { name, identity, firstPage, read, hashes, pageCount, pgnos, pages, file };
   }
 
   close(): void {

@@ -62,7 +62,8 @@ export class NamedSession {
   }
 
   /** Takes the connection that was opened on `main`. `forgetSchema` makes the session read all schemas again. */
-  connected(connection: Pick<SqlConnection, "attached">, forgetSchema: () => void): void {
+  connected(connection: Pick<SqlConnection, "attached" | "settings">, forgetSchema: () => void): void {
+    connection.settings.setSecureDelete(true);
     this.#connection = connection;
     this.#forgetSchema = forgetSchema;
   }
@@ -134,8 +135,11 @@ export class NamedSession {
     const moves: { readonly pages: NamedSessionPages; readonly below: DatabasePages; readonly keeps: boolean }[] = [];
     for (const pages of this.#all()) {
       const below = pagesIn(snapshot, pages.name, connections);
-      const keeps = below !== null && isKept(pages, below);
-      if (below === null || (!keeps && (pages.isPinned || !equalBytes(layoutOf(below), layoutOf(pages))))) {
+      const keeps = below?.identity === pages.identity && isKept(pages, below);
+      if (
+        below?.identity !== pages.identity ||
+        (!keeps && (pages.isPinned || !equalBytes(layoutOf(below), layoutOf(pages))))
+      ) {
         connections.give(snapshot);
         return gone(pages.name);
       }

@@ -23,7 +23,10 @@ export const rowsFormat = 1;
 export const RecordKind = { table: 1, sql: 2, database: 3, reset: 4, delete: 9, insert: 18, update: 23 } as const;
 export type RecordKind = (typeof RecordKind)[keyof typeof RecordKind];
 
-/** Ways in which all content of a named database changes at once. A rename drops one name and creates another. */
+/**
+ * Ways in which all content of a named database changes at once. A rename drops one name and creates another. It has the record
+ * `dropped` twice, so that erasure can tell it from a drop, while earlier releases still read it.
+ */
 export const resetReasons = ["load", "created", "dropped"] as const;
 export type ResetReason = (typeof resetReasons)[number];
 

@@ -12,6 +12,6 @@ export {
 } from "./archived-piece.ts";
 export { type EntryRows, pieceBytesMax } from "./entry-rows.ts";
 export { type ChangedColumn, type ChangedTable, RecordKind, type ResetReason } from "./format.ts";
-export { RowCutter } from "./row-cutter.ts";
+export { type IsErased, RowCutter } from "./row-cutter.ts";
 export { type DatabaseReset, type RowChange, RowDecoder, type RowValue, type SchemaChange } from "./row-decoder.ts";
 export { RowEncoder } from "./row-encoder.ts";

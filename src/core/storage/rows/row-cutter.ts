@@ -1,5 +1,5 @@
 import { assert, present } from "../../base/mod.ts";
-import { ColumnFlag, RecordKind, rowsFormat, TableFlag, ValueKind } from "./format.ts";
+import { ColumnFlag, RecordKind, type ResetReason, resetReasons, rowsFormat, TableFlag, ValueKind } from "./format.ts";
 
 /** Some of an entry's changes, which can be read without the others. */
 export interface CutPiece {
@@ -20,12 +20,21 @@ interface KnownTable {
   readonly valueCount: number;
 }
 
+/** Decides about a change in a named database. `row` counts from the start of the stream. `reset` is absent for other changes. */
+export type IsErased = (database: string, row: number, reset?: ResetReason) => boolean;
+
 const firstBytes = 4096;
+/** Takes the place of an erased change, so that the others keep their numbers: a reset of a database that can't exist. */
+const erasedChange = Uint8Array.of(RecordKind.database, 1, "?".charCodeAt(0), RecordKind.reset, 0);
+const decoder = new TextDecoder();
 
 /** Cuts an entry's stream of changes (`rowsFormat`) between two changes. Each piece repeats its tables and database. */
 export class RowCutter {
   readonly #bytesMax: number;
   readonly #put: (piece: CutPiece) => void;
+  readonly #isErased: IsErased | undefined;
+  /** Name in `#database`. */
+  #name = "";
   readonly #tables = new Map<number, KnownTable>();
   /** Tables that the present piece describes. */
   readonly #described = new Set<number>();
@@ -45,7 +54,8 @@ export class RowCutter {
   #rows = 0;
 
   /** A piece exceeds `bytesMax` only if a single change does. */
-  constructor(bytesMax: number, put: (piece: CutPiece) => void) {
+  constructor(bytesMax: number, put: (piece: CutPiece) => void, isErased?: IsErased) {
+    this.#isErased = isErased;
     this.#bytesMax = bytesMax;
     this.#put = put;
   }
@@ -95,15 +105,19 @@ export class RowCutter {
       return true;
     }
     if (kind === RecordKind.database) {
-      scanner.skip(scanner.natural());
+      const length = scanner.natural();
+      scanner.skip(length);
       if (scanner.isCut) return false;
+      if (this.#isErased !== undefined)
+        this.#name = decoder.decode(this.#input.subarray(scanner.at - length, scanner.at));
       this.#database = this.#input.slice(from, scanner.at);
       this.#untold = this.#database;
       return true;
     }
     let number: number | null = null;
+    let reset: ResetReason | undefined;
     if (kind === RecordKind.sql) scanner.skip(scanner.natural());
-    else if (kind === RecordKind.reset) scanner.skip(1);
+    else if (kind === RecordKind.reset) reset = resetReasons[scanner.byte()];
     else {
       assert(
         kind === RecordKind.insert || kind === RecordKind.delete || kind === RecordKind.update,
@@ -113,7 +127,11 @@ export class RowCutter {
       if (!scanner.isCut) scanner.skipRow(kind, present(this.#tables.get(number), "a changed table is described"));
     }
     if (scanner.isCut) return false;
-    this.#add(number, this.#input.subarray(from, scanner.at));
+    if (this.#name !== "" && this.#isErased?.(this.#name, this.#rows, reset) === true) {
+      this.#untold = null;
+      this.#add(null, erasedChange);
+      this.#untold = this.#database;
+    } else this.#add(number, this.#input.subarray(from, scanner.at));
     this.#rows++;
     return true;
   }

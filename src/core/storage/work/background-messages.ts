@@ -91,6 +91,8 @@ export type ToBackground =
     }
   /** Removes the archive, because row changes are not recorded any more. No answer. */
   | { readonly type: "drop-rows" }
+  /** Does the next step of erasing dropped databases from the archive. `order` is null without one. Answered by `rows-erased`. */
+  | { readonly type: "erase-rows"; readonly order: ArchiveOrder | null }
   /** Measures the file sizes for `/status`. */
   | { readonly type: "measure" };
 
@@ -136,5 +138,6 @@ export type FromBackground =
   | { readonly type: "rows-read"; readonly id: number; readonly found: FoundPieces | LaterPieces }
   /** This node has lost some row changes. */
   | { readonly type: "rows-lost"; readonly reason: string }
+  | { readonly type: "rows-erased"; readonly isDone: boolean }
   | { readonly type: "measured"; readonly sizes: FolderSizes }
   | { readonly type: "failed"; readonly reason: string };

@@ -104,6 +104,8 @@ export type ToEngine =
   | { readonly type: "checkpointed"; readonly through: LogIndex; readonly keepAfter: LogIndex }
   /** No reader needs page versions up to here. Segments that lie completely below become spares. */
   | { readonly type: "recycle"; readonly through: LogIndex }
+  /** See `Storage.eraseLog`. Answered by `log-erased`. */
+  | { readonly type: "erase-log"; readonly through: LogIndex }
   | { readonly type: "spare"; readonly path: string }
   /** The file of a `want-spare` can't be created now, because the disk is full. */
   | { readonly type: "spare-failed"; readonly path: string }
@@ -245,5 +247,6 @@ export type FromEngine =
   | { readonly type: "want-spare"; readonly path: string; readonly sizeBytes: number }
   /** The engine has stopped for good, and the node must stop. */
   | { readonly type: "failed"; readonly reason: string }
+  | { readonly type: "log-erased"; readonly isDone: boolean }
   | { readonly type: "pong" }
   | { readonly type: "stopped" };

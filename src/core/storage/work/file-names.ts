@@ -27,7 +27,7 @@ export const transactionName = (session: number, attached = 0): string =>
 
 /** Returns whether a file of the data folder belongs to an ended process. */
 export const isLeftover = (name: string): boolean =>
-  /^(?:(?:upload|vacuum|transaction)-\d+(?:-\d+)?|temporary-[0-9a-f]+)\.tmp$/.test(name);
+  /^(?:(?:upload|vacuum|transaction)-\d+(?:-\d+)?|temporary-[0-9a-f]+|pending-quick)\.tmp$/.test(name);
 
 const imagePattern = /^image-(\d+)\.(?:sqlite|sums)$/;
 

@@ -1,8 +1,9 @@
-import { joinBytes } from "../../base/mod.ts";
+import { type DatabaseIdentity, joinBytes } from "../../base/mod.ts";
 
 /** The pages of one named database that an open transaction has read and changed. */
 export interface DatabaseChanges {
   readonly name: string;
+  readonly identity: DatabaseIdentity;
   /** Page 1 before the transaction. */
   readonly firstPage: Uint8Array;
   /** The other pages that it has read, and their hashes (`pageHash`). */
@@ -27,6 +28,7 @@ export interface NamedTransaction {
 export interface NamedLoad {
   readonly type: "load";
   readonly name: string;
+  readonly identity: DatabaseIdentity;
   readonly file: string;
   readonly pageSize: number;
   readonly pageCount: number;

@@ -205,6 +205,13 @@ export class EngineProgram {
         post({ type: "checkpoint-noted", base: storage.versions.index.base, logStart: storage.logStart });
       },
       recycle: ({ through }) => storage.recycle(through),
+      "erase-log": ({ through }) => {
+        const isDone = unlessDiskFull(
+          () => storage.eraseLog(through),
+          () => false,
+        );
+        post({ type: "log-erased", isDone });
+      },
       spare: ({ path }) => {
         storage.addSpare(path);
         this.#tryAgain();

@@ -1,6 +1,6 @@
 import type { StatementRunner } from "../../sql/executor/mod.ts";
-import { foreignKeysOf, noSuchDatabase } from "../../sql/request/mod.ts";
-import type { GroupRunResult, TransactionScope } from "../../sql/results/mod.ts";
+import { type DatabaseOrder, foreignKeysOf, noSuchDatabase } from "../../sql/request/mod.ts";
+import { type GroupRunResult, move, type TransactionScope } from "../../sql/results/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
 import type { LimitParts, PackedResults, SlowParts, WriterUse } from "../work/mod.ts";
 import { RequestLimit, SlowRequests } from "../work/mod.ts";
@@ -25,7 +25,9 @@ export class JobRunner {
     const { format, body, options } = job.request;
     job.mayHaveChanged = false;
     if (format === "databases") {
-      const result = this.#writer.named.carryOut(JSON.parse(new TextDecoder().decode(body)));
+      const order: DatabaseOrder = JSON.parse(new TextDecoder().decode(body));
+      if (order.type === "sweep" && scope === "group") return move("alone");
+      const result = this.#writer.named.carryOut(order);
       job.mayHaveChanged = result.type === "json";
       return { type: "done", result };
     }

@@ -2,8 +2,16 @@ import { equalBytes, type Hasher } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import { fileTooLarge, noSuchDatabase } from "../../sql/request/mod.ts";
 import { changedError, type HranaError, type RunResult } from "../../sql/results/mod.ts";
-import { type DatabasePages, type DatabaseRows, finishLoad, loadEntry, pagesOf, pgnoMax } from "../databases/mod.ts";
-import { hasOnlyNewSizes, openUnlessGone } from "../files/mod.ts";
+import {
+  type DatabasePages,
+  type DatabaseRows,
+  finishLoad,
+  loadEntry,
+  pageCleaner,
+  pagesOf,
+  pgnoMax,
+} from "../databases/mod.ts";
+import { FilePages, hasOnlyNewSizes, openUnlessGone } from "../files/mod.ts";
 import { pageHash } from "../pages/mod.ts";
 import {
   type DatabaseChanges,
@@ -44,7 +52,7 @@ export const commitResult = (error: HranaError | null): RunResult => ({
 export function takeTransaction({ databases, rows }: NamedTransaction, place: CommitPlace): RunResult | null {
   if (place.capture !== null && rows === null) return commitResult(changedError);
   for (const changes of databases) {
-    const pages = pagesOf(place.rows, changes.name);
+    const pages = pagesOf(place.rows, changes.name, changes.identity);
     if (pages === null || !isCurrent(changes, pages, place.hasher)) return commitResult(changedError);
     const refusal = write(changes, pages, place.files);
     if (refusal !== null) return refusal;
@@ -91,7 +99,7 @@ function write(changes: DatabaseChanges, store: DatabasePages, files: Files): Ru
 /** Writes a piece of a load. The last one replaces the database, whose copies keep the old pages. Returns the refusal, or null. */
 export function takeLoad(load: NamedLoad, { rows, files, folder, capture }: CommitPlace): RunResult | null {
   const { name, file, pageSize, pageCount, key, from, through } = load;
-  const old = rows.find(name);
+  const old = rows.find(name, load.identity);
   if (old === null) return noSuchDatabase(name);
   const bytesMax = Math.min(old.limits.bytesMax ?? Number.POSITIVE_INFINITY, pgnoMax * pageSize);
   if (pageCount * pageSize > bytesMax) return fileTooLarge(name, bytesMax);
@@ -101,10 +109,15 @@ export function takeLoad(load: NamedLoad, { rows, files, folder, capture }: Comm
   if (handle === null) return abandoned;
   const pages = new Uint8Array((through - from + 1) * pageSize);
   handle.readAt(pages, (from - 1) * pageSize);
+  // Copies of this database must not get what was deleted from the file.
+  const clean = pageCleaner(new FilePages(handle, pageSize));
   handle.close();
   if (from === 1) setPageCount(pages, pageCount);
-  for (let at = 0; at < pages.length; at += pageSize)
-    rows.write({ id }, from + at / pageSize, pages.subarray(at, at + pageSize));
+  for (let pgno = from; pgno <= through; pgno++) {
+    const page = pages.subarray((pgno - from) * pageSize, (pgno - from + 1) * pageSize);
+    clean(pgno, page);
+    rows.write({ id }, pgno, page);
+  }
   if (through < pageCount) return null;
   finishLoad(rows, id, old.id);
   capture?.reset(name, "load");

@@ -1,7 +1,14 @@
 import { assert } from "../../base/mod.ts";
 import type { DatabaseOrder } from "../../sql/request/mod.ts";
 import type { GroupRunResult, RunResult, TransactionScope } from "../../sql/results/mod.ts";
-import { carryOut, type NamedConnection, type ShownDatabase } from "../databases/mod.ts";
+import {
+  carryOut,
+  type FirstPages,
+  keepPace,
+  type NamedConnection,
+  type ShownDatabase,
+  vacatedBy,
+} from "../databases/mod.ts";
 import { decodeNamedCommit, type FolderPorts } from "../work/mod.ts";
 import { commitResult, takeLoad, takeTransaction } from "./named-commits.ts";
 import type { RowCapture } from "./row-capture.ts";
@@ -17,13 +24,15 @@ interface Entered {
 /** Writes to named databases, one after the other, within the open transaction of the first one. */
 export class NamedWriter {
   readonly #named: NamedConnection;
+  readonly #first: FirstPages;
   readonly #capture: RowCapture | null;
   readonly #ports: FolderPorts;
   #entered: Entered | null = null;
 
   /** `capture` observes the connection, while changes are recorded. */
-  constructor(named: NamedConnection, capture: RowCapture | null, ports: FolderPorts) {
+  constructor(named: NamedConnection, first: FirstPages, capture: RowCapture | null, ports: FolderPorts) {
     this.#named = named;
+    this.#first = first;
     this.#capture = capture;
     this.#ports = ports;
   }
@@ -40,7 +49,7 @@ export class NamedWriter {
   /** Makes a database ready for a request. Returns null if there is none. */
   enter(name: string, isConfined: boolean, scope: TransactionScope, foreignKeys: true | null): ShownDatabase | null {
     if (this.#entered === null) {
-      const restoreCounters = this.#keepCounters();
+      const restoreCounters = this.#prepareFirst();
       const shown = this.#named.show(name);
       if (shown === null) return null;
       this.#entered = { name, shown, restoreCounters };
@@ -59,14 +68,15 @@ export class NamedWriter {
     const { shown, restoreCounters } = this.#entered;
     if (shown.connection.inTransaction && !shown.connection.run("COMMIT").ok) return false;
     this.#named.leave();
+    keepPace(this.#named.rows);
     restoreCounters();
     this.#entered = null;
     return true;
   }
 
   carryOut(order: DatabaseOrder): RunResult {
-    const restoreCounters = this.#keepCounters();
-    const result = carryOut(this.#named.rows, order);
+    const restoreCounters = this.#prepareFirst();
+    const result = carryOut(this.#named.rows, order, this.#first);
     restoreCounters();
     if (result.type === "json") this.#recordResets(order);
     return result;
@@ -74,20 +84,23 @@ export class NamedWriter {
 
   #recordResets(order: DatabaseOrder): void {
     const capture = this.#capture;
+    const vacated = vacatedBy(order);
     if (order.type === "create") capture?.reset(order.name, "created");
-    else if (order.type === "drop") capture?.reset(order.name, "dropped");
-    else if (order.type === "change" && order.newName !== undefined && order.newName !== order.name) {
-      capture?.reset(order.name, "dropped");
-      capture?.reset(order.newName, "created");
-    }
+    if (vacated === undefined) return;
+    capture?.reset(vacated, "dropped");
+    if (order.type !== "change" || order.newName === undefined) return;
+    // See `resetReasons`.
+    capture?.reset(vacated, "dropped");
+    capture?.reset(order.newName, "created");
   }
 
   /** Takes pages that bypass SQLite (`NamedCommit`), as the only request of the first database's transaction. */
   takeCommit(body: Uint8Array): GroupRunResult {
     const commit = decodeNamedCommit(body);
     const place = { ...this.#ports, rows: this.#named.rows, capture: this.#capture };
-    const restoreCounters = this.#keepCounters();
+    const restoreCounters = this.#prepareFirst();
     const refusal = commit.type === "load" ? takeLoad(commit, place) : takeTransaction(commit, place);
+    if (refusal === null) keepPace(place.rows);
     restoreCounters();
     return refusal === null ? { type: "done", result: commitResult(null) } : { type: "undone", result: refusal };
   }
@@ -99,8 +112,11 @@ export class NamedWriter {
     this.#entered = null;
   }
 
-  #keepCounters(): () => void {
+  /** Makes the first database ready for writes of rows. Returns the function that restores its counters. */
+  #prepareFirst(): () => void {
     const { connection } = this.#named.rows;
+    connection.settings.setSecureDelete(true);
+    this.#first.isClearing = true;
     const counters = connection.counters();
     const { totalChanges } = connection;
     return () => {

@@ -7,7 +7,7 @@ import {
   type Sqlite,
   type WritablePageStore,
 } from "../../sql/sqlite/mod.ts";
-import { DatabaseRows, NamedConnection, vacuumRefusal } from "../databases/mod.ts";
+import { DatabaseRows, FirstPages, hasNamedDatabases, NamedConnection, vacuumRefusal } from "../databases/mod.ts";
 import type { FolderPorts, StatementSettings } from "../work/mod.ts";
 import { NamedWriter } from "./named-writer.ts";
 import type { RowCapture } from "./row-capture.ts";
@@ -56,7 +56,9 @@ export class Writer {
   }
 
   get runner(): StatementRunner {
-    return this.#get().runner;
+    const { connection, runner } = this.#get();
+    connection.settings.setSecureDelete(false);
+    return runner;
   }
 
   get named(): NamedWriter {
@@ -103,19 +105,23 @@ export class Writer {
     const observer = this.#observer;
     observer?.restart();
     const options = observer === null ? this.#options : { ...this.#options, observer };
-    const store = this.#store;
+    const store = new FirstPages(this.#store);
     const running = (connection: SqlConnection): Pick<Opened, "connection" | "runner"> => ({
       connection,
       runner: new StatementRunner(connection, this.#parts.clock, this.#parts.bounds.resultBytesMax),
     });
-    const refusal = (connection: SqlConnection) => vacuumRefusal(connection, store.pageCount * store.pageSize);
+    const refusal = (connection: SqlConnection): string | null => {
+      // VACUUM moves the rows of named databases, too.
+      store.isClearing ||= hasNamedDatabases(connection);
+      return vacuumRefusal(connection, store.pageCount * store.pageSize);
+    };
     const first = running(this.#sqlite.openWriter(store, { ...options, vacuumRefusal: refusal }));
     const nested = observer?.nested() ?? null;
     const shared = { ...this.#options, ...(nested && { observer: nested }), isShared: true };
     const named = new NamedConnection(new DatabaseRows(first.connection), (pages, own) =>
       running(this.#sqlite.openSession(pages, { ...shared, ...own })),
     );
-    return { ...first, named: new NamedWriter(named, nested, this.#parts), isCaptured: observer !== null };
+    return { ...first, named: new NamedWriter(named, store, nested, this.#parts), isCaptured: observer !== null };
   }
 
   get #observer(): RowCapture | null {

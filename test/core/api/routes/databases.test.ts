@@ -177,3 +177,13 @@ test.for([20_000, 200_000])("an import of %i rows beyond bytes_max is refused fo
   expect(await small.query("SELECT name FROM sqlite_schema")).toEqual([]);
   await db.databases.drop(`small${rows}`);
 });
+
+test("a tenant's backup has nothing that was deleted from its template, even without overwriting", async () => {
+  await db.databases.create("form");
+  const rows = "SELECT replace(hex(zeroblob(value)), '00', 'SECRET') AS v FROM json_each('[1, 10, 9000]')";
+  const sql = ["PRAGMA secure_delete=OFF", `CREATE TABLE t AS ${rows}`, "DROP TABLE t", "CREATE TABLE u(v)"];
+  await ask("POST", "/db/execute?db=form", sql);
+  await db.databases.create("filled-in", { from: "form" });
+  expect(await ask("GET", "/db/backup")).toContain("SECRET");
+  expect(await ask("GET", "/db/backup?db=filled-in")).not.toContain("SECRET");
+});

@@ -83,6 +83,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   "disk-room": {},
   "keep-capturing": {},
   "use-databases": {},
+  erased: {},
   "node-state": { apiUrl: "http://h:1" },
   remove: { id: "" },
   stepdown: { target: null, wait: true },
@@ -113,6 +114,7 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
   heartbeat: [{}],
   "disk-room": [{ roomBytes: 0 }, { roomBytes: Number.MAX_SAFE_INTEGER }],
   "use-databases": [{}],
+  erased: [{ through: logIndex(9) }],
   "keep-capturing": [{ since: logIndex(0) }],
   rows: [
     { type: "pieces", end: { index: logIndex(9), row: 1 } },
@@ -172,7 +174,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("every call's arguments and values come out as they went in", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(21);
+  expect(names.length).toBe(22);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });

@@ -9,31 +9,62 @@ import { SettingsHistory } from "../../../../src/core/storage/threads/mod.ts";
 import { VirtualTime } from "../../backup/log/virtual-time.ts";
 
 const self = nodeId("n1");
-const answer = (needsSweep: boolean): LocalReply => ({
+const answer = (needsSweep: boolean, needsErasure = false): LocalReply => ({
   type: "json",
-  body: new TextEncoder().encode(JSON.stringify({ needsSweep })),
+  body: new TextEncoder().encode(JSON.stringify({ needsSweep, needsErasure })),
   failed: false,
   statements: 0,
 });
 
-test("a leader sweeps until nothing is left: when it is elected, after an order, and again after a failure", async () => {
+/** Returns the duties of a node whose writer is `statements`. */
+function setUp(statements: (order: Record<string, unknown>) => LocalReply, announceErasure = async () => true) {
   const [time, cluster] = [new VirtualTime(), new ClusterState(self, noConfiguration)];
   const history = new SettingsHistory([], logIndex(0));
-  const replies: LocalReply[] = [
-    answer(true),
-    { type: "error", message: "the disk is full" },
-    ...[true, false, false].map(answer),
-  ];
-  const onlyFrees: boolean[] = [];
-  const statements = ({ body }: { body: Uint8Array }): LocalReply =>
-    replies[onlyFrees.push(JSON.parse(new TextDecoder().decode(body)).onlyFrees) - 1] ?? answer(true);
+  const peers: { state: string; isSilent: boolean }[] = [];
   const context = {
-    host: { cluster, store: { settings: history } },
-    local: { statements, namedLoads: { keys: [] } },
-    settings: history,
+    host: { cluster, store: { settings: history }, node: { raftStatus: { peers } } },
+    local: {
+      statements: ({ body }: { body: Uint8Array }) => statements(JSON.parse(new TextDecoder().decode(body))),
+      namedLoads: { keys: [] },
+    },
+    settings: Object.assign(history, { announceErasure }),
     closing: new AbortController().signal,
   };
   const databases = new NamedDatabases(context as never, { submit: () => ({ type: "not-open" }) }, time);
+  return { time, cluster, history, peers, databases };
+}
+
+test("a leader tells the nodes to erase 10 s after the sweeps, but not while one of them gets a snapshot", async () => {
+  let [announcements, isDue] = [0, true];
+  const { time, cluster, peers, databases } = setUp(
+    ({ isAnnounced }) => {
+      isDue &&= isAnnounced !== true;
+      return answer(false, isDue);
+    },
+    async () => ++announcements > 0,
+  );
+  const announcementsAfter = (ms: number): Promise<number> => time.pass(ms).then(() => announcements);
+  cluster.setRole({ type: "tell-role", role: "leader", term: term(2), leader: self, ticking: true });
+  databases.sweep();
+  expect([await announcementsAfter(9_000), await announcementsAfter(2_000), isDue]).toEqual([0, 1, false]);
+  isDue = true;
+  peers.push({ state: "snapshot", isSilent: false });
+  databases.sweep();
+  expect(await announcementsAfter(60_000)).toBe(1);
+  peers.pop();
+  expect([await announcementsAfter(2_000), await announcementsAfter(60_000)]).toEqual([2, 2]);
+});
+
+test("a leader sweeps until nothing is left: when it is elected, after an order, and again after a failure", async () => {
+  const replies: LocalReply[] = [
+    answer(true),
+    { type: "error", message: "the disk is full" },
+    ...[true, false, false].map((needsSweep) => answer(needsSweep)),
+  ];
+  const onlyFrees: boolean[] = [];
+  const { time, cluster, history, databases } = setUp(
+    (order) => replies[onlyFrees.push(order["onlyFrees"] === true) - 1] ?? answer(true),
+  );
   const sweepsAfter = (ms: number): Promise<number> => time.pass(ms).then(() => onlyFrees.length);
 
   cluster.setRole({ type: "tell-role", role: "leader", term: term(2), leader: self, ticking: true });

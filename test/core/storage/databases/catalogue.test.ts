@@ -37,7 +37,8 @@ test("an unknown name and a name that exists are refused, and nothing is written
 test("the rows have the format that every release reads", () => {
   engine.order({ type: "create", name: "a", limits: { bytesMax: 1_000_000 } });
   engine.in("a", "CREATE TABLE t(v)", "INSERT INTO t VALUES('hi')");
-  expect(engine.values(undefined, "SELECT * FROM sqlite_databases")).toEqual([[1, "a", null, `{"bytesMax":1000000}`]]);
+  const settings = expect.stringMatching(/^\{"bytesMax":1000000,"identity":\d+\}$/);
+  expect(engine.values(undefined, "SELECT * FROM sqlite_databases")).toEqual([[1, "a", null, settings]]);
   expect(engine.values(undefined, "SELECT id, hex(data) FROM sqlite_pages WHERE id > (1 << 28) + 1")).toEqual([
     [2 ** 28 + 2, "000A0FCA0D000000010FCA000FCA040102116869"],
   ]);
@@ -87,7 +88,7 @@ test("a copy of a copy of a copy keeps its content when the others go, and ends 
     do {
       engine.writer.close();
       expect(letters("d")).toEqual(expected);
-    } while (engine.order({ type: "sweep" }).includes("true"));
+    } while (engine.order({ type: "sweep" }).includes(`"needsSweep":true`));
   }
   expect(engine.values("d", "PRAGMA integrity_check")).toEqual([["ok"]]);
   expect(engine.values("d", "PRAGMA page_count")).toEqual([[engine.count("sqlite_pages")]]);
@@ -96,10 +97,19 @@ test("a copy of a copy of a copy keeps its content when the others go, and ends 
 
 test("a large database goes in pieces, and its name is free at once", () => {
   filled("a", 5000);
-  expect(drop("a")).toBe(`{"needsSweep":true}`);
+  expect(drop("a")).toContain(`"needsSweep":true`);
   filled("a", 3);
   expect(engine.sweepAll()).toBeGreaterThan(3);
   expect([letters("a"), engine.count("sqlite_pages")]).toEqual([[["x", 3]], 2]);
+});
+
+test("a client that creates, fills and drops in a loop does not make the file grow, even without sweeps", () => {
+  const sizes = Array.from({ length: 8 }, () => {
+    filled("a", 4000);
+    drop("a");
+    return engine.storage.pageCount;
+  });
+  expect(sizes.at(-1)).toBeLessThan(2.1 * (sizes[0] ?? 0));
 });
 
 test("a database that is copied after each change gets its own pages again", () => {
@@ -129,11 +139,11 @@ test("a drop frees its pages on a full disk, although the sweep of a newer datab
   }
   engine.storage.pageCountMax = engine.storage.pageCount;
   expect(engine.order({ type: "sweep" })).toContain("can't grow");
-  expect(drop("old")).toBe(`{"needsSweep":true}`);
+  expect(drop("old")).toContain(`"needsSweep":true`);
   const frees = [1, 2, 3].map(() => engine.order({ type: "sweep", onlyFrees: true }));
   expect([frees.at(-1), engine.count("sqlite_pages WHERE id < 2 << 28")]).toEqual([`{"needsSweep":false}`, 0]);
   engine.sweepAll();
-  expect([engine.count("sqlite_sweeps"), letters("a")]).toEqual([0, [["x", 432]]]);
+  expect([engine.count("sqlite_sweeps WHERE id > 0"), letters("a")]).toEqual([0, [["x", 432]]]);
 });
 
 test("a copy that shrinks and grows again leaves the original alone", () => {
@@ -220,7 +230,7 @@ test.for([
   expect(damaged).toContain("a named database can't be used");
   expect(`${before}${after}`).not.toContain("error");
   expect(letters("b")).toEqual([["x", 4]]);
-  expect(drop("a")).toBe(`{"needsSweep":false}`);
+  expect(drop("a")).toContain(`"needsSweep":false`);
 });
 
 /** Makes an engine whose SQLite may crash so often. */
@@ -268,5 +278,5 @@ test("a database with a damaged entry can be used and dropped", () => {
   const listed = engine.values(undefined, listQuery({ name: "a" })) as unknown[][];
   expect(listed.map(listedDatabase)).toEqual([{ name: "a", bytes: 8192, limits: {} }]);
   expect(letters("a")).toEqual([["x", 2]]);
-  expect([drop("a"), engine.count("sqlite_pages")]).toEqual([`{"needsSweep":false}`, 0]);
+  expect([drop("a"), engine.count("sqlite_pages")]).toEqual([expect.stringContaining(`"vacated":"a"`), 0]);
 });

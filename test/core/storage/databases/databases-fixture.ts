@@ -24,7 +24,7 @@ export class DatabasesEngine extends GroupEngine {
   /** Returns the number of sweeps that were needed. */
   sweepAll(): number {
     let count = 1;
-    while (this.order({ type: "sweep" }) !== `{"needsSweep":false}`) count++;
+    while (this.order({ type: "sweep", isAnnounced: true }).includes(`"needsSweep":true`)) count++;
     return count;
   }
 

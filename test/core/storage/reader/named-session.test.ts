@@ -122,15 +122,13 @@ test("pages beyond the memory's limit go through files, which disappear", async 
   expect([await run("large", state), await run("larger", state)]).toEqual([[[21, "ok"]], [[41, "ok"]]]);
 });
 
-test("a stream with temporary tables sees the database that has its name now, even with the same version of the schema", async () => {
+test("a stream with temporary tables ends when another database gets its name", async () => {
   await node.order({ type: "create", name: "before" }, { type: "create", name: "after" });
   await run("before", "CREATE TABLE t(old)", "INSERT INTO t VALUES(1)");
   await run("after", "CREATE TABLE t(new)", "INSERT INTO t VALUES(2)");
   const client = session("before");
   expect(await client.send("CREATE TEMP TABLE kept(a)", "SELECT * FROM t")).toContain('"name":"old"');
   await node.order({ type: "drop", name: "before" }, { type: "change", name: "after", newName: "before" });
-  expect(await client.send("SELECT * FROM t LEFT JOIN kept")).toContain('"name":"new"');
-  await node.order({ type: "drop", name: "before" });
   expect(await client.send("SELECT * FROM t")).toContain("database before was dropped or replaced");
   await client.end();
 });
@@ -159,4 +157,16 @@ test("changes name their databases, also if the recording begins during the tran
     found.push(`${changes.database} ${change.type}`);
   expect(found).toEqual(["here update", "there sql", "there insert", "here delete"]);
   await node.capture(false);
+});
+
+test("a transaction does not commit into an equal database that has got its name", async () => {
+  await node.order({ type: "create", name: "pattern" });
+  await run("pattern", "CREATE TABLE t(v)");
+  await node.order({ type: "create", name: "reused", from: "pattern" });
+  const client = session("reused");
+  await client.send("BEGIN IMMEDIATE", "INSERT INTO t VALUES('of the former customer')");
+  await node.order({ type: "drop", name: "reused" }, { type: "create", name: "reused", from: "pattern" });
+  expect(await client.send("COMMIT")).toContain("SQLITE_BUSY");
+  expect(await run("reused", "SELECT count(*) FROM t")).toEqual([[0]]);
+  await client.end();
 });

@@ -80,6 +80,6 @@ test("orders are recorded once and in their place, also in a group that runs aga
     const change = changes.next();
     found.push(`${changes.database} ${change?.type === "reset" ? change.reason : change?.type}`);
   }
-  expect(found).toEqual(["c created", "c insert", "c dropped", "d created", "d insert", "b dropped"]);
+  expect(found).toEqual(["c created", "c insert", "c dropped", "c dropped", "d created", "d insert", "b dropped"]);
   engine.close();
 });

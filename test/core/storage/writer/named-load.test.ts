@@ -27,14 +27,26 @@ test("a load shows nothing before its last piece, and a sweep frees only loads t
   handle.close();
   await node.order({ type: "drop", name: "source" });
   const pageCount = bytes.length / 4096;
+  const [settings] = (await values(null, "SELECT settings FROM sqlite_databases WHERE name = 'target'")) as [[string]];
+  const { identity } = JSON.parse(settings[0]);
   const piece = async (key: number, from: number, through: number): Promise<string> => {
-    const load = { type: "load", name: "target", file: "file", pageSize: 4096, pageCount, key, from, through } as const;
+    const load = {
+      type: "load",
+      name: "target",
+      identity,
+      file: "file",
+      pageSize: 4096,
+      pageCount,
+      key,
+      from,
+      through,
+    } as const;
     const result = await node.commit(encodeNamedCommit(load), { database: "target" });
     return result === undefined ? "" : resultText(result);
   };
   expect([await piece(7, 1, 10), await piece(8, 1, 10)]).toEqual(["{}", "{}"]);
   const swept = await node.order({ type: "sweep", loads: [7] });
-  expect(swept.map(resultText)).toEqual([`{"needsSweep":false}`]);
+  expect(swept.map(resultText)).toEqual([`{"needsSweep":false,"needsErasure":true}`]);
   expect(await values(null, "SELECT count(*) FROM sqlite_pages")).toEqual([[11]]);
   expect(await piece(8, 11, pageCount)).toContain("broken this load off");
   expect(await piece(7, 12, pageCount)).toContain("broken this load off");
@@ -45,7 +57,10 @@ test("a load shows nothing before its last piece, and a sweep frees only loads t
   expect(await values("target", "SELECT count(*), (SELECT * FROM pragma_integrity_check) FROM t")).toEqual([
     [100, "ok"],
   ]);
+  await node.order({ type: "change", name: "target", newName: "away" }, { type: "create", name: "target" });
+  expect(await piece(9, 1, pageCount)).toBe("404 no such database: target");
+  await node.order({ type: "drop", name: "target" });
   const left =
-    "SELECT count(*), (SELECT count(*) FROM sqlite_databases), (SELECT count(*) FROM sqlite_sweeps) FROM sqlite_pages";
+    "SELECT count(*), (SELECT count(*) FROM sqlite_databases), (SELECT count(*) FROM sqlite_sweeps WHERE id) FROM sqlite_pages";
   expect(await values(null, left)).toEqual([[pageCount, 1, 0]]);
 });

@@ -1,0 +1,93 @@
+import { type LogIndex, logIndex } from "../../base/mod.ts";
+import type { NodeHost } from "../../cluster/host/mod.ts";
+import { lacksAbility, type NodeAddress } from "../../peers/wire/mod.ts";
+import { delay, FileError, type Files, type Logger, readText, replaceText, type Timers } from "../../ports/mod.ts";
+
+/** Pause before each attempt. The first one lets followers get the entries that are about to leave the log. */
+const pauseMs = 250;
+const askMsMax = 2_000;
+/** The file with `through`. Without it a node would repeat the last erasure at each start. */
+const fileName = "erased";
+
+type ErasingHost = Pick<NodeHost, "cluster" | "store" | "network" | "eraser" | "isOpen">;
+
+interface ErasurePorts {
+  readonly timers: Timers;
+  readonly files: Files;
+  readonly log: Logger;
+  /** The data folder. */
+  readonly folder: string;
+  /** Aborted when the node begins to stop. */
+  readonly stopping: AbortSignal;
+}
+
+/** Erases dropped databases from this node's files whenever the cluster's settings ask for it, also after a long absence. */
+export class NodeErasure {
+  readonly #host: ErasingHost;
+  readonly #ports: ErasurePorts;
+  /** The last `ClusterSettings.erasure` that this node has completed. */
+  through = logIndex(0);
+  #isWatching = false;
+  #isRunning = false;
+
+  constructor(host: ErasingHost, ports: ErasurePorts) {
+    this.#host = host;
+    this.#ports = ports;
+    host.cluster.watch(() => this.#watch());
+  }
+
+  /** Returns what keeps a member from having completed the newest erasure, or null if all have. */
+  async unfinished(): Promise<string | null> {
+    const { cluster, store } = this.#host;
+    const { erasure = logIndex(0) } = store.settings.current;
+    if (this.through < erasure) return "this node is still erasing its files";
+    const faults = await Promise.all(cluster.others.map((member) => this.#ask(member, erasure)));
+    return faults.find((fault) => fault !== null) ?? null;
+  }
+
+  async #ask(member: NodeAddress, erasure: LogIndex): Promise<string | null> {
+    const result = await this.#host.network.call(member.address, "erased", {}, { timeoutMs: askMsMax });
+    if (result.type === "failed" && result.error.type === "unsupported") return lacksAbility(member);
+    if (result.type !== "answered") return `node ${member.id} at ${member.address} does not answer`;
+    return result.value.through < erasure ? `node ${member.id} is still erasing its files` : null;
+  }
+
+  /** The store exists once the node knows anything about its cluster. */
+  #watch(): void {
+    if (this.#isWatching) return;
+    this.#isWatching = true;
+    this.#withFile((path) => {
+      this.through = logIndex(Number(/^\d{1,15}/.exec(readText(this.#ports.files, path) ?? "") ?? 0));
+    });
+    this.#host.store.settings.watch(() => void this.#run());
+    void this.#run();
+  }
+
+  async #run(): Promise<void> {
+    const { store, eraser } = this.#host;
+    const { timers, files, log, stopping } = this.#ports;
+    const newest = (): LogIndex => store.settings.current.erasure ?? this.through;
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    // The file may be ahead of a log that was repaired or replaced.
+    for (let erasure = newest(); erasure !== this.through; erasure = newest()) {
+      do await delay(timers, pauseMs, stopping);
+      while (!stopping.aborted && !(this.#host.isOpen && (await eraser.eraseLog(erasure))));
+      while (!stopping.aborted && !(await eraser.eraseRows()));
+      if (stopping.aborted) return;
+      this.through = erasure;
+      this.#withFile((path) => replaceText(files, path, `${erasure}\n`, "unsynced"));
+      log.log("store", `the databases that were dropped before entry ${erasure} are erased from this node's files`);
+    }
+    this.#isRunning = false;
+  }
+
+  /** A failure only makes the node repeat an erasure. */
+  #withFile(use: (path: string) => void): void {
+    try {
+      use(`${this.#ports.folder}/${fileName}`);
+    } catch (error) {
+      if (!(error instanceof FileError)) throw error;
+    }
+  }
+}

@@ -1,0 +1,102 @@
+/**
+ * Overwrites the bytes of SQLite's pages that hold no data, but may hold what was deleted (sqlite.org/fileformat2.html §1.5 to §1.8).
+ * `PRAGMA secure_delete` is not enough: it leaves copies of cells behind when it balances a B-tree, and files come from elsewhere.
+ */
+import type { WritablePageStore } from "../../sql/sqlite/mod.ts";
+import type { FilePages } from "../files/mod.ts";
+import { fileHeaderBytes, uint16At, uint32At } from "./packed-page.ts";
+
+const interiorTypes = [0x02, 0x05];
+const leafTypes = [0x0a, 0x0d];
+/** The highest type of an entry in a pointer map, and the length of an entry. */
+const mapTypeMax = 5;
+const mapEntryBytes = 5;
+/** Even the smallest page has entries up to here. */
+const mapBytesChecked = 480;
+const freeblockHeadBytes = 4;
+const trunkHeadBytes = 8;
+const firstTrunkAt = 32;
+
+/** Clears the gap and the freeblocks of a B-tree page. Leaves all other pages alone. `pageCount`: about the size of its file. */
+export function clearSlack(pgno: number, page: Uint8Array, pageCount: number): void {
+  const header = pgno === 1 ? fileHeaderBytes : 0;
+  const type = page[header] ?? 0;
+  const isInterior = interiorTypes.includes(type);
+  if (!isInterior && !leafTypes.includes(type)) return;
+  // Overflow and trunk pages begin with a page number, whose first byte looks like a type in files of over 16 million pages.
+  if (pgno > 1 && pageCount >= (type - 1) * 2 ** 24) return;
+  if (pgno > 1 && isInterior && mayBePointerMap(page)) return;
+  let used = header + (isInterior ? 12 : 8) + 2 * uint16At(page, header + 3);
+  const cellsAt = uint16At(page, header + 5) || 65_536;
+  if (used > cellsAt || cellsAt > page.length) return;
+  page.fill(0, used, cellsAt);
+  used = cellsAt;
+  for (let at = uint16At(page, header + 1); at >= used; at = uint16At(page, at)) {
+    used = at + uint16At(page, at + 2);
+    if (used < at + freeblockHeadBytes || used > page.length) return;
+    page.fill(0, at + freeblockHeadBytes, used);
+  }
+}
+
+/** A pointer map of `auto_vacuum` may begin with the same byte as an interior page. */
+function mayBePointerMap(page: Uint8Array): boolean {
+  for (let at = 0; at < mapBytesChecked; at += mapEntryBytes) if ((page[at] ?? 0) > mapTypeMax) return false;
+  return true;
+}
+
+/** Returns a function that clears any page of a file: also those on its freelist. The file must not change meanwhile. */
+export function pageCleaner(
+  pages: Pick<FilePages, "pageSize" | "pageCount" | "readPages">,
+): (pgno: number, page: Uint8Array) => void {
+  const { pageSize, pageCount } = pages;
+  const leaves = new Uint8Array((pageCount >> 3) + 1);
+  const trunks = new Set<number>();
+  const trunk = new Uint8Array(pageSize);
+  pages.readPages(1, trunk);
+  const usedOf = (page: Uint8Array): number => Math.min(pageSize, trunkHeadBytes + 4 * uint32At(page, 4));
+  for (let pgno = uint32At(trunk, firstTrunkAt); pgno > 1 && pgno <= pageCount && !trunks.has(pgno); ) {
+    trunks.add(pgno);
+    pages.readPages(pgno, trunk);
+    for (let at = usedOf(trunk) - 4; at >= trunkHeadBytes; at -= 4) {
+      const leaf = uint32At(trunk, at);
+      leaves[leaf >>> 3] = (leaves[leaf >>> 3] ?? 0) | (1 << (leaf & 7));
+    }
+    pgno = uint32At(trunk, 0);
+  }
+  return (pgno, page) => {
+    if (trunks.has(pgno)) page.fill(0, usedOf(page));
+    else if (((leaves[pgno >>> 3] ?? 0) >> (pgno & 7)) & 1) page.fill(0);
+    else clearSlack(pgno, page, pageCount);
+  };
+}
+
+/** The pages of the first database. Once it holds named ones, no page is written with bytes of deleted or moved rows. */
+export class FirstPages implements WritablePageStore {
+  readonly #store: WritablePageStore;
+  isClearing = false;
+
+  constructor(store: WritablePageStore) {
+    this.#store = store;
+  }
+
+  get pageSize(): number {
+    return this.#store.pageSize;
+  }
+
+  get pageCount(): number {
+    return this.#store.pageCount;
+  }
+
+  readPage(pgno: number, into: Uint8Array): void {
+    this.#store.readPage(pgno, into);
+  }
+
+  writePage(pgno: number, bytes: Uint8Array): boolean {
+    if (this.isClearing) clearSlack(pgno, bytes, this.pageCount);
+    return this.#store.writePage(pgno, bytes);
+  }
+
+  truncate(pageCount: number): void {
+    this.#store.truncate(pageCount);
+  }
+}

@@ -1,0 +1,136 @@
+import { beforeEach, expect, test } from "vitest";
+import { Prng } from "../../../../src/core/base/mod.ts";
+import { clearSlack } from "../../../../src/core/storage/databases/unused-bytes.ts";
+import { type GroupEngine, sqlite } from "../writer/group-fixture.ts";
+import { DatabasesEngine, fill } from "./databases-fixture.ts";
+
+const instance = await sqlite();
+let engine: DatabasesEngine;
+beforeEach(() => {
+  engine = new DatabasesEngine(instance);
+  return () => engine.close();
+});
+
+function pagesOf({ storage }: GroupEngine): Buffer[] {
+  return Array.from({ length: storage.pageCount }, (_, at) => {
+    const page = Buffer.alloc(storage.pageSize);
+    storage.readPage(at + 1, page);
+    return page;
+  });
+}
+
+/** Returns the number of the first database's pages that have the text. */
+const pagesWith = (text: string): number => pagesOf(engine).filter((page) => page.includes(text)).length;
+
+/** Returns statements that add, shorten and delete rows of all sizes, which consist of a word. */
+function churn(word: string, dice: Prng): string[] {
+  const value = `replace(hex(zeroblob(${[1, 10, 100, 900][dice.below(4)]})), '00', '${word}')`;
+  return [
+    "CREATE TABLE IF NOT EXISTS t(v)",
+    "CREATE INDEX IF NOT EXISTS i ON t(substr(v, 1, 40))",
+    `INSERT INTO t SELECT ${value} || value FROM json_each('[${"1,".repeat(dice.below(30))}1]')`,
+    `DELETE FROM t WHERE rowid % 13 = ${dice.below(13)}`,
+    `UPDATE t SET v = substr(v, 1, ${dice.below(6000)}) WHERE rowid % 7 = ${dice.below(7)}`,
+  ];
+}
+
+/** Writes to the first database and to two named ones in turn, so that their rows share and swap pages. */
+function interleave(): void {
+  const dice = new Prng(1);
+  for (let round = 0; round < 60; round++) {
+    engine.in("gone", ...churn("SECRET", dice));
+    engine.in("kept", ...churn("public", dice));
+    engine.run({ sql: churn("first", dice) });
+  }
+}
+
+const checks = (...names: (string | undefined)[]): unknown[] =>
+  names.flatMap((name) => engine.values(name, "PRAGMA integrity_check")).flat();
+
+test.for([0, 1])("no page of the first database keeps a byte of a dropped one (auto_vacuum %i)", (mode) => {
+  engine.run({ sql: [`PRAGMA auto_vacuum=${mode}; CREATE TABLE t(v)`] });
+  engine.create("gone", "kept");
+  interleave();
+  engine.writer.close();
+  engine.values(undefined, "VACUUM");
+  expect(pagesWith("SECRET")).toBeGreaterThan(50);
+  engine.order({ type: "drop", name: "gone" });
+  engine.sweepAll();
+  expect([pagesWith("SECRET"), pagesWith("gone"), checks(undefined, "kept")]).toEqual([0, 0, ["ok", "ok"]]);
+});
+
+test("the drop of an earlier release's database scrubs what that release has left anywhere in the file", () => {
+  engine.create("gone", "kept");
+  interleave();
+  // That release gave no identity, and moved rows without overwriting them.
+  engine.run({ sql: ["CREATE TABLE moved AS SELECT * FROM sqlite_pages", "DELETE FROM moved WHERE id < 2 << 28"] });
+  engine.connection.run("UPDATE sqlite_databases SET settings = NULL");
+  engine.order({ type: "change", name: "gone", newName: "renamed" }, { type: "drop", name: "renamed" });
+  engine.sweepAll();
+  expect([pagesWith("SECRET"), checks(undefined, "kept")]).toEqual([0, ["ok", "ok"]]);
+});
+
+test("a copy has nothing that its template has deleted", () => {
+  engine.create("template");
+  const dice = new Prng(2);
+  for (let round = 0; round < 40; round++)
+    engine.in("template", ...churn("SECRET", dice), "DELETE FROM t WHERE v LIKE 'S%'", ...churn("public", dice));
+  expect([pagesWith("SECRET"), pagesWith("public") > 2]).toEqual([0, true]);
+});
+
+test("the pages of a dropped original go once no copy reads them, through any number of layers", () => {
+  engine.create("original");
+  engine.in(
+    "original",
+    "CREATE TABLE t(v)",
+    fill(300),
+    "CREATE TABLE SECRETS(v)",
+    fill(5000, "S").replace(" t(", " SECRETS("),
+  );
+  for (const [from, name] of [
+    ["original", "a"],
+    ["original", "b"],
+    ["b", "c"],
+    ["b", "d"],
+  ] as const) {
+    engine.in(from, fill(1, "y"));
+    engine.order({ type: "create", name, from });
+  }
+  for (const name of ["a", "b", "c"]) engine.in(name, "DROP TABLE SECRETS", ...(name === "a" ? ["VACUUM"] : []));
+  engine.order({ type: "drop", name: "original" });
+  engine.sweepAll();
+  expect(engine.values("d", "SELECT count(*) FROM SECRETS WHERE v LIKE 'SSS%'")).toEqual([[5000]]);
+
+  engine.in("d", "DROP TABLE SECRETS");
+  engine.order({ type: "erase" });
+  engine.sweepAll();
+  expect([pagesWith("SSSSSSSS"), pagesWith("SECRETS")]).toEqual([0, 0]);
+  expect(checks("a", "b", "c", "d")).toEqual(["ok", "ok", "ok", "ok"]);
+  expect(engine.values("d", "SELECT count(*) FROM t")).toEqual([[304]]);
+});
+
+test("an erasure stays due until it was announced after the last drop", () => {
+  engine.create("a", "b");
+  const isDue = (isAnnounced: boolean): boolean =>
+    engine.order({ type: "sweep", isAnnounced }).includes("needsErasure");
+  expect(isDue(false)).toBe(false);
+  engine.order({ type: "drop", name: "a" });
+  expect([isDue(false), isDue(false)]).toEqual([true, true]);
+  engine.order({ type: "drop", name: "b" });
+  expect([isDue(true), isDue(true), engine.count("sqlite_sweeps")]).toEqual([true, false, 0]);
+});
+
+test("pages that only look like those of a B-tree stay as they are", () => {
+  const overflow = Buffer.alloc(4096, 1);
+  overflow.set([0x02, 0, 0, 0, 1, 0x08, 0]);
+  const map = Buffer.alloc(4096);
+  for (let at = 0; at < 4000; at += 5) map.set([5, 0, 0, 0, 3], at);
+  for (const [page, pageCount] of [
+    [overflow, 2 ** 25 + 1],
+    [map, 900],
+  ] as const) {
+    const copy = Buffer.from(page);
+    clearSlack(2, copy, pageCount);
+    expect(copy.equals(page)).toBe(true);
+  }
+});
