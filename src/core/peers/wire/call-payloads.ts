@@ -330,16 +330,19 @@ const readToken = (reader: HeadReader): IdempotencyToken | null =>
 const limitCount = resultLimitMax + 1;
 
 /**
- * Returns three options as one number, 0 or negative. Older nodes refuse another field, but ignore this one: it held the
+ * Returns four options as one number, 0 or negative. Older nodes refuse another field, but ignore this one: it held the
  * number of retries. Give each option a field with the next protocol version.
  */
-const packResultForm = ({ exact, rowsMax, valueBytesMax }: StatementOptions): number =>
-  0 - ((valueBytesMax * limitCount + rowsMax) * 2 + (exact ? 1 : 0));
+function packOptions({ exact, rowsMax, valueBytesMax, dropsWithoutKeys }: StatementOptions): number {
+  const whole = (valueBytesMax * limitCount + rowsMax) * 2 + (exact ? 1 : 0);
+  // Larger doubles have no halves.
+  return 0 - (whole + (dropsWithoutKeys === true && whole < 2 ** 52 ? 0.5 : 0));
+}
 
 function writeTerms({ options, ...terms }: ForwardedTerms): readonly HeadValue[] {
   return [
     terms.timeoutMs,
-    packResultForm(options),
+    packOptions(options),
     terms.level,
     terms.freshnessMs,
     terms.freshnessStrict,
@@ -357,7 +360,8 @@ function writeTerms({ options, ...terms }: ForwardedTerms): readonly HeadValue[]
 
 function readTerms(reader: HeadReader): ForwardedTerms {
   const timeoutMs = reader.number();
-  const packed = Math.max(0, Math.floor(-reader.number()));
+  const withHalf = Math.max(0, -reader.number());
+  const packed = Math.floor(withHalf);
   return {
     timeoutMs,
     level: reader.oneOf(["none", "weak", "strong", "auto", "linearizable"]),
@@ -376,6 +380,7 @@ function readTerms(reader: HeadReader): ForwardedTerms {
       timings: reader.flag(),
       raftIndex: reader.flag(),
       dbTimeoutMs: reader.number(),
+      ...(withHalf > packed && { dropsWithoutKeys: true }),
     },
   };
 }

@@ -17,7 +17,7 @@ import {
   type WaitLimit,
 } from "./cluster-change.ts";
 import { askNode, type EventTask } from "./event-task.ts";
-import { IdlePragmas } from "./idle-pragmas.ts";
+import { LonePragmas } from "./lone-pragmas.ts";
 import { NamedLoads } from "./named-loads.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 import { type NotLeader, refusalReply } from "./refusal-reply.ts";
@@ -47,7 +47,7 @@ export class LocalOperations {
   readonly transactions: Transactions;
   readonly userOf: FindUser;
   readonly #backedUp: () => void;
-  readonly #idlePragmas: IdlePragmas;
+  readonly lonePragmas: LonePragmas;
   readonly namedLoads: NamedLoads;
   /** Set once the node has all its parts. */
   databases: DatabaseDuties | null = null;
@@ -61,7 +61,7 @@ export class LocalOperations {
     backedUp: () => void,
     log: Logger = { log: () => undefined },
   ) {
-    this.#idlePragmas = new IdlePragmas(log);
+    this.lonePragmas = new LonePragmas(ports.clock, log);
     this.#host = host;
     this.#timers = ports.timers;
     this.transactions = new Transactions(host, this, ports, limits);
@@ -70,11 +70,13 @@ export class LocalOperations {
     this.#backedUp = backedUp;
   }
 
-  statements(work: StatementWork, caller: Caller): LocalReply | Promise<LocalReply> {
+  statements(asked: StatementWork, caller: Caller): LocalReply | Promise<LocalReply> {
     const host = this.#host;
+    const work = this.lonePragmas.applyTo(asked, caller);
     const outline = outlineOfWork(work);
-    this.#idlePragmas.check(outline);
-    const refusal = host.cluster.role === "leader" ? null : leaderOnly(work, outline);
+    const refusal =
+      this.lonePragmas.check(work, outline, caller) ??
+      (host.cluster.role === "leader" ? null : leaderOnly(work, outline));
     if (refusal !== null) return refusal;
     if (needsSession(work, outline)) return this.transactions.run(work, outline, caller);
     if (!isOfStream(work)) return this.#run(work, outline, caller);

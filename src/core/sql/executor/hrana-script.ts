@@ -58,6 +58,7 @@ export class HranaScript implements ResultSink {
   constructor(scope: Scope, body: HranaBody, options: StatementOptions, protobufRows = false) {
     this.#options = options;
     this.#scope = scope;
+    scope.dropsWithoutKeys = options.dropsWithoutKeys === true;
     this.#body = body;
     this.#sink = protobufRows ? scope.context.hranaProtobuf : scope.context.hranaJson;
   }

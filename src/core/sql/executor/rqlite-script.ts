@@ -61,6 +61,7 @@ export class RqliteScript {
 
   constructor(scope: Scope, endpoint: StatementEndpoint, options: StatementOptions) {
     this.#scope = scope;
+    scope.dropsWithoutKeys = options.dropsWithoutKeys === true;
     this.#context = scope.context;
     this.#endpoint = endpoint;
     this.#options = options;

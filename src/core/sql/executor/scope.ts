@@ -8,10 +8,9 @@ import {
   type StopReason,
 } from "../results/mod.ts";
 import type { PreparedText, SqlConnection, SqlError, SqlStatement } from "../sqlite/mod.ts";
-import type { TransactionMode, TransactionVerb } from "../words/mod.ts";
+import { isOn, readStatement, type TransactionMode, type TransactionVerb } from "../words/mod.ts";
 import { Halt } from "./halt.ts";
 import type { RunContext } from "./run-context.ts";
-import { lossOfChildren, rebuiltTable } from "./table-rebuild.ts";
 
 /** Returns an error that has the form of SQLite's own. */
 const sqliteError = (code: string, message: string): HranaError => ({
@@ -48,8 +47,11 @@ export class Scope {
   pauseBytes = Number.POSITIVE_INFINITY;
   /** Time that a read has waited for its client. */
   pausedMs = 0;
+  /** See `StatementOptions`. A `PRAGMA foreign_keys` in the request itself overrides it. */
+  dropsWithoutKeys = false;
   protected mode: TransactionMode = "deferred";
-  #areKeysOff = false;
+  /** The end until which foreign keys are suspended, or null. */
+  #keysOffUntil: "statement" | "transaction" | null = null;
   #preparedCount = 0;
 
   constructor(context: RunContext, kind: Scope["kind"], mayWrite: boolean) {
@@ -97,6 +99,7 @@ export class Scope {
   change(type: TransactionVerb["type"], mode: TransactionMode = "deferred"): StatementError | null {
     const outcome = this.context.runWithoutLimit(type.toUpperCase());
     if (outcome.ok) this.mode = mode;
+    this.#resumeKeys();
     return outcome.ok ? null : outcome.error;
   }
 
@@ -105,31 +108,45 @@ export class Scope {
     if (!this.isAutocommit) this.change("rollback");
   }
 
-  /** Called before a statement's first step. Returns the reason why it can't run, or null. */
-  admit(statement: SqlStatement, sql: Uint8Array): HranaError | null {
-    if (!isWrite(statement)) return null;
-    const rebuilt = statement.countsChanges || !this.mayWrite ? null : rebuiltTable(this.connection, sql);
-    const refusal = rebuilt === null ? null : this.beforeRebuild(rebuilt);
+  /** Called before a statement's first step. */
+  admit(statement: SqlStatement, sql: Uint8Array): void {
+    if (statement.outsideTransaction) this.#followKeysPragma(sql);
+    if (!isWrite(statement)) return;
+    if (this.dropsWithoutKeys) {
+      const words = readStatement(sql);
+      if (words.type === "write" && words.table === "drop") this.#suspendKeys("statement");
+    }
     this.wrote = true;
     this.mayHaveChanged = true;
-    return refusal;
   }
 
-  /** Lets other tables keep their rows when a table is dropped for a rebuild. Returns the error if that is impossible. */
-  protected beforeRebuild(table: string): HranaError | null {
-    if (this.connection.inTransaction) {
-      const loss = lossOfChildren(this.connection, table);
-      return loss === null ? null : sqliteError("CONSTRAINT", loss);
-    }
-    this.#areKeysOff = true;
-    this.context.runWithoutLimit("PRAGMA foreign_keys=0");
-    return null;
+  /**
+   * Lets `PRAGMA foreign_keys=OFF` take effect in a transaction, until its end or until `ON`. SQLite would ignore it silently,
+   * and a migration that rebuilds a table would delete the rows that refer to that table. An `ON` only undoes such an `OFF`,
+   * because Drizzle's migrations turn the keys off before their BEGIN and rely on SQLite to ignore the `ON` in their files.
+   */
+  #followKeysPragma(sql: Uint8Array): void {
+    const words = readStatement(sql);
+    if (words.type !== "pragma" || words.name !== "foreign_keys" || words.argument === null) return;
+    if (!this.connection.inTransaction) this.dropsWithoutKeys = false;
+    else if (isOn(words.argument)) this.#keysOffUntil &&= "statement";
+    else this.#suspendKeys("transaction");
+  }
+
+  #suspendKeys(until: "statement" | "transaction"): void {
+    this.connection.settings.suspendForeignKeys();
+    this.#keysOffUntil = until;
+  }
+
+  #resumeKeys(): void {
+    if (this.#keysOffUntil === null || (this.#keysOffUntil === "transaction" && this.connection.inTransaction)) return;
+    this.connection.settings.resumeForeignKeys();
+    this.#keysOffUntil = null;
   }
 
   /** Called after a statement, even if it has failed. */
   ended(): void {
-    if (this.#areKeysOff) this.context.runWithoutLimit("PRAGMA foreign_keys=1");
-    this.#areKeysOff = false;
+    this.#resumeKeys();
   }
 
   /** Counts the error of a statement. Halts if the request can't go on. */
@@ -205,8 +222,10 @@ export class GroupScope extends SnapshotScope {
     return null;
   }
 
-  protected override beforeRebuild(): never {
-    throw new Halt("alone");
+  /** Halts if foreign keys may have to be suspended, which would affect the other requests if this one were stopped. */
+  override admit(statement: SqlStatement, sql: Uint8Array): void {
+    if (this.dropsWithoutKeys && isWrite(statement) && !statement.countsChanges) throw new Halt("alone");
+    super.admit(statement, sql);
   }
 
   /** Halts if a statement outside of a transaction would have failed at its own commit. */

@@ -13,5 +13,5 @@ export function isDisallowedPragma(sql: Uint8Array): boolean {
   if (first >= 0x61 && first <= 0x7a && first !== 0x70) return false;
   const words = readStatement(sql);
   if (words.type !== "pragma") return false;
-  return words.name.startsWith("wal_checkpoint") || (words.name === "query_only" && words.hasArgument);
+  return words.name.startsWith("wal_checkpoint") || (words.name === "query_only" && words.argument !== null);
 }

@@ -1,4 +1,11 @@
-import { readStatement, type StatementWords, statementEnd, type TransactionMode } from "../words/mod.ts";
+import {
+  isOn,
+  readStatement,
+  type StatementWords,
+  statementEnd,
+  type TableChange,
+  type TransactionMode,
+} from "../words/mod.ts";
 
 /** A guess at a request by the words of its SQL texts. Values have no part in it. A wrong guess costs only time. */
 export interface RequestOutline {
@@ -16,8 +23,15 @@ export interface RequestOutline {
   readonly needsLock: boolean;
   /** True if the body is too long to be read to its end. Its rest may commit anything. */
   readonly isPartial: boolean;
-  /** Names of the PRAGMAs with an argument. For rqlite's requests the list ends at the first write. */
-  readonly pragmas: readonly string[];
+  /** The PRAGMAs with an argument. For rqlite's requests the list ends at the first write. */
+  readonly pragmas: readonly { readonly name: string; readonly isOn: boolean }[];
+  /**
+   * The value of `PRAGMA foreign_keys` in a request with nothing but PRAGMAs, or null. `off` counts only if the stream may end
+   * with the request: over a WebSocket, a client closes it by a separate message.
+   */
+  readonly loneKeys: "on" | "off" | null;
+  /** The last CREATE TABLE or DROP TABLE that was seen, or null. */
+  readonly tableChange: TableChange | null;
   /** True if it has no other statements, and no stream keeps its settings. */
   readonly isOnlyPragmas: boolean;
 }
@@ -32,6 +46,8 @@ const unread: RequestOutline = {
   needsLock: false,
   isPartial: false,
   pragmas: [],
+  loneKeys: null,
+  tableChange: null,
   isOnlyPragmas: false,
 };
 
@@ -46,9 +62,12 @@ export class OutlineBuilder {
   baton: string | null = null;
   /** True if the client has set a `busy_timeout`. Only its session knows the value. */
   hasTimeout = false;
+  /** True if it continues a stream. */
+  hasBaton = false;
   /** True if the stream ends with the request. */
   isClosed = false;
   #pragmas = unread.pragmas;
+  #tableChange = unread.tableChange;
   #hasOthers = false;
   #writes = false;
   #isTemporary = false;
@@ -65,7 +84,9 @@ export class OutlineBuilder {
   }
 
   /** Adds a text that the client stores. It is unknown when the text runs. */
-  addStored({ type }: StatementWords): void {
+  addStored(words: StatementWords): void {
+    const { type } = words;
+    if (type === "write") this.#tableChange = words.table ?? this.#tableChange;
     this.#writes ||= type === "write";
     this.#isTemporary ||= type === "temporary";
   }
@@ -75,7 +96,7 @@ export class OutlineBuilder {
   }
 
   add(words: StatementWords): void {
-    if (words.type === "pragma" && words.hasArgument) this.#addPragma(words.name);
+    if (words.type === "pragma" && words.argument !== null) this.#addPragma(words.name, words.argument);
     else this.#hasOthers ||= words.type !== "nothing";
     switch (words.type) {
       case "read":
@@ -113,8 +134,15 @@ export class OutlineBuilder {
     }
   }
 
-  #addPragma(name: string): void {
-    if (this.#pragmas.length < pragmasMax) this.#pragmas = [...this.#pragmas, name];
+  #addPragma(name: string, argument: string): void {
+    if (this.#pragmas.length < pragmasMax) this.#pragmas = [...this.#pragmas, { name, isOn: isOn(argument) }];
+  }
+
+  #loneKeys(): RequestOutline["loneKeys"] {
+    const pragma = this.#pragmas.findLast(({ name }) => name === "foreign_keys");
+    if (pragma === undefined) return null;
+    if (pragma.isOn) return "on";
+    return this.isClosed || !this.hasBaton ? "off" : null;
   }
 
   #mayWrite(): void {
@@ -146,6 +174,8 @@ export class OutlineBuilder {
       needsLock: writes && !isTemporary && !this.hasTimeout && this.#begun !== "concurrent",
       isPartial,
       pragmas: this.#pragmas,
+      loneKeys: this.#hasOthers || isPartial ? null : this.#loneKeys(),
+      tableChange: this.#tableChange,
       isOnlyPragmas: this.isClosed && !this.#hasOthers && !isPartial,
     };
   }

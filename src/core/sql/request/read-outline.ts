@@ -121,6 +121,7 @@ function walkRequests(json: Uint8Array): OutlineBuilder {
 /** A baton without a state on the leader lists the stream's settings first. */
 function readBaton(json: Uint8Array, start: number, end: number, outline: OutlineBuilder): void {
   const baton = decoder.decode(json.subarray(start + 1, Math.min(end, start + batonBytesMax)));
+  outline.hasBaton = true;
   if (wholeBaton.test(baton)) outline.baton = baton;
   else outline.hasTimeout ||= baton.includes("busy_timeout");
 }

@@ -20,6 +20,8 @@ export interface StatementOptions {
   readonly dbTimeoutMs: number;
   /** Allows rows in protobuf within the JSON for libSQL's clients (`HranaProtobuf`). Other nodes and sessions ignore it. */
   readonly protobufRows?: boolean;
+  /** Runs DROP TABLE without foreign keys, because the client has turned them off in an earlier request (`LonePragmas`). */
+  readonly dropsWithoutKeys?: boolean;
   /** Name of the database. Absent: the first one. */
   readonly database?: string;
   /** True if the user may reach no other database, so that ATTACH is refused. */

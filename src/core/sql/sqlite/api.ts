@@ -145,6 +145,10 @@ export interface ChangeableSettings {
   change(settings: ConnectionSettings): void;
   /** Undoes changes of settings since `changed` has returned `before`. */
   restore(before: ConnectionSettings): void;
+  /** Turns foreign keys off, also inside a transaction, where SQLite ignores the PRAGMA. Does nothing if they are off. */
+  suspendForeignKeys(): void;
+  /** Undoes `suspendForeignKeys`. */
+  resumeForeignKeys(): void;
   /** Sets the value to which `resetState` restores `PRAGMA secure_delete`. Also allowed in a transaction. */
   setSecureDelete(isOn: boolean): void;
 }

@@ -1,5 +1,7 @@
 import { assert } from "../../base/mod.ts";
 import type { ChangeableSettings, ConnectionSettings, SqlConnection } from "./api.ts";
+import { DatabaseConfig } from "./codes.ts";
+import type { Heap } from "./heap.ts";
 import { autoVacuumPragma, foreignKeysPragma, pragmaRules } from "./pragma-rules.ts";
 
 /** PRAGMAs that don't return what was set. */
@@ -7,7 +9,11 @@ const argumentPragmas: ReadonlySet<string> = new Set([autoVacuumPragma, "case_se
 const secureDeletePragma = "secure_delete";
 const settingPattern = /^-?\w{1,20}$/;
 
-type Owner = Pick<SqlConnection, "run" | "firstColumn"> & { mustRun(sql: string): void };
+interface Owner extends Pick<SqlConnection, "run" | "firstColumn"> {
+  readonly heap: Heap;
+  readonly database: number;
+  mustRun(sql: string): void;
+}
 
 /** The settings of a connection that clients can change by PRAGMAs. */
 export class Settings implements ChangeableSettings {
@@ -15,6 +21,7 @@ export class Settings implements ChangeableSettings {
   readonly arguments = new Map<string, string>();
   readonly #owner: Owner;
   #foreignKeys: boolean;
+  #areKeysSuspended = false;
   #isSecureDelete = false;
 
   constructor(owner: Owner, foreignKeys: boolean) {
@@ -43,7 +50,22 @@ export class Settings implements ChangeableSettings {
     for (const pragma of this.arguments.keys()) this.#setPragma(pragma, before[pragma] ?? this.#initial(pragma));
   }
 
+  suspendForeignKeys(): void {
+    if (this.#owner.firstColumn(`PRAGMA ${foreignKeysPragma}`)[0] === "1") this.#suspendKeys(true);
+  }
+
+  resumeForeignKeys(): void {
+    if (this.#areKeysSuspended) this.#suspendKeys(false);
+  }
+
+  #suspendKeys(areSuspended: boolean): void {
+    const { heap, database } = this.#owner;
+    heap.exports.sqlite3__wasm_db_config_ip(database, DatabaseConfig.foreignKeys, Number(!areSuspended), 0);
+    this.#areKeysSuspended = areSuspended;
+  }
+
   reset(): void {
+    this.resumeForeignKeys();
     this.restore({});
     this.arguments.clear();
   }

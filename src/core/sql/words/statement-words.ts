@@ -4,17 +4,23 @@ import { WordReader } from "./word-reader.ts";
 /** The meaning of a statement by its keywords. It tells where the statement runs best, and SQLite has the last word. */
 export type StatementWords =
   /** `temporary`: creates something that lasts as long as its connection. `other`: only SQLite can tell. */
-  | { readonly type: "read" | "write" | "temporary" | "other" | "nothing" }
+  | { readonly type: "read" | "write" | "temporary" | "other" | "nothing"; readonly table?: TableChange }
   | TransactionVerb
   /** Names are in lower case. */
   | { readonly type: "savepoint" | "release"; readonly name: string }
-  | { readonly type: "pragma"; readonly name: string; readonly hasArgument: boolean };
+  /** `argument` is null if there is none, and empty if it is no word, number or quoted name. */
+  | { readonly type: "pragma"; readonly name: string; readonly argument: string | null };
+
+/** Marks CREATE TABLE and DROP TABLE. */
+export type TableChange = "create" | "drop";
 
 const rowVerbs = ["select", "insert", "update", "delete", "replace", "values"] as const;
 const temporaryWords = ["temp", "temporary"] as const;
 const objectWords = ["table", "view", "trigger", "index"] as const;
 const read: StatementWords = { type: "read" };
 const write: StatementWords = { type: "write" };
+const createTable: StatementWords = { type: "write", table: "create" };
+const dropTable: StatementWords = { type: "write", table: "drop" };
 const other: StatementWords = { type: "other" };
 
 /** Reads the first statement at or after `from`. It looks at no more of the text than it needs. */
@@ -23,8 +29,9 @@ export function readStatement(sql: Uint8Array, from = 0): StatementWords {
   if (words.isAtEnd) return { type: "nothing" };
   const verb = rowVerb(words);
   if (verb !== null) return verb === "select" || verb === "values" ? read : write;
-  if (words.take("create")) return createsTemporary(words) ? { type: "temporary" } : write;
-  if (words.take("drop") || words.take("alter")) return write;
+  if (words.take("create")) return readCreate(words);
+  if (words.take("drop")) return words.take("table") ? dropTable : write;
+  if (words.take("alter")) return write;
   if (words.take("savepoint")) return named("savepoint", words.name());
   if (words.take("release")) {
     words.take("savepoint");
@@ -33,16 +40,23 @@ export function readStatement(sql: Uint8Array, from = 0): StatementWords {
   if (!words.take("pragma")) return readTransactionVerb(sql, from) ?? other;
   const first = words.name();
   const name = words.takeSign(".") ? words.name() : first;
-  return name === null ? other : { type: "pragma", name, hasArgument: !words.isAtEnd };
+  if (name === null) return other;
+  if (words.isAtEnd) return { type: "pragma", name, argument: null };
+  words.skip();
+  return { type: "pragma", name, argument: words.name() ?? "" };
 }
 
-/** Reads what follows a CREATE: the word TEMP, or a name in the schema `temp`. */
-function createsTemporary(words: WordReader): boolean {
-  if (words.takeOneOf(temporaryWords) !== null) return true;
+/** Returns whether SQLite takes the argument of a PRAGMA for true. */
+export const isOn = (argument: string): boolean => /^(?:on|yes|true)$|^0*[1-9]/i.test(argument);
+
+/** Reads what follows a CREATE. An object is temporary with the word TEMP, or with a name in the schema `temp`. */
+function readCreate(words: WordReader): StatementWords {
+  if (words.takeOneOf(temporaryWords) !== null) return { type: "temporary" };
   if (!words.take("virtual")) words.take("unique");
-  words.takeOneOf(objectWords);
+  const object = words.takeOneOf(objectWords);
   if (words.take("if") && words.take("not")) words.take("exists");
-  return words.take("temp") && words.takeSign(".");
+  if (words.take("temp") && words.takeSign(".")) return { type: "temporary" };
+  return object === "table" ? createTable : write;
 }
 
 const named = (type: "savepoint" | "release", name: string | null): StatementWords =>

@@ -1,8 +1,7 @@
-/** Tests migrations whose `PRAGMA foreign_keys=OFF` is a request of its own, on a whole node in this process. */
+/** Tests migrations that turn foreign keys off in order to rebuild a table, on a whole node in this process. */
 import { expect, onTestFinished, test } from "vitest";
 import { close, execute, StreamClient, script } from "../../requests/local/stream-client.ts";
 import { open } from "../../this-runtime.ts";
-import { startSqlite, TestDatabase } from "./database.ts";
 
 const schema = [
   "CREATE TABLE parents(id INTEGER PRIMARY KEY AUTOINCREMENT, name DEFAULT 'a')",
@@ -26,44 +25,78 @@ async function start() {
   return { db, send, kids };
 }
 
-test.each(["__new_parents", "new_parents", "_alembic_tmp_parents", "parents_new"])(
-  "a table that is rebuilt through %s keeps its children, and their foreign key",
+const [off, on] = ["PRAGMA foreign_keys=OFF;", "PRAGMA foreign_keys=ON;"];
+
+test.each(["__new_parents", "parents_v2"])(
+  "a table that is rebuilt through %s in separate requests keeps its children, and their foreign key",
   async (copy) => {
     const { send, kids } = await start();
-    for (const sql of ["PRAGMA foreign_keys=OFF;", ...rebuild(copy), "PRAGMA foreign_keys=ON;"])
-      expect(await send(execute(sql))).toEqual([]);
+    const [create = "", ...rest] = rebuild(copy);
+    // The first ON is that of another program, which connects meanwhile.
+    for (const sql of [off, create, on, ...rest]) expect(await send(execute(sql))).toEqual([]);
+    expect(await send(execute("INSERT INTO kids VALUES(7)"))).toEqual(["SQLite error: FOREIGN KEY constraint failed"]);
     expect(await kids()).toBe(1);
-    expect(await send(script([...rebuild(copy), "INSERT INTO kids VALUES(7)"].join(";")))).toEqual([
-      "SQLite error: FOREIGN KEY constraint failed",
-    ]);
-    expect(await kids()).toBe(1);
-    await send(execute("DELETE FROM parents"));
+    await send(execute(on));
+    await send(execute("DROP TABLE parents"));
     expect(await kids()).toBe(0);
   },
 );
 
-test("any other DROP TABLE deletes the children, as in SQLite", async () => {
-  const { send, kids } = await start();
-  await send(script("CREATE TABLE new_parents(x); CREATE TABLE step_parents(x); DROP TABLE parents"));
+test("any other DROP TABLE deletes the children, whatever the tables are called", async () => {
+  const plain = await start();
+  await plain.send(script(rebuild("__new_parents").join(";")));
+  expect(await plain.kids()).toBe(0);
+
+  const { db, send, kids } = await start();
+  const other = await db.databases.create("other");
+  await other.batch(schema);
+  await send(execute(off));
+  await other.execute("DROP TABLE parents");
+  expect(await other.query("SELECT * FROM kids")).toEqual([]);
+  await send(execute(on), execute("DROP TABLE parents"));
   expect(await kids()).toBe(0);
 });
 
-test("a rebuild in a transaction fails before anything is lost, and names the way out", async () => {
-  const { db, send, kids } = await start();
-  await expect(db.batch(rebuild("new_parents"))).rejects.toThrow(/rows of kids: send PRAGMA foreign_keys=OFF before/);
-  expect(await send(script(`PRAGMA foreign_keys=OFF; BEGIN; ${rebuild("new_parents").join(";")}; COMMIT`))).toEqual([]);
+test("an earlier request turns foreign keys off for a rebuild in a transaction, too", async () => {
+  const { db, kids } = await start();
+  // This is how the request arrives over a WebSocket.
+  await new StreamClient(db.fetch).send(execute(off));
+  await db.batch([on, ...rebuild("copy")]);
+  await db.transaction((tx) => tx.exec(rebuild("copy").join(";")));
   expect(await kids()).toBe(1);
-  await db.execute("DELETE FROM kids");
-  await db.batch(rebuild("new_parents"));
+});
+
+test("foreign keys can be turned off inside a transaction, until its end", async () => {
+  const { db, kids } = await start();
+  const named = await db.databases.create("named");
+  await named.batch(schema);
+  const orphan = "INSERT INTO kids VALUES(7)";
+  for (const each of [db, named]) {
+    await each.batch([off, ...rebuild("copy")]);
+    await each.transaction(async (tx) => {
+      for (const sql of [off, ...rebuild("copy"), on]) await tx.execute(sql);
+      await expect(tx.execute(orphan)).rejects.toThrow("FOREIGN KEY");
+    });
+    for (const end of ["COMMIT", "ROLLBACK"])
+      await expect(each.exec(`BEGIN; ${off} ${end}; ${orphan}`)).rejects.toThrow("FOREIGN KEY");
+    // Drizzle's migrations have an ON between their rebuilds.
+    await each.exec(`${off} BEGIN; ${off} ${on} ${rebuild("copy").join(";")}; COMMIT`);
+    expect(await each.query("SELECT * FROM kids")).toHaveLength(1);
+  }
+  await db.execute("DELETE FROM parents");
+  expect(await kids()).toBe(0);
 });
 
 test("the same holds for rqlite's API with foreign keys", async () => {
-  const database = new TestDatabase(await startSqlite(), true);
-  database.execute(schema);
-  expect(database.execute(rebuild("new_parents"), { transaction: true })).toContain("rows of kids");
-  expect(database.inGroup("execute", rebuild("new_parents"))).toBe("alone, touched");
-  expect(database.execute([rebuild("new_parents").join(";")])).not.toContain("error");
-  expect(database.execute(["INSERT INTO kids VALUES(7)"])).toContain("FOREIGN KEY");
-  expect(database.query(["SELECT count(*) FROM kids"])).toContain("[[1]]");
-  database.close();
+  const db = await open({ memory: true, fk: true });
+  onTestFinished(() => db.close());
+  await db.batch(schema);
+  const post = async (statements: readonly string[], query = ""): Promise<string> => {
+    const init = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(statements) };
+    return (await db.fetch(`/db/execute${query}`, init)).text();
+  };
+  expect(await post([off, ...rebuild("copy")], "?transaction")).not.toContain("error");
+  for (const sql of [off, ...rebuild("copy"), on]) expect(await post([sql])).not.toContain("error");
+  expect(await post(["INSERT INTO kids VALUES(7)"])).toContain("FOREIGN KEY");
+  expect(await db.query("SELECT * FROM kids")).toHaveLength(1);
 });

@@ -107,8 +107,8 @@ test("any bytes are read to their end", () => {
 test.each([
   ['savepoint "A""b"', { type: "savepoint", name: 'a"b' }],
   ["RELEASE [Ä;]", { type: "release", name: "Ä;" }],
-  ["PRAGMA 'Foreign_Keys' = 1", { type: "pragma", name: "foreign_keys", hasArgument: true }],
-  ["PRAGMA main.user_version; SELECT 1", { type: "pragma", name: "user_version", hasArgument: false }],
+  ["PRAGMA 'Foreign_Keys' = 1", { type: "pragma", name: "foreign_keys", argument: "1" }],
+  ["PRAGMA main.user_version; SELECT 1", { type: "pragma", name: "user_version", argument: null }],
   ["INSERTED", { type: "other" }],
   [" ; -- only a comment", { type: "nothing" }],
 ])("%s", (sql, words) => expect(readStatement(encoder.encode(sql))).toEqual(words));

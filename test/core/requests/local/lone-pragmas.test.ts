@@ -18,3 +18,16 @@ test("the log names each PRAGMA that can have no effect, once", async () => {
   await db.fetch("/db/execute", { method: "POST", headers, body: '["PRAGMA recursive_triggers=1"]' });
   expect(warnings()).toEqual(["foreign_keys", "synchronous", "recursive_triggers"]);
 });
+
+test("a setting that would change results is refused if it ends at once, and harmless ones are not", async () => {
+  const db = await open({ memory: true });
+  onTestFinished(() => db.close());
+  for (const pragma of ["recursive_triggers = ON", "case_sensitive_like(1)", "main.legacy_alter_table='true'"])
+    await expect(db.execute(`PRAGMA ${pragma}`)).rejects.toMatchObject({
+      code: "SQLITE_MISUSE",
+      message: expect.stringContaining("together"),
+    });
+  for (const pragma of ["legacy_alter_table=OFF", "foreign_keys=ON", "journal_mode=WAL", "busy_timeout=5000"])
+    await db.execute(`PRAGMA ${pragma}`);
+  await db.exec("PRAGMA recursive_triggers=ON; CREATE TABLE t(x)");
+});
