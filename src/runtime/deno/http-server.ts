@@ -10,6 +10,8 @@ import {
 import { PartingApp, untilParted, WebSockets } from "../http/mod.ts";
 import { timers } from "./clock.ts";
 import { ListeningSocket } from "./listening-socket.ts";
+import { hasNodeServers, tooOld } from "./old-deno.ts";
+import { peerCalls } from "./peers.ts";
 import { openSocketCalls } from "./system-calls.ts";
 import { upgrade } from "./web-sockets.ts";
 
@@ -21,15 +23,21 @@ const restMs = 1_000;
 
 /**
  * Serves HTTP. Deno's server limits a request's head to 64 KiB and 100 headers. It does not limit the number and the
- * age of connections, so nodes with little memory use another. At the system's limit it ends, and another server takes
+ * age of connections, so nodes with little memory use another if they can. At the system's limit it ends, and another server takes
  * its place. URLs arrive as sent. The program needs `no-legacy-abort` (deno.json). Without it, Deno marks answered
  * requests as aborted.
  */
 export const serveHttp: ServeHttp = async (app, options) => {
-  if (options.https !== null) return (await import("./https-server.ts")).serveHttps(app, options, options.https);
+  const { https } = options;
   // `Deno.serve` shares a port only with `--unstable-net`.
-  if (options.hasLittleMemory || options.sharing !== undefined)
+  const needsSharedServer = options.sharing !== undefined || https?.tls.verifiesClients === true;
+  if ((needsSharedServer || https !== null || options.hasLittleMemory) && hasNodeServers()) {
+    if (https !== null) return (await import("./https-server.ts")).serveHttps(app, options, https);
     return (await import("./limited-http-server.ts")).serveLimited(app, options);
+  }
+  if (needsSharedServer) throw tooOld(options.sharing === undefined ? "-http-verify-client" : "-http-threads");
+  const keyFault = https === null ? null : peerCalls.pairFault(https.tls.cert, https.tls.key);
+  if (keyFault !== null) throw new Error(keyFault);
   const socketCalls = openSocketCalls();
   return listenOn(
     options,
@@ -58,6 +66,7 @@ export const serveHttp: ServeHttp = async (app, options) => {
           {
             hostname,
             port,
+            ...(https !== null && { cert: https.tls.cert, key: https.tls.key }),
             tcpBacklog: 4096,
             signal: force.signal,
             onListen: () => undefined,
@@ -103,7 +112,10 @@ export const serveHttp: ServeHttp = async (app, options) => {
         force.abort();
         return server.finished;
       };
-      return { port, renewTls: () => undefined, close };
+      const renewTls = (): void => {
+        throw tooOld("a new certificate without a restart");
+      };
+      return { port, renewTls, close };
     },
   );
 };

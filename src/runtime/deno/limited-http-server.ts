@@ -24,10 +24,7 @@ const limitedCalls: HttpCalls = {
   },
 };
 
-/**
- * Serves HTTP with all limits for clients. `Deno.serve` has hardly any, and is no faster. But the `node:http` of older versions of
- * Deno, such as 2.5, can't serve connections that are passed to it.
- */
+/** Serves HTTP with all limits for clients. `Deno.serve` has hardly any, and is no faster. */
 export const serveLimited: ServeHttp = (app, options) => {
   setMaxIdleHTTPParsers(idleParsersMax);
   return servePlainHttp(peerCalls, limitedCalls, app, options);

@@ -1,8 +1,9 @@
 import type { Server } from "node:net";
 import process from "node:process";
 import type { Peers } from "../../core/ports/mod.ts";
-import { type NetCalls, NetPeers, type PeerCalls, pairFaultBy, type TlsCalls, tcpOptions } from "../shared/mod.ts";
+import { type NetCalls, NetPeers, type PeerCalls, type TlsCalls, tcpOptions } from "../shared/mod.ts";
 import { timers } from "./clock.ts";
+import { hasNodeServers, pairFault, tooOld } from "./old-deno.ts";
 
 /** The TCP connection below a TLS connection. */
 interface NativeHandle {
@@ -26,7 +27,11 @@ function loadNet(): NetCalls {
 
 function loadTls(): TlsCalls {
   const calls = process.getBuiltinModule("node:tls");
-  return { ...calls, createServer: (options, secured) => probing(calls.createServer(options, secured)) };
+  const createServer: TlsCalls["createServer"] = (options, secured) => {
+    if (!hasNodeServers()) throw tooOld("-node-cert");
+    return probing(calls.createServer(options, secured));
+  };
+  return { ...calls, createServer };
 }
 
 /** Loads Node's modules with the first use, since a database in a user's program may have no connections. */
@@ -53,7 +58,7 @@ export const peerCalls: PeerCalls<NetCalls> = {
   // list, it uses those of DENO_TLS_CA_STORE.
   systemAuthorities: (side) =>
     side === "dialling" ? process.getBuiltinModule("node:tls").getCACertificates("system") : undefined,
-  pairFault: (cert, key) => pairFaultBy(process.getBuiltinModule("node:crypto"))(cert, key),
+  pairFault,
 };
 
 export const peers: Peers = new NetPeers(peerCalls);

@@ -1,0 +1,57 @@
+/**
+ * The oldest Deno that `package.json` promises can't run the HTTP server of the other runtimes. `QUOLITE_OLD_DENO` names such an
+ * executable. Without it, the current Deno runs without the function by which quolite tells the two apart.
+ */
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { get } from "node:https";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../scripts/free-port.ts";
+import { commandFor, ServerProcess } from "../../scripts/server-process.ts";
+import { eventually } from "../cluster/cluster-fixture.ts";
+import { pem } from "../contract/pem.ts";
+import { post, workspace } from "./node-fixture.ts";
+
+const pemPath = (name: string): string => join(import.meta.dirname, `../fixtures/tls/${name}.pem`);
+const httpsFlags = (key: string): string[] => ["-http-cert", pemPath("node"), "-http-key", pemPath(key)];
+
+async function launch(flags: readonly string[]): Promise<ServerProcess> {
+  const home = workspace();
+  const [current = "", ...words] = commandFor("deno", "src/runtime/deno/main.ts");
+  const preload = join(home, "older.mjs");
+  writeFileSync(preload, 'import http from "node:http";\ndelete http.setMaxIdleHTTPParsers;\n');
+  const program = [process.env["QUOLITE_OLD_DENO"] ?? current, ...words.toSpliced(1, 0, "--preload", preload)];
+  const rest = ["-raft-addr", `localhost:${await freePort()}`, ...flags, join(home, "data")];
+  const command = (port: number): string[] => [...program, "-http-addr", `localhost:${port}`, ...rest];
+  const server = await ServerProcess.launch({ runtime: "deno", folder: home, command });
+  onTestFinished(async () => void (await server.end("SIGKILL")));
+  return server;
+}
+
+test("an old Deno serves with little memory", async () => {
+  const server = await launch([`-memory-max=${300 << 20}`]);
+  await server.ready("/readyz");
+  expect(await post(server.url, "/db/query", ["SELECT 7"])).toContain("[[7]]");
+});
+
+test("an old Deno serves HTTPS with a P-256 key", async () => {
+  const { port } = await launch(httpsFlags("node-key"));
+  await eventually(async () => {
+    const request = get(`https://localhost:${port}/readyz`, { ca: pem("authority"), agent: false });
+    expect(await once(request, "response")).toMatchObject([{ statusCode: 200 }]);
+    request.destroy();
+  });
+});
+
+test.each([
+  ["private key does not match", httpsFlags("stranger-key")],
+  [
+    "-http-verify-client needs Deno 2.8",
+    [...httpsFlags("node-key"), "-http-verify-client", "-http-ca-cert", pemPath("authority")],
+  ],
+  ["-node-cert needs Deno 2.8", ["-node-cert", pemPath("node"), "-node-key", pemPath("node-key")]],
+])("an old Deno refuses to start: %s", async (message, flags) => {
+  const server = await launch(flags);
+  expect([await server.ended, server.said]).toEqual([1, expect.stringContaining(message)]);
+});
