@@ -1,6 +1,6 @@
 /**
- * Installs the packages of the lock file if some are missing or outdated. npm runs it before `start` and `test`. It is JavaScript because
- * the machine's own Node may be too old for TypeScript: Node 24 is one of these packages.
+ * Installs the packages of the lock file if some are missing or outdated. npm runs it before the scripts that people run in a fresh
+ * clone. It is JavaScript because the machine's own Node may be too old for TypeScript: Node 24 is one of these packages.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -19,6 +19,7 @@ const isInstalled = ([path, { version, optional }]) =>
 if (!has("dist/console/files.js") || !Object.entries(read("package-lock.json").packages).every(isInstalled)) {
   console.error("Installing packages into node_modules. This happens once, and takes a minute or two.");
   // npm would warn of the machine's Node, on which nothing runs afterwards. The standard output stays free for `npm start -- sql`.
-  const words = ["install", "--no-save", "--include=dev", "--loglevel=error"];
+  // The options of `npm pack --dry-run` would be inherited.
+  const words = ["install", "--no-save", "--no-dry-run", "--include=dev", "--loglevel=error"];
   process.exitCode = spawnSync("npm", words, { cwd: root, stdio: ["ignore", 2, 2] }).status ?? 1;
 }

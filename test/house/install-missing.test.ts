@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -25,4 +25,9 @@ test("npm installs before a start only while something is missing or outdated", 
   expect(run()).toMatchObject({ status: 0, stdout: "", stderr: "" });
   write("node_modules/a/package.json", '{"version":"1.0.0"}');
   expect(run()).toMatchObject(installs);
+});
+
+test.each(["pack", "compile", "build", "start", "test"])("npm installs what %s needs in a fresh clone", (command) => {
+  const { scripts } = JSON.parse(readFileSync(join(import.meta.dirname, "../../package.json"), "utf8"));
+  expect(scripts[`pre${command}`]).toBe("node scripts/install-missing.mjs");
 });
