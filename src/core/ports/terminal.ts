@@ -2,6 +2,8 @@
 export interface Terminal {
   /** Lines are edited: a person sits at both ends. */
   readonly isInteractive: boolean;
+  /** A person types the input, even if the output goes into a pipe or the terminal can't edit lines. */
+  readonly isTyped: boolean;
   readonly isOutputTerminal: boolean;
   /** Returns the size of the output, or null if it is no terminal. */
   window(): WindowSize | null;

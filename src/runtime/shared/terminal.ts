@@ -80,6 +80,7 @@ function givenLines(lines: string[], output: Pick<Terminal, "isOutputTerminal" |
   return {
     ...output,
     isInteractive: false,
+    isTyped: false,
     nextLine: null,
     arrival: async () => undefined,
     async readLine() {
@@ -224,6 +225,7 @@ export function openTerminal<Input extends TerminalInput, Output extends Termina
   });
   return {
     isInteractive,
+    isTyped: input.isTTY === true,
     isOutputTerminal,
     window: size,
     get nextLine() {

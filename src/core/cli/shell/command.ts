@@ -15,6 +15,11 @@ export function needed(argument: string, what: string): string {
   return argument;
 }
 
+/** Throws unless the user agrees. */
+export async function confirm(session: Session, question: string): Promise<void> {
+  if (!(await session.manner.confirms(question))) throw new CommandError("cancelled: nothing was changed");
+}
+
 /** Returns the words of an argument. Quotes keep spaces, and `"\t"` is a tab. */
 export const wordsOf = (argument: string): readonly string[] =>
   Array.from(argument.matchAll(/"([^"]*)"|'([^']*)'|\S+/g), ([plain, double, single]) =>

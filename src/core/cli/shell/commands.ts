@@ -1,7 +1,7 @@
 import { nearest } from "../../base/mod.ts";
 import { readText } from "../../ports/mod.ts";
 import { type ApiRequest, NoAnswerError } from "./api-client.ts";
-import { type Command, needed } from "./command.ts";
+import { type Command, confirm, needed } from "./command.ts";
 import { isContinuation, isOpen } from "./open-statement.ts";
 import { withOwnCommands } from "./own-commands.ts";
 import { modes } from "./result-text.ts";
@@ -57,10 +57,14 @@ async function download(session: Session, path: string, file: string, done: stri
 const isSqlite = (head: Uint8Array): boolean => new TextDecoder("latin1").decode(head).startsWith("SQLite format 3\0");
 const isGzip = (head: Uint8Array): boolean => head[0] === 0x1f && head[1] === 0x8b;
 
+const targetOf = ({ client }: Session): string =>
+  client.database === null ? `the whole database of ${client.host}` : `the database ${client.database}`;
+
 async function restore(session: Session, file: string): Promise<void> {
   const { head, close } = openInput(session.files, file);
   close();
   const isSql = !isSqlite(head) && !isGzip(head);
+  await confirm(session, isSql ? `Run the SQL in ${file}?` : `Replace ${targetOf(session)} with ${file}?`);
   const answer = await upload(session, file, "db/load", isSql);
   if (answer.status === 401) throw new CommandError("unauthorized");
   if (answer.status !== 200) throw new CommandError(`server responded with: ${answer.line}: ${answer.text.trim()}`);
@@ -85,6 +89,7 @@ async function boot(session: Session, file: string): Promise<void> {
   const { head, close } = openInput(session.files, file);
   close();
   if (!isSqlite(head) && !isGzip(head)) throw new CommandError(`${file} is not a valid SQLite file`);
+  await confirm(session, `Replace ${targetOf(session)} with ${file}?`);
   const { status, text } = await upload(session, file, "boot", false);
   if (status !== 200) throw new CommandError(`boot failed, status code: ${status}, ${text.trim()}`);
   session.say("Node booted successfully.");

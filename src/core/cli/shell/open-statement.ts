@@ -3,6 +3,8 @@ const trigger = /^\s*create\s+(?:temp(?:orary)?\s+)?trigger\b/i;
 /** Words that can't be a statement's last. */
 const dangling =
   /(?:\b(?:all|and|as|between|by|except|from|having|in|intersect|into|join|like|not|on|or|set|table|then|union|values|when|where)|[-,=+*/|<>])\s*$/i;
+/** The value of a pragma may be a keyword, such as ON or DELETE. */
+const pragmaValue = /(?:^|;)\s*pragma\s[^;]*=\s*\w+\s*$/i;
 /** Here a star is no multiplication, and needs no `FROM`. */
 const returningAll = /\breturning\s*(?:[^;]*,\s*)?\*\s*$/i;
 /** Words that a statement with this beginning must have outside of brackets. */
@@ -52,10 +54,18 @@ function outerWords(words: string): string {
   return plain;
 }
 
-/** Returns whether the text ends in an UPDATE or DELETE of all rows that may still get its WHERE. */
-export function mayLackWhere(sql: string): boolean {
-  const last = outerWords(unquoted(sql)).split(";").at(-1) ?? "";
-  return /^\s*(?:with\b[\s\S]*\b)?(?:update|delete)\b/i.test(last) && !/\b(?:where|returning|insert)\b/i.test(last);
+const write =
+  /^\s*(?:(?:insert|replace|update|delete|create|drop|alter)\b|with\b[\s\S]*\b(?:insert|replace\s+into|update|delete)\b)/i;
+
+/** Returns whether a statement changes rows or the schema. */
+export const isWrite = (statement: string): boolean => write.test(outerWords(unquoted(statement)));
+
+/** Returns whether the text ends, without a semicolon, in a statement that would do harm if its next line were left out. */
+export function endsInWrite(sql: string): boolean {
+  if (sql.startsWith(".") || /;\s*$/.test(unquoted(sql))) return false;
+  const last = statementsOf(sql).at(-1) ?? "";
+  // A ROLLBACK may go on with TO.
+  return isWrite(last) || /^\s*rollback\s*(?:transaction\s*)?$/i.test(codeOf(last));
 }
 
 /** Returns whether a statement must go on in the next line. SQLite would refuse it as it is. */
@@ -64,7 +74,8 @@ export function isOpen(sql: string): boolean {
   const words = unquoted(sql);
   if (/['"`[]|\/\*/.test(words)) return true;
   const plain = outerWords(words);
-  if (plain.includes("(") || (dangling.test(plain) && !returningAll.test(plain))) return true;
+  if (plain.includes("(") || (dangling.test(plain) && !returningAll.test(plain) && !pragmaValue.test(plain)))
+    return true;
   if (parts.some(([begin, part]) => begin.test(plain) && !part.test(plain))) return true;
   const last = statementsOf(plain).at(-1) ?? "";
   return trigger.test(last) && !triggerEnd.test(last);

@@ -1,5 +1,5 @@
 import { literal } from "../../tabular/writing/mod.ts";
-import { type Command, needed, wordsOf } from "./command.ts";
+import { type Command, confirm, needed, wordsOf } from "./command.ts";
 import { databases, use } from "./database-commands.ts";
 import { importCommand } from "./import-command.ts";
 import { allModes, CommandError, type Session } from "./session.ts";
@@ -53,20 +53,44 @@ function outputPath(argument: string): string {
   return path;
 }
 
+/** Returns the tables that a pattern names, or none if the user may not list them. */
+async function tablesLike(session: Session, pattern: string): Promise<readonly string[]> {
+  const sql = `SELECT name FROM sqlite_master WHERE type IN ('table', 'view') AND name LIKE ${literal(pattern)}`;
+  try {
+    return (await session.query(sql)).values.map(([name = null]) => goText(name));
+  } catch (error) {
+    if (error instanceof CommandError) return [];
+    throw error;
+  }
+}
+
+/** The first word of `.dump` is a table in `sqlite3`, and a file in rqlite's shell. It is a table if there is one of that name. */
+const dump = (rqlite: Command | undefined): Command => ({
+  argument: "[TABLE … | FILE [TABLE,…]]",
+  sentence: "Print the database or some tables as SQL text, or write that into a file",
+  async run(session, argument) {
+    const tables: string[] = [];
+    for (const pattern of wordsOf(argument.replace(/;$/, ""))) {
+      const found = await tablesLike(session, pattern);
+      tables.push(...found);
+      if (found.length > 0) continue;
+      if (tables.length > 0) throw new CommandError(`no such table: ${pattern}`);
+      const [file = ""] = argument.split(" ");
+      if (session.files.exists(file)) await confirm(session, `Overwrite the file ${file}?`);
+      return rqlite?.run(session, argument);
+    }
+    const path = `db/backup?fmt=sql${tables.length === 0 ? "" : `&tables=${encodeURIComponent([...new Set(tables)].join())}`}`;
+    const { status, line, text } = await session.ask({ method: "GET", path, isUnlimited: true });
+    if (status !== 200) throw new CommandError(`server responded with ${line}: ${text.trim()}`);
+    session.result(text);
+  },
+});
+
 /** Returns the commands of `quolite sql`: rqlite's, and those that users of `sqlite3` expect. */
 export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Readonly<Record<string, Command>> => ({
   ...rqlite,
   databases,
-  dump: {
-    argument: "[FILE [TABLE,…]]",
-    sentence: "Write the database, or some tables, as SQL text into a file; without a file, print it",
-    async run(session, argument) {
-      if (argument !== "") return rqlite.dump?.run(session, argument);
-      const { status, line, text } = await session.ask({ method: "GET", path: "db/backup?fmt=sql", isUnlimited: true });
-      if (status !== 200) throw new CommandError(`server responded with ${line}: ${text.trim()}`);
-      session.result(text);
-    },
-  },
+  dump: dump(rqlite.dump),
   headers,
   import: importCommand,
   indexes: listing(

@@ -13,7 +13,7 @@ import { ApiClient, NoAnswerError } from "./api-client.ts";
 import { runLine } from "./commands.ts";
 import { Completion } from "./completion.ts";
 import { useDatabase } from "./database-commands.ts";
-import { isContinuation, isOpen, mayLackWhere, oneLine } from "./open-statement.ts";
+import { endsInWrite, isContinuation, isOpen, oneLine } from "./open-statement.ts";
 import { CommandError, Session } from "./session.ts";
 import { readShellOptions, type ShellSettings, type ShellWork, shellHelp } from "./shell-options.ts";
 
@@ -71,6 +71,7 @@ async function converse(
     interrupted: () => client.interrupt(),
   });
   const isColoured = terminal.isOutputTerminal && (system.env("NO_COLOR") ?? "") === "";
+  const isPerson = !isRqlite && terminal.isTyped;
   let hasReader = true;
   const session = new Session(client, files, {
     isRqlite,
@@ -82,6 +83,13 @@ async function converse(
     },
     printAside: work.bails ? (text) => system.writeError(text) : null,
     window: () => (terminal.isInteractive ? terminal.window() : null),
+    async confirms(question) {
+      if (!isPerson) return true;
+      const prompt = `${question} [y/N] `;
+      if (!terminal.isInteractive) system.writeError(prompt);
+      const answer = await terminal.readLine(prompt);
+      return answer.type === "line" && /^y(?:es)?$/i.test(answer.text.trim());
+    },
   });
   // Scripts on the input keep rqlite's mode.
   if (!isRqlite)
@@ -114,7 +122,11 @@ async function converse(
       const place = client.database === null ? client.host : `${client.host}/${client.database}`;
       const prompt = `${place}${session.script.isInTransaction ? "*" : ""}> `;
       if (printsPrompts && !system.writeOut(prompt)) break;
-      const line = await readStatement(ports.timers, terminal, prompt, !isRqlite && terminal.isInteractive);
+      const line = await readStatement(ports.timers, terminal, prompt, isPerson);
+      if (line === unfinished) {
+        session.failResult("the last statement has no semicolon: it was not run");
+        break;
+      }
       if (line === null || leaving.test(line)) break;
       if (line === "") continue;
       await runLine(session, line);
@@ -131,27 +143,28 @@ async function converse(
 
 /** Time for the rest of a statement to come from a pipe. */
 const restMs = 50;
+const unfinished = Symbol();
 
 /**
  * Reads a statement or a command, without the space around it. A statement may go on in the next lines. Returns null at the
- * end of the input.
+ * end of the input, or `unfinished` if a write was still waiting for its semicolon.
  */
 async function readStatement(
   timers: Timers,
   terminal: Terminal,
   prompt: string,
-  awaitsWhere: boolean,
-): Promise<string | null> {
+  awaitsSemicolon: boolean,
+): Promise<string | typeof unfinished | null> {
   const first = await terminal.readLine(prompt);
   if (first.type !== "line") return first.type === "end" ? null : "";
   let text = first.text.trim();
   const lines = [first.text];
-  while (isOpen(text) || (awaitsWhere && mayLackWhere(text)) || (await hasContinuation(timers, terminal, text))) {
+  while (isOpen(text) || (awaitsSemicolon && endsInWrite(text)) || (await hasContinuation(timers, terminal, text))) {
     const more = await terminal.readLine(`${" ".repeat(Math.max(0, prompt.length - 5))}...> `);
     if (more.type === "interrupted") return "";
     if (more.type === "end") {
-      // Ctrl-D must not confirm a change of all rows.
-      if (awaitsWhere && mayLackWhere(text)) return null;
+      // Ctrl-D must not confirm a write.
+      if (awaitsSemicolon && endsInWrite(text)) return unfinished;
       break;
     }
     text += `\n${more.text}`;

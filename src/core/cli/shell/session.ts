@@ -1,6 +1,7 @@
 import { type FileHandle, type Files, type HttpClientResponse, readResponse, type Terminal } from "../../ports/mod.ts";
 import { csvLine, jsonParts } from "../../tabular/writing/mod.ts";
 import type { ApiClient, ApiRequest } from "./api-client.ts";
+import { isWrite, statementsOf } from "./open-statement.ts";
 import { type Mode, modes, type Rows, rowsText } from "./result-text.ts";
 import { Script } from "./script.ts";
 import { openOutput } from "./shell-files.ts";
@@ -36,6 +37,8 @@ export interface Manner {
   readonly printAside: ((text: string) => void) | null;
   /** Returns the size of the window, or null if no person reads the output. */
   window(): WindowSize | null;
+  /** Asks the person who types. Scripts are not asked, and always agree. */
+  confirms(question: string): Promise<boolean>;
 }
 
 /** Settings that dot commands change. */
@@ -83,6 +86,8 @@ export class Session {
   /** The file for the next result only. */
   #once: FileHandle | null = null;
   #hasFailed = false;
+  /** Whether `/db/request` has refused the user, as it does anyone who lacks `query` or `execute`. */
+  #hasOnePermission = false;
 
   constructor(client: ApiClient, files: Files, manner: Manner) {
     this.client = client;
@@ -214,16 +219,25 @@ export class Session {
     parameters: readonly string[] = [],
   ): Promise<readonly Json[]> {
     const rowsMax = this.#window?.rows;
-    const path = `db/${endpoint}${this.#parameters([
+    const query = this.#parameters([
       ...parameters,
       ...(this.settings.timer ? ["timings"] : []),
       ...(this.ownMode !== null || this.#isExport ? ["exact"] : []),
       ...(rowsMax === undefined ? [] : [`rows_max=${rowsMax}`]),
-    ])}`;
+    ]);
     const isLoad = endpoint === "load";
     const body = new TextEncoder().encode(isLoad ? statements.join("\n;") : JSON.stringify(statements));
     const type = isLoad ? "text/plain" : "application/json";
-    return resultsOf(await this.ask({ method: "POST", path, type, body, isUnlimited: isLoad }));
+    const post = (route: string): Promise<ApiAnswer> =>
+      this.ask({ method: "POST", path: `db/${route}${query}`, type, body, isUnlimited: isLoad });
+    if (endpoint !== "request" || this.manner.isRqlite) return resultsOf(await post(endpoint));
+    if (!this.#hasOnePermission) {
+      const answer = await post(endpoint);
+      if (answer.status !== 401) return resultsOf(answer);
+    }
+    const answer = await post(narrowestRoute(statements));
+    this.#hasOnePermission = answer.status === 200;
+    return resultsOf(answer);
   }
 
   /** Prints the result of a statement. Returns false if it is an error. */
@@ -274,6 +288,15 @@ export class Session {
     this.redirect(null);
     this.once(null);
   }
+}
+
+/** Returns the route that runs these statements with the fewest permissions. Settings come with both kinds. */
+function narrowestRoute(texts: readonly string[]): "query" | "execute" | "request" {
+  const statements = texts.flatMap(statementsOf);
+  if (!statements.some(isWrite)) return "query";
+  return statements.every((statement) => isWrite(statement) || /^pragma\b.*=/is.test(statement))
+    ? "execute"
+    : "request";
 }
 
 const statusLine = ({ status, statusText }: HttpClientResponse): string => `${status} ${statusText}`.trim();

@@ -37,6 +37,7 @@ function completionOf(): Completion {
       print: () => undefined,
       printAside: null,
       window: () => null,
+      confirms: async () => true,
     }),
   );
 }

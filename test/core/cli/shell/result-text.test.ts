@@ -55,6 +55,7 @@ test.each([
   ["SELECT a,", true],
   ["SELECT * FROM a WHERE", true],
   [".dump file", false],
+  ["PRAGMA foreign_keys = ON", false],
   ["CREATE TRIGGER x AFTER INSERT ON t BEGIN SELECT 1;", true],
   ["CREATE TRIGGER x AFTER INSERT ON t BEGIN SELECT 1; END;", false],
 ])("%s: goes on in the next line: %s", (sql, open) => {

@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test } from "vitest";
 import { runShell } from "../../../../src/core/cli/shell/mod.ts";
 import type { HttpClient, Program, Terminal } from "../../../../src/core/ports/mod.ts";
 import { open, ports } from "../../this-runtime.ts";
@@ -13,23 +13,24 @@ afterAll(() => db.close().finally(() => rmSync(folder, { recursive: true })));
 await db.exec(`CREATE TABLE pet(id INTEGER PRIMARY KEY, name TEXT, x); CREATE INDEX by_name ON pet(name);
   INSERT INTO pet VALUES(1, 'Rex | it''s', 2.0), (20, '=日本', NULL); CREATE VIEW person AS SELECT 1; CREATE TABLE log(a)`);
 
-const httpClient: Pick<HttpClient, "request"> = {
+const clientOf = (node: typeof db): Pick<HttpClient, "request"> => ({
   async request({ method, url, headers, body }) {
     const sent = body === null || body instanceof Uint8Array ? body : body.stream;
-    const response = await db.fetch(url, { method, headers, body: sent, duplex: "half" } as RequestInit);
+    const response = await node.fetch(url, { method, headers, body: sent, duplex: "half" } as RequestInit);
     const { status, statusText } = response;
     return { status, statusText, headers: new Map(response.headers), body: response.body ?? new Blob([]).stream() };
   },
-};
+});
 
 interface Start {
+  readonly node?: typeof db;
   readonly input?: readonly string[];
   readonly program?: Program;
   /** A person sits at a window of this size. */
   readonly size?: ReturnType<Terminal["window"]>;
 }
 
-async function run(args: readonly string[], { input = [], program = "quolite", size = null }: Start = {}) {
+async function run(args: readonly string[], { input = [], program = "quolite", size = null, node = db }: Start = {}) {
   let [out, error] = ["", ""];
   const process = {
     ...ports.process,
@@ -46,11 +47,12 @@ async function run(args: readonly string[], { input = [], program = "quolite", s
   const openTerminal: typeof ports.openTerminal = async (options) => ({
     ...(await ports.openTerminal({ ...options, lines: options.lines ?? input })),
     isInteractive: size !== null,
+    isTyped: size !== null,
     isOutputTerminal: size !== null,
     window: () => size,
   });
   const code = await runShell(
-    { ...ports, process, openTerminal, httpClient: { ...ports.httpClient, ...httpClient } },
+    { ...ports, process, openTerminal, httpClient: { ...ports.httpClient, ...clientOf(node) } },
     args,
   );
   return { code, out, error };
@@ -190,8 +192,73 @@ test("a typed DELETE without WHERE waits for its semicolon, as in sqlite3", asyn
   await db.exec("CREATE TABLE typed(a); INSERT INTO typed VALUES(1), (2), (3)");
   const size = { columns: 80, rows: 24 };
   // The empty line stands for a pause: a line that follows at once counts as pasted.
-  await run([], { size, input: ["DELETE FROM typed", "", "WHERE a = 1", "UPDATE typed SET a = -a", "", ";"] });
+  await run([], { size, input: ["DELETE FROM typed", "", "WHERE a = 1;", "UPDATE typed SET a = -a", "", ";"] });
   expect(await printed("SELECT a FROM typed", "DROP TABLE typed")).toBe("-2\n-3\n");
+});
+
+const person = (...input: string[]) => run([], { size: { columns: 80, rows: 24 }, input });
+
+test("every typed write waits for its semicolon, except under the name rqlite and in a pipe", async () => {
+  const fill =
+    "DROP TABLE IF EXISTS o; CREATE TABLE o(year, state); INSERT INTO o VALUES(2024, 'paid'), (2024, 'draft')";
+  const states = "SELECT state FROM o";
+  for (const start of ["", "WITH unused AS (SELECT 1) ", "SELECT 1; /* ; */ "]) {
+    await db.exec(fill);
+    await person(`${start}DELETE FROM o WHERE year = 2024 -- ;`, "AND state = 'draft'; -- done");
+    expect(await printed(states)).toBe("paid\n");
+  }
+  expect((await person("SELECT replace('a', 'a', 'shown')", "DROP TABLE o")).out).toMatch(/shown.*it was not run/s);
+  await run([], { input: ["UPDATE o SET state = 'piped'"] });
+  await run([], { size: { columns: 80, rows: 24 }, program: "rqlite", input: ["INSERT INTO o VALUES(1, 'rqlite')"] });
+  expect(await printed(states, "DROP TABLE o")).toBe("piped\nrqlite\n");
+});
+
+test(".dump prints the tables that it names, and asks a person before it overwrites a file", async () => {
+  const dumped = await printed(".dump PET l%");
+  expect([/TABLE pet.*'=日本'/s.test(dumped), dumped.includes("TABLE log"), dumped.includes("VIEW")]).toEqual([
+    true,
+    true,
+    false,
+  ]);
+  expect(await printed(".dump person")).toContain("CREATE VIEW person");
+  expect((await run([".dump pet nothing"])).error).toContain("no such table: nothing");
+  const file = join(folder, "precious");
+  for (const [dump, isWritten] of [
+    [() => person(`.dump ${file}`, ""), false],
+    [() => person(`.dump ${file}`, "y"), true],
+    [() => run([], { input: [`.dump ${file} pet`] }), true],
+  ] as const) {
+    writeFileSync(file, "mine");
+    await dump();
+    expect(readFileSync(file, "utf8")).toMatch(isWritten ? /CREATE TABLE pet/ : /^mine$/);
+  }
+});
+
+test(".restore and .boot ask a person first", async () => {
+  const file = join(folder, "before.sqlite");
+  await run([`.backup ${file}`, "CREATE TABLE later(a)"]);
+  expect((await person(`.restore ${file}`, "no", `.boot ${file}`)).out.match(/cancelled/g)).toHaveLength(2);
+  expect(await printed(".tables later")).toBe("later\n");
+  await person(`.restore ${file}`, "yes");
+  expect(await printed(".tables later")).toBe("");
+});
+
+test("a user with only query can read, and one with only execute can write", async () => {
+  const auth = join(folder, "users.json");
+  writeFileSync(
+    auth,
+    JSON.stringify(["query", "execute"].map((name) => ({ username: name, password: "pw", perms: [name] }))),
+  );
+  const node = await open({ memory: true, auth });
+  onTestFinished(() => node.close());
+  const as = (user: string, ...lines: string[]) => run(["-u", `${user}:pw`, ...lines], { node });
+  expect((await as("execute", "CREATE TABLE t(a)", "PRAGMA foreign_keys = ON", "INSERT INTO t VALUES(7)")).code).toBe(
+    0,
+  );
+  expect(await as("query", "SELECT a FROM t", "BEGIN; SELECT a + 1 FROM t; COMMIT", "DELETE FROM t")).toMatchObject({
+    out: "7\n8\n",
+    error: expect.stringMatching(/401.*permission execute/),
+  });
 });
 
 test("an ATTACH holds within a transaction, and the shell says so after one outside", async () => {
