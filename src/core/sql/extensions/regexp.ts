@@ -12,14 +12,43 @@ const workMax = 2 ** 28;
 /** Patterns that stay compiled. */
 const patternsMax = 32;
 
+/** The same product between two interrupt checks: some milliseconds. */
+const workPerCheck = 2 ** 18;
+
+/** Smaller searches are not checked, because a checked one is slower. */
+const checkedWorkMin = 2 ** 22;
+
+interface Search {
+  readonly compiled: RE2JS;
+  readonly input: string;
+}
+
+/** A text that checks for an interrupt while RE2 reads it. RE2 takes it for a string, and has no other place for such a check. */
+class CheckedText extends String {
+  readonly #check: () => void;
+  readonly #readsPerCheck: number;
+  #reads = 0;
+
+  constructor(text: string, readsPerCheck: number, check: () => void) {
+    super(text);
+    this.#check = check;
+    this.#readsPerCheck = readsPerCheck;
+  }
+
+  override charCodeAt(at: number): number {
+    if (++this.#reads % this.#readsPerCheck === 0) this.#check();
+    return super.charCodeAt(at);
+  }
+}
+
 /** Compiles patterns, and keeps the most recently used. */
 class Patterns {
   readonly #compiled = new Map<string, RE2JS>();
   /** The last pattern. Most statements have only one, and comparing its bytes saves a fifth of a scan with short texts. */
   #last: { readonly bytes: Uint8Array; readonly compiled: RE2JS } | null = null;
 
-  /** Returns the pattern in an argument. Throws if it is wrong, or if the text is too long for it. */
-  for(text: string, values: readonly SqlArgument[], at: number): RE2JS {
+  /** Returns the pattern in an argument, and the text to give it. Throws if the pattern is wrong, or if the text is too long for it. */
+  for(text: string, values: readonly SqlArgument[], at: number, context: FunctionContext): Search {
     const bytes = values[at]?.bytes ?? new Uint8Array();
     if (this.#last === null || !equalBytes(this.#last.bytes, bytes)) {
       const pattern = textAt(values, at);
@@ -27,8 +56,12 @@ class Patterns {
       this.#last = { bytes: bytes.slice(), compiled };
     }
     const { compiled } = this.#last;
-    if (text.length * compiled.programSize() > workMax) throw new Error("the text is too long for this pattern");
-    return compiled;
+    const size = compiled.programSize();
+    if (text.length * size > workMax) throw new Error("the text is too long for this pattern");
+    if (text.length * size <= checkedWorkMin) return { compiled, input: text };
+    // An interrupt leaves the pattern's automata halfway, so this search gets its own.
+    const input = new CheckedText(text, Math.ceil(workPerCheck / size), context.checkInterrupt);
+    return { compiled: RE2JS.compile(compiled.pattern()), input: input as unknown as string };
   }
 
   #compile(pattern: string): RE2JS {
@@ -42,11 +75,11 @@ class Patterns {
 }
 
 /** Replaces all matches. `$1` to `$9` in the replacement stand for groups, `$0` for the whole match. */
-function replaceAll(compiled: RE2JS, text: string, replacement: string, context: FunctionContext): string {
+function replaceAll({ compiled, input }: Search, text: string, replacement: string, context: FunctionContext): string {
   // Every second part is a group's number.
   const parts = replacement.split(/\$(\d)/);
   const groups = compiled.groupCount();
-  const matcher = compiled.matcher(text);
+  const matcher = compiled.matcher(input);
   const replaced = new LimitedText();
   let from = 0;
   while (matcher.find()) {
@@ -66,24 +99,25 @@ function replaceAll(compiled: RE2JS, text: string, replacement: string, context:
 /** Returns the functions with a store of compiled patterns, for one thread. */
 export function regexpFunctions(): readonly SqlFunction[] {
   const patterns = new Patterns();
-  const matches = (values: readonly SqlArgument[], text: string, patternAt: number): boolean =>
-    patterns.for(text, values, patternAt).test(text);
-  const capture = (values: readonly SqlArgument[]): string | null => {
-    const text = textAt(values, 0);
-    const compiled = patterns.for(text, values, 1);
+  const matches = (values: readonly SqlArgument[], patternAt: number, context: FunctionContext): boolean => {
+    const { compiled, input } = patterns.for(textAt(values, 1 - patternAt), values, patternAt, context);
+    return compiled.test(input);
+  };
+  const capture = (values: readonly SqlArgument[], context: FunctionContext): string | null => {
+    const { compiled, input } = patterns.for(textAt(values, 0), values, 1, context);
     const group = integerAt(values, 2, "the group");
-    const matcher = compiled.matcher(text);
+    const matcher = compiled.matcher(input);
     return group >= 0 && group <= compiled.groupCount() && matcher.find() ? matcher.group(group) : null;
   };
   return [
     // `text REGEXP pattern`
-    ...define("regexp", [2], (values) => matches(values, textAt(values, 1), 0)),
-    ...define("regexp_like", [2], (values) => matches(values, textAt(values, 0), 1)),
+    ...define("regexp", [2], (values, context) => matches(values, 0, context)),
+    ...define("regexp_like", [2], (values, context) => matches(values, 1, context)),
     ...define("regexp_substr", [2], capture),
     ...define("regexp_capture", [2, 3], capture),
     ...define("regexp_replace", [3], (values, context) => {
       const text = textAt(values, 0);
-      return replaceAll(patterns.for(text, values, 1), text, textAt(values, 2), context);
+      return replaceAll(patterns.for(text, values, 1, context), text, textAt(values, 2), context);
     }),
   ];
 }

@@ -14,6 +14,42 @@ const slice = (text: string, from: number, to?: number): string =>
 /** Returns the 1-based position of a character, given the place of its first UTF-16 unit; 0 for -1. */
 const position = (text: string, place: number): bigint => BigInt(place < 0 ? 0 : lengthOf(text.slice(0, place)) + 1);
 
+/** Longest text that the runtime's own search gets. Its time can be the product of both lengths, and it can't be interrupted. */
+const nativeLengthMax = 16;
+
+/** Yields the places of `other`, which is not empty, in linear time (Knuth, Morris and Pratt). */
+function* placesOf(text: string, other: string, mayOverlap = false): Generator<number, undefined> {
+  const step = mayOverlap ? 1 : other.length;
+  if (other.length <= nativeLengthMax) {
+    for (let at = text.indexOf(other); at >= 0; at = text.indexOf(other, at + step)) yield at;
+    return;
+  }
+  /** For each prefix of `other`, the length of the longest shorter prefix with which it ends. */
+  const borders = new Int32Array(other.length + 1);
+  const extend = (matched: number, unit: number): number => {
+    let length = matched;
+    while (length > 0 && other.charCodeAt(length) !== unit) length = borders[length] ?? 0;
+    return other.charCodeAt(length) === unit ? length + 1 : 0;
+  };
+  for (let at = 1; at < other.length; at++) borders[at + 1] = extend(borders[at] ?? 0, other.charCodeAt(at));
+  for (let at = 0, matched = 0; at < text.length; at++) {
+    matched = extend(matched, text.charCodeAt(at));
+    if (matched < other.length) continue;
+    yield at + 1 - matched;
+    matched = mayOverlap ? (borders[matched] ?? 0) : 0;
+  }
+}
+
+const firstPlace = (text: string, other: string): number =>
+  other.length <= nativeLengthMax ? text.indexOf(other) : (placesOf(text, other).next().value ?? -1);
+
+function lastPlace(text: string, other: string): number {
+  if (other.length <= nativeLengthMax) return text.lastIndexOf(other);
+  let last = -1;
+  for (const at of placesOf(text, other, true)) last = at;
+  return last;
+}
+
 /** Positions begin with 1, and with -1 from the end. */
 const zeroBased = (position: number): number => (position > 0 ? position - 1 : position);
 
@@ -33,7 +69,7 @@ function right(values: readonly SqlArgument[]): string {
 function count(text: string, other: string): bigint {
   if (other === "") return 0n;
   let found = 0n;
-  for (let at = text.indexOf(other); at >= 0; at = text.indexOf(other, at + other.length)) found += 1n;
+  for (const _ of placesOf(text, other)) found += 1n;
   return found;
 }
 
@@ -41,7 +77,10 @@ function part(values: readonly SqlArgument[]): string {
   const [text, separator] = [textAt(values, 0), textAt(values, 1)];
   const number = integerAt(values, 2, "the part");
   if (number === 0) throw new Error("parts begin with 1, or with -1 from the end");
-  return (separator === "" ? [text] : text.split(separator)).at(zeroBased(number)) ?? "";
+  const ends = [...(separator === "" ? [] : placesOf(text, separator)), text.length];
+  const at = number > 0 ? number - 1 : ends.length + number;
+  const [previous = -separator.length, end] = [ends[at - 1], ends[at]];
+  return end === undefined ? "" : text.slice(previous + separator.length, end);
 }
 
 function join(separator: string, values: readonly SqlArgument[]): string {
@@ -71,9 +110,9 @@ function replace(values: readonly SqlArgument[]): string {
   if (old === "") return text;
   const replaced = new LimitedText();
   let from = 0;
-  for (let done = 0; done < countMax; done += 1) {
-    const at = text.indexOf(old, from);
-    if (at < 0) break;
+  let done = 0;
+  for (const at of placesOf(text, old)) {
+    if (done++ >= countMax) break;
     replaced.add(text.slice(from, at));
     replaced.add(replacement);
     from = at + old.length;
@@ -138,9 +177,9 @@ export const textFunctions: readonly SqlFunction[] = [
   }),
   ...define("text_left left", [2], (values) => slice(textAt(values, 0), 0, integerAt(values, 1, "the length"))),
   ...define("text_right right", [2], right),
-  ...ofTexts("text_index strpos", (text, other) => position(text, text.indexOf(other))),
-  ...ofTexts("text_last_index", (text, other) => position(text, text.lastIndexOf(other))),
-  ...ofTexts("text_contains", (text, other) => text.includes(other)),
+  ...ofTexts("text_index strpos", (text, other) => position(text, firstPlace(text, other))),
+  ...ofTexts("text_last_index", (text, other) => position(text, lastPlace(text, other))),
+  ...ofTexts("text_contains", (text, other) => firstPlace(text, other) >= 0),
   ...ofTexts("text_has_prefix starts_with", (text, other) => text.startsWith(other)),
   ...ofTexts("text_has_suffix", (text, other) => text.endsWith(other)),
   ...ofTexts("text_count", count),

@@ -146,3 +146,44 @@ describe("UUIDs", () => {
       expect(answer("uuid_str(uuid_blob(?))", text)).toBe(uuid);
   });
 });
+
+describe("long arguments", () => {
+  const letters = (count: number, letter = "a"): string => `printf('%.*c', ${count}, '${letter}')`;
+
+  test("searches for a long text find what the runtime's own search finds", () => {
+    const piece = fc.constantFrom("a".repeat(9), "aaaaaaaab", "ab");
+    const joined = (minLength: number, maxLength: number) =>
+      fc.array(piece, { minLength, maxLength }).map((pieces) => pieces.join(""));
+    fc.assert(
+      fc.property(joined(0, 30), joined(1, 4), fc.constantFrom(-9, -2, -1, 1, 2, 9), (text, other, part) => {
+        const sql =
+          "text_index(?1, ?2), text_last_index(?1, ?2), text_count(?1, ?2), text_replace(?1, ?2, '-'), text_split(?1, ?2, ?3)";
+        const parts = text.split(other);
+        const places = [text.indexOf(other) + 1, text.lastIndexOf(other) + 1];
+        const expected = [...places, parts.length - 1, parts.join("-"), parts.at(part > 0 ? part - 1 : part) ?? ""];
+        expect(rows(writer, `SELECT ${sql}`, text, other, part)).toEqual([expected]);
+      }),
+    );
+  });
+
+  test("a search that fails at each place only in its middle takes no quadratic time", () => {
+    const other = `${letters(500_000)} || 'b' || ${letters(500_000)}`;
+    for (const name of ["text_index", "text_last_index", "text_count"])
+      expect(answer(`${name}(${letters(2_000_000)}, ${other})`)).toBe(0);
+  });
+
+  test.each([
+    ["sha512(zeroblob(60000000))", "length(sha512(zeroblob(3000000)))", 64],
+    [
+      `regexp_substr(${letters(100_000)}, '(a?){500}a$')`,
+      `regexp_substr(${letters(9000)} || 'b', '(x?){500}ab')`,
+      "ab",
+    ],
+  ])("%s is interrupted within the call", (slow, shorter, result) => {
+    let checks = 0;
+    writer.setInterrupt(() => checks++ > 30);
+    expect(refusal(writer, `SELECT ${slow}`).code).toBe(9);
+    writer.setInterrupt(null);
+    expect(answer(shorter)).toBe(result);
+  });
+});
