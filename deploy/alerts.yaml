@@ -41,6 +41,14 @@ groups:
           summary: "Requests to {{ $labels.instance }} keep failing."
           description: Mistakes of clients don't count. With -http-log the node logs each request and its status.
 
+      - alert: QuoliteWriterStalled
+        expr: quolite_writer_busy_seconds > 30
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The writer of {{ $labels.instance }} has finished nothing for {{ $value | humanizeDuration }}."
+          description: All writes wait for a statement without a time limit, or for a disk that hangs.
+
       - alert: QuoliteSlowDisk
         expr: histogram_quantile(0.99, rate(quolite_log_sync_duration_seconds_bucket[5m])) > 0.1
         for: 10m

@@ -260,6 +260,8 @@ export type Readiness =
   | { readonly type: "store-not-ready" }
   /** This node leads, its disk is full, and no other node can take over. `isAlone`: there is no other member. */
   | { readonly type: "disk-full"; readonly isAlone: boolean }
+  /** The writer has been busy with one group of writes for `busyMs`. */
+  | { readonly type: "writer-stalled"; readonly busyMs: number }
   | { readonly type: "sync-timeout" };
 
 /** Values of `/debug/vars` that are not counters. */

@@ -34,6 +34,13 @@ function readinessLines(readiness: Readiness, sync: boolean): readonly string[] 
       return [node, leader, "[+]store not ready"];
     case "disk-full":
       return [node, leader, store, "[+]disk full: the database can't grow, and no other node can take over"];
+    case "writer-stalled":
+      return [
+        node,
+        leader,
+        store,
+        `[+]writer stalled: no write has finished for ${Math.floor(readiness.busyMs / 1000)}s`,
+      ];
     case "sync-timeout":
       return [node, leader, store, "[+]sync timeout waiting for commit index"];
     case "ready":

@@ -153,7 +153,9 @@ export class NodeHost implements RequestContext {
         }),
     };
     this.#ports = { ...ports, workers };
-    this.#watch = new StorageMetrics(options.registry, options.metrics, ports.clock);
+    this.#watch = new StorageMetrics(options.registry, options.metrics, ports.clock, (text) =>
+      options.log.log("store", text),
+    );
     this.#replication = new Replication(
       {
         node: this.node,
@@ -246,6 +248,10 @@ export class NodeHost implements RequestContext {
   /** Requests that this node has written as the leader. */
   get writes(): number {
     return this.#watch.writes;
+  }
+
+  get writer(): Pick<StorageMetrics["writer"], "busyMs" | "isStalled"> {
+    return this.#watch.writer;
   }
 
   get requestsUnderWay(): number {
@@ -553,6 +559,7 @@ export class NodeHost implements RequestContext {
       if (this.node.isBusy) this.dispatch({ type: "time-passed", nowMs });
       this.#requests.checkTime(nowMs);
       this.#replication.check();
+      this.#watch.writer.check();
       // A long answer keeps the log from its snapshot on. If its client reads nothing, the log fills the disk.
       const isLogHeld = this.node.logBytes >= this.#options.sizes.logBytesMax * 2;
       this.#requests.cancelAbandoned(nowMs, isLogHeld ? idleMsMax : Number.POSITIVE_INFINITY);

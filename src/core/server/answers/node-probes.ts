@@ -70,6 +70,7 @@ export class NodeProbes {
     // A joining node knows the leader before it is a member.
     if (cluster.own === null || disk.isWaiting) return { type: "store-not-ready" };
     if (this.#fullLeader.isStuck) return { type: "disk-full", isAlone: cluster.others.length === 0 };
+    if (this.#host.writer.isStalled) return { type: "writer-stalled", busyMs: this.#host.writer.busyMs };
     if (!sync) return { type: "ready" };
     const index = Math.max(1, answer.meta.commitIndex);
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs;

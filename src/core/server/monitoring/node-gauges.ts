@@ -159,6 +159,11 @@ export function addNodeGauges(
       "Versions of pages that lie in the log and not in db.sqlite yet",
       ({ store }) => store.history.pageVersions,
     );
+    gauge(
+      "quolite_writer_busy_seconds",
+      "Time that the writer has spent on its current group of writes; all other writes wait for it",
+      ({ writer }) => writer.busyMs / 1000,
+    );
     registry.counter("quolite_checkpoints_total", "Checkpoints, by how they ended", () =>
       byLabel("outcome", { ok: store.num_snapshots, error: store.num_snapshots_failed }),
     );

@@ -1,6 +1,7 @@
 import { type Histogram, type Metrics, type Registry, secondsBounds } from "../../metrics/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { type FromBackground, type FromEngine, type RunCounts, resultsIn, type ToBackground } from "../work/mod.ts";
+import { WriterWatch } from "./writer-watch.ts";
 
 /** Requests in a group. */
 const requestsBounds = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512];
@@ -9,6 +10,7 @@ const requestsBounds = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512];
 export class StorageMetrics {
   /** Requests that were written since the start. */
   writes = 0;
+  readonly writer: WriterWatch;
   readonly #clock: Clock;
   readonly #metrics: Metrics;
   readonly #groupRequests: Histogram;
@@ -16,7 +18,8 @@ export class StorageMetrics {
   readonly #checkpoints: Histogram;
   #checkpointStartedMs = 0;
 
-  constructor(registry: Registry, metrics: Metrics, clock: Clock) {
+  constructor(registry: Registry, metrics: Metrics, clock: Clock, log: (text: string) => void) {
+    this.writer = new WriterWatch(clock, log);
     this.#clock = clock;
     this.#metrics = metrics;
     this.#groupRequests = registry.histogram(
@@ -44,6 +47,7 @@ export class StorageMetrics {
         if (message.checkpointIndex > 0) store.num_restores_start_skipped++;
         break;
       case "executed": {
+        this.writer.executed(message.ticket);
         this.ran(message.results.counts);
         this.#syncs.observe(message.syncMs / 1000);
         const requests = resultsIn(message.results);
