@@ -33,6 +33,12 @@ import { startSqliteThread } from "./sqlite-thread.ts";
 const streamWindow = 4;
 const bigChunkBytes = 1 << 20;
 
+/**
+ * Requests of one named database's transactions that a thread gets at a time. It works in the order of its messages, so another
+ * database's transaction waits for no more than these.
+ */
+const sessionRequestsMax = 2;
+
 /** State that all threads of a pool share. */
 export interface ReaderThreadParts {
   readonly workers: Workers;
@@ -110,6 +116,13 @@ interface OpenSession extends BoundWork {
   isEnding: boolean;
 }
 
+/** A request that waits for earlier ones of its database (`sessionRequestsMax`). */
+interface HeldRequest {
+  readonly database: string;
+  readonly order: SessionOrder;
+  readonly isNewest: boolean;
+}
+
 const snapshotTooOld = "snapshot too old: the node has no memory to keep it beside all that was written since";
 
 /** One reader thread, with the batch that it runs and the streams that it produces. */
@@ -124,6 +137,8 @@ export class ReaderThread {
   batch = new Map<RequestId, ReadJob>();
   readonly streams = new Map<RequestId, ReadStream>();
   readonly sessions = new Map<number, OpenSession>();
+  /** By session, oldest first. */
+  readonly #held = new Map<number, HeldRequest>();
   /** Calls of `readPages` that have no answer yet. */
   readonly pageRequests = new Set<number>();
   state: "starting" | "idle" | "busy" | "terminated" = "starting";
@@ -157,9 +172,14 @@ export class ReaderThread {
       session.askedMs = Infinity;
       session.isCommitting = step.type === "commit";
       if (step.type === "snapshot" || (step.type === "done" && step.isResting === true)) unpinSession(session);
+      this.#sendHeld(session.database);
       if (!session.isEnding) session.events.stepped(step);
     },
-    "session-ended": ({ id }) => this.#endSession(id),
+    "session-ended": ({ id }) => {
+      const database = this.sessions.get(id)?.database;
+      this.#endSession(id);
+      this.#sendHeld(database);
+    },
     "snapshot-chunk": ({ id, bytes }) => {
       this.pageRequests.delete(id);
       this.#events.pagesRead(id, bytes);
@@ -245,6 +265,12 @@ export class ReaderThread {
   #orderSession(id: number, order: SessionOrder, isNewest: boolean): void {
     const session = this.sessions.get(id);
     if (session === undefined || this.state === "terminated") return;
+    const { database } = session;
+    this.#held.delete(id);
+    if (order.type === "run" && database !== undefined && !this.#takesRequestOf(database)) {
+      this.#held.set(id, { database, order, isNewest });
+      return;
+    }
     const frames = this.#newFrames();
     const nowMs = this.#parts.clock.monotonicMs();
     session.askedMs = Math.min(session.askedMs, nowMs);
@@ -256,6 +282,21 @@ export class ReaderThread {
     }
     this.#handle.post({ type: "session", frames, at: session.at, id, order });
     if (order.type === "end") session.isEnding = true;
+  }
+
+  #takesRequestOf(database: string): boolean {
+    let owed = 0;
+    for (const one of this.sessions.values()) if (one.database === database && one.askedMs < Infinity) owed++;
+    return owed < sessionRequestsMax;
+  }
+
+  /** Sends the oldest requests that a database has waiting, as far as the thread takes them. */
+  #sendHeld(answered: string | undefined): void {
+    for (const [id, { database, order, isNewest }] of this.#held) {
+      if (database !== answered) continue;
+      if (!this.#takesRequestOf(database)) return;
+      this.#orderSession(id, order, isNewest);
+    }
   }
 
   #endSession(id: number): void {
