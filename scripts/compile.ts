@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { bundleConsole } from "./console-bundle.ts";
 import { ServerProcess } from "./server-process.ts";
+import { sqliteWasm } from "./sqlite-wasm.ts";
 
 const root = join(import.meta.dirname, "..");
 const bun = join(root, "node_modules/.bin/bun");
@@ -60,6 +61,15 @@ function fetchBun(packageName: string, folder: string): string {
   return join(folder, "package/bin/bun");
 }
 
+/** Returns the option with which Bun embeds `sqliteWasm` in place of the package's file. */
+function embedWasm(folder: string): string {
+  const [wasm, config] = [join(folder, "sqlite3.wasm"), join(folder, "tsconfig.json")];
+  const paths = { "@sqlite.org/sqlite-wasm/sqlite3.wasm": [wasm] };
+  writeFileSync(wasm, sqliteWasm());
+  writeFileSync(config, JSON.stringify({ extends: join(root, "tsconfig.json"), compilerOptions: { paths } }));
+  return `--tsconfig-override=${config}`;
+}
+
 /**
  * Starts the executable in a folder that contains only a trap, and stops it. Returns the median of three start times in
  * ms.
@@ -94,7 +104,7 @@ try {
   const foreign =
     target === null ? [] : [`--target=bun-${values.target}`, `--compile-executable-path=${fetchBun(target, scratch)}`];
   const entries = ["main", "worker", "serving"].map((name) => `src/runtime/bun/${name}.ts`);
-  run(bun, ["build", "--compile", ...options, ...foreign, ...entries, "--outfile", out], root);
+  run(bun, ["build", "--compile", ...options, ...foreign, embedWasm(scratch), ...entries, "--outfile", out], root);
   if (process.platform === "darwin") {
     // macOS kills a program whose signature is wrong, and Bun leaves an old one in programs for Intel.
     run("codesign", ["--remove-signature", out], root);

@@ -1,14 +1,14 @@
 /** Bundles of the npm package: the programs for Node, and the library for each runtime. They share what they have in common. */
-import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { brotliCompress, constants } from "node:zlib";
 import { type BuildOptions, build, type Metafile, type Plugin } from "esbuild";
 import { bundleConsole } from "./console-bundle.ts";
 import { joinChunks, loadedWith } from "./join-chunks.ts";
+import { sqliteWasm } from "./sqlite-wasm.ts";
 
 const root = join(import.meta.dirname, "..");
-const wasmFile = join(root, "node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm");
 
 const runtimes = ["node", "bun", "deno"] as const;
 
@@ -71,7 +71,7 @@ async function packedFiles(): Promise<string> {
   const texts = await packed(Buffer.from(JSON.stringify(Object.fromEntries(programs))));
   return `import { Buffer } from "node:buffer";
 import { brotliDecompressSync } from "node:zlib";
-export const compileWasm = () => WebAssembly.compile(${await packed(readFileSync(wasmFile))});
+export const compileWasm = () => WebAssembly.compile(${await packed(sqliteWasm())});
 export const threadPrograms = () => JSON.parse(${texts});`;
 }
 
@@ -246,7 +246,7 @@ async function joinFiles(metafile: Metafile): Promise<Metafile> {
  * of all files in the bundles.
  */
 export async function bundlePackage(folder: string): Promise<readonly [programs: Metafile, console: Metafile]> {
-  copyFileSync(wasmFile, join(folder, "quolite.wasm"));
+  writeFileSync(join(folder, "quolite.wasm"), sqliteWasm());
   const forBrowsers = await bundleConsole();
   const bundled = await build({
     ...options,

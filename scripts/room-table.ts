@@ -29,8 +29,9 @@ export const table: Readonly<Record<string, Room>> = {
     ],
   },
   auth: { rooms: ["base", "config"], types: ["ports"], packages: ["@noble/hashes", "bcryptjs"] },
-  "sql/sqlite": { rooms: ["base", "sql/words"], types: ["ports"] },
-  loader: { rooms: ["base", "sql/sqlite", "sql/extensions"], types: ["ports"], packages: ["fflate"] },
+  "sql/wasm": { rooms: ["base"] },
+  "sql/sqlite": { rooms: ["base", "sql/wasm", "sql/words"], types: ["ports"] },
+  loader: { rooms: ["base", "sql/wasm", "sql/sqlite", "sql/extensions"], types: ["ports"], packages: ["fflate"] },
   "sql/extensions": {
     rooms: ["base", "ports", "sql/sqlite"],
     types: ["config"],
@@ -402,6 +403,6 @@ export const table: Readonly<Record<string, Room>> = {
     rooms: ["base", "ports", "config", "storage/ltx", "storage/background", "backup/objects", "backup/log", "server"],
   },
   "cli/shell": { rooms: ["base", "ports", "auth", "tabular/writing"], types: ["config"] },
-  "runtime/shared": { rooms: ["base", "ports"] },
+  "runtime/shared": { rooms: ["base", "ports", "sql/wasm"] },
   "runtime/http": { rooms: ["base", "ports", "runtime/shared"] },
 };

@@ -1,13 +1,13 @@
 import { ConfigurationError } from "../base/mod.ts";
 import type { ExtensionFile } from "../sql/extensions/mod.ts";
 import type { ExtensionLoader, Heap, LoaderServices } from "../sql/sqlite/mod.ts";
+import { connectChecks } from "../sql/wasm/mod.ts";
 import { apiFunctions, refusedFunctions } from "./api-functions.ts";
 import { apiSlots } from "./api-slots.ts";
 import { Blobs } from "./blobs.ts";
 import { type BuildExports, buildOf, functionNamed } from "./build.ts";
 import { cLibrary } from "./c-library.ts";
 import { Guards } from "./guards.ts";
-import { checkExport } from "./loop-checks.ts";
 import { needsOf } from "./side-module.ts";
 import { stringBuilders } from "./string-builders.ts";
 import { type TypedFunction, typedFunction, type WasmFunction } from "./typed-functions.ts";
@@ -220,8 +220,7 @@ export class ExtensionHost implements ExtensionLoader {
       "GOT.mem": Object.fromEntries(addresses["GOT.mem"]),
       "GOT.func": Object.fromEntries(addresses["GOT.func"]),
     });
-    const check: unknown = Reflect.get(exports, checkExport);
-    if (check instanceof WebAssembly.Global) check.value = this.#check;
+    connectChecks(exports, this.#check);
     for (const [symbol, global] of addresses["GOT.mem"]) {
       const place: unknown = Reflect.get(exports, symbol);
       if (place instanceof WebAssembly.Global) global.value = place.value + memoryBase;

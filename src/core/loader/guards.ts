@@ -1,5 +1,5 @@
 import { messageOf } from "../base/mod.ts";
-import { type Heap, SqliteCrash } from "../sql/sqlite/mod.ts";
+import { type Heap, SqliteCrash, StatementAborted } from "../sql/sqlite/mod.ts";
 import { newString } from "./build.ts";
 import { type CalledFromC, typedFunction, type WasmFunction } from "./typed-functions.ts";
 
@@ -77,7 +77,7 @@ export class Guards {
     } catch (error) {
       // The extension had called SQLite, which did not return: its state is unknown.
       const reason = `an extension crashed: ${messageOf(error)}`;
-      if (exports.emscripten_stack_get_current() !== sqliteTop)
+      if (exports.emscripten_stack_get_current() !== sqliteTop || error instanceof StatementAborted)
         throw this.#heap.markBroken(error instanceof SqliteCrash ? error : new SqliteCrash(reason, { cause: error }));
       this.#stack.value = top;
       return failed(reason);

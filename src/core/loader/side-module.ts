@@ -1,5 +1,4 @@
-import { addChecks } from "./loop-checks.ts";
-import { WasmReader } from "./wasm-reader.ts";
+import { WasmReader, withExtensionChecks } from "../sql/wasm/mod.ts";
 
 /** Needs of a position-independent module, from its section "dylink.0" (WebAssembly's tool conventions). */
 export interface ModuleNeeds {
@@ -66,5 +65,5 @@ export async function compileExtension(bytes: Uint8Array): Promise<WebAssembly.M
   if (start !== wasm) throw new TypeError(`this is no WASM. Compile an extension like this: ${compile}`);
   const module = await WebAssembly.compile(new Uint8Array(bytes));
   if (needsOf(module) === null) throw new TypeError(`not position-independent. Compile it like this: ${compile}`);
-  return WebAssembly.compile(addChecks(bytes, module));
+  return WebAssembly.compile(withExtensionChecks(bytes));
 }

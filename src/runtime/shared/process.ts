@@ -1,4 +1,5 @@
 import { interfacesOf, type Process } from "../../core/ports/mod.ts";
+import { withSqliteChecks } from "../../core/sql/wasm/mod.ts";
 import { FolderLocks, type LockDatabase } from "./folder-locks.ts";
 import { logWaitMsMax, StandardStream } from "./standard-stream.ts";
 
@@ -76,9 +77,9 @@ export function commonProcess(
   };
 }
 
-/** Compiles WASM in the background from now on. Returns a function that waits for it, and throws if it has failed. */
+/** Compiles SQLite in the background from now on. Returns a function that waits for it, and throws if it has failed. */
 export function compileEarly(read: () => Uint8Array<ArrayBuffer>): () => Promise<WebAssembly.Module> {
-  const compile = async (): Promise<WebAssembly.Module> => WebAssembly.compile(read());
+  const compile = async (): Promise<WebAssembly.Module> => WebAssembly.compile(withSqliteChecks(read()));
   const wasm = compile();
   // Its user gets the failure.
   wasm.catch(() => undefined);

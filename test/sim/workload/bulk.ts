@@ -154,14 +154,17 @@ export class Bulk implements Workload {
   /** Runs a statement that never ends. */
   async #runaway(client: Client): Promise<void> {
     const count = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT";
+    // Only the watchdog can end this call. With a fine clock, its grace period would take seconds of real time.
+    const stuck = "SELECT instr(printf('%.*c', 400000, 'a'), printf('%.*c', 200000, 'a') || 'b')";
+    const isStuck = this.#lab.options.nodes.every(({ clockMs }) => clockMs >= 0.01) && client.dice.chance(0.3);
     const [endpoint, sql] = client.dice.pick([
-      ["query", `${count} max(i) FROM c`],
-      ["execute", `INSERT INTO limbo ${count} i FROM c`],
+      ["query", isStuck ? stuck : `${count} max(i) FROM c`],
+      ["execute", `INSERT INTO limbo ${isStuck ? stuck : `${count} i FROM c`}`],
     ]);
     const reply = await client.statements(endpoint, [[sql]], "db_timeout=2ms");
     if (reply.outcome !== "done") return;
     const isStopped = reply.results[0]?.error !== undefined;
     this.#lab.check(isStopped, "a statement stops when its time is over", JSON.stringify(reply.results));
-    this.#lab.world.coverage.hit("statement stopped at its limit");
+    this.#lab.world.coverage.hit(isStuck ? "statement aborted" : "statement stopped at its limit");
   }
 }

@@ -127,6 +127,7 @@ const refusals = [
   "context canceled",
   "too many long answers are under way",
   "queue is closed",
+  "execute timeout, and nothing of this request was written",
   "no such database",
   "the write queue is full",
   "database is locked",

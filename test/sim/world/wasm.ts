@@ -1,14 +1,12 @@
-import { readFileSync } from "node:fs";
-import { createRequire } from "node:module";
+import { sqliteWasm } from "../../../scripts/sqlite-wasm.ts";
 import { SqlitePool } from "./sqlite-pool.ts";
 
-const file = createRequire(import.meta.url).resolve("@sqlite.org/sqlite-wasm/sqlite3.wasm");
 let compiled: WebAssembly.Module | null = null;
 let pool: SqlitePool | null = null;
 
 /** Returns SQLite's WASM, compiled once. */
 export function sqliteModule(): WebAssembly.Module {
-  compiled ??= new WebAssembly.Module(readFileSync(file));
+  compiled ??= new WebAssembly.Module(sqliteWasm());
   return compiled;
 }
 

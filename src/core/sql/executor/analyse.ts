@@ -1,6 +1,15 @@
+import { failed } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import type { ParsedBody } from "../request/mod.ts";
-import { beginEnvelope, endEnvelope, entryBytes, JsonOutput, type StatementOptions } from "../results/mod.ts";
+import {
+  beginEnvelope,
+  endEnvelope,
+  entryBytes,
+  interrupted,
+  JsonOutput,
+  type RunLimit,
+  type StatementOptions,
+} from "../results/mod.ts";
 import type { SqlConnection } from "../sqlite/mod.ts";
 
 /** rqlite's error for a text that holds no statement. */
@@ -15,18 +24,20 @@ export function analyse(
   clock: Clock,
   body: ParsedBody,
   options: Pick<StatementOptions, "pretty" | "timings">,
+  limit: RunLimit,
 ): Uint8Array<ArrayBuffer> | null {
   const startedMs = options.timings ? clock.monotonicMs() : 0;
   const output = new JsonOutput();
   output.sharedMemory = connection.memory;
   beginEnvelope(output, options.pretty);
+  connection.setInterrupt(() => limit.stopReason() !== null);
   for (const { sql } of body.statements) {
     if (output.isOutOfMemory || !output.reserveShared(entryBytes + 2 * sql.length)) break;
     output.item();
     output.open("{");
     output.member("original");
     output.string(sql);
-    const prepared = connection.prepare(sql, 0);
+    const prepared = limit.stopReason() === null ? connection.prepare(sql, 0) : failed(interrupted);
     if (prepared.ok && prepared.value.statement !== null) {
       prepared.value.statement.release();
       output.member("rewritten");
@@ -37,6 +48,7 @@ export function analyse(
     }
     output.close("}");
   }
+  connection.setInterrupt(null);
   // Preparing a PRAGMA may have changed a setting.
   connection.resetState();
   if (output.isOutOfMemory) {

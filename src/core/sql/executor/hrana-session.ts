@@ -57,6 +57,11 @@ export type SessionStep =
   | { readonly type: "missing" }
   | { readonly type: "stopped" };
 
+const abortedError: HranaError = {
+  code: "TRANSACTION_TIMEOUT",
+  message: "transaction rolled back: a statement did not stop when the database's timeout_ms had passed",
+};
+
 /** A client's open transaction, on a connection of its own. Its changes are private until the engine has committed them. */
 export class HranaSession {
   readonly #context: RunContext;
@@ -131,6 +136,8 @@ export class HranaSession {
     if (this.#pause !== null) this.#scope.resumed(this.#pause, error === null);
     try {
       const step = present(this.#steps, "a session continues what it has begun").next(error);
+      // Unlike an interrupt, an abort also ends a transaction in a read. The stream must not go on as if it had none.
+      if (this.#context.connection.isAborted && !this.#scope.hasCommitted) return this.#aborted();
       return step.done === true ? this.#finish(step.value) : this.#need(step.value);
     } catch (thrown) {
       const reason = reasonOf(thrown);
@@ -138,6 +145,11 @@ export class HranaSession {
       this.#context.setLimit(null);
       return reason === "stopped" ? { type: reason } : failedStep(reason);
     }
+  }
+
+  #aborted(): SessionStep {
+    const isStopped = this.#context.stopReason() === "stopped";
+    return isStopped ? { type: "stopped" } : failedStep(abortedError);
   }
 
   #need(pause: Pause): SessionStep {

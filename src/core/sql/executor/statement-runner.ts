@@ -88,7 +88,15 @@ export class StatementRunner {
     const context = this.#context;
     const { connection } = context;
     connection.setForeignKeys(foreignKeysOf(body));
-    if (endpoint === "request" && !body.disallowedPragma && !onlyReads(connection, body)) {
+    context.setLimit(limit);
+    // Preparing can take long, too. A request whose time has passed meanwhile fails here, and does not keep the writer busy.
+    if (
+      endpoint === "request" &&
+      !body.disallowedPragma &&
+      !onlyReads(connection, body) &&
+      limit.stopReason() === null
+    ) {
+      context.setLimit(null);
       // Preparing a PRAGMA may have changed a setting.
       connection.resetState();
       return move("writer");

@@ -217,9 +217,15 @@ export interface SqlConnection {
   setForeignKeys(isOn: boolean | null): void;
   /**
    * Stops running and later statements with SQLITE_INTERRUPT once `due()` returns true; null removes the check.
-   * SQLite's progress handler calls `due` every few thousand steps of the VM.
+   * SQLite's progress handler calls `due` every few thousand steps of the VM. A statement that runs on for
+   * `SqlitePorts.graceMs` is aborted.
    */
   setInterrupt(due: (() => boolean) | null): void;
+  /**
+   * True after an abort in an instance that `survivesAborts`. The connection's transaction is lost, and all its statements
+   * fail with SQLITE_INTERRUPT.
+   */
+  readonly isAborted: boolean;
   /**
    * Rolls back an open transaction, detaches databases, and restores every setting that SQL can change, but not the counters.
    * Costs little if nothing was changed. Returns true if a transaction was open.
@@ -333,6 +339,13 @@ export interface ConnectionOptions {
  */
 export class SqliteCrash extends Error {
   override readonly name = "SqliteCrash";
+}
+
+/** The crash with which the `Watchdog` ends a statement that SQLite itself has not interrupted in time. */
+export class StatementAborted extends SqliteCrash {
+  constructor() {
+    super("the statement did not stop at its time limit");
+  }
 }
 
 /** Thrown if a connection can't be opened because other instances use all memory. */
@@ -502,6 +515,13 @@ export interface SqlitePorts {
   readonly functions?: readonly AddedFunction[];
   /** Starts extensions in a new instance. Throws if one can't be started. */
   readonly loadExtensions?: (services: LoaderServices) => ExtensionLoader;
+  /** Time for which a statement may ignore its interrupt before it is aborted. Default: 100. */
+  readonly graceMs?: number;
+  /**
+   * Set if an abort must not harm the other connections. The memory of the aborted one then stays in use until the instance is
+   * replaced. Default: the call throws StatementAborted, and the instance is lost.
+   */
+  readonly survivesAborts?: boolean;
   /** Limits the instance's memory. Default: the runtime's limit. */
   readonly memory?: SharedMemory;
   /** Page caches of connections without a size of their own. Default: see `ConnectionOptions.cacheBytes`. */

@@ -23,7 +23,7 @@ import {
   Verdict,
 } from "./codes.ts";
 import { Settings } from "./connection-settings.ts";
-import type { Heap } from "./heap.ts";
+import type { Caller, Heap } from "./heap.ts";
 import { InnerTableGuard } from "./inner-tables.ts";
 import type { InstanceState } from "./instance-state.ts";
 import type { ObservedWrites } from "./observed-writes.ts";
@@ -42,6 +42,7 @@ import { Statement } from "./statement.ts";
 import { cachedTextBytesMax, StatementCache } from "./statement-cache.ts";
 import { statementKind } from "./statement-kind.ts";
 import { textRows } from "./text-rows.ts";
+import type { Watchdog } from "./watchdog.ts";
 import { savepointTable } from "./write-hooks.ts";
 
 /** Steps of the VM between two interrupt checks: about 20 to 50 µs. */
@@ -58,19 +59,22 @@ const everyPrefix = [""];
 
 const noText = new Uint8Array(0);
 const noMemory: SqlError = { code: ResultCode.noMemory, message: outOfMemory };
+const interrupted: SqlError = { code: ResultCode.interrupt, message: "interrupted" };
 
 type Prepared = PreparedText & { readonly statement: Statement | null };
 
 /** A `sqlite3` object, opened and configured by `loadSqlite`. */
-export class Connection implements SqlConnection {
+export class Connection implements SqlConnection, Caller {
   readonly heap: Heap;
   readonly memory: SharedMemory | null;
   readonly settings: Settings;
+  readonly watchdog: Watchdog;
   readonly shared: InstanceState;
   /** Pointer to the `sqlite3`, and the number by which the C callbacks identify the connection. */
   readonly database: number;
   readonly number: number;
   closed = false;
+  isAborted = false;
   /** Null if this connection has no observer. */
   observed: ObservedWrites | null = null;
   readonly #options: ConnectionOptions;
@@ -118,6 +122,7 @@ export class Connection implements SqlConnection {
     this.#window = new SqlWindow(shared.heap);
     this.#schema = new ParsedSchema(this);
     this.#guard = new InnerTableGuard(this, this.#schema);
+    this.watchdog = shared.createWatchdog();
   }
 
   reportChanges(isOn: boolean): void {
@@ -125,6 +130,7 @@ export class Connection implements SqlConnection {
   }
 
   prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError> {
+    if (this.isAborted) return failed(interrupted);
     const cacheable = sql.length - from <= cachedTextBytesMax;
     if (cacheable) {
       const idle = this.#cache.take(sql, from);
@@ -165,6 +171,8 @@ export class Connection implements SqlConnection {
     read: (row: SqlStatement) => T,
   ): Outcome<T | null, SqlError> {
     const { running } = this.heap;
+    // The caller's limit must not abort this connection's work.
+    this.heap.running = this;
     this.#trusted = true;
     if (this.observed !== null) this.observed.isPaused = true;
     try {
@@ -235,7 +243,7 @@ export class Connection implements SqlConnection {
   }
 
   get inTransaction(): boolean {
-    return this.heap.exports.sqlite3_get_autocommit(this.database) === 0;
+    return !this.isAborted && this.heap.exports.sqlite3_get_autocommit(this.database) === 0;
   }
 
   counters(): ChangeCounters {
@@ -280,6 +288,7 @@ export class Connection implements SqlConnection {
 
   setInterrupt(due: (() => boolean) | null): void {
     if (due === null && this.#interruptCheck === null) return;
+    this.watchdog.reset();
     if ((due === null) !== (this.#interruptCheck === null)) {
       const handler = due === null ? 0 : this.shared.progressFunction;
       const steps = this.#options.isShort === true ? stepsPerCheckOfShort : stepsPerCheck;
@@ -289,6 +298,7 @@ export class Connection implements SqlConnection {
   }
 
   resetState(): boolean {
+    if (this.isAborted) return false;
     const open = this.inTransaction;
     if (open) this.mustRun("ROLLBACK");
     this.settings.reset();
@@ -330,6 +340,7 @@ export class Connection implements SqlConnection {
 
   /** Returns the error of the last call, which returned `code`. */
   failure(code: number): SqlError {
+    if (this.isAborted) return interrupted;
     const refusal = this.#refusal;
     this.#refusal = null;
     const isRefused = (code & 0xff) === ResultCode.auth || code === ResultCode.cantOpen;
@@ -357,6 +368,7 @@ export class Connection implements SqlConnection {
 
   /** Called after the same steps. `ended` is true if the step returned no row. */
   afterStep(statement: Statement, ended: boolean): void {
+    if (this.isAborted) return;
     if (statement.kind === "vacuum") this.#rights.vacuuming = false;
     else if (ended && statement.countsChanges) this.#changesShown = null;
     else if (statement.kind === "attach" && !this.#attachments.update()) throw new SqliteCrash(outOfMemory);
@@ -426,6 +438,20 @@ export class Connection implements SqlConnection {
     return this.#interruptCheck();
   }
 
+  mustAbort(): boolean {
+    return this.watchdog.mustAbort(this.shouldInterrupt());
+  }
+
+  /** SQLite's structures of this connection are inconsistent, so not even closing is safe. They stay until the instance ends. */
+  abandon(): boolean {
+    if (!this.shared.isolate(this)) return false;
+    this.isAborted = true;
+    this.closed = true;
+    this.#statements.length = 0;
+    this.shared.onClosed(this.number);
+    return true;
+  }
+
   /**
    * Returns false for a cached write that is older than the schema. SQLite would prepare it again during its run, where the
    * guard can't tell its changes from those of a module.
@@ -445,6 +471,7 @@ export class Connection implements SqlConnection {
 
   #prepare(sql: Uint8Array, from: number, cacheable: boolean): Outcome<Prepared, SqlError> {
     const { heap, outPointer } = this.shared;
+    if (this.isAborted) return failed(interrupted);
     if (this.#options.isShort === true && !this.#trusted) {
       const isShort = this.#rights.isWriter ? isShortWrite(sql, from) : isShortRead(sql, from);
       if (!isShort) return failed({ code: ResultCode.auth, message: notShort });
@@ -466,6 +493,7 @@ export class Connection implements SqlConnection {
         heap.exports.sqlite3_prepare_v3(this.database, place, -1, flags, outPointer, outPointer + 4),
       );
       const guardedChanges = this.#guard.end();
+      if (this.isAborted) return failed(interrupted);
       const pointer = heap.word(outPointer);
       const length = heap.word(outPointer + 4) - place;
       const whole = this.#window.end === sql.length;
@@ -546,6 +574,7 @@ export class Connection implements SqlConnection {
   /** Runs SQL that fails only for lack of memory. */
   mustRun(sql: string): void {
     const result = this.run(sql);
+    if (this.isAborted) return;
     // Other instances may use all of the shared memory.
     if (!result.ok && (result.error.code & 0xff) === ResultCode.noMemory) throw new NoMemoryError(sql);
     assert(result.ok, `${sql} works: ${result.ok ? "" : result.error.message}`);

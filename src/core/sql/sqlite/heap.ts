@@ -1,5 +1,5 @@
 import { assert } from "../../base/mod.ts";
-import { SqliteCrash, type TransactionStore } from "./api.ts";
+import { SqliteCrash, StatementAborted, type TransactionStore } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { WasmExports } from "./wasm-exports.ts";
 import { wasmFunction } from "./wasm-functions.ts";
@@ -8,6 +8,16 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 /** Shorter ASCII strings skip the decoder. Its calls for names and types took 8 % of a point read with a new text. */
 const shortStringBytesMax = 24;
+
+/** A connection while it is inside of SQLite. */
+export interface Caller {
+  shouldInterrupt(): boolean;
+  /** Called by the checks in SQLite's loops. See `Watchdog`. */
+  mustAbort(): boolean;
+  /** Called after an abort. Returns false if the connection can't be lost without its instance. */
+  abandon(): boolean;
+  attach(name: string): TransactionStore | null;
+}
 
 /**
  * Access to WASM memory. Each growth of the memory detaches all views, so read `bytes` again after every call into
@@ -19,8 +29,8 @@ export class Heap {
   #buffer: ArrayBufferLike;
   #bytes: Uint8Array;
   #words: Int32Array;
-  /** The connection that has called SQLite last. */
-  running: { shouldInterrupt(): boolean; attach(name: string): TransactionStore | null } | null = null;
+  /** The connection of the innermost call that may run statements. Null outside of such calls. */
+  running: Caller | null = null;
   #thrown: { readonly error: unknown } | null = null;
   #broken = false;
 
@@ -131,23 +141,38 @@ export class Heap {
   }
 
   /** Calls a function of SQLite that may call back, and returns its result code. */
-  enter(connection: Heap["running"], call: () => number): number {
+  enter(connection: Caller, call: () => number): number {
+    const outer = this.running;
     this.running = connection;
     let code: number;
     try {
       code = call();
     } catch (error) {
-      throw this.markBroken(error);
+      code = this.unwound(error, connection, outer);
     }
+    this.running = outer;
     this.rethrow();
     return code;
   }
 
   /**
+   * Handles an exception that has unwound a call of `connection`, which was made during a call of `outer`. Returns the result
+   * code if only that connection is lost, and otherwise breaks the instance and throws.
+   */
+  unwound(error: unknown, connection: Caller, outer: Caller | null): number {
+    this.running = outer;
+    if (error instanceof StatementAborted && outer === null && !this.#broken && connection.abandon())
+      return ResultCode.interrupt;
+    throw this.markBroken(error);
+  }
+
+  /**
    * Stores an exception of a callback, so that it doesn't unwind through SQLite's stack frames, and returns `code` for
-   * SQLite. The JavaScript method that called SQLite must end with `rethrow`.
+   * SQLite. The JavaScript method that called SQLite must end with `rethrow`. An abort passes through, because the C
+   * code that it has left halfway must not go on.
    */
   keepError(error: unknown, code: number): number {
+    if (error instanceof StatementAborted) throw error;
     this.#thrown ??= { error };
     return code;
   }

@@ -1,5 +1,6 @@
 import type { ExtensionLoader, SharedMemory } from "./api.ts";
-import type { Heap, ScratchBuffer } from "./heap.ts";
+import type { Caller, Heap, ScratchBuffer } from "./heap.ts";
+import type { Watchdog } from "./watchdog.ts";
 import type { WriteHooks } from "./write-hooks.ts";
 
 /** State and C callbacks that all connections of an instance share. */
@@ -18,5 +19,8 @@ export interface InstanceState {
   writeHooks(): WriteHooks;
   /** Null: no extensions were loaded. */
   readonly extensions: ExtensionLoader | null;
+  createWatchdog(): Watchdog;
+  /** Lets the instance go on without a connection that was aborted. Returns false if the instance is to be replaced instead. */
+  isolate(aborted: Caller): boolean;
   onClosed(number: number): void;
 }

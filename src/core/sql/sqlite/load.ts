@@ -1,4 +1,5 @@
 import { assert, ConfigurationError, present } from "../../base/mod.ts";
+import { connectChecks, withSqliteChecks } from "../wasm/mod.ts";
 import {
   type ConnectionOptions,
   NoMemoryError,
@@ -6,6 +7,7 @@ import {
   type SqlConnection,
   type Sqlite,
   type SqlitePorts,
+  StatementAborted,
   type TransactionStore,
   type WritablePageStore,
 } from "./api.ts";
@@ -24,6 +26,7 @@ import { Vfs } from "./vfs.ts";
 import { builtInModules } from "./virtual-table.ts";
 import type { WasmExports } from "./wasm-exports.ts";
 import { WasmMemory } from "./wasm-memory.ts";
+import { Watchdog } from "./watchdog.ts";
 import { makeWriteHooks, type WriteHooks } from "./write-hooks.ts";
 
 /** Length limit of strings, blobs and rows. */
@@ -45,16 +48,20 @@ const stackAlignment = 16;
 const utf8 = 1;
 
 /**
- * Starts SQLite from `wasm`: a `WebAssembly.Module` or its bytes (`Uint8Array`). Reads nothing from network or disk.
+ * Starts SQLite from `wasm`: its bytes (`Uint8Array`), or a module compiled from `withSqliteChecks`. Reads nothing from network or disk.
  * Rejects if `wasm` is neither or doesn't start. One instance serves one thread.
  */
 export async function loadSqlite(wasm: unknown, ports: SqlitePorts): Promise<Sqlite> {
-  const module = wasm instanceof Uint8Array ? await WebAssembly.compile(new Uint8Array(wasm)) : wasm;
+  const module = wasm instanceof Uint8Array ? await WebAssembly.compile(withSqliteChecks(new Uint8Array(wasm))) : wasm;
   if (!(module instanceof WebAssembly.Module)) throw new TypeError("SQLite's WASM is a module or its bytes");
   const memory = new WasmMemory(ports.memory ?? null);
   const { imports } = new CSystem(ports.clock, memory);
   const exports: object = (await WebAssembly.instantiate(module, imports)).exports;
   const heap = new Heap(exports as WasmExports, imports.env.memory);
+  const abortIfOverdue = (): void => {
+    if (heap.running?.mustAbort() === true) throw new StatementAborted();
+  };
+  connectChecks(exports, heap.install("v()", abortIfOverdue));
   heap.exports.__wasm_call_ctors();
   const stack = heap.allocate(stackBytes);
   assert(stack !== 0, "WASM memory was just made");
@@ -136,6 +143,7 @@ class Instance implements Sqlite {
     this.#functions = functions.length === 0 ? null : new SqlFunctions(heap, functions, nowMs, shouldInterrupt);
     const observed = (number: number): ObservedWrites =>
       present(this.#connection(number).observed, "only observed connections have hooks");
+    const stackTop = exports.emscripten_stack_get_current();
     let hooks: WriteHooks | undefined;
     this.#shared = {
       heap,
@@ -148,8 +156,19 @@ class Instance implements Sqlite {
         (number: number, action: number, first: number, second: number, database: number, trigger: number): number =>
           this.#connection(number).authorize(action, first, second, database, trigger),
       ),
-      progressFunction: heap.install("i(p)", (number: number): number => (shouldInterrupt(number) ? 1 : 0)),
+      progressFunction: heap.install("i(p)", (number: number): number => {
+        if (!shouldInterrupt(number)) return 0;
+        this.#connections[number]?.watchdog.interrupted();
+        return 1;
+      }),
       writeHooks: () => (hooks ??= makeWriteHooks(heap, observed)),
+      createWatchdog: () => new Watchdog(ports.clock, ports.graceMs),
+      isolate: (aborted) => {
+        if (ports.survivesAborts !== true) return false;
+        exports._emscripten_stack_restore(stackTop);
+        this.#vfs.closeScratchFiles(aborted);
+        return true;
+      },
       onClosed: (number) => {
         this.#connections[number] = null;
         this.#releaseIfUnused();

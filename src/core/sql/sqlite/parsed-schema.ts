@@ -32,6 +32,7 @@ export class ParsedSchema {
   /** Calls SQLite with a pointer to the text, and returns its result code. */
   #call(text: string, work: (pointer: number) => number): number {
     const owner = this.#owner;
+    if (owner.isAborted) return ResultCode.interrupt;
     const pointer = owner.shared.bindScratch.takeText(encoder.encode(text));
     return pointer === 0 ? ResultCode.noMemory : owner.heap.enter(owner, () => work(pointer));
   }

@@ -1,6 +1,6 @@
 import type { ScratchDisk, SqlitePorts } from "./api.ts";
 import { ResultCode } from "./codes.ts";
-import type { Heap } from "./heap.ts";
+import type { Caller, Heap } from "./heap.ts";
 import type { VfsFile } from "./vfs-file.ts";
 
 const chunkBytes = 64 * 1024;
@@ -50,6 +50,7 @@ type Chunk = Uint8Array | "disk";
  * are outside of WASM memory, which never shrinks, and on disk once the file is long. Closing deletes the file.
  */
 export class ScratchFile implements VfsFile {
+  readonly opener: Caller | null;
   readonly #heap: Heap;
   readonly #budget: ScratchBudget;
   readonly #chunks: Chunk[] = [];
@@ -57,6 +58,7 @@ export class ScratchFile implements VfsFile {
   #sizeBytes = 0;
 
   constructor(heap: Heap, budget: ScratchBudget) {
+    this.opener = heap.running;
     this.#heap = heap;
     this.#budget = budget;
   }

@@ -1,5 +1,6 @@
 import { assert, messageOf, present } from "../../base/mod.ts";
 import type { AddedFunction, CFunction, FunctionContext, SqlArgument, SqlResult, WasmImports } from "./api.ts";
+import { StatementAborted } from "./api.ts";
 import { FunctionFlag, ResultCode, transientDestructor } from "./codes.ts";
 import { type Heap, ScratchBuffer } from "./heap.ts";
 import { type GroupCalls, groupCalls, numberCalls } from "./sql-aggregates.ts";
@@ -176,6 +177,7 @@ export class SqlFunctions {
     try {
       result = call();
     } catch (error) {
+      if (error instanceof StatementAborted) throw error;
       const message = `${name}: ${messageOf(error).slice(0, messageLengthMax)}`;
       if (error instanceof Interrupted) exports.sqlite3_result_error_code(context, ResultCode.interrupt);
       else this.#returnBytes(context, encoder.encode(message), exports.sqlite3_result_error);

@@ -108,14 +108,17 @@ export class Statement implements SqlStatement {
 
   step(): "row" | "done" | SqlError {
     if (this.#bindFailure !== null) return this.#bindFailure;
+    if (this.#owner.isAborted) return this.#owner.failure(ResultCode.interrupt);
     if (this.#watched) this.#owner.beforeStep(this);
+    const outer = this.#heap.running;
     this.#heap.running = this.#owner;
     let code: number;
     try {
       code = this.#exports.sqlite3_step(this.pointer);
     } catch (error) {
-      throw this.#heap.markBroken(error);
+      code = this.#heap.unwound(error, this.#owner, outer);
     }
+    this.#heap.running = outer;
     const result = code === ResultCode.row ? "row" : code === ResultCode.done ? "done" : this.#owner.failure(code);
     if (this.#watched) {
       this.#isUnfinished = code === ResultCode.row;
@@ -128,12 +131,16 @@ export class Statement implements SqlStatement {
 
   reset(): void {
     if (this.#heap.broken) this.#heap.rethrow();
+    if (this.#owner.isAborted) return;
     this.#bindFailure = null;
+    const outer = this.#heap.running;
+    this.#heap.running = this.#owner;
     try {
       this.#exports.sqlite3_reset(this.pointer);
     } catch (error) {
-      throw this.#heap.markBroken(error);
+      this.#heap.unwound(error, this.#owner, outer);
     }
+    this.#heap.running = outer;
     if (this.#isUnfinished) this.#owner.afterStep(this, true);
     this.#isUnfinished = false;
     this.#heap.rethrow();
@@ -141,7 +148,7 @@ export class Statement implements SqlStatement {
 
   clearBindings(): void {
     this.#bindFailure = null;
-    if (!this.#bound) return;
+    if (!this.#bound || this.#owner.isAborted) return;
     this.#exports.sqlite3_clear_bindings(this.pointer);
     this.#bound = false;
   }

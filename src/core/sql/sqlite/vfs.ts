@@ -1,7 +1,7 @@
 import { assert, present } from "../../base/mod.ts";
 import type { SqlitePorts } from "./api.ts";
 import { OpenFlag, ResultCode } from "./codes.ts";
-import type { Heap } from "./heap.ts";
+import type { Caller, Heap } from "./heap.ts";
 import { ReaderFile } from "./page-file.ts";
 import { ScratchBudget, ScratchFile } from "./scratch-file.ts";
 import type { VfsFile } from "./vfs-file.ts";
@@ -54,9 +54,10 @@ export class Vfs {
     return Math.floor(this.#ports.clock.nowMs());
   }
 
-  /** Closes temporary files that SQLite will never close itself, because the instance is no longer used. */
-  closeScratchFiles(): void {
-    for (const file of this.#files.values()) if (file instanceof ScratchFile) file.close();
+  /** Closes temporary files that SQLite will never close itself: those of an aborted connection, or else all. */
+  closeScratchFiles(aborted?: Caller): void {
+    for (const file of this.#files.values())
+      if (file instanceof ScratchFile && (aborted === undefined || file.opener === aborted)) file.close();
   }
 
   /** Returns a name that opens the file once. */

@@ -8,6 +8,7 @@ import { scratchDisks } from "./scratch-disk.ts";
 export type WorkerPorts = Pick<RuntimePorts, "files" | "clock" | "entropy">;
 
 type ExtensionPorts = Pick<SqlitePorts, "functions" | "loadExtensions">;
+type AbortPorts = Pick<SqlitePorts, "graceMs" | "survivesAborts">;
 
 const mebibyte = 1024 * 1024;
 
@@ -30,24 +31,28 @@ export function sqliteLoaders(
   const { sizes } = memory;
   let extended: Promise<ExtensionPorts> | null = null;
   /** `freeBytes`: memory that an instance may use without a share of the common limit. */
-  const loader = (freeBytes: number, scratchBytesMax: number) => async (): Promise<Sqlite> => {
-    const { loadSqlite } = await import("../../sql/sqlite/mod.ts");
-    if (extensions.packs.length + extensions.files.length > 0) extended ??= extensionPorts(extensions, place);
-    return loadSqlite(wasm, {
-      ...ports,
-      ...sizes,
-      memory: new ThreadMemory(memory, freeBytes),
-      scratchMemoryBytesMax: sizes.temporaryBytes,
-      scratchBytesMax,
-      openScratchDisk: scratchDisks(ports, folder),
-      ...(await extended),
-    });
-  };
+  const loader =
+    (freeBytes: number, scratchBytesMax: number, aborts: AbortPorts = {}) =>
+    async (): Promise<Sqlite> => {
+      const { loadSqlite } = await import("../../sql/sqlite/mod.ts");
+      if (extensions.packs.length + extensions.files.length > 0) extended ??= extensionPorts(extensions, place);
+      return loadSqlite(wasm, {
+        ...ports,
+        ...sizes,
+        ...aborts,
+        memory: new ThreadMemory(memory, freeBytes),
+        scratchMemoryBytesMax: sizes.temporaryBytes,
+        scratchBytesMax,
+        openScratchDisk: scratchDisks(ports, folder),
+        ...(await extended),
+      });
+    };
   return {
     /** A transaction may be as large as the disk allows, also for VACUUM. */
     writer: loader(sizes.writerFreeBytes, Number.POSITIVE_INFINITY),
-    reader: loader(sizes.readerFreeBytes, 1024 * mebibyte),
+    /** The open transactions and long answers of many clients share a reader's instance. */
+    reader: loader(sizes.readerFreeBytes, 1024 * mebibyte, { survivesAborts: true }),
     /** For short statements only. */
-    inline: loader(44 * mebibyte + sizes.shortCacheBytes, 4 * mebibyte),
+    inline: loader(44 * mebibyte + sizes.shortCacheBytes, 4 * mebibyte, { graceMs: 10 }),
   };
 }

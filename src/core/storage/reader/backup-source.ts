@@ -2,8 +2,8 @@ import { done, failed, type Outcome } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import { SqlDump } from "../../sql/dump/mod.ts";
 import type { RunLimit } from "../../sql/results/mod.ts";
-import type { SnapshotStore, SqlConnection, Sqlite } from "../../sql/sqlite/mod.ts";
-import { pageCleaner, pagesOf, UnusableDatabase } from "../databases/mod.ts";
+import { type SnapshotStore, type SqlConnection, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
+import { pageCleaner, pagesOf } from "../databases/mod.ts";
 import type { PageSource } from "../pages/mod.ts";
 import type { BackupOrder } from "../work/mod.ts";
 import { pageStream } from "./page-stream.ts";
@@ -86,7 +86,7 @@ function vacuum(sqlite: Sqlite, scratch: ScratchPages, limit: RunLimit): Outcome
     return outcome.ok ? outcome : failed(outcome.error.message);
   } catch (error) {
     sqlite.abandon();
-    if (error instanceof UnusableDatabase) return failed(error.message);
+    if (error instanceof SqliteCrash) return failed(error.message);
     throw error;
   }
 }

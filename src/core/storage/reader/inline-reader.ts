@@ -2,7 +2,8 @@ import type { LogIndex } from "../../base/mod.ts";
 import { DirectRunner } from "../../sql/executor/mod.ts";
 import { parseBody } from "../../sql/request/mod.ts";
 import { type DirectRow, type JsonReply, type Move, move } from "../../sql/results/mod.ts";
-import { type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
+import type { Sqlite } from "../../sql/sqlite/mod.ts";
+import { UnusableDatabase } from "../databases/mod.ts";
 import { PageVersions, SnapshotPages } from "../files/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
 import type { FolderPorts, InlineRequest, SqliteData, StatementSettings } from "../work/mod.ts";
@@ -101,7 +102,7 @@ export class InlineReader extends ReaderView {
       }
     } catch (error) {
       // A named database may have pages that are too long for this connection, and that must not end the reader for all.
-      const isUnusable = error instanceof SqliteCrash && options.database !== undefined;
+      const isUnusable = error instanceof UnusableDatabase;
       if (!(error instanceof DeadlineExceeded || isUnusable)) throw error;
       this.#connections.beginEra();
     } finally {

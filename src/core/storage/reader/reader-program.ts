@@ -116,7 +116,8 @@ export class ReaderProgram {
     for (const request of requests) {
       this.#flushIfLate();
       const isBegun = beginCancelToken(this.#parts.cells, request.cancelToken);
-      if (isBegun && request.endpoint !== "watch") snapshot ??= this.#connections.take(at);
+      if (isBegun && request.endpoint !== "watch")
+        snapshot = snapshot === null ? this.#connections.take(at) : this.#connections.usable(snapshot, at);
       const result = isBegun ? this.#run(request, at, snapshot) : stopped;
       this.#packer.add(request.id, result);
       // A long answer keeps the connection and the body.
@@ -158,11 +159,12 @@ export class ReaderProgram {
     if (shown === null) return noSuchDatabase(options.database ?? "");
     if (endpoint === "check")
       return { type: "json", body: new Uint8Array(0), failed: parsed.value.disallowedPragma, statements };
+    const limit = new RequestLimit(this.#parts, cancelToken, timeoutMsOf(options, shown.limits, false));
     if (endpoint === "analyse") {
-      const body = analyse(shown.connection, this.#parts.clock, parsed.value, options);
+      const body = analyse(shown.connection, this.#parts.clock, parsed.value, options, this.#flushingLimit(limit));
+      if (limit.stopReason() === "stopped") return stopped;
       return body === null ? noMemoryForResponse : { type: "json", body, failed: false, statements };
     }
-    const limit = new RequestLimit(this.#parts, cancelToken, timeoutMsOf(options, shown.limits, false));
     const run = shown.runner.startRead(endpoint, parsed.value, options, this.#flushingLimit(limit));
     if ("to" in run) return run;
     this.#packer.counter.add(endpoint, options.transaction, statements);

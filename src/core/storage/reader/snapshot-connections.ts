@@ -117,8 +117,16 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
   give(connection: SnapshotConnection<Pages>): void {
     this.#taken--;
     showDatabase(connection, {});
-    if (connection.era === this.#era && this.#idle.length < idleMax) this.#idle.push(connection);
+    if (connection.era === this.#era && !connection.connection.isAborted && this.#idle.length < idleMax)
+      this.#idle.push(connection);
     else close(connection);
+  }
+
+  /** Returns the connection, or another one if the watchdog has aborted it. Null: there is no memory for that. */
+  usable(taken: SnapshotConnection<Pages>, at: LogIndex): SnapshotConnection<Pages> | null {
+    if (!taken.connection.isAborted) return taken;
+    this.give(taken);
+    return this.take(at);
   }
 
   /**

@@ -5,7 +5,7 @@ import { errorBody, type RunLimit } from "../../sql/results/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
 import { type RecordedPages, sizeFieldOffsets } from "../files/mod.ts";
 import type { StatementRequest, ThreadResult, WatchedResult } from "../work/mod.ts";
-import { orDamage, type SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
+import { orDamage, type SnapshotConnection, type SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
 /** Longest result of one query. */
 const resultBytesMax = 1024 * 1024;
@@ -13,6 +13,7 @@ const resultBytesMax = 1024 * 1024;
 const pagesMin = 1024;
 const pagesShareMax = 0.25;
 
+const noMemory: ThreadResult = { type: "text", status: 500, message: "there is no memory for live queries" };
 const encoder = new TextEncoder();
 const tooLong = (): Uint8Array<ArrayBuffer> => encoder.encode(`{"error":"the result is longer than 1 MiB"}`);
 
@@ -28,10 +29,10 @@ export function runWatched(
   createLimit: (timeoutMs: number) => RunLimit,
 ): ThreadResult {
   const queries: readonly string[] = JSON.parse(new TextDecoder().decode(body));
-  const snapshot = connections.take(at);
-  if (snapshot === null) return { type: "text", status: 500, message: "there is no memory for live queries" };
-  const { pages } = snapshot;
-  const runOne = (query: string): WatchedResult | null => {
+  let taken = connections.take(at);
+  if (taken === null) return noMemory;
+  const runOne = (snapshot: SnapshotConnection<RecordedPages>, query: string): WatchedResult | null => {
+    const { pages } = snapshot;
     const beganMs = clock.monotonicMs();
     const parsed = parseBody("text", encoder.encode(query));
     const pagesMax = Math.max(pagesMin, pages.pageCount * pagesShareMax);
@@ -63,14 +64,16 @@ export function runWatched(
     };
     return orDamage(snapshot, run, refuse);
   };
-  const firstPage = hasher.hash64(steadyFirstPage(pages));
+  const firstPage = hasher.hash64(steadyFirstPage(taken.pages));
   const results: WatchedResult[] = [];
   for (const query of queries) {
-    const result = runOne(query);
+    taken = connections.usable(taken, at);
+    if (taken === null) return noMemory;
+    const result = runOne(taken, query);
     if (result === null) break;
     results.push(result);
   }
-  connections.give(snapshot);
+  connections.give(taken);
   return results.length < queries.length ? { type: "stopped" } : { type: "watched", index: at, firstPage, results };
 }
 

@@ -1,8 +1,8 @@
 import { assert, freeBytes, present, type Term } from "../../base/mod.ts";
 import type { ParsedBody } from "../../sql/request/mod.ts";
 import { encodeFaults, foreignKeysOf, parseBody, refusedBody } from "../../sql/request/mod.ts";
-import { changedError, type GroupRunResult, type TransactionScope } from "../../sql/results/mod.ts";
-import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
+import { changedError, type GroupRunResult, namingLimit, type TransactionScope } from "../../sql/results/mod.ts";
+import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, StatementAborted } from "../../sql/sqlite/mod.ts";
 import type { Storage } from "../files/mod.ts";
 import type { EntryAnswers } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
@@ -62,7 +62,7 @@ const foreignKeysFor = ({ request, body }: Job): boolean | null =>
  * changes becomes one entry. A request that can't share a transaction (`Move`) ends its stretch, or the
  * stretch is undone and run again without it. So each request runs at most once more than necessary.
  *
- * If SQLite crashes, the stretch is undone, too. The request that ran gets an error, and the others run again.
+ * If SQLite crashes, or the watchdog aborts it, the stretch is undone, too. The request that ran gets an error, and the others run again.
  */
 export class GroupRunner {
   readonly #writer: Writer;
@@ -125,16 +125,7 @@ export class GroupRunner {
     const { jobs, running } = group;
     this.#storage.discardPending();
     if (running !== null) {
-      const message = `${crash.message}; nothing of this request was written`;
-      const { parts } = running.body;
-      const { batchPlace: place } = this.#writer.named.runner ?? this.#writer.runner;
-      if (parts === undefined) fail(running, "SQLITE_ERROR", message);
-      // A batch has the queued writes of many clients. Only the running one fails, and the others run again.
-      else if ((parts[place]?.statements.length ?? 0) > 0)
-        running.body = { ...running.body, parts: parts.with(place, { statements: [], fault: message }) };
-      // No statement is the cause, but their named database. The queue would repeat a batch that fails as a whole.
-      else
-        settle(running, { type: "json", body: encodeFaults(new Map([[message, [...parts.keys()]]])), failed: false });
+      this.#failCrashed(running, crash);
       group.running = null;
       return;
     }
@@ -142,6 +133,24 @@ export class GroupRunner {
     const suspects = jobs.filter((job) => job.limit !== null && !job.final && !job.alone);
     if (suspects.length === 0) throw crash;
     for (const job of suspects) job.alone = true;
+  }
+
+  #failCrashed(job: Job, crash: SqliteCrash): void {
+    const isAborted = crash instanceof StatementAborted;
+    const { parts } = job.body;
+    const { batchPlace: place } = this.#writer.named.runner ?? this.#writer.runner;
+    const message = isAborted
+      ? namingLimit("execute timeout, and nothing of this request was written", job.request.options)
+      : `${crash.message}; nothing of this request was written`;
+    if (isAborted && job.limit?.stopReason() === "stopped") settle(job, stoppedResult);
+    else if (parts === undefined) fail(job, isAborted ? "SQLITE_INTERRUPT" : "SQLITE_ERROR", message);
+    // Queued writes get their full time only when their batch runs alone (`BatchLimit`).
+    else if (isAborted && !job.alone) job.alone = true;
+    // A batch has the queued writes of many clients. Only the running one fails, and the others run again.
+    else if ((parts[place]?.statements.length ?? 0) > 0)
+      job.body = { ...job.body, parts: parts.with(place, { statements: [], fault: message }) };
+    // No statement is the cause, but their named database. The queue would repeat a batch that fails as a whole.
+    else settle(job, { type: "json", body: encodeFaults(new Map([[message, [...parts.keys()]]])), failed: false });
   }
 
   /** `groupSize`: number of requests that share the memory for parsing. */

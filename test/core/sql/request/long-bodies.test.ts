@@ -158,7 +158,9 @@ test("results that find no memory undo their request, and give the memory back",
   expect(database.inGroup("execute", statements)).toBe("alone, touched");
   const outcome = database.run("request", bodyOf(statements), {}, "alone");
   expect([outcome.type, show(outcome)]).toEqual(["undone", expect.stringMatching(/^503 not enough memory/)]);
-  expect(analyse(database.reader, database.clock, bodyOf(statements), plainOptions)).toBeNull();
+  expect(
+    analyse(database.reader, database.clock, bodyOf(statements), plainOptions, { stopReason: () => null }),
+  ).toBeNull();
   expect(takenBytes).toBe(0);
   // Queued writes have no results, and those of reads leave in chunks.
   const batch = parsed("batch", joinBatch([encode(statements)]));

@@ -43,7 +43,7 @@ describe("/db/sql (http-api §13.4, DESIGN §10)", () => {
       "PRAGMA case_sensitive_like=1",
     ]);
     const { reader, clock } = database;
-    expect(text(analyse(reader, clock, body, { pretty: false, timings: false }))).toBe(
+    expect(text(analyse(reader, clock, body, { pretty: false, timings: false }, { stopReason: () => null }))).toBe(
       `{"results":[${[
         '{"original":"INSERT INTO foo(v) VALUES(RANDOM())","rewritten":"INSERT INTO foo(v) VALUES(RANDOM())"}',
         '{"original":"SELECT ?","rewritten":"SELECT ?"}',
@@ -55,8 +55,8 @@ describe("/db/sql (http-api §13.4, DESIGN §10)", () => {
     );
     expect(database.query(["SELECT 'a' LIKE 'A'"])).toContain("[[1]]");
     clock.stepMs = 1;
-    expect(text(analyse(reader, clock, bodyOf(["SELECT 1"]), { pretty: true, timings: true }))).toMatch(
-      /\n {4}\],\n {4}"time": 0.001\n\}$/,
-    );
+    expect(
+      text(analyse(reader, clock, bodyOf(["SELECT 1"]), { pretty: true, timings: true }, { stopReason: () => null })),
+    ).toMatch(/\n {4}\],\n {4}"time": 0.001\n\}$/);
   });
 });

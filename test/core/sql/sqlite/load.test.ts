@@ -1,9 +1,10 @@
 import { expect, test, vi } from "vitest";
 import { loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
+import { withSqliteChecks } from "../../../../src/core/sql/wasm/mod.ts";
 import { database, fixedPorts, rows, startSqlite, wasmBytes } from "./sqlite-fixture.ts";
 
 test("a compiled module does as well as its bytes, and instances share nothing", async () => {
-  const module = await WebAssembly.compile(wasmBytes);
+  const module = await WebAssembly.compile(withSqliteChecks(wasmBytes));
   const one = await loadSqlite(module, fixedPorts());
   const other = await loadSqlite(wasmBytes, fixedPorts());
   expect(one.version).toBe(other.version);

@@ -9,6 +9,7 @@ import {
   type SqlStatement,
   StorageClass,
 } from "../../../../src/core/sql/sqlite/mod.ts";
+import { withSqliteChecks } from "../../../../src/core/sql/wasm/mod.ts";
 import { MemorySnapshots, MemoryStore } from "./memory-store.ts";
 
 /** SQLite's WASM, as bytes. */
@@ -17,7 +18,7 @@ export const wasmBytes = new Uint8Array(
 );
 
 /** The same, compiled once. So all instances share what the runtime has optimized. */
-export const wasm: WebAssembly.Module = await WebAssembly.compile(wasmBytes);
+export const wasm: WebAssembly.Module = await WebAssembly.compile(withSqliteChecks(wasmBytes));
 
 /** 2024-02-03 04:05:06.789 UTC. Random bytes are constant too. */
 export const nowMs = 1_706_933_106_789;

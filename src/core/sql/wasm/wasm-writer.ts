@@ -2,7 +2,7 @@
 export const header: readonly number[] = [0, 0x61, 0x73, 0x6d, 1, 0, 0, 0];
 
 /** Numbers of a module's sections, which have this order. */
-export const Section = { types: 1, globals: 6, exports: 7, code: 10 } as const;
+export const Section = { types: 1, imports: 2, functions: 3, globals: 6, exports: 7, code: 10 } as const;
 
 /** First byte of a function's type. */
 export const functionType = 0x60;

@@ -18,8 +18,32 @@ function skipVectorOperands(reader: WasmReader): void {
   if (isBetween(code, 21, 34) || isBetween(code, 84, 91)) reader.at += 1;
 }
 
-/** Codes of instructions that `addChecks` looks for. */
-export const Instruction = { loop: 0x03, call: 0x10, callLast: 0x13, growMemory: 0x40 } as const;
+/** Codes of instructions that the checks look for or consist of. Those of bulk memory have their prefix in the upper byte. */
+export const Instruction = {
+  block: 0x02,
+  loop: 0x03,
+  if: 0x04,
+  end: 0x0b,
+  return: 0x0f,
+  call: 0x10,
+  callIndirect: 0x11,
+  callLast: 0x13,
+  getLocal: 0x20,
+  setLocal: 0x21,
+  teeLocal: 0x22,
+  getGlobal: 0x23,
+  setGlobal: 0x24,
+  growMemory: 0x40,
+  constant: 0x41,
+  /** Compares signed numbers, `isAbove` unsigned ones. */
+  isGreater: 0x4a,
+  isAbove: 0x4b,
+  add: 0x6a,
+  subtract: 0x6b,
+  shiftRight: 0x76,
+  copyMemory: 0xfc0a,
+  fillMemory: 0xfc0b,
+} as const;
 
 /** Skips one instruction and returns its code. Throws for an instruction that C's compilers don't write. */
 export function skipInstruction(reader: WasmReader): number {
@@ -32,8 +56,11 @@ export function skipInstruction(reader: WasmReader): number {
   else if (isBetween(code, 0x20, 0x26) || [0x3f, 0x40, 0x41, 0x42, 0xd0, 0xd2].includes(code)) reader.number();
   else if (code === 0x43) reader.at += 4;
   else if (code === 0x44) reader.at += 8;
-  else if (code === 0xfc) reader.skip(bulkOperands[reader.number()] ?? 0);
-  else if (code === 0xfd) skipVectorOperands(reader);
+  else if (code === 0xfc) {
+    const bulk = reader.number();
+    reader.skip(bulkOperands[bulk] ?? 0);
+    return (code << 8) | bulk;
+  } else if (code === 0xfd) skipVectorOperands(reader);
   else if (isBetween(code, 0x06, 0x0a) || isBetween(code, 0x14, 0x19) || code === 0x1f || code > 0xd2)
     throw new TypeError(`it has an unknown instruction: 0x${code.toString(16)}`);
   return code;

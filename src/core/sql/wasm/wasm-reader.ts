@@ -29,13 +29,32 @@ export class WasmReader {
     }
   }
 
+  /** Reads a number elsewhere, and keeps the position. */
+  numberAt(position: number): number {
+    const { at } = this;
+    this.at = position;
+    const value = this.number();
+    this.at = at;
+    return value;
+  }
+
+  /** Reads a count, and then that many items. */
+  list<Item>(readItem: () => Item): Item[] {
+    return Array.from({ length: this.number() }, readItem);
+  }
+
   skip(numbers: number): void {
     for (let left = numbers; left > 0; left -= 1) this.number();
   }
 
-  text(): string {
+  /** Reads a length, and returns a view of that many bytes. */
+  bytes(): Uint8Array {
     const length = this.number();
     this.at += length;
-    return new TextDecoder().decode(this.#bytes.subarray(this.at - length, this.at));
+    return this.#bytes.subarray(this.at - length, this.at);
+  }
+
+  text(): string {
+    return new TextDecoder().decode(this.bytes());
   }
 }

@@ -1,0 +1,163 @@
+// Neither Bun nor Deno can terminate a thread that is inside a WASM loop, and no runtime can terminate its main thread. So a
+// module gets a fuel counter before it is compiled. Each round of a loop uses fuel, and when none is left, the module calls a
+// function of the host, which may throw.
+
+import { assert, joinBytes, present } from "../../base/mod.ts";
+import { Instruction } from "./instructions.ts";
+import { type FunctionBody, Kind, type Loop, type Parts, WasmModule, withLength } from "./wasm-module.ts";
+import { WasmReader } from "./wasm-reader.ts";
+import { functionType, number, Section, text } from "./wasm-writer.ts";
+
+/** Rounds of loops between two calls of the host: 0.02 to 2 ms. */
+const fuelPerCheck = 20_000;
+/** Copying or filling 2^4 bytes uses as much fuel as one round. */
+const bytesPerFuelLog = 4;
+/** A function that returns after at most this many tallied rounds uses no fuel for them. */
+const freeRounds = 63;
+
+/** Names of two exported globals: the place of the host's function in the table, and the fuel that is left. */
+const checkExport = "quolite_check";
+const fuelExport = "quolite_fuel";
+
+/**
+ * Cost of a round of a loop. `check`: it uses fuel. `tally`: it only counts in a local variable, which is charged at the
+ * function's next check or return. That is cheaper, but the loop must end by itself. `free`: nothing.
+ */
+type LoopCost = "check" | "tally" | "free";
+
+/** The places at which a function gets checks. Null: it gets none. */
+type Plan = { readonly checksEntry: boolean; costOf(loop: Loop): LoopCost } | null;
+
+type Code = readonly number[];
+
+const int32 = 0x7f;
+const noResult = 0x40;
+
+/** Returns a signed constant below 2^27, whose encoding needs a bit for the sign. */
+const constant = (value: number): Code => {
+  const bytes = [...number(value)];
+  const last = bytes.pop() ?? 0;
+  return [Instruction.constant, ...bytes, ...(last < 64 ? [last] : [last | 128, 0])];
+};
+
+const indexed = (instruction: number, index: number): Code => [instruction, ...number(index)];
+const when = (condition: Code, then: Code): Code => [...condition, Instruction.if, noResult, ...then, Instruction.end];
+
+/** Returns a list, such as a section, with more items. */
+function append(list: Uint8Array, ...items: readonly Code[]): Parts {
+  const old = new WasmReader(list);
+  const count = old.number();
+  return [Uint8Array.from(number(count + items.length)), list.subarray(old.at), Uint8Array.from(items.flat())];
+}
+
+/** Returns a function's code with checks. `spend` is the code that takes an amount of fuel from the stack. */
+function checkFunction(body: FunctionBody, plan: Plan, spend: Code): Parts {
+  const { bytes, code, landmarks, locals, type } = body;
+  if (plan === null || (!plan.checksEntry && landmarks.every((one) => one.type === "return"))) return [bytes];
+  // The function gets two more variables: the tally, and the length of a copy.
+  const [getTally, setTally] = [indexed(Instruction.getLocal, locals), indexed(Instruction.setLocal, locals)];
+  const getLength = indexed(Instruction.getLocal, locals + 1);
+  const hasTally = landmarks.some((one) => one.type === "loop" && plan.costOf(one) === "tally");
+  const nextRound = [...getTally, ...constant(1), Instruction.add];
+  const inserts: Readonly<Record<LoopCost | "bulk" | "return", Code>> = {
+    check: hasTally ? [...nextRound, ...constant(0), ...setTally, ...spend] : [...constant(1), ...spend],
+    tally: [...nextRound, ...setTally],
+    free: [],
+    bulk: [
+      ...[...indexed(Instruction.teeLocal, locals + 1), ...getLength],
+      ...[...constant(bytesPerFuelLog), Instruction.shiftRight, ...spend],
+    ],
+    return: hasTally ? when([...getTally, ...constant(freeRounds), Instruction.isAbove], [...getTally, ...spend]) : [],
+  };
+  const parts = [...append(bytes.subarray(0, code), [2, int32])];
+  const insert = (added: Code): void => void parts.push(Uint8Array.from(added));
+  if (plan.checksEntry) insert(inserts.check);
+  // A branch out of the function's outermost block is a return, too.
+  if (hasTally) insert([Instruction.block, type.results[0] ?? noResult]);
+  let copied = code;
+  for (const landmark of landmarks) {
+    parts.push(bytes.subarray(copied, landmark.at));
+    insert(inserts[landmark.type === "loop" ? plan.costOf(landmark) : landmark.type]);
+    copied = landmark.at;
+  }
+  parts.push(bytes.subarray(copied));
+  if (hasTally) insert([...inserts.return, Instruction.end]);
+  return parts;
+}
+
+function addChecks(module: WasmModule, functions: readonly FunctionBody[], planOf: (body: FunctionBody) => Plan) {
+  const fuel = module.imported(Kind.global) + module.count(Section.globals);
+  const check = fuel + 1;
+  const [getFuel, setFuel] = [indexed(Instruction.getGlobal, fuel), indexed(Instruction.setGlobal, fuel)];
+  const callHost = [...indexed(Instruction.getGlobal, check), Instruction.callIndirect];
+  // The counter runs up to 0, so that an amount can be added without another variable.
+  const refuel = [...constant(0), ...constant(fuelPerCheck), Instruction.subtract, ...setFuel];
+  const spend = [
+    ...[...getFuel, Instruction.add, ...setFuel],
+    ...when(
+      [...getFuel, ...constant(0), Instruction.isGreater],
+      [...refuel, ...callHost, ...number(module.count(Section.types)), 0],
+    ),
+  ];
+  const global = [int32, 1, ...constant(0), Instruction.end];
+  const exported = (name: string, index: number): Code => [...text(name), ...indexed(Kind.global, index)];
+  return module.rewrite((id, section) => {
+    if (id === Section.types) return append(section, [functionType, 0, 0]);
+    if (id === Section.globals) return append(section, global, global);
+    if (id === Section.exports) return append(section, exported(checkExport, check), exported(fuelExport, fuel));
+    if (id !== Section.code) return [section];
+    const bodies = functions.map((body) => joinBytes(withLength(checkFunction(body, planOf(body), spend))));
+    return [Uint8Array.from(number(bodies.length)), ...bodies];
+  });
+}
+
+/**
+ * Returns an extension's module with checks in every loop and recursion, any of which may be endless. Throws if the code
+ * can't be read, or if it grows memory itself.
+ */
+export function withExtensionChecks(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
+  const module = new WasmModule(bytes);
+  return addChecks(module, module.functions(), ({ callees }) => ({
+    checksEntry: callees.length > 0,
+    costOf: () => "check",
+  }));
+}
+
+/**
+ * Returns SQLite's build with checks, or the same bytes if it has them. A check in every loop would cost 15 % of SQL's time.
+ * These exceptions leave about 5 %:
+ * - A leaf loop passes over one value at most, so it only tallies.
+ * - The dispatch loop of the bytecode interpreter, which is the largest function, calls SQLite's own progress handler.
+ *
+ * The allocator gets no checks at all. Its state is the only one that connections share, so that leaving any other function
+ * halfway harms no connection but the running one.
+ */
+export function withSqliteChecks(bytes: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
+  const module = new WasmModule(bytes);
+  const exports = module.exports();
+  if (exports.has(fuelExport)) return bytes;
+  const functions = module.functions();
+  const first = module.imported(Kind.function);
+  const bodyOf = (index = -1): FunctionBody | undefined => functions[index - first];
+  const allocator = new Set(
+    ["malloc", "free", "realloc"].map((name) => present(bodyOf(exports.get(name)), `SQLite exports ${name}`)),
+  );
+  for (const { callees } of allocator)
+    for (const callee of callees.flatMap((at) => bodyOf(at) ?? [])) allocator.add(callee);
+  const interpreter = functions.reduce((one, other) => (other.bytes.length > one.bytes.length ? other : one));
+  return addChecks(module, functions, (body) => {
+    const costOf = ({ at, end, isLeaf }: Loop): LoopCost => {
+      if (body === interpreter) return end - at > body.bytes.length / 2 ? "free" : "check";
+      return isLeaf ? "tally" : "check";
+    };
+    return allocator.has(body) ? null : { checksEntry: false, costOf };
+  });
+}
+
+/** Gives an instance its fuel, and the function that its checks call, as a place in its table. */
+export function connectChecks(exports: object, pointer: number): void {
+  const [check, fuel]: readonly unknown[] = [checkExport, fuelExport].map((name) => Reflect.get(exports, name));
+  assert(check instanceof WebAssembly.Global && fuel instanceof WebAssembly.Global, "the module has checks");
+  check.value = pointer;
+  fuel.value = -fuelPerCheck;
+}
