@@ -64,6 +64,8 @@ export interface FeedBatch {
   readonly next: FeedPlace;
   /** Whether nothing followed `next` at that time. */
   readonly isNewest: boolean;
+  /** Present if the events end with the reset of a database that has lost its name. */
+  readonly isDropped?: true;
 }
 
 const encoder = new TextEncoder();
@@ -170,6 +172,7 @@ export class ChangeFeed {
           const id = eventId(place, this.#node.clusterId);
           if (json !== null) add(encodeEvent(form.format, { type: "commit", id, data: json }));
           if (reset !== undefined) add(this.reset(place, form, { reason: reset }));
+          if (reset === "dropped") return { events: joinBytes(events), next: place, isNewest, isDropped: true };
           break;
         }
         case "loaded":

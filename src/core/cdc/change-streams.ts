@@ -6,6 +6,7 @@ import { placeOf } from "./event-id.ts";
 import type { EventStream } from "./event-stream.ts";
 import type { EventStreams } from "./event-streams.ts";
 import { FollowingClient, type StreamStart } from "./following-client.ts";
+import { historyStart } from "./history-start.ts";
 
 const retryMs = 1_000;
 
@@ -49,15 +50,16 @@ export class ChangeStreams {
     const early = this.#streams.refusal(call.database);
     if (early !== null) return this.#streams.refuse(call.format, early);
     const capture = await this.#node.settings.keepCapturing();
+    const start = typeof capture === "string" ? capture : await this.#start(call, caller);
     // The last free place may be taken by now.
     const refusal = this.#streams.refusal(call.database);
     if (refusal !== null) return this.#streams.refuse(call.format, refusal);
-    if (typeof capture === "string") return this.#streams.refuse(call.format, "unavailable", capture);
+    if (typeof start === "string") return this.#streams.refuse(call.format, "unavailable", start);
     this.#follow();
     let stream: EventStream | null = null;
     const client: FollowingClient = new FollowingClient(
       call,
-      this.#start(call),
+      start,
       caller,
       { feed: this.#feed, timers: this.#timers },
       {
@@ -67,6 +69,7 @@ export class ChangeStreams {
           this.#log.log("changes", `a stream has ended: ${messageOf(error)}`);
           stream?.end("unavailable", messageOf(error));
         },
+        dropped: () => stream?.end("denied", `database ${call.database} was dropped or renamed`),
         closed: () => this.#leave(client),
       },
     );
@@ -76,12 +79,23 @@ export class ChangeStreams {
     return { type: "stream", body: stream.body };
   }
 
-  #start({ since, lastEventId }: ChangesCall): StreamStart {
+  /** Returns the reason if the stream can't begin now. */
+  async #start(call: ChangesCall, caller: Caller): Promise<StreamStart | string> {
+    const { database } = call;
+    const node = this.#node;
+    if (database === undefined) return this.#wantedStart(call);
+    if (!(await node.catchUp(caller))) return `no leader has confirmed which database has the name ${database}`;
+    const wish = { database, caller, through: node.commitIndex };
+    const start = await historyStart(this.#wantedStart(call), wish, node.rowChanges, this.#timers);
+    return caller.isClosed() ? "the client has left" : start;
+  }
+
+  #wantedStart({ since, lastEventId }: ChangesCall): StreamStart {
     const { commitIndex, clusterId } = this.#node;
     const newest = { index: commitIndex, row: 0 };
-    if (lastEventId === null) return { place: since === null ? newest : { index: since, row: 0 }, isForeign: false };
+    if (lastEventId === null) return { place: since === null ? newest : { index: since, row: 0 }, reset: null };
     const place = placeOf(lastEventId, clusterId);
-    return { place: place ?? newest, isForeign: place === null };
+    return { place: place ?? newest, reset: place === null ? { reason: "cluster" } : null };
   }
 
   /** A client may have seen more than this node. If it has seen more than the leader, its place does not exist. */

@@ -11,13 +11,15 @@ export interface FollowingClientEvents {
   /** There may be something to send. */
   changed(): void;
   failed(error: unknown): void;
+  /** The database of a bound user has lost its name. */
+  dropped(): void;
   closed(): void;
 }
 
-/** Beginning of a stream. `isForeign`: the client's ID is of another cluster, so its copy is, too. */
+/** Beginning of a stream. `reset`: why the client's copy is wrong, or null. */
 export interface StreamStart {
   readonly place: RowPosition;
-  readonly isForeign: boolean;
+  readonly reset: Parameters<ChangeFeed["reset"]>[2] | null;
 }
 
 /** One client of `/db/changes`. It holds one batch of events at most, and reads the next when the client has taken that. */
@@ -41,7 +43,7 @@ export class FollowingClient implements EventSource {
 
   constructor(
     call: ChangesCall,
-    { place, isForeign }: StreamStart,
+    { place, reset }: StreamStart,
     connection: ConnectionInfo,
     { feed, timers }: { readonly feed: ChangeFeed; readonly timers: Timers },
     events: FollowingClientEvents,
@@ -54,7 +56,7 @@ export class FollowingClient implements EventSource {
     this.#events = events;
     // With an ID of a row, the client has the part before it.
     this.#place = { ...place, isBegun: place.row > 0 };
-    this.#reset = isForeign ? feed.reset(place, this.#form, { reason: "cluster" }) : new Uint8Array(0);
+    this.#reset = reset === null ? new Uint8Array(0) : feed.reset(place, this.#form, reset);
   }
 
   /** Whether this node lacks the entry after which the client's changes begin. */
@@ -117,6 +119,8 @@ export class FollowingClient implements EventSource {
         const batch = await this.#feed.read(this.#place, this.#form);
         this.#place = batch.next;
         if (batch.events.length > 0) this.#ready = batch.events;
+        // It stays in the state of reading, so that it gets nothing of the next database with that name.
+        if (batch.isDropped && this.#call.isConfined) return this.#events.dropped();
         isNewest = batch.isNewest && !this.#isStale;
         // The node's other work runs between two batches while a client catches up.
         if (!batch.isNewest) await endOfTurn(this.#timers);

@@ -34,7 +34,7 @@ export async function* liveResults(batches: AsyncIterable<readonly NodeEvent[]>)
 
 /** Throws unless the stream ends because its node stops. */
 function requireStop({ reason, message }: Extract<NodeEvent, { type: "end" }>): void {
-  if (reason === "denied") throw failure("UNAUTHORIZED", "the permission query was withdrawn");
+  if (reason === "denied") throw failure("UNAUTHORIZED", message ?? "the permission query was withdrawn");
   if (reason !== "stopping") throw failure("UNAVAILABLE", message ?? "too many streams are open");
 }
 

@@ -18,7 +18,14 @@ import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import { Forwarder, LeaderClient, LeaderWatch, StatementForwarder } from "../requests/forwarding/mod.ts";
 import { IdempotentWrites, LocalOperations } from "../requests/local/mod.ts";
 import type { Service } from "../service/mod.ts";
-import { NamedDatabases, NodeErasure, NodeProbes, PeerService, Subscriptions } from "./answers/mod.ts";
+import {
+  DatabaseIdentities,
+  NamedDatabases,
+  NodeErasure,
+  NodeProbes,
+  PeerService,
+  Subscriptions,
+} from "./answers/mod.ts";
 import { isLoopback } from "./bound-address.ts";
 import { type MaintainedNode, Maintenance } from "./maintenance.ts";
 import { ClusterWatch } from "./monitoring/mod.ts";
@@ -64,6 +71,7 @@ export class NodeServices {
   readonly statementForwarder: StatementForwarder;
   readonly settings: SharedSettings;
   readonly erasure: NodeErasure;
+  readonly identities: DatabaseIdentities;
   readonly databases: NamedDatabases;
   /** Interval at which the users of row changes say that they still need them. */
   readonly renewMs: number;
@@ -99,6 +107,7 @@ export class NodeServices {
     this.statementForwarder = new StatementForwarder({ client, local: this.local, idempotentWrites }, ports);
     this.settings = new SharedSettings(this, { clock, timers, log, closing }, options.sizes);
     this.erasure = new NodeErasure(host, { timers, files: ports.files, log, folder: config.dataFolder, stopping });
+    this.identities = new DatabaseIdentities(host, this.local);
     this.databases = new NamedDatabases(this, options.service, { clock, timers });
     this.local.databases = { use: () => this.settings.useDatabases(), sweep: () => this.databases.sweep() };
     this.renewMs = options.sizes.captureIdleMsMax / renewalsMin;
@@ -134,6 +143,7 @@ export class NodeServices {
       settings: this.settings,
       databases: this.databases,
       erasure: this.erasure,
+      identities: this.identities,
       clusterWatch: this.clusterWatch,
       isRestoring: () => options.isRestoring(),
       notified: (founder) => this.formation.notified(founder),

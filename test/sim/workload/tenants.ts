@@ -29,7 +29,11 @@ interface Tenant {
 interface Copy {
   readonly name: string;
   isBeingDropped: boolean;
+  /** True if another copy may have its rows. */
+  isOriginal: boolean;
 }
+
+const secretOf = ({ name }: Copy): string => `the secret of ${name}.`;
 
 /** Named databases. Each has the same checks as the first one, and a purse. Copies come and go. */
 export class Tenants implements Workload {
@@ -37,6 +41,8 @@ export class Tenants implements Workload {
   readonly #inspector: Inspector;
   readonly #tenants: readonly Tenant[];
   readonly #copies: Copy[] = [];
+  /** Copies whose drop was acknowledged. */
+  readonly #dropped: Copy[] = [];
   readonly audits = [];
   readonly actions: readonly Action[];
 
@@ -58,6 +64,7 @@ export class Tenants implements Workload {
             { name: "attached sum", weight: 3, run: (client) => this.#sum(client) },
             { name: "copy or drop", weight: 4, run: (client) => this.#copyOrDrop(client) },
             { name: "use of a copy", weight: 3, run: (client) => this.#useCopy(client) },
+            { name: "erasure", weight: 2, run: (client) => this.#erase(client) },
             { name: "named backup", weight: 1, run: (client) => this.#backup(client, this.#pick(client).name) },
           ];
   }
@@ -178,14 +185,16 @@ export class Tenants implements Workload {
     if (old === undefined) {
       const name = `c${lab.fresh()}`;
       const from = copies[dice.below(2 * copiesMax)] ?? this.#pick(client);
+      if ("isOriginal" in from) from.isOriginal = true;
       if ((await this.#order(client, "POST", `${name}?from=${from.name}`)) !== "done") return;
-      copies.push({ name, isBeingDropped: false });
+      copies.push({ name, isBeingDropped: false, isOriginal: false });
       lab.world.coverage.hit("database copied");
       return;
     }
     old.isBeingDropped = true;
     if ((await this.#order(client, "DELETE", old.name)) === "unknown") return;
     if (copies.includes(old)) copies.splice(copies.indexOf(old), 1);
+    this.#dropped.push(old);
     const reply = await client.within(old.name, () => client.statements("execute", [["DELETE FROM purse"]]));
     lab.check(reply.outcome !== "done", "a dropped database is gone", old.name);
     lab.world.coverage.hit("database dropped");
@@ -199,12 +208,26 @@ export class Tenants implements Workload {
       ["UPDATE reg SET v = v - 1e9"],
       ["UPDATE purse SET coins = 0, pad = randomblob(?)", client.dice.pick([10, 20_000, 20_000, 1_200_000])],
       ["SELECT * FROM pragma_integrity_check"],
+      ["INSERT INTO once(number) VALUES(?)", secretOf(copy)],
     ];
     const reply = await client.within(copy.name, () => client.statements("request", statements));
     this.#lab.check(!isMissing(reply) || copy.isBeingDropped, "a database stays until its drop", copy.name);
     if (reply.outcome !== "done") return;
     const said = rowsOf(reply.results[2], "an integrity check")[0]?.[0];
     this.#lab.check(said === "ok", "databases are sound", `${copy.name}: ${said}`);
+  }
+
+  /** Makes all nodes cut and overwrite their logs in the middle of faults. A later backup has nothing of the dropped copies. */
+  async #erase(client: Client): Promise<void> {
+    const dropped = [...this.#dropped];
+    const erased = await client.send({ method: "POST", target: "/erase?timeout=2s" });
+    if (erased.type !== "answer" || erased.status !== 200) return;
+    this.#lab.world.coverage.hit("erasure complete");
+    const backup = await client.send({ method: "GET", target: "/db/backup", waitMsMax: 20_000 });
+    if (backup.type !== "answer" || backup.status !== 200) return;
+    const text = decoder.decode(backup.body);
+    for (const copy of dropped)
+      this.#lab.check(copy.isOriginal || !text.includes(secretOf(copy)), "a dropped database is erased", copy.name);
   }
 
   async #backup(client: Client, name: string, more = ""): Promise<boolean> {

@@ -113,7 +113,8 @@ function failedAnswer(body: Bytes, format: HranaFormat): Answer {
   if (format !== "single") return { status: 400, headers: jsonHeaders, body };
   const { code }: HranaError = JSON.parse(decoder.decode(body));
   if (retryLater.has(code)) return { status: 503, headers: retryHeaders, body };
-  return { status: code.startsWith("SQLITE_") ? 500 : 400, headers: jsonHeaders, body };
+  // A status of 500 would invite retries of a write that exceeds its database's quota.
+  return { status: code.startsWith("SQLITE_") && code !== "SQLITE_FULL" ? 500 : 400, headers: jsonHeaders, body };
 }
 
 const tokenCode = (fault: keyof typeof tokenFaults): string =>

@@ -13,6 +13,7 @@ const forMembers: ReadonlySet<CallName> = new Set([
   "keep-capturing",
   "use-databases",
   "erased",
+  "identity",
   "disk-room",
   "node-state",
 ]);

@@ -1,4 +1,4 @@
-import { databaseNameFault, type Outcome, resultLimitMax } from "../../base/mod.ts";
+import { databaseIdentity, databaseNameFault, type Outcome, resultLimitMax } from "../../base/mod.ts";
 import type { BodyFormat, DatabaseChoice, StatementOptions } from "../../sql/results/mod.ts";
 import type { PageRequest } from "../../storage/pages/mod.ts";
 import type { RowPosition } from "../../storage/rows/mod.ts";
@@ -88,6 +88,7 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
   "keep-capturing": nothing,
   "use-databases": nothing,
   erased: nothing,
+  identity: { write: ({ name }) => [name], read: (reader) => ({ name: readDatabase(reader) }) },
   "read-index": { write: ({ term }) => [term], read: (reader) => ({ term: reader.term() }) },
   statements: statementsCodec(["json", "text", "batch"]),
   pipeline: statementsCodec(["pipeline", "cursor", "single", "transaction"]),
@@ -192,6 +193,10 @@ const valueCodecs: { readonly [N in CallName]: Codec<CallValues[N]> } = {
   "disk-room": { write: ({ roomBytes }) => [roomBytes], read: (reader) => ({ roomBytes: reader.natural() }) },
   "keep-capturing": { write: ({ since }) => [since], read: (reader) => ({ since: reader.index() }) },
   "use-databases": nothing,
+  identity: {
+    write: ({ identity }) => [identity],
+    read: (reader) => ({ identity: reader.orNull(() => databaseIdentity(reader.number())) }),
+  },
   erased: { write: ({ through }) => [through], read: (reader) => ({ through: reader.index() }) },
   "read-index": { write: ({ index }) => [index], read: (reader) => ({ index: reader.orNull(() => reader.index()) }) },
   statements: statementsValueCodec,
@@ -339,12 +344,18 @@ function packOptions({ exact, rowsMax, valueBytesMax, dropsWithoutKeys }: Statem
   return 0 - (whole + (dropsWithoutKeys === true && whole < 2 ** 52 ? 0.5 : 0));
 }
 
+/**
+ * Freshness means nothing to the leader, so older nodes ignore that field. It carries a database's identity instead, as its distance
+ * from this number, which is far below any duration.
+ */
+const identityOrigin = -(2 ** 50);
+
 function writeTerms({ options, ...terms }: ForwardedTerms): readonly HeadValue[] {
   return [
     terms.timeoutMs,
     packOptions(options),
     terms.level,
-    terms.freshnessMs,
+    options.identity === undefined ? terms.freshnessMs : identityOrigin + options.identity,
     terms.freshnessStrict,
     terms.linearizableTimeoutMs,
     options.transaction,
@@ -362,10 +373,13 @@ function readTerms(reader: HeadReader): ForwardedTerms {
   const timeoutMs = reader.number();
   const withHalf = Math.max(0, -reader.number());
   const packed = Math.floor(withHalf);
+  const level = reader.oneOf(["none", "weak", "strong", "auto", "linearizable"]);
+  const freshnessMs = reader.number();
+  const hasIdentity = freshnessMs < identityOrigin / 2;
   return {
     timeoutMs,
-    level: reader.oneOf(["none", "weak", "strong", "auto", "linearizable"]),
-    freshnessMs: reader.number(),
+    level,
+    freshnessMs: hasIdentity ? 0 : freshnessMs,
     freshnessStrict: reader.flag(),
     linearizableTimeoutMs: reader.number(),
     options: {
@@ -380,6 +394,7 @@ function readTerms(reader: HeadReader): ForwardedTerms {
       timings: reader.flag(),
       raftIndex: reader.flag(),
       dbTimeoutMs: reader.number(),
+      ...(hasIdentity && { identity: databaseIdentity(freshnessMs - identityOrigin) }),
       ...(withHalf > packed && { dropsWithoutKeys: true }),
     },
   };

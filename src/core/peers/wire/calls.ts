@@ -1,4 +1,4 @@
-import type { LogIndex, NodeId, Term } from "../../base/mod.ts";
+import type { DatabaseIdentity, LogIndex, NodeId, Term } from "../../base/mod.ts";
 import type { AppendEntries, Member } from "../../consensus/raft/mod.ts";
 import type { BodyFormat, StatementEndpoint, StatementOptions } from "../../sql/results/mod.ts";
 import type { SnapshotShape } from "../../storage/files/mod.ts";
@@ -109,6 +109,8 @@ export interface CallArguments {
   readonly "use-databases": Nothing;
   /** Asks for the last `ClusterSettings.erasure` that the node has completed. Nodes up to commit 4db68345 do not know this call. */
   readonly erased: Nothing;
+  /** Asks the leader which database has a name. Nodes up to commit 4db68345 do not know this call. */
+  readonly identity: { readonly name: string };
   /**
    * Asks the leader for an index to read at (Raft thesis §6.4). The index is valid for reads that started in this term
    * of the caller.
@@ -169,6 +171,8 @@ export interface CallValues {
   readonly "keep-capturing": { readonly since: LogIndex };
   readonly "use-databases": Nothing;
   readonly erased: { readonly through: LogIndex };
+  /** Null: no database has the name. */
+  readonly identity: { readonly identity: DatabaseIdentity | null };
   /** Null if the caller is not a member: it would wait for the index for ever. */
   readonly "read-index": { readonly index: LogIndex | null };
   readonly statements: StatementsValue;

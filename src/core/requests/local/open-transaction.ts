@@ -181,6 +181,11 @@ export class OpenTransaction {
     return this.#locks.length > 0;
   }
 
+  /** Returns whether it has the lock of a named database, or waits for it. */
+  locks(name: string): boolean {
+    return this.#lockedNames.includes(name);
+  }
+
   get #lockedNames(): readonly string[] {
     return this.#locks.flatMap(({ names }) => names);
   }

@@ -171,6 +171,12 @@ export class Transactions {
     });
   }
 
+  /** Rolls back the transactions that lock a name which their database has lost, so that its next database need not wait. */
+  vacated(name: string): void {
+    const error = failure(`transaction rolled back: database ${name} was dropped or renamed`, "SQLITE_BUSY");
+    for (const { transaction } of [...this.#open.values()]) if (transaction.locks(name)) transaction.abort(error);
+  }
+
   /** Handles the end of a member's process. See `NetworkEvents`. */
   memberStopped(id: NodeId): void {
     const address = memberOf(this.#host.cluster.configuration, id)?.address;

@@ -1,4 +1,4 @@
-import { freeBytes, memoryShare } from "../../base/mod.ts";
+import { type DatabaseIdentity, freeBytes, memoryShare } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
 import { delay, type Logger, type RuntimePorts } from "../../ports/mod.ts";
@@ -19,9 +19,12 @@ export interface QueuedWrite extends DatabaseChoice {
   readonly caller: Caller;
 }
 
+/** A write that was added. It stays in the queue while the lookup of its database's identity is under way. */
+type AddedWrite = Omit<QueuedWrite, "identity"> & { identity?: DatabaseIdentity; isHeld: boolean };
+
 /** A write in the queue. */
 interface QueueItem {
-  readonly write: QueuedWrite;
+  readonly write: AddedWrite;
   readonly sequenceNumber: bigint;
   readonly sinceMs: number;
   /** Null if the client does not wait for the result. */
@@ -30,7 +33,7 @@ interface QueueItem {
 
 /** A write that waits for room in the queue. */
 interface WaitingWrite {
-  readonly write: QueuedWrite;
+  readonly write: AddedWrite;
   /** Ends the wait. */
   settle(hasRoom: boolean): void;
 }
@@ -134,7 +137,8 @@ export class QueuedWrites {
     this.#continueAll();
   }
 
-  add(write: QueuedWrite): Promise<QueueReply> {
+  add(given: QueuedWrite, lookup?: Promise<DatabaseIdentity | undefined>): Promise<QueueReply> {
+    const write: AddedWrite = { ...given, isHeld: lookup !== undefined };
     const { http, queue } = this.#metrics;
     if (this.#state === "closed") return Promise.resolve(text(500, "queue is closed"));
     http.queued_executions++;
@@ -143,6 +147,11 @@ export class QueuedWrites {
     if (write.wait) http.queued_executions_wait++;
     const lane = this.#lanes.get(write.database) ?? new Lane(write.database);
     this.#lanes.set(write.database, lane);
+    void lookup?.then((identity) => {
+      write.isHeld = false;
+      if (identity !== undefined) write.identity = identity;
+      if (lane.items[0]?.write === write) this.#continue(lane);
+    });
     if (lane.waiting.size === 0 && this.#hasRoomFor(lane, write)) return this.#admit(lane, write);
     const reply = this.#waitForRoom(lane, write);
     // Batches that are not full may have the room.
@@ -198,7 +207,7 @@ export class QueuedWrites {
     this.#used.bytes += bytes;
   }
 
-  #admit(lane: Lane, write: QueuedWrite): Promise<QueueReply> {
+  #admit(lane: Lane, write: AddedWrite): Promise<QueueReply> {
     const sequenceNumber = ++this.#lastSequenceNumber;
     return new Promise((resolve) => {
       const ended = write.wait ? this.#withinLimit(write, resolve) : null;
@@ -221,7 +230,7 @@ export class QueuedWrites {
     };
   }
 
-  #waitForRoom(lane: Lane, write: QueuedWrite): Promise<QueueReply> {
+  #waitForRoom(lane: Lane, write: AddedWrite): Promise<QueueReply> {
     const full = text(503, "the write queue is full");
     const bytes = this.#bytesOf(write);
     const othersBytes = this.#used.waitingBytes + this.#reserveOf(lane).waitingBytes;
@@ -270,7 +279,7 @@ export class QueuedWrites {
     if (oldest === undefined) {
       if (lane.waiting.size === 0) this.#lanes.delete(lane.database);
       if (this.#lanes.size === 0 && this.#state === "closed") this.#stop.abort();
-    } else if (this.#writer === null) return;
+    } else if (this.#writer === null || oldest.write.isHeld) return;
     else if (this.#isReady(lane)) this.#writeBatch(lane, this.#writer);
     else if (this.#config.writeQueueTimeoutMs > 0) lane.cancelTimer ??= this.#setTimer(lane, oldest);
   }
@@ -313,7 +322,7 @@ export class QueuedWrites {
       // The leader checks one user's permissions for a whole batch.
       const isSameUser =
         write.caller.authorization === first?.caller.authorization && write.isConfined === first.isConfined;
-      if (count === this.#batchRequestsMax || !isSameUser) break;
+      if (count === this.#batchRequestsMax || !isSameUser || write.isHeld || write.identity !== first.identity) break;
       if (count > 0 && bytes + write.body.length > batchBytesMax) break;
       count++;
       bytes += this.#bytesOf(write);

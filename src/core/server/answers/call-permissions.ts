@@ -13,6 +13,7 @@ const needs: Needs = {
   "keep-capturing": () => [],
   "use-databases": () => [],
   erased: () => [],
+  identity: () => [],
   "read-index": () => ["query"],
   statements: ({ endpoint }) => forStatements(endpoint),
   pipeline: ({ endpoint }) => forStatements(endpoint),

@@ -54,6 +54,7 @@ import type {
 import { disallowedPragma, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
+import type { DatabaseIdentities } from "./database-identities.ts";
 import type { NamedDatabases } from "./named-databases.ts";
 import type { NodeProbes } from "./node-probes.ts";
 import type { StatusFacts, VacuumTimes } from "./status-report.ts";
@@ -66,6 +67,7 @@ interface NodeServices {
   readonly forwarder: Forwarder;
   readonly statementForwarder: StatementForwarder;
   readonly databases: NamedDatabases;
+  readonly identities: DatabaseIdentities;
   readonly settings: SharedSettings;
   readonly leaderWatch: LeaderWatch;
   readonly subscriptions: Subscriptions;
@@ -136,7 +138,9 @@ export class ClientService implements Service {
       return this.#facts.queue.add({ body: new Uint8Array(0), statements: 0, wait, timeoutMs, caller, ...choice });
     const checked = await checkQueued(body, services, caller);
     if (typeof checked !== "number") return checked;
-    return this.#facts.queue.add({ body, statements: checked, wait, timeoutMs, caller, ...choice });
+    // The write may wait for long, and must not reach another database that has got the name by then.
+    const identity = choice.database === undefined ? undefined : services?.identities.find(choice.database);
+    return this.#facts.queue.add({ body, statements: checked, wait, timeoutMs, caller, ...choice }, identity);
   }
 
   async analyse(call: AnalyseCall, caller: Caller): Promise<Reply> {

@@ -1,5 +1,6 @@
 /** server/answers: answers the calls of clients and of other nodes with the parts of a node. */
 export { ClientService } from "./client-service.ts";
+export { DatabaseIdentities } from "./database-identities.ts";
 export { DirectReads } from "./direct-reads.ts";
 export { NamedDatabases } from "./named-databases.ts";
 export { NodeErasure } from "./node-erasure.ts";

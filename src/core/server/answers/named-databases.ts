@@ -35,7 +35,9 @@ const nothingToErase: Reply = { type: "json", body: encoder.encode("{}"), failed
 
 interface NamedContext {
   readonly host: Pick<NodeHost, "cluster" | "store" | "node" | "writerShares">;
-  readonly local: Pick<LocalOperations, "statements"> & { readonly namedLoads: { readonly keys: readonly number[] } };
+  readonly local: Pick<LocalOperations, "statements" | "transactions"> & {
+    readonly namedLoads: { readonly keys: readonly number[] };
+  };
   readonly settings: Pick<SharedSettings, "current" | "useDatabases" | "announceErasure">;
   readonly erasure: Pick<NodeErasure, "unfinished">;
   readonly closing: AbortSignal;
@@ -118,10 +120,11 @@ export class NamedDatabases {
   /** Takes note of the reply to an order. */
   ordered(reply: LocalReply): void {
     const { needsSweep, needsErasure, isUrgent, vacated } = answerIn(reply) ?? {};
-    const { host } = this.#context;
+    const { host, local } = this.#context;
     if (vacated !== undefined) {
       this.#known.delete(vacated);
       host.writerShares.forget(vacated);
+      local.transactions.vacated(vacated);
     }
     if (isUrgent && host.cluster.role === "leader") this.#erasure = "due";
     if (needsSweep || needsErasure) this.sweep();

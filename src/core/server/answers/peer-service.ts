@@ -23,6 +23,7 @@ import {
 import type { BackupReply, Caller } from "../../service/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
 import { databaseOf, isAllowed, permissionsFor } from "./call-permissions.ts";
+import type { DatabaseIdentities } from "./database-identities.ts";
 import { heartbeatOf } from "./heartbeat-call.ts";
 import type { NamedDatabases } from "./named-databases.ts";
 import type { NodeErasure } from "./node-erasure.ts";
@@ -44,6 +45,7 @@ export interface PeerServiceOptions {
   readonly membership: Membership;
   readonly settings: SharedSettings;
   readonly databases: NamedDatabases;
+  readonly identities: Pick<DatabaseIdentities, "findHere">;
   readonly erasure: Pick<NodeErasure, "through">;
   /** Whether the database that the cluster begins with is not loaded yet. */
   isRestoring(): boolean;
@@ -74,6 +76,10 @@ export class PeerService {
       "keep-capturing": () => this.#keepCapturing(),
       "use-databases": () => this.#useDatabases(),
       erased: async () => answered({ through: options.erasure.through }),
+      identity: async ({ args }) => {
+        const found = await options.identities.findHere(args.name, "weak");
+        return found === undefined ? this.#notLeader() : answered({ identity: found });
+      },
       "read-index": (call) => this.#readIndex(call),
       statements: (call) => this.#statements(call),
       pipeline: (call) => this.#statements(call),

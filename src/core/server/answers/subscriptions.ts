@@ -18,6 +18,7 @@ import type {
   WatchCall,
 } from "../../service/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
+import type { DatabaseIdentities } from "./database-identities.ts";
 
 /** Streams of all kinds together. */
 const streamsMax = 1_024;
@@ -34,6 +35,7 @@ const catchUpMsMax = 10_000;
 interface StreamedNode {
   readonly host: NodeHost;
   readonly local: LocalOperations;
+  readonly identities: Pick<DatabaseIdentities, "find">;
   readonly settings: SettingsService;
   readonly renewMs: number;
   readonly clusterWatch: ClusterReports;
@@ -50,16 +52,18 @@ interface Loaded {
 export class Subscriptions {
   readonly #load: () => Promise<Loaded>;
   readonly #service: Pick<Service, "submit">;
+  readonly #identities: StreamedNode["identities"];
   #loaded: Promise<Loaded> | null = null;
   #isStopping = false;
 
   constructor(
-    { host, local, settings, renewMs, clusterWatch }: StreamedNode,
+    { host, local, identities, settings, renewMs, clusterWatch }: StreamedNode,
     service: Pick<Service, "submit">,
     { clock, timers, log }: Pick<RuntimePorts, "clock" | "timers"> & { readonly log: Logger },
     { memoryBytesMax }: Config,
   ) {
     this.#service = service;
+    this.#identities = identities;
     const share = (bytesMax: number, least: number): number => memoryShare(memoryBytesMax, bytesMax, least);
     this.#load = async () => {
       const [cdc, hasher] = await Promise.all([import("../../cdc/mod.ts"), createHasher()]);
@@ -93,7 +97,11 @@ export class Subscriptions {
     const refusal = await this.#refusalOf(call.options, caller);
     if (refusal !== null) return refusal;
     this.#loaded ??= this.#load();
-    return (await this.#loaded).queries.watch(call, caller);
+    const { database, isConfined } = call.options;
+    // Other users reach every database, so their queries follow the name.
+    const identity = database !== undefined && isConfined ? await this.#identities.find(database) : undefined;
+    const options = identity === undefined ? call.options : { ...call.options, identity };
+    return (await this.#loaded).queries.watch({ ...call, options }, caller);
   }
 
   async changes(call: ChangesCall, caller: Caller): Promise<EventsReply> {

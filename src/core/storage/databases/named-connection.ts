@@ -1,4 +1,4 @@
-import { messageOf, present } from "../../base/mod.ts";
+import { type DatabaseIdentity, messageOf, present } from "../../base/mod.ts";
 import type { StatementRunner } from "../../sql/executor/mod.ts";
 import { type DatabaseLimits, noSuchDatabase } from "../../sql/request/mod.ts";
 import type { StatementOptions } from "../../sql/results/mod.ts";
@@ -50,17 +50,22 @@ export class NamedConnection {
   }
 
   /**
-   * Shows a database as the first one's open transaction has it. Returns null if there is none. With `below`, the page cache stays
+   * Shows a database as the first one's open transaction has it. Returns null if `DatabaseRows.find` does. With `below`, the page cache stays
    * while name and stamp are the same.
    */
-  show(name: string, below?: { readonly stamp: number }): ShownDatabase | null {
-    const database = this.rows.find(name);
+  show(name: string, below?: { readonly stamp: number }, identity?: DatabaseIdentity): ShownDatabase | null {
+    const database = this.rows.find(name, identity);
     if (database === null) return null;
     const stamp = below?.stamp ?? null;
     if (stamp === null || stamp !== this.#stamp || name !== this.#opened?.name) this.#switch(name, database);
     this.#stamp = stamp;
     const { connection, runner } = present(this.#opened, "a database is shown");
     return { connection, runner, limits: database.limits };
+  }
+
+  /** Of the database that is shown. */
+  get identity(): DatabaseIdentity {
+    return present(this.#opened, "a database is shown").pages.identity;
   }
 
   /** Begins a request. It must not see the counters of a neighbour's. */

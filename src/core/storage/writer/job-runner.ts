@@ -61,7 +61,7 @@ export class JobRunner {
   #runNamed(job: Job, name: string, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
     const { options, cancelToken } = job.request;
     const beganMs = this.#parts.clock.monotonicMs();
-    const shown = this.#writer.named.enter(name, options.isConfined === true, scope, foreignKeysOf(job.body));
+    const shown = this.#writer.named.enter(name, options, scope, foreignKeysOf(job.body));
     if (shown === null) return { type: "done", result: noSuchDatabase(name) };
     const timeoutMs = timeoutMsOf(options, shown.limits, true);
     // A run that is undone because of a neighbour does not count against the limit.

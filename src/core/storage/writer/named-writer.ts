@@ -1,6 +1,6 @@
 import { assert } from "../../base/mod.ts";
 import type { DatabaseOrder } from "../../sql/request/mod.ts";
-import type { GroupRunResult, RunResult, TransactionScope } from "../../sql/results/mod.ts";
+import type { DatabaseChoice, GroupRunResult, RunResult, TransactionScope } from "../../sql/results/mod.ts";
 import {
   carryOut,
   type FirstPages,
@@ -47,10 +47,11 @@ export class NamedWriter {
   }
 
   /** Makes a database ready for a request. Returns null if there is none. */
-  enter(name: string, isConfined: boolean, scope: TransactionScope, foreignKeys: true | null): ShownDatabase | null {
+  enter(name: string, choice: DatabaseChoice, scope: TransactionScope, foreignKeys: true | null): ShownDatabase | null {
+    const { isConfined = false, identity } = choice;
     if (this.#entered === null) {
       const restoreCounters = this.#prepareFirst();
-      const shown = this.#named.show(name);
+      const shown = this.#named.show(name, undefined, identity);
       if (shown === null) return null;
       this.#entered = { name, shown, restoreCounters };
       this.#capture?.enter(name);
@@ -58,6 +59,7 @@ export class NamedWriter {
       if (scope === "group") assert(shown.connection.run("BEGIN").ok, "BEGIN works");
     }
     assert(this.#entered.name === name, "the database before was committed");
+    if (identity !== undefined && identity !== this.#named.identity) return null;
     this.#named.begin(isConfined);
     return this.#entered.shown;
   }

@@ -175,6 +175,8 @@ test.for([20_000, 200_000])("an import of %i rows beyond bytes_max is refused fo
   const file = `a,b\n${"123456789,abcdefghijklmnopqrstuvwxyz\n".repeat(rows)}`;
   expect(await ask("POST", `/db/import?db=small${rows}&table=t`, file)).toMatch(/^409 .*bytes_max of database small/);
   expect(await small.query("SELECT name FROM sqlite_schema")).toEqual([]);
+  const stmt = { sql: "CREATE TABLE t AS SELECT zeroblob(200000)" };
+  expect(await ask("POST", `/dev/small${rows}/v1/execute`, { stmt })).toMatch(/^400 .*SQLITE_FULL/);
   await db.databases.drop(`small${rows}`);
 });
 

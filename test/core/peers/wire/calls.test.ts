@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
+import { databaseIdentity, logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
 import { packHead } from "../../../../src/core/peers/wire/head.ts";
 import { wireVersion } from "../../../../src/core/peers/wire/hello.ts";
 import {
@@ -84,6 +84,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   "keep-capturing": {},
   "use-databases": {},
   erased: {},
+  identity: { name: "acme" },
   "node-state": { apiUrl: "http://h:1" },
   remove: { id: "" },
   stepdown: { target: null, wait: true },
@@ -114,6 +115,7 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
   heartbeat: [{}],
   "disk-room": [{ roomBytes: 0 }, { roomBytes: Number.MAX_SAFE_INTEGER }],
   "use-databases": [{}],
+  identity: [{ identity: null }, { identity: databaseIdentity(-(2 ** 47)) }],
   erased: [{ through: logIndex(9) }],
   "keep-capturing": [{ since: logIndex(0) }],
   rows: [
@@ -174,7 +176,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("every call's arguments and values come out as they went in", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(22);
+  expect(names.length).toBe(23);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });

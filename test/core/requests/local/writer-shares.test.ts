@@ -101,3 +101,14 @@ test("the waiting writes of a database may leave", () => {
   for (const turn of turns.toReversed()) turn.leave();
   expect([begun, shares.enter("loud", () => {}).isWaiting]).toEqual([before, false]);
 });
+
+test("a database does not rest for the one that had its name", async () => {
+  const writer = new Writer();
+  writer.beQuiet("quiet", 7);
+  writer.write("reused", 100, 0.01);
+  await writer.time.pass(200);
+  writer.shares.forget("reused");
+  writer.write("reused", 1);
+  await writer.time.pass(50);
+  expect(writer.count("reused")).toBe(2);
+});
