@@ -30,7 +30,7 @@ async function startWith(runtime: RuntimeName, memoryMb: number): Promise<Starte
 const ownOption = "--max-semi-space-size=8";
 
 test.each<[runtime: RuntimeName, smallMb: number, ...settings: string[]]>([
-  ["compiled", 128, "BUN_JSC_criticalGCMemoryThreshold=1", "BUN_JSC_gcMaxHeapSize=6291456"],
+  ["compiled", 128, "BUN_JSC_criticalGCMemoryThreshold=1", "BUN_JSC_gcMaxHeapSize=4194304"],
   [
     "node",
     192,

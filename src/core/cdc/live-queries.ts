@@ -1,4 +1,4 @@
-import { type Hasher, logIndex } from "../base/mod.ts";
+import { Budget, type Hasher, logIndex, Reservation } from "../base/mod.ts";
 import { type Clock, type ConnectionInfo, type Timers, unlessAborted } from "../ports/mod.ts";
 import type {
   CommittedLog,
@@ -21,6 +21,9 @@ const runMsMax = 5_000;
 const checkMs = 10;
 /** Pause after a run that failed as a whole, such as on an overloaded node. */
 const retryMs = 1_000;
+
+/** Memory by which results may grow once no more clients are admitted. */
+const growthBytes = 4 * 1024 * 1024;
 
 /** The node whose database is watched. */
 export interface LiveQueriesNode {
@@ -45,6 +48,7 @@ export class LiveQueries {
   readonly #ports: LiveQueriesPorts;
   readonly #streams: EventStreams;
   readonly #resultBytesMax: number;
+  readonly #memory: Budget;
   readonly #queries = new Map<string, LiveQuery>();
   readonly #changed = new ChangedPages();
   #subscription: LogSubscription | null = null;
@@ -65,12 +69,13 @@ export class LiveQueries {
     this.#ports = ports;
     this.#streams = streams;
     this.#resultBytesMax = resultBytesMax;
+    this.#memory = new Budget(resultBytesMax + growthBytes);
   }
 
   /** Resolves once all queries have a result. Refuses texts that are no queries. */
   async watch(call: WatchCall, connection: ConnectionInfo): Promise<EventsReply> {
     const { database } = call.options;
-    const refusal = this.#streams.refusal(database) ?? (this.#isFull ? "busy" : null);
+    const refusal = this.#streams.refusal(database) ?? (this.#isFullFor(database ?? null) ? "busy" : null);
     if (refusal !== null) return this.#streams.refuse(call.format, refusal);
     this.#follow();
     const queries = call.queries.map((sql) => this.#query(sql, call.options));
@@ -89,7 +94,9 @@ export class LiveQueries {
     return { type: "text", status: 400, message: refused.result?.errorText ?? "" };
   }
 
-  get #isFull(): boolean {
+  #isFullFor(database: string | null): boolean {
+    // A database with few results may use the budget's headroom.
+    if (this.#memory.heldBy(database) < this.#resultBytesMax / 8) return false;
     let resultBytes = 0;
     for (const { result } of this.#queries.values()) resultBytes += result?.sizeBytes ?? 0;
     return resultBytes >= this.#resultBytesMax;
@@ -99,13 +106,14 @@ export class LiveQueries {
     const key = JSON.stringify([sql, { ...options, dbTimeoutMs: 0 }]);
     const known = this.#queries.get(key);
     if (known !== undefined) return known;
-    const query = new LiveQuery(sql, options, this.#ports.hasher);
+    const query = new LiveQuery(sql, options, this.#ports.hasher, new Reservation(this.#memory, options.database));
     this.#queries.set(key, query);
     return query;
   }
 
   #leave(watched: readonly LiveQuery[]): void {
     const unused = new Set(watched.filter((query) => query.watchers.size === 0));
+    for (const query of unused) query.memory.resize(0);
     for (const [key, query] of this.#queries) if (unused.has(query)) this.#queries.delete(key);
     if (this.#queries.size > 0) return;
     this.#subscription?.unsubscribe();

@@ -1,4 +1,4 @@
-import { type Hasher, type LogIndex, logIndex } from "../base/mod.ts";
+import { type Hasher, type LogIndex, logIndex, type Reservation } from "../base/mod.ts";
 import type { StatementTerms, WatchedResult } from "../service/mod.ts";
 import type { ChangedPages } from "./changed-pages.ts";
 import { QueryResult } from "./query-result.ts";
@@ -7,6 +7,8 @@ import { QueryResult } from "./query-result.ts";
 const restFactor = 4;
 /** Queries that took longer run by themselves, so that short ones do not wait for them. */
 const shortMsMax = 20;
+
+const noMemory = new TextEncoder().encode('{"error":"not enough memory for the results of live queries"}');
 
 /** A client of a live query. */
 export interface Watcher {
@@ -30,6 +32,8 @@ export class LiveQuery {
   isRunning = false;
   /** Whether the result may be another one by now. */
   isStale = true;
+  /** Pays for the result and its pages. */
+  readonly memory: Reservation;
   readonly #hasher: Hasher;
   #index = logIndex(0);
   #firstPage = 0n;
@@ -37,7 +41,8 @@ export class LiveQuery {
   #endedMs = Number.NEGATIVE_INFINITY;
   #tookMs = 0;
 
-  constructor(sql: string, options: StatementTerms["options"], hasher: Hasher) {
+  constructor(sql: string, options: StatementTerms["options"], hasher: Hasher, memory: Reservation) {
+    this.memory = memory;
     this.sql = sql;
     this.options = options;
     this.#hasher = hasher;
@@ -69,12 +74,15 @@ export class LiveQuery {
   ran({ entry, pages, isRefused, tookMs }: WatchedResult, index: LogIndex, firstPage: bigint, nowMs: number): void {
     this.#index = index;
     this.#firstPage = firstPage;
-    this.#pages = pages;
+    const bytes = entry.length + (pages === "all" ? 0 : pages.byteLength);
+    const fits = this.watchers.size > 0 && this.memory.covers(bytes);
+    this.memory.resize(fits ? bytes : 0);
+    this.#pages = fits ? pages : "all";
     this.#tookMs = tookMs;
     this.isRefused = isRefused;
     this.isStale = false;
     this.ended(nowMs);
-    const result = new QueryResult(index, entry, this.#hasher);
+    const result = new QueryResult(index, fits ? entry : noMemory, this.#hasher);
     if (result.isSame(this.result)) return;
     this.result = result;
     for (const watcher of this.watchers) watcher.changed();

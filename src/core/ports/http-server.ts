@@ -73,6 +73,8 @@ export interface ClientLimits {
   readonly headMsMax: number;
   /** Time after which a connection without a request is closed; 0: never. */
   readonly idleMsMax: number;
+  /** Answers that wait for their clients. Beyond it, clients that are not reading are disconnected at once. Default: no limit. */
+  readonly unsentBytesMax?: number;
   /** Absent: the server has the port for itself. */
   readonly sharing?: PortSharing | undefined;
 }

@@ -53,6 +53,8 @@ export interface ClientListener {
 /** Creates the HTTP API of a node. */
 export const createHttpApi = (options: HttpApiOptions): App => createApp(options.service, httpConfig(options));
 
+const unsentBytesLeast = 12 * 1024 * 1024;
+
 function apiSettings(config: Config): ApiSettings {
   const { httpAddress, httpAdvertised } = config;
   return {
@@ -112,6 +114,7 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
       connectionsMax: Math.min(config.httpConnectionsMax, connectionsMax(ports.files)),
       headMsMax: config.httpRequestTimeoutMs,
       idleMsMax: config.httpIdleTimeoutMs,
+      unsentBytesMax: Math.max(unsentBytesLeast, (config.memoryBytesMax - 80 * 1024 * 1024) / 4),
       hasLittleMemory: config.processBytesMax < smallNodeBytes,
     };
     const started = config.httpThreads === 0 ? null : await serveInThreads(options, app, settings, https);
@@ -140,7 +143,11 @@ function serveOnMain(
   const guarded = guard?.around(app) ?? app;
   // On a single core, polling would take the time of the threads that do the work.
   const served = system.cpus > 1 ? new BusyPoll(ports).around(guarded) : guarded;
-  return ports.serveHttp(served, { ...settings, https, webSockets: app.webSockets });
+  return ports.serveHttp(served, {
+    ...settings,
+    https,
+    webSockets: guard?.aroundSockets(app.webSockets) ?? app.webSockets,
+  });
 }
 
 async function serveInThreads(

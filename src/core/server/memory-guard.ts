@@ -9,6 +9,9 @@ import {
   readText,
   responseOf,
   type Timers,
+  type WebSocketApp,
+  type WebSocketListener,
+  type WebSocketPeer,
 } from "../ports/mod.ts";
 
 /** The ports that a guard uses. It reads its memory from `/proc`. */
@@ -20,6 +23,11 @@ export interface MemoryGuardPorts {
 
 /** Share of the node's memory that it may fill. The rest is for the pages of the program and for requests in progress. */
 const fullShare = 0.8;
+/** Share from which on it drops WebSockets that pile up data. */
+const criticalShare = 0.86;
+/** Incomplete messages and unread responses of up to this size are normal. */
+const piledBytesMax = 16 * 1024;
+const passedBytesMax = 4 * 1024 * 1024;
 const checkIntervalMs = 10;
 const collectIntervalMs = 250;
 /** Pause after a collection that has freed too little, as a multiple of its time. The next one would hardly free more. */
@@ -50,10 +58,13 @@ interface WaitingRequest {
 export class MemoryGuard {
   readonly #ports: MemoryGuardPorts;
   readonly #fullBytes: number;
+  readonly #criticalBytes: number;
   #requests = 0;
   readonly #waiting: WaitingRequest[] = [];
   #isLooking = false;
   #isFull = false;
+  #usedBytes = 0;
+  #passedBytes = 0;
   #checkedMs = Number.NEGATIVE_INFINITY;
   #collectFromMs = Number.NEGATIVE_INFINITY;
   #collectInThreadsFromMs = Number.NEGATIVE_INFINITY;
@@ -63,6 +74,7 @@ export class MemoryGuard {
   constructor(ports: MemoryGuardPorts, memoryBytesMax: number) {
     this.#ports = ports;
     this.#fullBytes = memoryBytesMax * fullShare;
+    this.#criticalBytes = memoryBytesMax * criticalShare;
   }
 
   /** Returns the same app behind the guard. */
@@ -80,6 +92,53 @@ export class MemoryGuard {
         return answer === null ? null : this.#count(answer);
       },
     };
+  }
+
+  /** Returns the same WebSockets behind the guard. Their messages can't wait, so as a last resort it ends their connections. */
+  aroundSockets(app: WebSocketApp): WebSocketApp {
+    const connected = (peer: WebSocketPeer): WebSocketListener => {
+      const { url, remoteAddress, subprotocol } = peer;
+      const listener = app.connected({
+        url,
+        remoteAddress,
+        subprotocol,
+        get unsentBytes() {
+          return peer.unsentBytes;
+        },
+        send: (message, isText) => {
+          this.#passed(message.length);
+          peer.send(message, isText);
+        },
+        close: (code, reason) => peer.close(code, reason),
+      });
+      let incompleteBytes = 0;
+      return {
+        received: (message, isText) => {
+          incompleteBytes = 0;
+          listener.received(message, isText);
+        },
+        receiving: (bytes) => {
+          this.#passed(Math.max(0, bytes - incompleteBytes));
+          incompleteBytes = bytes;
+          const isDropped = this.#usedBytes > this.#criticalBytes && bytes + peer.unsentBytes > piledBytesMax;
+          return !isDropped && listener.receiving?.(bytes) !== false;
+        },
+        leave: () => listener.leave(),
+        closed: () => listener.closed(),
+      };
+    };
+    return { ...app, connected };
+  }
+
+  /** Notes traffic of WebSockets. Its buffers are garbage at once, and many connections can make it faster than it is checked. */
+  #passed(bytes: number): void {
+    this.#passedBytes += bytes;
+    if (this.#passedBytes > passedBytesMax) {
+      this.#passedBytes = 0;
+      this.#measure();
+      if (this.#isFull) this.#collect(this.#ports.clock.monotonicMs());
+    }
+    this.#checkFull();
   }
 
   /** Returns whether a new request may begin now. It waits behind those that wait already, if it can. */
@@ -147,7 +206,7 @@ export class MemoryGuard {
     const nowMs = this.#ports.clock.monotonicMs();
     if (nowMs - this.#checkedMs < checkIntervalMs) return this.#isFull;
     this.#checkedMs = nowMs;
-    this.#isFull = this.#privateBytes() > this.#fullBytes;
+    this.#measure();
     if (this.#isFull && nowMs >= this.#collectFromMs) this.#collect(nowMs);
     if (this.#isFull && nowMs >= this.#collectInThreadsFromMs) {
       // That frees 15 to 20 MB of 128.
@@ -161,9 +220,14 @@ export class MemoryGuard {
     garbage.collect("all");
     const endMs = this.#ports.clock.monotonicMs();
     this.#collectionMs = endMs - startMs;
-    this.#isFull = this.#privateBytes() > this.#fullBytes;
+    this.#measure();
     const pauseMs = this.#isFull ? futilePause * this.#collectionMs : 0;
     this.#collectFromMs = endMs + Math.max(collectIntervalMs, pauseMs);
+  }
+
+  #measure(): void {
+    this.#usedBytes = this.#privateBytes();
+    this.#isFull = this.#usedBytes > this.#fullBytes;
   }
 
   /** Returns the memory that the system can't take back, or 0 if it doesn't tell. */

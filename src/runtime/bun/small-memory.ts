@@ -2,6 +2,7 @@ import process from "node:process";
 import { isCompiled } from "./compiled.ts";
 
 const smallBytes = 256 * 1024 * 1024;
+const leanBytes = 192 * 1024 * 1024;
 const tinyBytes = 128 * 1024 * 1024;
 /**
  * JavaScriptCore counts the pages of the program's file as used memory: 60 MB. In a small group it therefore always sees
@@ -9,8 +10,15 @@ const tinyBytes = 128 * 1024 * 1024;
  * collect after so many bytes, because its heap would otherwise grow by a share of SQLite's memory.
  */
 const settings = { BUN_JSC_criticalGCMemoryThreshold: "1", BUN_JSC_gcMaxHeapSize: String(6 * 1024 * 1024) };
+/** Less compiled code and earlier collections save 8 MB during a large import. */
+const leanSettings = {
+  ...settings,
+  BUN_JSC_gcMaxHeapSize: String(4 * 1024 * 1024),
+  BUN_JSC_useFTLJIT: "0",
+  BUN_JSC_maximumInliningDepth: "1",
+};
 /** The optimizing compiler for JavaScript takes 5 to 10 MB. SQLite's code, which is WASM, has one of its own. */
-const tinySettings = { ...settings, BUN_JSC_useDFGJIT: "0" };
+const tinySettings = { ...leanSettings, BUN_JSC_useDFGJIT: "0" };
 
 /**
  * Starts the compiled program again with these settings, which are only read from the environment. The process stays the
@@ -21,7 +29,7 @@ export function restartIfSmall(): void {
   const isSet = Object.keys(tinySettings).some((name) => env[name] !== undefined);
   const memoryBytes = process.constrainedMemory();
   if (!isCompiled || isSet || memoryBytes >= smallBytes) return;
-  const fitting = memoryBytes < tinyBytes ? tinySettings : settings;
+  const fitting = memoryBytes < tinyBytes ? tinySettings : memoryBytes < leanBytes ? leanSettings : settings;
   try {
     process.execve?.(execPath, [argv0, ...argv.slice(2)], { ...env, ...fitting });
   } catch {

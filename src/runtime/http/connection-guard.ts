@@ -32,6 +32,8 @@ const pipelinedBytesEach = 4096;
 const pipelinedBytesMin = 8 * 1024 * 1024;
 /** Number of checks without progress after which a client counts as stuck. */
 const stuckLooksMin = 5;
+/** Speed at which a node can produce answers. It sets how often `unsentBytesMax` is checked. */
+const answerBytesPerMs = 400_000;
 /** Number of connections above the limit that are accepted, to answer them with 503. */
 const excessMax = 256;
 
@@ -54,6 +56,8 @@ interface Guarded {
   pipelinedBytes: number;
   stuckLooks: number;
   bytesWritten: number;
+  /** Bytes that had been sent at the last check of `unsentBytesMax`. */
+  sentBytes: number;
   /** Whether the client has sent invalid data. The connection closes after the responses to earlier requests. */
   isBroken: boolean;
 }
@@ -71,6 +75,7 @@ export class ConnectionGuard {
   #busy = 0;
   #pipelinedBytes = 0;
   #isLooking = false;
+  #isWatchingUnsent = false;
 
   constructor(limits: ClientLimits, timers: Timers) {
     this.#limits = limits;
@@ -96,6 +101,7 @@ export class ConnectionGuard {
       pipelinedBytes: 0,
       stuckLooks: 0,
       bytesWritten: 0,
+      sentBytes: 0,
       isBroken: false,
     });
     this.#count();
@@ -198,6 +204,7 @@ export class ConnectionGuard {
   #countBusy(change: number): void {
     const { sharing } = this.#limits;
     this.#busy += change;
+    if (!this.#isWatchingUnsent) this.#watchUnsent();
     if (sharing !== undefined) sharing.busyConnections[sharing.place] = this.#busy;
   }
 
@@ -232,7 +239,7 @@ export class ConnectionGuard {
       let untakenBytes = 0;
       for (const [socket, connection] of this.#connections) {
         untakenBytes += socket.writableLength;
-        const sentBytes = socket.bytesWritten - (socket._handle?.writeQueueSize ?? 0);
+        const sentBytes = sentBytesOf(socket);
         connection.stuckLooks = connection.bytesWritten === sentBytes ? connection.stuckLooks + 1 : 0;
         connection.bytesWritten = sentBytes;
         this.#judge(socket, connection);
@@ -282,6 +289,26 @@ export class ConnectionGuard {
     else socket.destroySoon();
   }
 
+  /** Enforces `unsentBytesMax` while requests are in progress. Answers could fill the memory before `#cutStuck` acts. */
+  #watchUnsent(): void {
+    const { unsentBytesMax = Number.POSITIVE_INFINITY } = this.#limits;
+    this.#isWatchingUnsent = unsentBytesMax < Number.POSITIVE_INFINITY;
+    if (!this.#isWatchingUnsent) return;
+    this.#timers.after(Math.min(lookMs, Math.ceil(unsentBytesMax / answerBytesPerMs)), () => {
+      let unsentBytes = 0;
+      for (const [socket, connection] of this.#connections) {
+        const { writableLength } = socket;
+        if (writableLength === 0) continue;
+        const sentBytes = sentBytesOf(socket);
+        if (unsentBytes > unsentBytesMax && sentBytes === connection.sentBytes) socket.destroy();
+        else unsentBytes += writableLength;
+        connection.sentBytes = sentBytes;
+      }
+      this.#isWatchingUnsent = false;
+      if (this.#busy + unsentBytes > 0) this.#watchUnsent();
+    });
+  }
+
   #cutStuck(untakenBytes: number): void {
     let leftBytes = untakenBytes;
     for (const [socket, { stuckLooks }] of this.#connections) {
@@ -304,6 +331,8 @@ export function refuseSlow({ complete, headers }: GuardedRequest, response: Guar
   say(response, 408, "request timeout");
   return true;
 }
+
+const sentBytesOf = (socket: GuardedSocket): number => socket.bytesWritten - (socket._handle?.writeQueueSize ?? 0);
 
 const sum = (counts: Int32Array): number => counts.reduce((total, count) => total + count);
 

@@ -20,7 +20,7 @@ export interface UpgradedSocket {
   readonly remoteAddress?: string | undefined;
   end(text: string): unknown;
   on(event: "error", listener: () => void): unknown;
-  prependListener(event: "data", listener: (bytes: Uint8Array) => void): unknown;
+  emit(event: string, bytes: Uint8Array, ...more: readonly unknown[]): boolean;
 }
 
 /** A WebSocket of the package ws. */
@@ -109,12 +109,18 @@ export class WebSocketUpgrades {
       end: () => socket.terminate(),
     });
     socket.on("error", () => undefined);
-    // The library buffers a message until it is complete, and does not tell how much it has.
+    // The library buffers a message until it is complete, and does not tell how much it has. It must not even get a refused
+    // chunk, because it would keep that until the connection has closed, and a thousand others may be read before.
     let bufferedBytes = 0;
-    connection.prependListener("data", ({ length }) => {
-      bufferedBytes += length;
-      if (!open.receiving(bufferedBytes)) socket.terminate();
-    });
+    const emit = connection.emit.bind(connection);
+    connection.emit = (event, bytes, ...more) => {
+      if (event !== "data") return emit(event, bytes, ...more);
+      bufferedBytes += bytes.length;
+      if (open.receiving(bufferedBytes)) return emit(event, bytes);
+      socket.terminate();
+      // Other listeners wait for the event.
+      return emit(event, new Uint8Array(0));
+    };
     for (const event of ["ping", "pong"] as const)
       socket.on(event, ({ length }) => {
         bufferedBytes = Math.max(0, bufferedBytes - length - controlHeadBytes);

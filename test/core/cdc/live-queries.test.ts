@@ -256,3 +256,18 @@ test.each([1, 2, 3])("no change of any result is missed (seed %i)", async (seed)
   // Far fewer runs than commits times queries.
   expect(node.runs).toBeLessThan(60 * queries.length);
 });
+
+test("results that outgrow the node's memory become errors, and give it back when their client leaves", async () => {
+  node = await WatchedNode.start({ streamsMax: 100, resultBytesMax: 1 << 20 });
+  await node.commit("CREATE TABLE bar(x)");
+  const queries = Array.from({ length: 12 }, (_, nth) => `SELECT ${nth}, hex(zeroblob(x)) FROM bar`);
+  const client = await watch(queries);
+  await client.read();
+  await node.commit("INSERT INTO bar VALUES(450000)");
+  const errors = (await client.read(1000)).flatMap(({ error }) => error ?? []);
+  expect(new Set(errors)).toEqual(new Set(["not enough memory for the results of live queries"]));
+  expect(errors.length).toBeLessThan(queries.length);
+  await client.leave();
+  const [, event] = await (await watch(queries.slice(-1))).read();
+  expect(event).toHaveProperty("result");
+});

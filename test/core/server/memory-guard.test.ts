@@ -172,3 +172,15 @@ test("a waiting request begins as soon as another has its answer, and later ones
   await time.pass(10);
   expect(begun).toEqual(["first", "second"]);
 });
+
+test("a WebSocket that piles up data is dropped only when the memory is critical", () => {
+  const listener = { received: () => undefined, leave: () => undefined, closed: () => undefined };
+  const sockets = { messageBytesMax: 1e6, subprotocolFor: () => "", connected: () => listener };
+  const peer = { url: "", remoteAddress: "", subprotocol: "", unsentBytes: 0, send: () => 0, close: () => 0 };
+  const mayReceive = (usedKb: number, bytes: number): boolean | undefined => {
+    use(usedKb);
+    const guard = new MemoryGuard({ clock: time, timers: time, files }, 1000 * 1024);
+    return guard.aroundSockets(sockets).connected(peer).receiving?.(bytes);
+  };
+  expect([mayReceive(700, 500_000), mayReceive(900, 1_000), mayReceive(900, 500_000)]).toEqual([true, true, false]);
+});

@@ -33,7 +33,7 @@ const unansweredMax = 2 * streamsMax;
 /** Memory of a waiting request besides its text. */
 const requestBytes = 1024;
 /** Memory of an open stream, and of a message that waits for its answer. */
-const entryBytes = 256;
+const entryBytes = 768;
 /** Memory that a WebSocket's entries and its incomplete message may always take. The limit on connections bounds it. */
 const unreservedBytes = 32 * 1024;
 /** Memory for the response of a running request. Longer responses are counted as they arrive. */

@@ -277,7 +277,7 @@ test("an object in place of a request's number or a stored text ends the connect
 });
 
 test("a client that takes no responses can't ask for ever", async () => {
-  const client = new Client().say({ type: "hello" }).ask(open);
+  const client = new Client([], { bodiesBytesMax: 50_000_000 }).say({ type: "hello" }).ask(open);
   await client.hears(2);
   client.unsentBytes = 2 ** 21;
   const text = { type: "store_sql", sql_id: 1, sql: "a" };
