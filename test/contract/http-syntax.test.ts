@@ -1,5 +1,5 @@
 import { setTimeout as later } from "node:timers/promises";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { Child } from "./child.ts";
 import { ask, exchange, RawConnection, readResponses, requestText } from "./raw-http.ts";
 
@@ -9,13 +9,12 @@ describe.each([
   ["deno", "deno", "http"],
   ["deno with little memory", "deno", "limited"],
 ] as const)("unusual requests on %s", (name, runtime, scheme) => {
-  let child: Child;
   let port = 0;
   beforeAll(async () => {
-    child = new Child(runtime, "http-fixture.ts", [runtime, "localhost", scheme]);
-    port = Number(await child.line(0));
+    const server = new Child(runtime, "http-fixture.ts", [runtime, "localhost", scheme]);
+    port = Number(await server.line(0));
+    return () => server.end();
   });
-  afterAll(() => child.end());
 
   test("a target may have unescaped UTF-8, also in a later request of a connection", async () => {
     const target = Buffer.from("/db/query?q='Köln😀'").toString("latin1");
