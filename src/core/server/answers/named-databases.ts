@@ -20,6 +20,8 @@ const retryMs = 5_000;
 const erasureDelayMs = 10_000;
 const erasureRetryMs = 1_000;
 const erasurePollMs = 100;
+/** Longest pause of the sweeps for the leader's own erasure. */
+const ownErasureMsMax = 3_000;
 /** Time for which a name counts as known without another look, and the number of such names. */
 const knownMs = 1_000;
 const knownMax = 10_000;
@@ -39,7 +41,7 @@ interface NamedContext {
     readonly namedLoads: { readonly keys: readonly number[] };
   };
   readonly settings: Pick<SharedSettings, "current" | "useDatabases" | "announceErasure">;
-  readonly erasure: Pick<NodeErasure, "unfinished">;
+  readonly erasure: Pick<NodeErasure, "isDone" | "unfinished">;
   readonly closing: AbortSignal;
 }
 
@@ -85,8 +87,11 @@ export class NamedDatabases {
     }
     const reply = await send();
     this.ordered(reply);
-    const isErasing = order.value.type === "erase" && answerIn(reply) !== null;
-    return (isErasing ? await this.#awaitErasure(call.terms.timeoutMs, caller) : null) ?? reply;
+    if (order.value.type !== "erase") return reply;
+    // The order is valid, so only a leader of an earlier release can have refused it.
+    if (reply.type === "text" && reply.status === 400)
+      return { type: "text", status: 503, message: "the leader's version of quolite can't erase: upgrade it first" };
+    return (answerIn(reply) === null ? null : await this.#awaitErasure(call.terms.timeoutMs, caller)) ?? reply;
   }
 
   /** Returns null once all members have erased what was dropped so far, or the reason why they have not in time. */
@@ -217,13 +222,18 @@ export class NamedDatabases {
 
   /** Tells all nodes to erase their files if that is due, and plans it otherwise. Returns whether they were told. */
   async #announceErasure(): Promise<boolean> {
-    const { host, settings, closing } = this.#context;
+    const { host, settings, erasure, closing } = this.#context;
     const isDue = this.#erasure === "due";
     if (isDue) {
       this.#erasure = "none";
       // A node that is getting a snapshot needs the entries after it, or it would have to begin again.
       const isCatchingUp = host.node.raftStatus.peers.some(({ state, isSilent }) => state === "snapshot" && !isSilent);
-      if (!isCatchingUp && (await settings.announceErasure())) return true;
+      if (!isCatchingUp && (await settings.announceErasure())) {
+        // Usually this node's own files are clean by the time that `sqlite_sweeps` is empty.
+        for (let waitedMs = 0; waitedMs < ownErasureMsMax && !erasure.isDone; waitedMs += erasurePollMs)
+          await delay(this.#ports.timers, erasurePollMs, closing);
+        return true;
+      }
     }
     if (this.#erasure !== "none") return false;
     this.#erasure = "planned";

@@ -36,11 +36,16 @@ export class NodeErasure {
     host.cluster.watch(() => this.#watch());
   }
 
+  /** Whether this node has completed the newest erasure that it knows of. */
+  get isDone(): boolean {
+    return this.through >= (this.#host.store.settings.current.erasure ?? 0);
+  }
+
   /** Returns what keeps a member from having completed the newest erasure, or null if all have. */
   async unfinished(): Promise<string | null> {
     const { cluster, store } = this.#host;
     const { erasure = logIndex(0) } = store.settings.current;
-    if (this.through < erasure) return "this node is still erasing its files";
+    if (!this.isDone) return "this node is still erasing its files";
     const faults = await Promise.all(cluster.others.map((member) => this.#ask(member, erasure)));
     return faults.find((fault) => fault !== null) ?? null;
   }

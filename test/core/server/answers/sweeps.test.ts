@@ -28,6 +28,7 @@ function setUp(statements: (order: Record<string, unknown>) => LocalReply, annou
       namedLoads: { keys: [] },
     },
     settings: Object.assign(history, { announceErasure }),
+    erasure: { isDone: true },
     closing: new AbortController().signal,
   };
   const databases = new NamedDatabases(context as never, { submit: () => ({ type: "not-open" }) }, time);
