@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { drawnRuntimes } from "../drawn.ts";
+import { stuckQueries } from "../stuck-statements.ts";
 import { fallenSilent, post, postOf, startNode } from "./node-fixture.ts";
 
 const endless = "WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r) SELECT count(*) FROM r";
@@ -17,6 +18,35 @@ async function slowest(tries: number, request: () => Promise<unknown>): Promise<
 }
 
 describe.each(drawnRuntimes(import.meta.url))("runaway statements on %s", (runtime) => {
+  test("end inside a function, and other databases lose neither writes nor transactions", async () => {
+    const { url } = await startNode(runtime, undefined, ["-readers", "1"]);
+    const stuck = stuckQueries.instr;
+    await fetch(`${url}/databases/slow`, { method: "POST", body: `{"limits": {"timeout_ms": 100}}` });
+    await fetch(`${url}/databases/good`, { method: "POST" });
+    for (const db of ["slow", "good"]) await post(url, `/db/execute?db=${db}`, ["CREATE TABLE t(a)"]);
+    const begin = async (db: string) => JSON.parse(await post(url, `/db/transaction?db=${db}`, [])).tx;
+    const [slowTx, goodTx] = [await begin("slow"), await begin("good")];
+    await post(url, `/db/execute?db=good&tx=${goodTx}&seq=1`, ["INSERT INTO t VALUES('open')"]);
+
+    const passed = /timeout.*timeout_ms ha[sd] passed|timeout_ms had passed/;
+    expect(await post(url, `/db/query?db=slow&tx=${slowTx}&seq=1`, [stuck])).toMatch(passed);
+    for (const path of ["query", "request"]) expect(await post(url, `/db/${path}?db=slow`, [stuck])).toMatch(passed);
+    expect(await post(url, "/db/query?db_timeout=50ms", [stuck])).toBe(`{"results":[{"error":"query timeout"}]}`);
+    expect(await post(url, `/db/transaction/commit?db=good&tx=${goodTx}&seq=2`, [])).not.toContain("error");
+
+    // The stuck writes have long bodies, which move between the threads when they are postponed.
+    const write = (db: string, ...sql: string[]) => post(url, `/db/execute?db=${db}`, sql);
+    const padded = `INSERT INTO t ${stuck} -- ${"x".repeat(70_000)}`;
+    const stuckWrites = Array.from({ length: 3 }, () => write("slow", "INSERT INTO t VALUES('undone')", padded));
+    const others = ["slow", "good", "slow", "good"].map((db) => write(db, "INSERT INTO t VALUES('beside')"));
+    for (const answer of await Promise.all(stuckWrites)) expect(answer).toMatch(/nothing of this request was written/);
+    for (const answer of await Promise.all(others)) expect(answer).toContain(`"rows_affected":1`);
+    expect(await post(url, "/db/execute?db=slow&queue&wait", [`INSERT INTO t ${stuck}`])).toMatch(passed);
+    const values = (db: string) => post(url, `/db/query?db=${db}`, ["SELECT group_concat(a) FROM t"]);
+    expect(await values("slow")).toContain(`[["beside,beside"]]`);
+    expect(await values("good")).toContain(`[["open,beside,beside"]]`);
+  });
+
   test("end at their time limit", async () => {
     const { url } = await startNode(runtime);
     await post(url, "/db/execute", ["CREATE TABLE t(a)"]);
@@ -70,19 +100,39 @@ describe.each(drawnRuntimes(import.meta.url))("runaway statements on %s", (runti
   });
 });
 
-test("a step of a statement that can't be stopped keeps no node from stopping, and none of its data", async () => {
+test("a write without a limit shows in the log, a metric and /readyz until its client leaves", async () => {
+  const [runtime = "node"] = drawnRuntimes(import.meta.url);
+  const server = await startNode(runtime);
+  const { url } = server;
+  const textOf = async (path: string) => {
+    const response = await fetch(url + path);
+    return `${response.status} ${await response.text()}`;
+  };
+  await post(url, "/db/execute", ["CREATE TABLE t(a)"]);
+  const leaving = new AbortController();
+  const stuck = fetch(`${url}/db/execute`, postOf([`INSERT INTO t ${stuckQueries.instr}`], leaving.signal));
+  await expect.poll(() => textOf("/readyz")).toMatch(/^503 .*writer stalled: no write has finished for \d+s$/s);
+  expect(Number(/^quolite_writer_busy_seconds (.*)$/m.exec(await textOf("/metrics"))?.[1])).toBeGreaterThan(6);
+  await expect.poll(() => server.said).toContain("the writer has made no progress for 6s");
+  expect(await textOf("/readyz?noleader")).toMatch(/^200 /);
+  leaving.abort();
+  await expect(stuck).rejects.toThrow();
+  expect(await post(url, "/db/request", ["INSERT INTO t VALUES(1)", "SELECT a FROM t"])).toContain(`"values":[[1]]`);
+  expect(await textOf("/readyz")).toMatch(/^200 /);
+  expect(await textOf("/metrics")).toContain("\nquolite_writer_busy_seconds 0\n");
+  expect(server.said).toContain("the writer is working again after");
+});
+
+test("a node stops with code 0 while a statement is inside one call of a function", async () => {
   const runs = drawnRuntimes(import.meta.url).map(async (runtime) => {
     const server = await startNode(runtime);
     const { url } = server;
-    const long = "replace(hex(zeroblob(6000000)), '0', 't')";
-    await post(url, "/db/execute", ["CREATE TABLE t(a)", `INSERT INTO t VALUES(${long})`]);
-    const stuck = ["UPDATE t SET a = 1 WHERE instr(a, ?) > 0", `${"t".repeat(20_000)}b`];
-    const leaving = new AbortController();
-    const write = fetch(`${url}/db/execute`, postOf([stuck], leaving.signal)).catch(() => "left");
+    await post(url, "/db/execute", ["CREATE TABLE t(a)"]);
+    const write = post(url, "/db/execute", [`INSERT INTO t ${stuckQueries.instr}`]).catch(() => "cut off");
     await new Promise((resolve) => setTimeout(resolve, 500));
-    leaving.abort();
+    const code = await server.end("SIGTERM");
     await write;
-    return server.end("SIGTERM");
+    return { code, isClean: !server.said.includes("as if the power had gone") };
   });
-  expect(await Promise.all(runs)).toEqual(runs.map(() => 0));
+  expect(await Promise.all(runs)).toEqual(runs.map(() => ({ code: 0, isClean: true })));
 });

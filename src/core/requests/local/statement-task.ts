@@ -76,6 +76,7 @@ export class StatementTask extends ReadTask {
   /** The `raft_index` that the body of a strong read needs, or null. The engine adds that of a write. */
   #raftIndex: LogIndex | null = null;
   #isWrite = false;
+  #isCanceled = false;
   #turn: WriteTurn | null = null;
   #share: WriteTurn | null = null;
   /** Monotonic time until which a write waits for the next leader's decision. */
@@ -136,6 +137,22 @@ export class StatementTask extends ReadTask {
     if (!this.host.isUnderWay(this) || this.isReading || this.#isWrite) return;
     this.#expiredError = message;
     this.host.dispatch({ type: "gone", request: this.id });
+  }
+
+  /** Submits a write that has not run: a reader has passed it on, or the writer has postponed it. */
+  #moveToWriter(): void {
+    this.isReading = false;
+    if (this.#isCanceled) {
+      this.#finish(canceled, "stopped");
+      return;
+    }
+    if (this.returnedBody !== null) this.#call.body = this.returnedBody;
+    this.returnedBody = null;
+    this.#work = null;
+    this.#turn?.leave();
+    this.#turn = null;
+    this.cancelToken = this.host.cancelTokens.renew(this.cancelToken);
+    this.#write();
   }
 
   #write(): void {
@@ -218,9 +235,7 @@ export class StatementTask extends ReadTask {
         this.#replied(result.status === 500 ? { ...result, servedBy: this.host.servedBy } : result);
         break;
       case "move":
-        this.isReading = false;
-        this.cancelToken = this.host.cancelTokens.renew(this.cancelToken);
-        this.#write();
+        this.#moveToWriter();
         break;
       case "watched":
         this.#call.watched?.(result);
@@ -281,6 +296,7 @@ export class StatementTask extends ReadTask {
 
   override cancel(): void {
     if (!this.host.isUnderWay(this)) return;
+    this.#isCanceled = true;
     if (this.isReading) this.host.pool.stop(this);
     else if ((this.#turn ?? this.#share)?.isWaiting === true || this.indexWait !== null)
       this.#finish(canceled, "stopped");

@@ -30,7 +30,11 @@ export function showDatabase(
     return snapshot;
   }
   if (!connection.inTransaction) connection.run("BEGIN");
-  const shown = named.show(database, pages);
+  let shown = named.show(database, pages);
+  if (shown?.connection.isAborted === true) {
+    named.close();
+    shown = named.show(database, pages);
+  }
   if (shown !== null) named.begin(isConfined === true);
   return shown;
 }

@@ -113,7 +113,7 @@ export class GroupRunner {
       packJob(this.#packer, job);
       if (format === "commit" || body.length < longBodyBytes) continue;
       // The sender of a write with a key has a copy. Any other write may have to run again, in a session or on the next leader.
-      if (key === null) returned.push({ id, body });
+      if (key === null || job.isPostponed) returned.push({ id, body });
       else freeBytes(body);
     }
     const results = this.#jobs.withUses(this.#packer.take());
@@ -319,10 +319,11 @@ export class GroupRunner {
     } else this.#writer.connection.restoreCounters(before);
   }
 
-  /** Begins a request and returns its limit. Returns null if the main thread has cancelled it or taken it back. */
+  /** Begins a request and returns its limit. Returns null if it is postponed, or if the main thread has cancelled it or taken it back. */
   #begin(job: Job): RequestLimit | null {
     const { cancelToken, options } = job.request;
-    if (job.limit === null && beginCancelToken(this.#parts.cells, cancelToken))
+    job.isPostponed = this.#jobs.mustWait(job);
+    if (job.limit === null && !job.isPostponed && beginCancelToken(this.#parts.cells, cancelToken))
       job.limit = new RequestLimit(this.#parts, cancelToken, options.dbTimeoutMs);
     if (job.limit !== null && job.limit.stopReason() !== "stopped") return job.limit;
     settle(job, stoppedResult);

@@ -7,6 +7,9 @@ import { RequestLimit, SlowRequests } from "../work/mod.ts";
 import type { Job } from "./job.ts";
 import type { Writer } from "./writer.ts";
 
+/** Time in one group after which a named database begins no further request. */
+const groupShareMs = 100;
+
 /** Runs one request of a group in its database, and measures the time that named databases take. */
 export class JobRunner {
   readonly #writer: Writer;
@@ -40,6 +43,16 @@ export class JobRunner {
     return this.#runStatements(job, this.#writer.runner, scope, limit);
   }
 
+  /**
+   * Returns whether a request has to wait for a later group, because its database has had its time in this one. The main thread
+   * can only estimate the time of a request, and a database with cheap writes may send hundreds of slow ones at once.
+   */
+  mustWait({ request: { options, format }, limit }: Job): boolean {
+    // A COMMIT holds the lock, and costs no more than its pages.
+    if (options.database === undefined || format === "commit" || limit !== null) return false;
+    return (this.#uses.get(options.database)?.ms ?? 0) >= groupShareMs;
+  }
+
   /** See `NamedWriter.commit`. */
   commitNamed(): boolean {
     const { named } = this.#writer;
@@ -69,13 +82,18 @@ export class JobRunner {
     const isBatch = job.body.parts !== undefined;
     if (isBatch && timeoutMs > 0) job.body = { ...job.body, partMsMax: timeoutMs };
     const own = timeoutMs === 0 || isBatch ? limit : new RequestLimit(this.#parts, cancelToken, leftMs);
-    const outcome = this.#runStatements(job, shown.runner, scope, own);
-    const tookMs = this.#parts.clock.monotonicMs() - beganMs;
-    if (outcome.type === "move") job.spentMs += tookMs;
     const use = this.#uses.get(name) ?? { name, ms: 0, requests: 0, share: shown.limits.writerShare };
     this.#uses.set(name, use);
-    use.ms += tookMs;
-    use.requests++;
+    const usedBeforeMs = use.ms;
+    let outcome: GroupRunResult;
+    try {
+      outcome = this.#runStatements(job, shown.runner, scope, own);
+    } finally {
+      // A request that is aborted has used the writer, too.
+      use.ms += this.#parts.clock.monotonicMs() - beganMs;
+      use.requests++;
+    }
+    if (outcome.type === "move") job.spentMs += use.ms - usedBeforeMs;
     if (scope === "alone" && outcome.type === "done") this.commitNamed();
     return outcome;
   }

@@ -1,6 +1,6 @@
 import { assert, type LogIndex } from "../../base/mod.ts";
 import { type ParsedBody, shortenFaults } from "../../sql/request/mod.ts";
-import { type RunResult, type RunTally, type StatementEndpoint, withRaftIndex } from "../../sql/results/mod.ts";
+import { move, type RunResult, type RunTally, type StatementEndpoint, withRaftIndex } from "../../sql/results/mod.ts";
 import { encodeAnswers, type LoggedAnswer, noAnswers } from "../log/mod.ts";
 import type { RequestLimit, ResultPacker, StatementRequest } from "../work/mod.ts";
 
@@ -19,6 +19,8 @@ export interface Job {
   limit: RequestLimit | null;
   /** Whether it needs a transaction of its own. */
   alone: boolean;
+  /** True if it has not run, and the main thread has to submit it again. */
+  isPostponed: boolean;
   /** Time that it has used of its database's limit before it had to run alone. */
   spentMs: number;
 }
@@ -40,6 +42,7 @@ export function createJob(request: StatementRequest, body: ParsedBody): Job {
     tally: null,
     limit: null,
     alone: endpoint === "load" || options.dbTimeoutMs > 0 || format === "commit",
+    isPostponed: false,
     spentMs: 0,
   };
 }
@@ -51,10 +54,10 @@ export function settle(job: Job, result: RunResult): void {
 }
 
 /** Adds the request's answer and counts its statements. */
-export function packJob(packer: ResultPacker, { request, endpoint, body, result, tally }: Job): void {
+export function packJob(packer: ResultPacker, { request, endpoint, body, result, tally, isPostponed }: Job): void {
   const { id, options } = request;
   const statements = body.statements.length;
-  packer.add(id, result, statements);
+  packer.add(id, isPostponed ? move("writer") : result, statements);
   if (tally === null || result.type === "stopped") return;
   packer.counter.add(endpoint, options.transaction, statements);
   packer.counter.tally(endpoint, tally);
