@@ -23,22 +23,14 @@ interface Search {
   readonly input: string;
 }
 
-/** A text that checks for an interrupt while RE2 reads it. RE2 takes it for a string, and has no other place for such a check. */
-class CheckedText extends String {
-  readonly #check: () => void;
-  readonly #readsPerCheck: number;
-  #reads = 0;
-
-  constructor(text: string, readsPerCheck: number, check: () => void) {
-    super(text);
-    this.#check = check;
-    this.#readsPerCheck = readsPerCheck;
-  }
-
-  override charCodeAt(at: number): number {
-    if (++this.#reads % this.#readsPerCheck === 0) this.#check();
-    return super.charCodeAt(at);
-  }
+/** Returns a String object that checks for an interrupt while RE2 reads it. RE2 has no other place for such a check. */
+function checkedText(text: string, readsPerCheck: number, check: () => void): string {
+  let reads = 0;
+  const charCodeAt = (at: number): number => {
+    if (++reads % readsPerCheck === 0) check();
+    return text.charCodeAt(at);
+  };
+  return Object.assign(text, { charCodeAt });
 }
 
 /** Compiles patterns, and keeps the most recently used. */
@@ -60,8 +52,8 @@ class Patterns {
     if (text.length * size > workMax) throw new Error("the text is too long for this pattern");
     if (text.length * size <= checkedWorkMin) return { compiled, input: text };
     // An interrupt leaves the pattern's automata halfway, so this search gets its own.
-    const input = new CheckedText(text, Math.ceil(workPerCheck / size), context.checkInterrupt);
-    return { compiled: RE2JS.compile(compiled.pattern()), input: input as unknown as string };
+    const input = checkedText(text, Math.ceil(workPerCheck / size), context.checkInterrupt);
+    return { compiled: RE2JS.compile(compiled.pattern()), input };
   }
 
   #compile(pattern: string): RE2JS {
