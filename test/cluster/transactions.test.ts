@@ -1,10 +1,19 @@
 /** Tests open transactions of rqlite's API, whose requests go through any node. */
 import { expect, onTestFinished, test } from "vitest";
 import type { MemberProcess } from "../../scripts/cluster-process.ts";
-import { execute, StreamClient, script } from "../core/requests/local/stream-client.ts";
+import { close, execute, StreamClient, script } from "../core/requests/local/stream-client.ts";
 import { postOf } from "../process/node-fixture.ts";
 import { ChangeFollower } from "./change-follower.ts";
-import { type Answer, ask, eventually, numberOf, startCluster, threeNodes, write } from "./cluster-fixture.ts";
+import {
+  type Answer,
+  ask,
+  eventually,
+  handOver,
+  numberOf,
+  startCluster,
+  threeNodes,
+  write,
+} from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 
 /** A client that sends each request to another node. */
@@ -150,4 +159,22 @@ test("a script that fails in its transaction moves to a session, also through a 
   // The follower's own reader finds that this one stays open.
   await client.send({ type: "execute", stmt: { sql_id: 1 } });
   expect(client.baton).toMatch(/^1\./);
+});
+
+test("PRAGMA foreign_keys=OFF holds for a DROP TABLE through another node, and after a change of the leader", async () => {
+  const cluster = await startCluster(threeNodes, patient);
+  const leader = await cluster.leader();
+  const [first = leader, second = leader] = await cluster.followers();
+  const send = async ({ url }: MemberProcess, sql: string): Promise<void> =>
+    expect(await new StreamClient((path, init) => fetch(url + path, init)).send(script(sql), close)).toEqual([]);
+  const parent = "CREATE TABLE parent(id INTEGER PRIMARY KEY); INSERT INTO parent VALUES(1)";
+  await send(
+    leader,
+    `${parent}; CREATE TABLE child(id REFERENCES parent ON DELETE CASCADE); INSERT INTO child VALUES(1)`,
+  );
+  await send(first, "PRAGMA foreign_keys=OFF");
+  await send(second, `DROP TABLE parent; ${parent}`);
+  await handOver(cluster, second);
+  await send(first, "DROP TABLE parent");
+  expect(await numberOf(second, "SELECT count(*) FROM child")).toBe(1);
 });

@@ -3,6 +3,7 @@ import type { Caller } from "../../service/mod.ts";
 import type { RequestOutline } from "../../sql/request/mod.ts";
 import { failedReply, isHrana, type JsonReply } from "../../sql/results/mod.ts";
 import { pragmaRules } from "../../sql/sqlite/mod.ts";
+import { outlineOfWork } from "./request-way.ts";
 import type { StatementWork } from "./statement-task.ts";
 
 const endsAtOnce = "it ends with its request or stream, so send it together with the statements that it is meant for";
@@ -14,6 +15,8 @@ const decisive = ["case_sensitive_like", "ignore_check_constraints", "legacy_alt
 const keysOffMs = 3_600_000;
 /** Limits for the databases with such a PRAGMA, and for its senders in each. The oldest are forgotten first. */
 const [databasesMax, sendersMax] = [1_024, 8];
+/** Longer requests have more than a PRAGMA, and are not worth reading twice. */
+const forwardedBytesMax = 4_096;
 
 /** A client that has turned foreign keys off. */
 interface KeysOff {
@@ -69,6 +72,12 @@ export class LonePragmas {
   applyTo<Work extends StatementWork>(work: Work, caller: Caller): Work {
     if (work.direct !== undefined || this.#keysOffOf(work, caller) === null) return work;
     return { ...work, terms: { ...work.terms, options: { ...work.terms.options, dropsWithoutKeys: true } } };
+  }
+
+  /** Does both for a write that another node has checked. The sender's other requests may take other ways to this leader. */
+  forwarded(work: StatementWork, caller: Caller): StatementWork {
+    if (work.body.length <= forwardedBytesMax) this.check(work, outlineOfWork(work), caller);
+    return this.applyTo(work, caller);
   }
 
   #keysOffOf({ terms }: StatementWork, { authorization }: Caller): KeysOff | null {

@@ -175,8 +175,11 @@ export class PeerService {
     const caller = callerOf(call);
     const isOrder = format === "databases";
     const refusal = isOrder ? await databases.refusalOfForwarded(endpoint, body) : null;
-    const reply =
-      refusal ?? (await (write === null ? local.statements(work, caller) : idempotentWrites.run(work, write, caller)));
+    const run = () =>
+      write === null
+        ? local.statements(work, caller)
+        : idempotentWrites.run(local.lonePragmas.forwarded(work, caller), write, caller);
+    const reply = refusal ?? (await run());
     if (isOrder && reply.type === "json") databases.ordered(reply);
     switch (reply.type) {
       case "unknown":
