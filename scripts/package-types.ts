@@ -37,7 +37,13 @@ export declare function dialect(database: Database): Dialect;
 const prisma = `import type { SqlDriverAdapterFactory } from "@prisma/client/runtime/client";
 ${database}
 /** Returns the option \`adapter\` of \`PrismaClient\`. Its \`$disconnect\` leaves the database open. */
-export declare function adapter(database: Database): SqlDriverAdapterFactory;
+export declare function adapter(
+  database: Database,
+  options?: {
+    /** The form in which dates are stored. Choose "unixepoch-ms" for data from Prisma 6 without an adapter. The default is "iso8601". */
+    readonly timestampFormat?: "iso8601" | "unixepoch-ms";
+  },
+): SqlDriverAdapterFactory;
 `;
 
 /** Returns the declarations of each export by its name. */

@@ -384,7 +384,7 @@ export const table: Readonly<Record<string, Room>> = {
   },
   client: { rooms: ["base", "ports", "sql/words", "sql/results", "sql/request"], types: ["sql/extensions"] },
   "client/adapters": {
-    rooms: ["sql/results", "client"],
+    rooms: ["sql/sqlite", "sql/words", "sql/results", "sql/request", "client"],
     types: ["sql/extensions"],
     packages: ["drizzle-orm", "kysely"],
   },

@@ -217,6 +217,10 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
         await tx.execute("ROLLBACK");
         await assert.rejects(tx.execute("DELETE FROM foo"), { code: "TRANSACTION_CLOSED" });
       });
+      const rolledBack = db.transaction(async (tx) => {
+        await tx.execute("INSERT OR ROLLBACK INTO foo SELECT * FROM foo").catch(() => undefined);
+      });
+      await assert.rejects(rolledBack, { code: "TRANSACTION_CLOSED", message: /UNIQUE constraint failed/ });
       await assert.rejects(
         db.transaction(async () => 1, "write" as "deferred"),
         { code: "ARGS_INVALID" },

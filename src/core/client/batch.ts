@@ -3,12 +3,13 @@ import { splitCall } from "./call-arguments.ts";
 import type { BatchStatement } from "./database.ts";
 import { failure, type HranaFailure, statementFailure } from "./failure.ts";
 import { isSql } from "./sql-template.ts";
-import { type EncodedStatement, encodeStatement, type HranaRequest, type HranaResult } from "./values.ts";
+import { type EncodedStatement, encodeStatement, type HranaResult, type PipelineRequests } from "./values.ts";
 
 const encoder = new TextEncoder();
 
 /** The response to `encodeBatch`. */
 export interface BatchResponse {
+  readonly baton: string | null;
   readonly results: readonly (
     | {
         readonly type: "ok";
@@ -24,7 +25,7 @@ export interface BatchResponse {
 }
 
 /** Returns a request that runs the statements in a transaction, until one fails. Then it rolls all back. */
-export function encodeBatch(statements: readonly BatchStatement[], hasForeignKeys: boolean): HranaRequest {
+export function encodeBatch(statements: readonly BatchStatement[]): PipelineRequests[number] {
   if (!Array.isArray(statements)) throw failure("ARGS_INVALID", "a batch must be an array of statements");
   const encoded = statements.map((statement) => {
     if (!(isSql(statement) || Symbol.iterator in Object(statement)))
@@ -42,14 +43,11 @@ export function encodeBatch(statements: readonly BatchStatement[], hasForeignKey
   );
   const isCommitted = { type: "ok", step: steps.length - 1 };
   const undo = { condition: { type: "not", cond: isCommitted }, stmt: plain("ROLLBACK") };
-  const before = hasForeignKeys ? [] : [{ type: "execute", stmt: plain("PRAGMA foreign_keys = OFF") } as const];
-  return { requests: [...before, { type: "batch", batch: { steps: [...steps, undo] } }, { type: "close" }] };
+  return { type: "batch", batch: { steps: [...steps, undo] } };
 }
 
-/** Returns the result of each statement. Throws the error of the one that has failed. */
-export function batchResults({ results }: BatchResponse): HranaResult[] {
-  // The last request closes the stream.
-  const outcome = results.at(-2);
+/** Returns the result of each statement of the batch that was the first request. Throws the error of the one that has failed. */
+export function batchResults({ results: [outcome] }: BatchResponse): HranaResult[] {
   if (outcome?.type === "error") throw statementFailure(outcome.error);
   const { step_results: steps = [], step_errors: errors = [] } = outcome?.response.result ?? {};
   const error = errors.find((one) => one !== null);

@@ -27,7 +27,7 @@ import { closedFailure, failure, fromCall, type HranaFailure, hasCode, statement
 import { importPath, importResult } from "./file-import.ts";
 import { Link } from "./link.ts";
 import { withLiterals } from "./literals.ts";
-import { type RawDatabase, rawCalls } from "./raw-calls.ts";
+import { type BatonHolder, type RawDatabase, rawCalls } from "./raw-calls.ts";
 import { encodeCursor, rowsOfCursor } from "./row-stream.ts";
 import type { TransactionQueue } from "./transaction-queue.ts";
 import type { Transport } from "./transport.ts";
@@ -76,8 +76,9 @@ export class ClientDatabase implements Database {
     return this.#link.run(() => this.#transport.answer(asked, options));
   };
   readonly [rawCalls]: RawDatabase = {
-    run: async (sql, values) => this.#run(encodeStatement(sql, values, true), null),
-    batch: (statements, hasForeignKeys) => this.#batch(statements, hasForeignKeys, null),
+    after: (...timer) => this.#transactions.timers.after(...timer),
+    send: (request, signal) => this.#link.send(request, signal),
+    transaction: (work, mode, stream) => this.#enqueue(work, mode, stream),
   };
 
   constructor(transport: Transport, transactions: TransactionQueue, named: Named | null = null) {
@@ -175,20 +176,13 @@ export class ClientDatabase implements Database {
 
   async batch(statements: readonly BatchStatement[], { signal }: CallOptions = {}): Promise<BatchResult[]> {
     try {
-      const results = await this.#batch(statements, true, signal ?? null);
+      const requests = [encodeBatch(statements), { type: "close" }] as const;
+      const sent = (): Promise<BatchResponse> => this.#link.send({ requests }, signal ?? null);
+      const results = batchResults(await untilAborted(signal ?? null, sent));
       return results.map((result) => ({ ...executionOf(result), rows: rowsOf(result) }));
     } catch (error) {
       throw fromCall(this.batch, error);
     }
-  }
-
-  async #batch(
-    statements: readonly BatchStatement[],
-    hasForeignKeys: boolean,
-    signal: AbortSignal | null,
-  ): Promise<HranaResult[]> {
-    const request = encodeBatch(statements, hasForeignKeys);
-    return batchResults(await untilAborted(signal, () => this.#link.send<BatchResponse>(request, signal)));
   }
 
   async import(table: string, data: ImportData, options: ImportOptions = {}): Promise<ImportResult> {
@@ -208,8 +202,16 @@ export class ClientDatabase implements Database {
   ): Promise<T> {
     if (!modes.has(mode)) throw failure("ARGS_INVALID", `there is no transaction of the kind ${mode}`);
     if (typeof work !== "function") throw failure("ARGS_INVALID", "a transaction must be a function");
+    return this.#enqueue(work, mode, null);
+  }
+
+  #enqueue<T>(
+    work: (transaction: Transaction) => Promise<T>,
+    mode: TransactionMode,
+    stream: BatonHolder | null,
+  ): Promise<T> {
     const run = async (): Promise<T> => {
-      const transaction = new ClientTransaction(this.#link);
+      const transaction = new ClientTransaction(this.#link, stream);
       const sets = [this.#open, this.#first.#open];
       for (const open of sets) open.add(transaction);
       return this.#transaction(transaction, work, mode).finally(() => {

@@ -1,19 +1,21 @@
+import { plainMessage } from "../base/mod.ts";
 import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
 import { readTransactionVerb } from "../sql/words/mod.ts";
 import { splitCall, untilAborted } from "./call-arguments.ts";
 import type { CallOptions, CallParameters, Execution, Row, Sql, Transaction, TransactionMode } from "./database.ts";
-import { closedFailure, failure, fromCall, type HranaFailure, hasCode, statementFailure } from "./failure.ts";
+import { closedFailure, failure, fromCall, hasCode } from "./failure.ts";
 import type { Link } from "./link.ts";
-import { type RawStatements, rawCalls } from "./raw-calls.ts";
-import { encodeExecution, encodeScript, executionOf, type HranaResult, rowsOf, type StreamRequest } from "./values.ts";
-
-interface PipelineResponse {
-  readonly baton: string | null;
-  readonly results: readonly [
-    | { readonly type: "ok"; readonly response: { readonly result: HranaResult } }
-    | { readonly type: "error"; readonly error: HranaFailure },
-  ];
-}
+import { type BatonHolder, type RawRun, rawCalls } from "./raw-calls.ts";
+import {
+  encodeExecution,
+  encodeScript,
+  executionOf,
+  type HranaResult,
+  type PipelineResponse,
+  resultOf,
+  rowsOf,
+  type StreamRequest,
+} from "./values.ts";
 
 const encoder = new TextEncoder();
 const rolledBack = "the transaction was rolled back, because its leader has not answered";
@@ -27,17 +29,20 @@ const isRolledBack = (request: StreamRequest, error: unknown): boolean =>
 /** A transaction that stays open between requests. */
 export class ClientTransaction implements Transaction {
   readonly #link: Link;
-  /** Continues the transaction. Null before its beginning. */
-  #baton: string | null = null;
+  readonly #stream: BatonHolder;
+  /** True if the stream is the caller's, and so outlives the transaction. */
+  readonly #keepsStream: boolean;
   /** The last request. The next one waits for it. */
   #last: Promise<unknown> = Promise.resolve();
   #isOpen = false;
   /** The reason why the transaction can't go on. */
   #lost: { readonly error: unknown } | null = null;
-  readonly [rawCalls]: RawStatements = { run: (sql, values) => this.#run(sql, values, true) };
+  readonly [rawCalls]: RawRun = (signal, request) => this.#runUntil(signal, request);
 
-  constructor(link: Link) {
+  constructor(link: Link, stream: BatonHolder | null) {
     this.#link = link;
+    this.#stream = stream ?? { baton: null };
+    this.#keepsStream = stream !== null;
   }
 
   async begin(mode: TransactionMode): Promise<void> {
@@ -68,7 +73,7 @@ export class ClientTransaction implements Transaction {
     }
   }
 
-  /** Does nothing if a statement has ended the transaction. */
+  /** Does nothing after a COMMIT or ROLLBACK by the program itself. */
   async commit(): Promise<void> {
     await this.#last;
     if (this.#lost !== null) {
@@ -92,12 +97,14 @@ export class ClientTransaction implements Transaction {
   async rollback(): Promise<void> {
     await this.#last;
     // Temporary tables may have outlived the transaction.
-    if (!this.#isOpen && !isResting(this.#baton ?? "")) return;
+    const { baton } = this.#stream;
+    if (!this.#isOpen && (this.#keepsStream || !isResting(baton ?? ""))) return;
     this.#isOpen = false;
-    const request = { baton: this.#baton, requests: [{ type: "close" }] } as const;
-    this.#baton = null;
+    this.#stream.baton = null;
+    const end = this.#keepsStream ? encodeExecution("ROLLBACK", [], false) : ({ type: "close" } as const);
     // If this fails, the node has ended the transaction, or will do so.
-    await this.#link.sendAlways(request).catch(() => undefined);
+    const response = await this.#link.sendAlways({ baton, requests: [end] }).catch(() => undefined);
+    this.#stream.baton = Object(response).baton ?? null;
   }
 
   /** Rolls back after the statement under way, because the database closes. */
@@ -138,19 +145,25 @@ export class ClientTransaction implements Transaction {
   }
 
   async #send(request: StreamRequest, signal: AbortSignal | null = null): Promise<HranaResult> {
+    const { baton } = this.#stream;
     let response: PipelineResponse;
     try {
-      response = await this.#link.send<PipelineResponse>({ baton: this.#baton, requests: [request] }, signal);
+      response = await this.#link.send<PipelineResponse>({ baton, requests: [request] }, signal);
     } catch (error) {
       const end = isRolledBack(request, error) ? failure("STREAM_EXPIRED", rolledBack) : error;
       this.#lost ??= { error: end };
       this.#isOpen = false;
+      this.#stream.baton = null;
       throw end;
     }
-    this.#baton = response.baton;
-    this.#isOpen = response.baton !== null && hasOpenTransaction(response.baton);
+    this.#stream.baton = response.baton;
+    this.#isOpen = hasOpenTransaction(response.baton ?? "");
     const [result] = response.results;
-    if (result.type === "ok") return result.response.result;
-    throw statementFailure(result.error);
+    // Some errors roll back the whole transaction, as ON CONFLICT ROLLBACK does, and the program may catch them.
+    if (result.type === "error" && !this.#isOpen)
+      this.#lost ??= {
+        error: failure("TRANSACTION_CLOSED", `an error has ended the transaction: ${plainMessage(result.error)}`),
+      };
+    return resultOf(response);
   }
 }

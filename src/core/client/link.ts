@@ -22,8 +22,8 @@ export class Link {
   }
 
   /** Sends a request, also after `close`. */
-  async sendAlways(request: HranaRequest): Promise<void> {
-    await this.#track(() => this.#transport.send(request, null));
+  sendAlways(request: HranaRequest): Promise<unknown> {
+    return this.#track(() => this.#transport.send(request, null));
   }
 
   /** Runs another call of the transport. */

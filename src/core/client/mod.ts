@@ -1,4 +1,5 @@
 /** client: the database that programs use, over any transport. It needs no engine. */
+export { type BatchResponse, batchResults, encodeBatch } from "./batch.ts";
 export { asOpened, ClientDatabase } from "./client-database.ts";
 export type * from "./database.ts";
 export {
@@ -11,7 +12,7 @@ export {
   statementFailure,
 } from "./failure.ts";
 export { Line } from "./line.ts";
-export { type RawDatabase, type RawStatements, rawCalls } from "./raw-calls.ts";
+export { type BatonHolder, type RawDatabase, type RawRun, rawCalls } from "./raw-calls.ts";
 export { sql } from "./sql-template.ts";
 export { TransactionQueue } from "./transaction-queue.ts";
 export {
@@ -26,7 +27,11 @@ export {
 } from "./transport.ts";
 export {
   decodeValue,
+  type EncodedStatement,
+  encodeExecution,
+  encodeScript,
   encodeStatement,
+  encodeValue,
   executionOf,
   executionWith,
   type HranaRequest,
@@ -34,5 +39,9 @@ export {
   type HranaValue,
   hasNames,
   ownParameters,
+  type PipelineRequests,
+  type PipelineResponse,
+  resultOf,
   rowsOf,
+  type StreamRequest,
 } from "./values.ts";

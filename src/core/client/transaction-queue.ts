@@ -18,6 +18,7 @@ const full = (): Error =>
  * went to the node at once, most of them would wait there for the write lock, until they fail.
  */
 export class TransactionQueue {
+  readonly timers: Pick<Timers, "after">;
   readonly #writers: Line;
   readonly #others: Line;
   readonly #newWriters: () => Line;
@@ -28,6 +29,7 @@ export class TransactionQueue {
     timers: Pick<Timers, "after">,
     { openMax, lockMsMax }: { readonly openMax: number; readonly lockMsMax: number },
   ) {
+    this.timers = timers;
     const writers = Math.max(1, Math.min(writersMax, openMax - 1));
     const others = openMax - writers;
     const limits = { waitingMax, patienceMs: lockMsMax + marginMs, full };

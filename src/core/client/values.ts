@@ -1,7 +1,7 @@
 import type { SqlInput, SqlValue } from "../sql/extensions/mod.ts";
 import { base64Of, bytesOfBase64 } from "../sql/results/mod.ts";
 import type { Execution, Row, SqlParameters } from "./database.ts";
-import { ownError } from "./failure.ts";
+import { type HranaFailure, ownError, statementFailure } from "./failure.ts";
 
 /** A value in the JSON of libSQL's clients, which keeps its type. */
 export type HranaValue =
@@ -48,14 +48,29 @@ export interface HranaBatch {
 export type HranaRequest =
   | { readonly stmt: EncodedStatement }
   | { readonly baton: null; readonly batch: HranaBatch }
-  | {
-      readonly baton?: string | null;
-      readonly requests: readonly (
-        | StreamRequest
-        | { readonly type: "batch"; readonly batch: HranaBatch }
-        | { readonly type: "close" | "get_autocommit" }
-      )[];
-    };
+  | { readonly baton?: string | null; readonly requests: PipelineRequests };
+
+/** Requests that run on a stream in one round trip. */
+export type PipelineRequests = readonly (
+  | StreamRequest
+  | { readonly type: "batch"; readonly batch: HranaBatch }
+  | { readonly type: "close" | "get_autocommit" }
+)[];
+
+/** The response to one request on a stream. */
+export interface PipelineResponse {
+  readonly baton: string | null;
+  readonly results: readonly [
+    | { readonly type: "ok"; readonly response: { readonly result: HranaResult } }
+    | { readonly type: "error"; readonly error: HranaFailure },
+  ];
+}
+
+/** Returns the result of the request, or throws its error. */
+export function resultOf({ results: [result] }: PipelineResponse): HranaResult {
+  if (result.type === "ok") return result.response.result;
+  throw statementFailure(result.error);
+}
 
 /** Returns a request that runs one statement. Throws as `encodeStatement`. */
 export const encodeExecution = (sql: string, parameters: SqlParameters, wantsRows: boolean): StreamRequest => ({

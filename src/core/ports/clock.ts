@@ -6,8 +6,8 @@ export interface Clock {
 
 /** Timers of the event loop. */
 export interface Timers {
-  /** Calls `run` once. Returns a function that cancels it. */
-  after(delayMs: number, run: () => void): () => void;
+  /** Calls `run` once. Returns a function that cancels it. A timer in the `background` does not keep the process running. */
+  after(delayMs: number, run: () => void, background?: "background"): () => void;
   /**
    * Calls `run` after the events that have already arrived, before the event loop waits for more. So requests that
    * arrive together can be handled together.

@@ -9,8 +9,9 @@ export const createTimers = <Timer>(
   cancel: (timer: Timer) => void,
   soon: (run: () => void) => unknown,
 ): Timers => ({
-  after(delayMs, run) {
+  after(delayMs, run, background) {
     const timer = start(run, Math.min(delayMs, delayMsMax));
+    if (background !== undefined) Object(timer).unref?.();
     return () => cancel(timer);
   },
   soon(run) {

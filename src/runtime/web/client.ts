@@ -11,8 +11,11 @@ const ports: WebPorts = {
   fetch: (url, options) => fetch(url, options),
   clock: { monotonicMs: () => clock.now() },
   timers: {
-    after(delayMs, run) {
+    after(delayMs, run, background) {
       const timer = start(run, delayMs);
+      // Older versions of Deno have numbers for timers, as browsers do.
+      if (background !== undefined)
+        typeof timer === "number" ? Object(globalThis).Deno?.unrefTimer(timer) : Object(timer).unref?.();
       return () => clear(timer);
     },
   },

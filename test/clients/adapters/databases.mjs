@@ -1,16 +1,87 @@
+import assert from "node:assert/strict";
 import { open } from "quolite";
 import { open as connect } from "quolite/client";
 
+/** @param {import("quolite").Database} db */
+const withNamed = async (db, use, isRemote) => {
+  const named = await db.databases.create("named");
+  for (const each of [named, db]) await use(each, isRemote);
+};
+
 /**
- * Runs `use` with a new embedded database, and with a new remote one. The program's argument is a free port.
- * @param {(db: import("quolite").Database) => Promise<void>} use
+ * Runs `use` with new databases: embedded and remote, the first one and a named one. The program's argument is a free port.
+ * @param {(db: import("quolite").Database, isRemote: boolean) => Promise<void>} use
  */
 export async function withEach(use) {
   const embedded = await open({ memory: true });
-  await use(embedded).finally(() => embedded.close());
+  await withNamed(embedded, use, false).finally(() => embedded.close());
   const httpAddr = `127.0.0.1:${process.argv[2]}`;
   const node = await open({ memory: true, httpAddr });
   const remote = await connect({ url: `http://${httpAddr}` });
-  await use(remote).finally(() => remote.close().then(() => node.close()));
+  await withNamed(remote, use, true).finally(() => remote.close().then(() => node.close()));
   console.log("done");
+}
+
+export const family = `CREATE TABLE author(id INTEGER PRIMARY KEY, name TEXT UNIQUE ON CONFLICT ROLLBACK);
+  CREATE TABLE book(author INTEGER REFERENCES author ON DELETE CASCADE);
+  INSERT INTO author VALUES(1, 'a'); INSERT INTO book VALUES(1), (1)`;
+
+/** SQLite's own recipe for changing a table. */
+export const rebuild = [
+  "PRAGMA foreign_keys = OFF",
+  "CREATE TABLE author_v2(id INTEGER PRIMARY KEY, name TEXT NOT NULL UNIQUE ON CONFLICT ROLLBACK)",
+  "INSERT INTO author_v2 SELECT * FROM author",
+  "DROP TABLE author",
+  "ALTER TABLE author_v2 RENAME TO author",
+  "PRAGMA foreign_keys = ON",
+];
+
+/**
+ * Checks that an ORM keeps its state as a SQLite connection does. The database has the tables of `family`. `run` returns the rows
+ * of a statement, and `transaction` calls its argument with such a function.
+ */
+export async function checkConnection(db, run, transaction) {
+  const value = async (sql, on = run) => Number(Object.values((await on(sql))[0])[0]);
+  for (const step of rebuild) await run(step);
+  await transaction(async (inside) => {
+    for (const step of rebuild) await inside(step);
+  });
+  assert.equal(await value("SELECT count(*) FROM book"), 2);
+  await assert.rejects(run("INSERT INTO book VALUES(9)"));
+
+  await run("INSERT INTO author VALUES(5, 'b'), (7, 'c')");
+  await db.execute("INSERT INTO author VALUES(8, 'of another connection')");
+  assert.equal(await value("SELECT last_insert_rowid() * 10 + changes()"), 72);
+  const total = await value("SELECT total_changes()");
+  await run("UPDATE book SET author = 1");
+  assert.equal(await value("SELECT total_changes()"), total + 2);
+  await transaction(async (inside) => {
+    assert.equal(await value("SELECT last_insert_rowid()", inside), 7);
+    await inside("INSERT INTO author VALUES(9, 'd')");
+  });
+  assert.equal(await value("SELECT last_insert_rowid()"), 9);
+
+  await run("CREATE TEMP TABLE scratch AS SELECT 1 AS n");
+  await run("PRAGMA case_sensitive_like = ON");
+  await transaction(async (inside) => {
+    await inside("INSERT INTO scratch VALUES(2)");
+    await inside("CREATE TEMP VIEW total AS SELECT sum(n) FROM scratch");
+    // A read that needs no temporary table does not wait for the transaction.
+    assert.equal(await value("SELECT 'a' LIKE 'A'"), 0);
+  });
+  await assert.rejects(transaction((inside) => inside("DELETE FROM scratch").then(() => assert.fail())));
+  await Promise.all([3, 4].map((n) => run(`INSERT INTO scratch VALUES(${n})`)));
+  await assert.rejects(run("BEGIN"), /use transaction/);
+  assert.equal(await value("SELECT * FROM total"), 10);
+  await assert.rejects(db.query("SELECT * FROM scratch"), /no such table/);
+  for (const sql of ["DROP VIEW total", "DROP TABLE scratch"]) await run(sql);
+  assert.equal(await value("SELECT 'a' LIKE 'A'"), 0);
+  assert.equal(await value("SELECT 'a' LIKE 'A'", (sql) => db.query(sql)), 1);
+
+  const rolledBack = transaction(async (inside) => {
+    await inside("DELETE FROM book");
+    await inside("INSERT INTO author(name) VALUES('a')").catch(() => undefined);
+  });
+  await assert.rejects(rolledBack, { code: "TRANSACTION_CLOSED" });
+  assert.equal(await value("SELECT count(*) FROM book"), 2);
 }

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { eq, relations, sql } from "drizzle-orm";
 import { migrate } from "drizzle-orm/libsql/migrator";
-import { blob, integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
+import { blob, customType, integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
 import { drizzle } from "quolite/drizzle";
-import { withEach } from "./databases.mjs";
+import { checkConnection, family, withEach } from "./databases.mjs";
 
 const users = sqliteTable("users", {
   id: integer().primaryKey(),
@@ -13,6 +13,8 @@ const users = sqliteTable("users", {
   photo: blob({ mode: "buffer" }),
   born: integer({ mode: "timestamp" }),
 });
+const hex = customType({ dataType: () => "blob", fromDriver: (bytes) => Object(bytes).toString("hex") });
+const hexed = sqliteTable("users", { id: integer(), photo: hex() });
 const posts = sqliteTable("posts", { id: integer().primaryKey(), name: text(), author: integer() });
 const schema = {
   users,
@@ -73,4 +75,16 @@ await withEach(async (db) => {
     /Rollback/,
   );
   assert.equal(await orm.$count(posts), 7);
+
+  assert.deepEqual(await orm.select({ photo: hexed.photo }).from(hexed).where(eq(hexed.id, 2)), [{ photo: "00ff" }]);
+  assert.deepEqual(await orm.all(sql`SELECT length(${new ArrayBuffer(8)}) AS n`), [{ n: 8 }]);
+  const result = await orm.run(sql`INSERT INTO users(name, photo) VALUES('ada', x'00ff') RETURNING photo`);
+  assert.equal(
+    JSON.stringify(result),
+    '{"columns":["photo"],"columnTypes":["BLOB"],"rows":[["AP8="]],"rowsAffected":1,"lastInsertRowid":"3"}',
+  );
+
+  await db.exec(family);
+  const runOn = (on) => (text) => on.all(sql.raw(text)).catch((error) => Promise.reject(error.cause));
+  await checkConnection(db, runOn(orm), (work) => orm.transaction((tx) => work(runOn(tx))));
 });

@@ -1,9 +1,9 @@
 /** Uses Kysely over quolite's dialect: migrations, values, streams, transactions and errors. */
 import assert from "node:assert/strict";
-import { Kysely } from "kysely";
+import { Kysely, sql } from "kysely";
 import { Migrator } from "kysely/migration";
 import { dialect } from "quolite/kysely";
-import { withEach } from "./databases.mjs";
+import { checkConnection, family, rebuild, withEach } from "./databases.mjs";
 
 const first = {
   up: (orm) =>
@@ -14,7 +14,7 @@ const first = {
       .execute(),
 };
 
-await withEach(async (db) => {
+await withEach(async (db, isRemote) => {
   /** @type {0 extends 1 & ReturnType<typeof dialect> ? never : Kysely<{ users: { id: number | undefined, name: string } }>} */
   const orm = new Kysely({ dialect: dialect(db) });
   const migrate = () =>
@@ -58,5 +58,40 @@ await withEach(async (db) => {
   const names = [];
   for await (const { name } of all(orm).stream()) names.push(name);
   assert.deepEqual(names, ["ada", "fiona", "user 2", "user 3", "user 4", "kept"]);
+
+  await db.exec(family);
+  const runOn = (on) => async (text) => (await sql.raw(text).execute(on)).rows;
+  // The second migration has a transaction of its own.
+  const [off, ...steps] = rebuild;
+  const migrations = { first };
+  for (const disableTransactions of [false, true]) {
+    const all = disableTransactions ? [off, "BEGIN", ...steps.slice(0, -1), "COMMIT", steps.at(-1)] : rebuild;
+    const up = async (on) => {
+      for (const step of all) await runOn(on)(step);
+    };
+    Object.assign(migrations, { [`rebuild ${disableTransactions}`]: { up } });
+    const provider = { getMigrations: async () => migrations };
+    const { error, results } = await new Migrator({ db: orm, provider, disableTransactions }).migrateToLatest();
+    assert.deepEqual([error, results?.length], [undefined, 1]);
+  }
+
+  const addAndAsk = (name) =>
+    orm.connection().execute(async (own) => {
+      const { insertId } = await add(own, name);
+      assert.deepEqual(await runOn(own)("SELECT last_insert_rowid() AS id"), [{ id: Number(insertId) }]);
+    });
+  await Promise.all(["x", "y", "z"].map(addAndAsk));
+  const upsert = sql`INSERT INTO users(name) VALUES('x') ON CONFLICT DO UPDATE SET name = 'x'`;
+  assert.equal((await upsert.execute(orm)).insertId, undefined);
+  await checkConnection(db, runOn(orm), (work) => orm.transaction().execute((tx) => work(runOn(tx))));
+
+  // With `memory: true` and no port, nothing can stop a statement.
+  if (!isRemote) return orm.destroy();
+  const endless = sql`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) UPDATE users SET id = (SELECT max(i) FROM n)`;
+  for (const inflightQueryAbortStrategy of /** @type {const} */ (["ignore query", "cancel query"])) {
+    const options = { signal: AbortSignal.timeout(100), inflightQueryAbortStrategy };
+    await assert.rejects(endless.execute(orm, options), { name: "TimeoutError" });
+    await add(orm, inflightQueryAbortStrategy);
+  }
   await orm.destroy();
 });

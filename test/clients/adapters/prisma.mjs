@@ -1,7 +1,9 @@
 /** Uses Prisma over quolite's adapter: values of all types, relations, transactions and errors. */
 import assert from "node:assert/strict";
+import { setTimeout } from "node:timers/promises";
+import { open } from "quolite";
 import { adapter } from "quolite/prisma";
-import { withEach } from "./databases.mjs";
+import { checkConnection, family, withEach } from "./databases.mjs";
 import { Prisma, PrismaClient } from "./generated/client.ts";
 
 await withEach(async (db) => {
@@ -34,7 +36,40 @@ await withEach(async (db) => {
   await assert.rejects(orm.owner.create({ data: { name: "fiona" } }), { code: "P2002" });
   await assert.rejects(orm.pet.create({ data: { ...rex, ownerId: 9 } }), { code: "P2003" });
   await assert.rejects(orm.owner.deleteMany(), { code: "P2003" });
-  await assert.rejects(orm.$queryRaw`SELEKT`, /syntax error/);
+  await assert.rejects(orm.$queryRaw`SELEKT`, { code: "P2010", message: /syntax error/ });
+
+  const prices = await orm.pet.groupBy({ by: ["weight"], _sum: { price: true }, orderBy: { weight: "desc" } });
+  assert.deepEqual(
+    prices.map(({ _sum }) => String(_sum.price)),
+    ["3", "19.99"],
+  );
+  assert.equal(String((await orm.pet.update({ where: { id: 2 }, data: { price: { divide: 4 } } })).price), "0.75");
+  await db.exec("CREATE TABLE measure(n NUMERIC); INSERT INTO measure VALUES(5)");
+  assert.deepEqual(await orm.$queryRaw`SELECT n, n / ${2} AS half FROM measure`, [{ n: 5, half: 2n }]);
+  const many = Array.from({ length: 2_000 }, (_, place) => place + 2);
+  assert.equal(await orm.pet.count({ where: { id: { notIn: many } } }), 1);
+
+  const old = new PrismaClient({ adapter: adapter(db, { timestampFormat: "unixepoch-ms" }) });
+  const born = new Date("2100-01-01T00:00:00Z");
+  await old.pet.updateMany({ data: { born } });
+  assert.deepEqual(await db.query("SELECT DISTINCT born FROM Pet"), [{ born: born.getTime() }]);
+  assert.equal(await old.pet.count({ where: { born: { lt: new Date("2026-01-01") } } }), 0);
+  assert.deepEqual(await old.pet.aggregate({ _max: { born: true } }), { _max: { born } });
+
+  await db.exec("ALTER TABLE Owner RENAME age TO years");
+  await assert.rejects(orm.owner.create({ data: { name: "ada", age: 1 }, select: { id: true } }), { code: "P2022" });
+  await db.exec(`ALTER TABLE Owner RENAME years TO age;
+    CREATE TRIGGER nameless BEFORE INSERT ON Owner WHEN new.name = '' BEGIN SELECT RAISE(ABORT, 'no name'); END`);
+  await assert.rejects(orm.owner.create({ data: { name: "" } }), { code: "P2039" });
+  const deferred = orm.$transaction(async (tx) => {
+    await tx.$executeRaw`PRAGMA defer_foreign_keys = ON`;
+    await tx.pet.updateMany({ data: { ownerId: 9 } });
+  });
+  await assert.rejects(deferred, { code: "P2003" });
+
+  await db.exec(family);
+  const runOn = (on) => (text) => on.$queryRawUnsafe(text);
+  await checkConnection(db, runOn(orm), (work) => orm.$transaction((tx) => work(runOn(tx))));
 
   const celebrate = () =>
     orm.$transaction(
@@ -58,3 +93,8 @@ await withEach(async (db) => {
   await db.close();
   await assert.rejects(orm.pet.count(), { code: "CLOSED" });
 });
+
+const impatient = await open({ memory: true, txIdleMax: "50ms" });
+const expiring = new PrismaClient({ adapter: adapter(impatient) }).$transaction(() => setTimeout(300));
+await assert.rejects(expiring, { code: "P2034" });
+await impatient.close();

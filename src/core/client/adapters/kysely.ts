@@ -1,8 +1,8 @@
 /** `quolite/kysely`: a dialect of Kysely. */
 import { SqliteAdapter, SqliteIntrospector, SqliteQueryCompiler } from "kysely";
 import type { SqlInput } from "../../sql/extensions/mod.ts";
-import { type Database, executionOf, rowsOf, sql } from "../mod.ts";
-import { begin, type OpenTransaction, rawOf } from "./open-transaction.ts";
+import { type CallOptions, type Database, encodeExecution, executionOf, hasCode, rowsOf, sql } from "../mod.ts";
+import { Connection, Pool } from "./connections.ts";
 
 interface CompiledQuery {
   readonly sql: string;
@@ -10,34 +10,67 @@ interface CompiledQuery {
   readonly query?: { readonly kind: string };
 }
 
-/** Only a transaction has a state. So any number of connections run at a time. */
-class Connection {
+/** The part of Kysely that the migrator passes to its adapter. */
+interface Executing {
+  getExecutor(): { provideConnection(use: (connection: KyselyConnection) => Promise<void>): Promise<void> };
+}
+
+/** Attempts of a migrator to get the write lock. By default they outlast `-tx-age-max`, and so any other migration. */
+const migrationAttemptsMax = 40;
+const nothing = async (): Promise<void> => undefined;
+
+class KyselyConnection {
   readonly #database: Database;
-  transaction: OpenTransaction | null = null;
+  readonly own: Connection;
+  isMigrating = false;
+  /** The signal has stopped the statement already. Kysely refuses its strategies of these names without the methods. */
+  readonly cancelQuery = nothing;
+  readonly killSession = nothing;
 
-  constructor(database: Database) {
+  constructor(database: Database, pool: Pool) {
     this.#database = database;
+    this.own = new Connection(pool);
   }
 
-  async executeQuery({ sql: text, parameters, query }: CompiledQuery): Promise<object> {
-    if (this.transaction === null && query?.kind === "SelectQueryNode")
-      return { rows: await this.#database.query(text, ...parameters) };
-    const result = await (this.transaction ?? rawOf(this.#database)).run(text, parameters);
-    const { rowsAffected, lastInsertId } = executionOf(result);
-    const insertId = lastInsertId === null ? undefined : BigInt(lastInsertId);
-    return { rows: rowsOf(result), numAffectedRows: BigInt(rowsAffected), insertId };
+  async executeQuery({ sql: text, parameters, query }: CompiledQuery, { signal }: CallOptions = {}): Promise<object> {
+    try {
+      if (query?.kind === "SelectQueryNode" && this.own.isPlainRead(text))
+        return { rows: await this.#database.query(text, ...parameters, { signal }) };
+      const result = await this.own.run(encodeExecution(text, parameters, true), signal);
+      const { rowsAffected, lastInsertId } = executionOf(result);
+      const insertId = lastInsertId === null ? undefined : BigInt(lastInsertId);
+      return { rows: rowsOf(result), numAffectedRows: BigInt(rowsAffected), insertId };
+    } catch (error) {
+      // Kysely has rejected the call with the signal's reason, and would print this error.
+      if (signal?.aborted === true) return { rows: [] };
+      throw error;
+    }
   }
 
-  async *streamQuery(compiled: CompiledQuery): AsyncGenerator<object, void> {
-    // A transaction's results come whole.
-    if (this.transaction !== null) yield await this.executeQuery(compiled);
-    else for await (const row of this.#database.iterate(compiled.sql, ...compiled.parameters)) yield { rows: [row] };
+  async *streamQuery(compiled: CompiledQuery, _rows?: number, options: CallOptions = {}): AsyncGenerator<object, void> {
+    const { signal } = options;
+    // Results that depend on the connection come whole.
+    if (!this.own.isPlainRead(compiled.sql)) {
+      yield await this.executeQuery(compiled, options);
+      return;
+    }
+    try {
+      for await (const row of this.#database.iterate(compiled.sql, ...compiled.parameters, { signal }))
+        yield { rows: [row] };
+    } catch (error) {
+      if (signal?.aborted !== true) throw error;
+    }
   }
 
-  async end(how: "commit" | "rollback"): Promise<void> {
-    const { transaction } = this;
-    this.transaction = null;
-    await transaction?.[how]();
+  /** A migrator waits for the migration of another program, however long that takes. */
+  async begin({ accessMode }: { readonly accessMode?: string }): Promise<void> {
+    for (let attempts = 1; ; attempts++) {
+      try {
+        return await this.own.begin(accessMode === "read only" ? "readonly" : "immediate");
+      } catch (error) {
+        if (!this.isMigrating || !hasCode(error, "SQLITE_BUSY") || attempts === migrationAttemptsMax) throw error;
+      }
+    }
   }
 }
 
@@ -50,28 +83,31 @@ class Adapter extends SqliteAdapter {
   get supportsMultipleConnections(): boolean {
     return true;
   }
+
+  acquireMigrationLock(kysely: Executing): Promise<void> {
+    return kysely.getExecutor().provideConnection(async (connection) => {
+      connection.isMigrating = true;
+    });
+  }
 }
 
-const savepointCall = (verb: string) => async (connection: Connection, name: string) =>
+const savepointCall = (verb: string) => async (connection: KyselyConnection, name: string) =>
   void (await connection.executeQuery({ sql: `${verb} ${sql.identifier(name).text}`, parameters: [] }));
 
 /** Returns the option `dialect` of Kysely. Its `destroy` leaves the database open. */
 export function dialect(database: Database): object {
-  rawOf(database);
-  const nothing = async (): Promise<void> => undefined;
+  const pool = new Pool(database);
   const driver = {
     init: nothing,
-    acquireConnection: async () => new Connection(database),
-    async beginTransaction(connection: Connection, { accessMode }: { readonly accessMode?: string }) {
-      connection.transaction = await begin(database, accessMode === "read only" ? "readonly" : "immediate");
-    },
-    commitTransaction: (connection: Connection) => connection.end("commit"),
-    rollbackTransaction: (connection: Connection) => connection.end("rollback"),
+    acquireConnection: async () => new KyselyConnection(database, pool),
+    beginTransaction: (connection: KyselyConnection, settings: object) => connection.begin(settings),
+    commitTransaction: ({ own }: KyselyConnection) => own.end("commit"),
+    rollbackTransaction: ({ own }: KyselyConnection) => own.end("rollback"),
     savepoint: savepointCall("SAVEPOINT"),
     rollbackToSavepoint: savepointCall("ROLLBACK TO"),
     releaseSavepoint: savepointCall("RELEASE"),
-    releaseConnection: nothing,
-    destroy: nothing,
+    releaseConnection: ({ own }: KyselyConnection) => own.release(),
+    destroy: () => pool.close(),
   };
   return {
     createDriver: () => driver,

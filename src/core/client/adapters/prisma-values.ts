@@ -1,6 +1,6 @@
 import type { SqlInput } from "../../sql/extensions/mod.ts";
 import { bytesOfBase64 } from "../../sql/results/mod.ts";
-import { decodeValue, type HranaResult, type HranaValue } from "../mod.ts";
+import { decodeValue, encodeValue, type HranaResult, type HranaValue } from "../mod.ts";
 
 /** Prisma's numbers for the types of columns. */
 const types = {
@@ -42,34 +42,58 @@ const storedTypes = {
   blob: types.bytes,
 };
 
-/** Returns a result as Prisma reads it. A column without a known type has that of its first value. */
+/** Returns a result as Prisma reads it. */
 export function resultSetOf({ cols, rows }: HranaResult): object {
-  const columnTypes = cols.map(({ decltype }, place) => {
+  const columns = cols.map(({ decltype = null }, place) => {
     const [, declared] = declaredTypes.find(([pattern]) => pattern.test(decltype ?? "")) ?? [];
-    return declared ?? storedTypes[rows.find((row) => row[place]?.type !== "null")?.[place]?.type ?? "null"];
+    const type = declared ?? typeOfValues(rows.map((row) => row[place]?.type ?? "null"));
+    // SQLite stores digits as an integer in a column of a type that it doesn't know, such as JSONB or UUID.
+    const isText = type === types.text || type === types.json || (type === types.int64 && Boolean(decltype));
+    return { type, isText };
   });
   return {
     columnNames: cols.map(({ name }) => name),
-    columnTypes,
-    rows: rows.map((row) => row.map((value, place) => outputOf(value, columnTypes[place]))),
+    columnTypes: columns.map(({ type }) => type),
+    rows: rows.map((row) => row.map((value, place) => outputOf(value, columns[place]))),
   };
 }
 
-function outputOf(value: HranaValue, type: number | undefined): unknown {
-  if (value.type !== "integer" && value.type !== "float") return decodeValue(value);
-  if (type === types.dateTime) return new Date(Number(value.value)).toISOString();
-  // Prisma takes integers as their digits.
-  if (value.type === "integer") return value.value;
-  return type === types.int32 || type === types.int64 ? Math.trunc(Number(value.value)) : value.value;
+/** Returns the type of a column by its values. Prisma would cut off the fractions in a column that it takes for integers. */
+function typeOfValues(stored: readonly HranaValue["type"][]): number {
+  const first = stored.find((type) => type !== "null") ?? "null";
+  return storedTypes[first === "integer" && stored.includes("float") ? "float" : first];
 }
 
-/** Returns a value of Prisma for SQLite. Times get the form that Prisma's own adapters store. */
-export function inputOf(value: SqlInput | Date, scalarType: string | undefined): SqlInput {
-  if (value instanceof Date) return value.toISOString().replace("Z", "+00:00");
+function outputOf(value: HranaValue, column?: { readonly type: number; readonly isText: boolean }): unknown {
+  const decoded = decodeValue(value);
+  if (typeof decoded !== "number" && typeof decoded !== "bigint") return decoded;
+  if (column?.type === types.dateTime) return new Date(Number(decoded)).toISOString();
+  if (typeof decoded === "bigint" || column?.isText === true) return String(decoded);
+  return column?.type === types.int32 || column?.type === types.int64 ? Math.trunc(decoded) : decoded;
+}
+
+/** The form in which dates are stored. Prisma's adapters store `iso8601`, and its engine up to version 6 `unixepoch-ms`. */
+export type TimestampFormat = "iso8601" | "unixepoch-ms";
+
+/** Returns a value of Prisma for SQLite. `place` is its position among the values. */
+export function inputOf(
+  value: SqlInput | Date,
+  place: number,
+  scalarType: string | undefined,
+  format: TimestampFormat,
+): HranaValue {
+  const encoded = encodeValue(convert(value, scalarType, format), place);
+  // A decimal such as 10.00 is stored as an integer, and would be divided as one.
+  const isReal = encoded.type === "integer" && typeof value === "string" && scalarType === "decimal";
+  return isReal ? { type: "float", value: Number(value) } : encoded;
+}
+
+function convert(value: SqlInput | Date, scalarType: string | undefined, format: TimestampFormat): SqlInput {
+  if (value instanceof Date) return format === "iso8601" ? value.toISOString().replace("Z", "+00:00") : value.getTime();
   if (typeof value !== "string") return value;
   switch (scalarType) {
     case "datetime":
-      return inputOf(new Date(value), scalarType);
+      return convert(new Date(value), scalarType, format);
     case "int":
     case "bigint":
       return BigInt(value);

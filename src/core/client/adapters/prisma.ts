@@ -1,8 +1,17 @@
 /** `quolite/prisma`: a driver adapter of Prisma. */
 import type { SqlInput } from "../../sql/extensions/mod.ts";
-import { type Database, type DatabaseError, type HranaResult, type RawStatements, sql } from "../mod.ts";
-import { begin, rawOf } from "./open-transaction.ts";
-import { inputOf, resultSetOf } from "./prisma-values.ts";
+import {
+  type Database,
+  type DatabaseError,
+  encodeExecution,
+  encodeScript,
+  failure,
+  type HranaResult,
+  type StreamRequest,
+  sql,
+} from "../mod.ts";
+import { Pool } from "./connections.ts";
+import { inputOf, resultSetOf, type TimestampFormat } from "./prisma-values.ts";
 
 interface Query {
   readonly sql: string;
@@ -12,42 +21,55 @@ interface Query {
 
 const about = { provider: "sqlite", adapterName: "quolite" } as const;
 
+/** SQLite's limit for the values of one statement. Prisma would assume that of old versions, 999. */
+const connectionInfo = { maxBindValues: 32_766, supportsRelationJoins: false };
+/** Prisma makes no code of an error at the COMMIT, so the error brings its own. */
+const commitCodes: Readonly<Record<string, string>> = {
+  TransactionWriteConflict: "P2034",
+  ForeignKeyConstraintViolation: "P2003",
+};
+
 /** Returns the option `adapter` of `PrismaClient`. Its `$disconnect` leaves the database open. */
-export function adapter(database: Database): object {
+export function adapter(
+  database: Database,
+  { timestampFormat = "iso8601" }: { readonly timestampFormat?: TimestampFormat } = {},
+): object {
+  if (timestampFormat !== "iso8601" && timestampFormat !== "unixepoch-ms")
+    throw failure("ARGS_INVALID", `timestampFormat must be "iso8601" or "unixepoch-ms", not ${timestampFormat}`);
+  const pool = new Pool(database);
+  const run = (request: StreamRequest): Promise<HranaResult> => pool.use((connection) => connection.run(request));
   const connection = {
-    ...queryable(rawOf(database)),
-    executeScript: (script: string) => database.exec(script).catch(rethrow),
-    startTransaction: () => startTransaction(database),
-    dispose: async () => undefined,
+    ...queryable(run, timestampFormat),
+    executeScript: async (script: string) => void (await run(encodeScript(script)).catch(rethrow)),
+    startTransaction: () => startTransaction(pool, timestampFormat),
+    getConnectionInfo: () => connectionInfo,
+    dispose: () => pool.close(),
   };
   return { ...about, connect: async () => connection };
 }
 
-function queryable(raw: RawStatements): object {
-  const run = ({ sql: text, args, argTypes }: Query): Promise<HranaResult> =>
-    raw
-      .run(
-        text,
-        args.map((value, place) => inputOf(value, argTypes[place]?.scalarType)),
-      )
-      .catch(rethrow);
+function queryable(run: (request: StreamRequest) => Promise<HranaResult>, format: TimestampFormat): object {
+  const runQuery = ({ sql: text, args, argTypes }: Query): Promise<HranaResult> => {
+    const values = args.map((value, place) => inputOf(value, place, argTypes[place]?.scalarType, format));
+    return run({ type: "execute", stmt: { sql: text, want_rows: true, args: values } }).catch(rethrow);
+  };
   return {
     ...about,
-    queryRaw: async (query: Query) => resultSetOf(await run(query)),
-    executeRaw: async (query: Query) => (await run(query)).affected_row_count,
+    queryRaw: async (query: Query) => resultSetOf(await runQuery(query)),
+    executeRaw: async (query: Query) => (await runQuery(query)).affected_row_count,
   };
 }
 
-async function startTransaction(database: Database): Promise<object> {
-  const open = await begin(database, "immediate").catch(rethrow);
+async function startTransaction(pool: Pool, format: TimestampFormat): Promise<object> {
+  const connection = await pool.begin().catch(rethrow);
   const savepointCall = (verb: string) => async (name: string) =>
-    void (await open.run(`${verb} ${sql.identifier(name).text}`, []).catch(rethrow));
+    void (await connection.run(encodeExecution(`${verb} ${sql.identifier(name).text}`, [], false)).catch(rethrow));
   return {
-    ...queryable(open),
+    ...queryable((request) => connection.run(request), format),
     // With this option Prisma sends no COMMIT or ROLLBACK of its own.
     options: { usePhantomQuery: true },
-    commit: () => open.commit().catch(rethrow),
-    rollback: open.rollback,
+    commit: () => connection.finish("commit").catch((error) => rethrow(error, true)),
+    rollback: () => connection.finish("rollback"),
     createSavepoint: savepointCall("SAVEPOINT"),
     rollbackToSavepoint: savepointCall("ROLLBACK TO"),
     releaseSavepoint: savepointCall("RELEASE"),
@@ -55,31 +77,43 @@ async function startTransaction(database: Database): Promise<object> {
 }
 
 /** Throws the error in a form of which Prisma makes its codes, such as P2002. Others stay as they are, such as `OUTCOME_UNKNOWN`. */
-function rethrow(error: DatabaseError): never {
+function rethrow(error: DatabaseError, isOfCommit = false): never {
   const known = kindOf(error);
   if (known === null) throw error;
   const cause = { originalCode: error.extendedCode ?? error.code, originalMessage: error.message, ...known };
-  throw Object.assign(new Error(error.message, { cause }), { name: "DriverAdapterError" });
+  const code = isOfCommit ? { code: commitCodes[known.kind] ?? "P2039" } : {};
+  throw Object.assign(new Error(error.message, { cause }), { name: "DriverAdapterError", ...code });
 }
 
-function kindOf({ code, extendedCode, message }: DatabaseError): object | null {
+function kindOf({
+  code,
+  extendedCode,
+  message,
+}: DatabaseError): { readonly kind: string; readonly [detail: string]: unknown } | null {
   // SQLite's messages end with the names: `UNIQUE constraint failed: user.first, user.last`.
   const names = message.slice(message.indexOf(": ") + 2);
   const constraint = { fields: names.split(", ").map((name) => name.slice(name.indexOf(".") + 1)) };
   switch (extendedCode ?? code) {
     case "SQLITE_CONSTRAINT_UNIQUE":
     case "SQLITE_CONSTRAINT_PRIMARYKEY":
-      return { kind: "UniqueConstraintViolation", constraint };
+      return { kind: "UniqueConstraintViolation", constraint, table: names.split(".", 1)[0] };
     case "SQLITE_CONSTRAINT_NOTNULL":
       return { kind: "NullConstraintViolation", constraint };
     case "SQLITE_BUSY":
     case "STREAM_EXPIRED":
+    case "TRANSACTION_TIMEOUT":
       return { kind: "TransactionWriteConflict" };
     default:
-      // `ON DELETE RESTRICT` has the code of triggers.
-      if (message === "FOREIGN KEY constraint failed")
-        return { kind: "ForeignKeyConstraintViolation", constraint: { foreignKey: {} } };
-      if (message.startsWith("no such table: ")) return { kind: "TableDoesNotExist", table: names };
-      return message.startsWith("no such column: ") ? { kind: "ColumnNotFound", column: names } : null;
+      return /^SQL/.test(code) ? kindOfSqlError(message) : null;
   }
+}
+
+function kindOfSqlError(message: string): NonNullable<ReturnType<typeof kindOf>> {
+  // `ON DELETE RESTRICT` has the code of triggers.
+  if (message === "FOREIGN KEY constraint failed")
+    return { kind: "ForeignKeyConstraintViolation", constraint: { foreignKey: {} } };
+  const [, table] = /^no such table: (.+)/.exec(message) ?? [];
+  if (table !== undefined) return { kind: "TableDoesNotExist", table };
+  const [, column] = /(?:^no such column:| has no column named) (.+)/.exec(message) ?? [];
+  return column === undefined ? { kind: "sqlite", extendedCode: 1, message } : { kind: "ColumnNotFound", column };
 }

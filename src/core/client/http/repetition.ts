@@ -1,8 +1,9 @@
+import { hasOpenTransaction, isResting } from "../../sql/request/mod.ts";
 import { readStatement, WordReader } from "../../sql/words/mod.ts";
 import type { HranaRequest } from "../mod.ts";
 
 /**
- * Kind of a request, for the case that its answer is lost. `read`: it changes nothing. `continuation`: it has a baton, by which
+ * Kind of a request, for the case that its answer is lost. `read`: it changes nothing. `continuation`: it has the baton of a session, by which
  * every node recognises it. `write`: a second attempt could carry it out again.
  */
 export type RequestKind = "read" | "continuation" | "write";
@@ -12,7 +13,7 @@ const encoder = new TextEncoder();
 /** Returns the kind of a request. In doubt it is a write. */
 export function kindOf(request: HranaRequest): RequestKind {
   if ("stmt" in request) return changesNothing(request.stmt.sql) ? "read" : "write";
-  if (typeof request.baton === "string") return "continuation";
+  if (hasOpenTransaction(request.baton ?? "") || isResting(request.baton ?? "")) return "continuation";
   const parts = "batch" in request ? [request] : request.requests;
   const isRead = parts.every((part) => {
     if ("batch" in part) return part.batch.steps.every(({ stmt }) => changesNothing(stmt.sql));

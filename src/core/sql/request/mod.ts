@@ -37,6 +37,7 @@ export { bindHrana } from "./hrana-binder.ts";
 export type { HranaBody, HranaCondition, HranaRequest, HranaStatement, HranaStep } from "./hrana-body.ts";
 export { parseHrana } from "./hrana-parser.ts";
 export {
+  decodeBaton,
   encodeBaton,
   type HranaStream,
   hasOpenTransaction,

@@ -1,4 +1,4 @@
-import { ByteOutput } from "./byte-output.ts";
+import type { ByteOutput } from "./byte-output.ts";
 
 const alphabet = new TextEncoder().encode("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
 const padding = 0x3d;
@@ -15,13 +15,18 @@ export function bytesOfBase64(text: string): Uint8Array<ArrayBuffer> {
 
 /** Returns the bytes in padded standard base64. */
 export function base64Of(bytes: Uint8Array): string {
-  const output = new ByteOutput();
+  // A real `ByteOutput` would become a part of the client's bundle.
+  const output = { bytes: new Uint8Array(Math.ceil(bytes.length / 3) * 4), length: 0, reserve: () => undefined };
   putBase64(output, bytes);
-  return decoder.decode(output.bytes.subarray(0, output.length));
+  return decoder.decode(output.bytes);
 }
 
 /** Writes bytes in standard base64, without a limit. */
-export function putBase64(output: ByteOutput, source: Uint8Array, isPadded = true): void {
+export function putBase64(
+  output: Pick<ByteOutput, "bytes" | "length" | "reserve">,
+  source: Uint8Array,
+  isPadded = true,
+): void {
   output.reserve(Math.ceil(source.length / 3) * 4);
   const { bytes } = output;
   let at = output.length;

@@ -1,0 +1,249 @@
+/**
+ * ORMs expect one SQLite connection, with its PRAGMAs, counters and temporary objects. A `Pool` keeps that state for one ORM
+ * instance. Each `Connection` begins with a copy and returns its changes when it is released, so that many can run at a time.
+ */
+import { encodeBaton, type HranaStream, hasOpenTransaction, newStream } from "../../sql/request/mod.ts";
+import { readStatement } from "../../sql/words/mod.ts";
+import {
+  type BatchResponse,
+  type BatchStatement,
+  batchResults,
+  type Database,
+  encodeBatch,
+  encodeExecution,
+  failure,
+  type HranaResult,
+  Line,
+  type RawDatabase,
+  type RawRun,
+  rawCalls,
+  type StreamRequest,
+  type TransactionMode,
+} from "../mod.ts";
+import { readsCounters, Stream } from "./stream.ts";
+
+const encoder = new TextEncoder();
+const blankBaton = encodeBaton(newStream);
+
+const inUse = (): Error =>
+  failure(
+    "SQLITE_BUSY",
+    "the connection with the temporary tables is in use: inside a transaction, use only that transaction",
+  );
+const sessionLimits = { runningMax: 1, waitingMax: 10_000, patienceMs: 8_000, full: inUse };
+
+/** Streams with temporary objects, the least recently used first. Each counts for `-tx-max`, and ORMs are often never closed. */
+const sessions = new Set<Stream>();
+const sessionsMax = 32;
+
+/** Returns whether a text may refer to one of a stream's temporary objects. */
+function mentionsTemporary(stream: Stream | null, sql: string): boolean {
+  if (stream === null || stream.temporaryNames.length === 0) return false;
+  const text = sql.toLowerCase();
+  return /\btemp\b|sqlite_temp_/.test(text) || stream.temporaryNames.some((name) => text.includes(name));
+}
+
+/** The state of one ORM instance's connection. */
+export class Pool {
+  readonly database: RawDatabase;
+  state = newStream;
+  /** The stream with the temporary objects, or null. Only one connection at a time can use it. */
+  session: Stream | null = null;
+  readonly #line: Line;
+  #isLent = false;
+
+  constructor(database: Database) {
+    this.database = Object(database)[rawCalls];
+    if (this.database === undefined)
+      throw failure("ARGS_INVALID", "an adapter takes a database: the result of await open(…)");
+    this.#line = new Line(this.database, sessionLimits);
+  }
+
+  /** Calls `work` with a connection of its own. */
+  async use<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
+    const connection = new Connection(this);
+    try {
+      return await work(connection);
+    } finally {
+      await connection.release();
+    }
+  }
+
+  /** Returns a connection with an open transaction, for `commit` or `rollback` and then `release`. */
+  async begin(): Promise<Connection> {
+    const connection = new Connection(this);
+    await connection.begin("immediate").catch((error) => connection.release().then(() => Promise.reject(error)));
+    return connection;
+  }
+
+  /** Waits until no other connection uses `session`. Returns the function that passes it on. */
+  borrow(): Promise<() => void> {
+    return new Promise((resolve, reject) => {
+      const hold = async (): Promise<void> => {
+        if (this.#isLent) throw inUse();
+        this.#isLent = true;
+        await new Promise<void>((giveBack) => resolve(giveBack));
+        this.#isLent = false;
+      };
+      this.#line.run(hold).catch(reject);
+    });
+  }
+
+  /** Takes over what a stream has changed since it had the state `before`. */
+  async merge(stream: Stream, before: HranaStream): Promise<void> {
+    const [own, after] = [this.state, stream.state];
+    this.state = {
+      ...own,
+      counters: merged(own.counters, before.counters, after.counters),
+      settings: merged(own.settings, before.settings, after.settings),
+      totalChanges: Math.max(0, own.totalChanges + after.totalChanges - before.totalChanges),
+    };
+    sessions.delete(stream);
+    if (stream.session === null) {
+      if (stream === this.session && stream.temporaryNames.length === 0) this.session = null;
+    } else if (stream === this.session || (this.session?.session ?? null) === null) {
+      this.session = stream;
+      const [oldest] = sessions.add(stream);
+      if (sessions.size > sessionsMax && oldest !== undefined && sessions.delete(oldest)) void oldest.close();
+    } else await stream.close();
+  }
+
+  /** Drops the temporary objects. */
+  async close(): Promise<void> {
+    const { session } = this;
+    this.session = null;
+    if (session !== null && sessions.delete(session)) await session.close();
+  }
+}
+
+/** Returns `own` with the members that differ between `before` and `after`. */
+function merged<T extends object>(own: T, before: T, after: T): T {
+  const result = { ...own };
+  for (const key of Object.keys({ ...before, ...after }) as (keyof T)[]) {
+    if (!(key in after)) delete result[key];
+    else if (after[key] !== before[key]) result[key] = after[key];
+  }
+  return result;
+}
+
+/** A transaction that ends with a call, as ORMs need it. */
+interface OpenTransaction {
+  readonly run: RawRun;
+  end(how: "commit" | "rollback"): Promise<void>;
+}
+
+/** A connection, from its first statement until `release`. */
+export class Connection {
+  readonly #pool: Pool;
+  /** Its stream, and the state with which that began. Null while it has only run reads that need no stream of their own. */
+  #bound: { readonly stream: Stream; readonly before: HranaStream; readonly giveBack: (() => void) | null } | null =
+    null;
+  #transaction: OpenTransaction | null = null;
+  #mayHaveNewNames = false;
+
+  constructor(pool: Pool) {
+    this.#pool = pool;
+  }
+
+  /** Returns whether a statement has the same result on the database itself, which has faster ways for reads. */
+  isPlainRead(sql: string): boolean {
+    const settings = Object.keys((this.#bound?.stream ?? this.#pool).state.settings);
+    return this.#isLooseRead(sql) && settings.every((name) => name === "foreign_keys" || name === "busy_timeout");
+  }
+
+  /** Returns whether a statement is a read that depends on nothing but the settings. */
+  #isLooseRead(sql: string): boolean {
+    const stream = this.#bound?.stream ?? null;
+    if (this.#transaction !== null || (stream?.session ?? null) !== null || readsCounters.test(sql)) return false;
+    return readStatement(encoder.encode(sql)).type === "read" && !mentionsTemporary(stream ?? this.#pool.session, sql);
+  }
+
+  async run(request: StreamRequest, signal: AbortSignal | null = null): Promise<HranaResult> {
+    const sql = request.type === "execute" ? request.stmt.sql : request.sql;
+    const isLoose = request.type === "execute" && this.#bound === null && this.#isLooseRead(sql);
+    const stream = isLoose ? new Stream(this.#pool.database, this.#pool.state) : await this.#streamFor(sql);
+    return this.#transaction === null ? stream.run(request, signal) : this.#transaction.run(signal, request);
+  }
+
+  /** Runs statements as one transaction. */
+  async batch(statements: readonly BatchStatement[]): Promise<HranaResult[]> {
+    const request = encodeBatch(statements);
+    const stream = await this.#streamFor(statements.map((statement) => Object(statement)[0]).join(";"));
+    return batchResults(await stream.send<BatchResponse>([request], null));
+  }
+
+  /** Begins a transaction. It waits for its turn like those of `Database.transaction`. */
+  async begin(mode: TransactionMode): Promise<void> {
+    const stream = await this.#streamFor("");
+    const [begun, end] = [Promise.withResolvers<RawRun>(), Promise.withResolvers<void>()];
+    const work = (transaction: object): Promise<void> => {
+      begun.resolve(Object(transaction)[rawCalls]);
+      return end.promise;
+    };
+    const ended = stream.use(async (holder) => {
+      await this.#pool.database.transaction(work, mode, holder);
+      // A node that has found the COMMIT in its log knows nothing of the stream.
+      if (holder.baton === blankBaton && stream.session === null) holder.baton = null;
+    });
+    ended.catch(begun.reject);
+    this.#transaction = {
+      run: await begun.promise,
+      end(how) {
+        if (how === "commit") end.resolve();
+        else end.reject();
+        return how === "commit" ? ended : ended.catch(() => undefined);
+      },
+    };
+  }
+
+  /** Ends the transaction, if there is one. */
+  async end(how: "commit" | "rollback"): Promise<void> {
+    const transaction = this.#transaction;
+    this.#transaction = null;
+    await transaction?.end(how);
+  }
+
+  /** Ends the transaction and releases the connection. */
+  finish(how: "commit" | "rollback"): Promise<void> {
+    return this.end(how).finally(() => this.release());
+  }
+
+  /** Gives the state back to the pool. Throws if a BEGIN in SQL has left a transaction open, which it rolls back. */
+  async release(): Promise<void> {
+    await this.end("rollback");
+    if (this.#bound === null) return;
+    const { stream, before, giveBack } = this.#bound;
+    this.#bound = null;
+    const isLeftOpen = hasOpenTransaction(stream.session ?? "");
+    if (isLeftOpen) await stream.run(encodeExecution("ROLLBACK", [], false)).catch(() => stream.close());
+    if (stream.session !== null && this.#mayHaveNewNames) await stream.readTemporaryNames();
+    await this.#pool.merge(stream, before);
+    giveBack?.();
+    if (isLeftOpen)
+      throw failure(
+        "TRANSACTION_UNSUPPORTED",
+        "one call can't leave a transaction open: use transaction() instead of BEGIN",
+      );
+  }
+
+  /** Returns the connection's stream. Throws, once, if the text needs temporary objects that are lost. */
+  async #streamFor(sql: string): Promise<Stream> {
+    const pool = this.#pool;
+    const isTemporary = readStatement(encoder.encode(sql)).type === "temporary";
+    if (this.#bound === null) {
+      const giveBack = isTemporary || (pool.session?.session ?? null) !== null ? await pool.borrow() : null;
+      const session = giveBack === null || pool.session?.session === null ? null : pool.session;
+      const stream = session ?? new Stream(pool.database, pool.state);
+      this.#bound = { stream, before: stream.state, giveBack };
+    }
+    const { stream } = this.#bound;
+    this.#mayHaveNewNames ||= /\b(?:create|alter|drop)\b/i.test(sql);
+    for (const owner of [stream, pool.session]) {
+      if (owner?.session !== null || !mentionsTemporary(owner, sql)) continue;
+      owner.temporaryNames = [];
+      if (!isTemporary)
+        throw failure("STREAM_EXPIRED", "the connection's temporary tables are lost: create them again");
+    }
+    return stream;
+  }
+}
