@@ -1,7 +1,9 @@
 /** Uses Kysely over quolite's dialect: migrations, values, streams, transactions and errors. */
 import assert from "node:assert/strict";
+import { setTimeout } from "node:timers/promises";
 import { Kysely, sql } from "kysely";
 import { Migrator } from "kysely/migration";
+import { open } from "quolite";
 import { dialect } from "quolite/kysely";
 import { checkConnection, family, rebuild, withEach } from "./databases.mjs";
 
@@ -95,3 +97,16 @@ await withEach(async (db, isRemote) => {
   }
   await orm.destroy();
 });
+
+// Of two migrations that outlast the limits of the lock, one is rolled back at most, and a later one waits for the other.
+const strict = await open({ memory: true, txLockMax: "50ms", txWaitMax: "500ms" });
+const slow = { up: (orm) => first.up(orm).then(() => setTimeout(1_000)) };
+const migrateSlowly = () =>
+  new Migrator({
+    db: new Kysely({ dialect: dialect(strict) }),
+    provider: { getMigrations: async () => ({ slow }) },
+  }).migrateToLatest();
+const restarting = () => migrateSlowly().then((result) => (result.error === undefined ? result : migrateSlowly()));
+const ends = await Promise.all([restarting(), restarting()]);
+assert.deepEqual(ends.map(({ error, results }) => error ?? results?.length).sort(), [0, 1]);
+await strict.close();

@@ -38,14 +38,16 @@ export class LockLine {
    */
   preempts(): boolean {
     const isSuccessor = this.#successor?.isWaiting === false && !this.#successor.hasLeft;
-    if (this.#writes.length === 0 && (isSuccessor || this.#transactions.length === 0)) return false;
+    if (this.#writes.every(({ isPatient }) => isPatient) && (isSuccessor || this.#transactions.length === 0))
+      return false;
     this.#successor = this.#transactions[0] ?? null;
     return true;
   }
 
   /** Calls `begin` when an ordinary write may begin, which may be at once. */
-  enter(begin: (turn: WriteTurn) => void): WriteTurn {
+  enter(begin: (turn: WriteTurn) => void, isPatient: boolean): WriteTurn {
     const turn = new WriteTurn(begin, this.#writeLeft);
+    turn.isPatient = isPatient;
     if (this.#isTaken || this.#transactions.length > 0) this.#writes.push(turn);
     else this.#begin([turn]);
     return turn;

@@ -55,7 +55,7 @@ export class LonePragmas {
   check(work: StatementWork, outline: RequestOutline, caller: Caller): JsonReply | null {
     const { pragmas, isOnlyPragmas, loneKeys, tableChange } = outline;
     const off = this.#keysOffOf(work, caller);
-    if (off !== null && tableChange !== null) off.isCopying = tableChange === "create";
+    if (off !== null && tableChange !== null) off.isCopying = tableChange !== "drop";
     for (const { name, isOn } of pragmas) {
       if (isOnlyPragmas && isHrana(work.format) && decisive.includes(name) && isOn)
         return failedReply({ code: "SQLITE_MISUSE", message: `PRAGMA ${name} would have no effect: ${endsAtOnce}` });

@@ -76,6 +76,8 @@ export class StatementTask extends ReadTask {
   /** The `raft_index` that the body of a strong read needs, or null. The engine adds that of a write. */
   #raftIndex: LogIndex | null = null;
   #isWrite = false;
+  /** Programs send CREATE TABLE IF NOT EXISTS when they start, which must not end the migration of one that started earlier. */
+  #isPatient = false;
   #isCanceled = false;
   #turn: WriteTurn | null = null;
   #share: WriteTurn | null = null;
@@ -123,6 +125,7 @@ export class StatementTask extends ReadTask {
     const { level, freshnessMs, freshnessStrict } = this.#call.terms;
     this.indexWait = null;
     if (isWrite(this.#call, outline)) {
+      this.#isPatient = outline.tableChange === "ensure";
       this.#write();
     } else if (at !== null) {
       this.host.dispatch({ type: "read-at", request: this.id, index: at });
@@ -175,10 +178,11 @@ export class StatementTask extends ReadTask {
   }
 
   #lock(): void {
-    const turn = this.host.writeLock.enter((begun) => {
+    const begin = (begun: WriteTurn): void => {
       this.#turn = begun;
       this.#beginWrite();
-    }, this.#writtenDatabases);
+    };
+    const turn = this.host.writeLock.enter(begin, this.#writtenDatabases, this.#isPatient);
     if (!turn.isWaiting) return;
     this.#turn = turn;
     this.host.metrics.transactions.writes_delayed++;

@@ -4,7 +4,6 @@ import { WriteTurn } from "./write-turn.ts";
 /** Takes a place in one line, and calls `reached` at its front. */
 type Queue = (line: LockLine, reached: () => void) => WriteTurn;
 
-const asWrite: Queue = (line, reached) => line.enter(reached);
 const asTransaction: Queue = (line, reached) => line.acquire(reached);
 const asNextTransaction: Queue = (line, reached) => line.acquire(reached, true);
 const noNames: readonly string[] = [];
@@ -35,9 +34,10 @@ export class WriteLock {
       : names.some((name) => this.#named.get(name)?.preempts() === true);
   }
 
-  /** Calls `begin` when an ordinary write to these databases may begin, which may be at once. */
-  enter(begin: (turn: WriteTurn) => void, names = noNames): WriteTurn {
-    return names.length === 0 ? this.#first.enter(begin) : this.#pass([...names.toSorted(), null], asWrite, begin);
+  /** Calls `begin` when an ordinary write to these databases may begin, which may be at once. `isPatient`: see `WriteTurn`. */
+  enter(begin: (turn: WriteTurn) => void, names = noNames, isPatient = false): WriteTurn {
+    if (names.length === 0) return this.#first.enter(begin, isPatient);
+    return this.#pass([...names.toSorted(), null], (line, reached) => line.enter(reached, isPatient), begin);
   }
 
   /** Resolves when such a write may begin. */

@@ -1,5 +1,7 @@
 /** The place of a write or a transaction in a line. */
 export class WriteTurn {
+  /** True for a write that waits for a long transaction instead of preempting it. */
+  isPatient = false;
   #state: "waiting" | "running" | "left" = "waiting";
   readonly #begin: (turn: WriteTurn) => void;
   readonly #left: (turn: WriteTurn, hasBegun: boolean) => void;

@@ -11,16 +11,14 @@ export type StatementWords =
   /** `argument` is null if there is none, and empty if it is no word, number or quoted name. */
   | { readonly type: "pragma"; readonly name: string; readonly argument: string | null };
 
-/** Marks CREATE TABLE and DROP TABLE. */
-export type TableChange = "create" | "drop";
+/** Marks CREATE TABLE and DROP TABLE. `ensure`: CREATE TABLE IF NOT EXISTS. */
+export type TableChange = "create" | "ensure" | "drop";
 
 const rowVerbs = ["select", "insert", "update", "delete", "replace", "values"] as const;
 const temporaryWords = ["temp", "temporary"] as const;
 const objectWords = ["table", "view", "trigger", "index"] as const;
 const read: StatementWords = { type: "read" };
 const write: StatementWords = { type: "write" };
-const createTable: StatementWords = { type: "write", table: "create" };
-const dropTable: StatementWords = { type: "write", table: "drop" };
 const other: StatementWords = { type: "other" };
 
 /** Reads the first statement at or after `from`. It looks at no more of the text than it needs. */
@@ -30,7 +28,7 @@ export function readStatement(sql: Uint8Array, from = 0): StatementWords {
   const verb = rowVerb(words);
   if (verb !== null) return verb === "select" || verb === "values" ? read : write;
   if (words.take("create")) return readCreate(words);
-  if (words.take("drop")) return words.take("table") ? dropTable : write;
+  if (words.take("drop")) return words.take("table") ? { type: "write", table: "drop" } : write;
   if (words.take("alter")) return write;
   if (words.take("savepoint")) return named("savepoint", words.name());
   if (words.take("release")) {
@@ -54,9 +52,9 @@ function readCreate(words: WordReader): StatementWords {
   if (words.takeOneOf(temporaryWords) !== null) return { type: "temporary" };
   if (!words.take("virtual")) words.take("unique");
   const object = words.takeOneOf(objectWords);
-  if (words.take("if") && words.take("not")) words.take("exists");
+  const mayExist = words.take("if") && words.take("not") && words.take("exists");
   if (words.take("temp") && words.takeSign(".")) return { type: "temporary" };
-  return object === "table" ? createTable : write;
+  return object === "table" ? { type: "write", table: mayExist ? "ensure" : "create" } : write;
 }
 
 const named = (type: "savepoint" | "release", name: string | null): StatementWords =>

@@ -1,0 +1,24 @@
+/** Tests transactions that outlast `-tx-lock-max`, on a whole node in this process. */
+import { expect, onTestFinished, test } from "vitest";
+import { open } from "../../this-runtime.ts";
+
+test.for([false, true])("a program that starts does not end another one's migration (named: %s)", async (isNamed) => {
+  const first = await open({ memory: true, txLockMax: "1ms" });
+  onTestFinished(() => first.close());
+  const db = isNamed ? await first.databases.create("named") : first;
+  const schema = "CREATE TABLE IF NOT EXISTS done(name); CREATE INDEX IF NOT EXISTS by_name ON done(name)";
+  await db.exec(schema);
+  const migrateBeside = async (other: string): Promise<void> => {
+    let waiting = Promise.resolve();
+    const migration = db.transaction(async (tx) => {
+      waiting = db.exec(other);
+      // The node looks for waiting writes every 250 ms.
+      await new Promise((resolve) => setTimeout(resolve, 600));
+      await tx.execute("INSERT INTO done VALUES('first')");
+    });
+    await migration.finally(() => waiting);
+  };
+  await migrateBeside(schema);
+  await expect(migrateBeside("DELETE FROM done WHERE 0")).rejects.toMatchObject({ code: "TRANSACTION_TIMEOUT" });
+  expect(await db.query("SELECT * FROM done")).toEqual([{ name: "first" }]);
+});
