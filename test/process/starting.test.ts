@@ -3,6 +3,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync, utimesSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../scripts/free-port.ts";
@@ -143,8 +144,19 @@ describe("a start that fails says why and exits with 1", () => {
     const addresses = ["-http-addr", `localhost:${http}`, "-raft-addr", `localhost:${raft}`];
     const node = new Speaker("node", [...addresses, "-join", `localhost:${nobody}`, join(workspace(), "data")]);
     await node.says(/failed to join via node at/);
+    // A node without a cluster can do nothing for this request, so it does not wait for the rest as a member would.
+    const client = connect(http, "localhost").on("error", () => undefined);
+    client.write("POST /db/execute HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n");
+    await once(client, "data");
+    let answer = "";
+    client.on("data", (bytes) => {
+      answer += bytes;
+    });
     node.signal("SIGTERM");
+    const rest = setTimeout(() => client.write("[]"), 6_000);
     expect(await node.ended).toEqual([1, null]);
+    clearTimeout(rest);
+    expect(answer).toBe("");
     expect(node.error).toMatch(/received signal "terminated"\n.* clustering failure: join operation canceled\n/);
   });
 });

@@ -427,7 +427,9 @@ export class NodeServer {
   async #stopWhenFormed(): Promise<void> {
     await this.#opening;
     const formation = (await this.#forming) ?? { type: "formed" };
-    if (this.#state === "stopping") await this.#shutDown(stopGraceMs, formation);
+    // Requests to a node without a cluster wait for a leader that will not come.
+    const graceMs = formation.type === "formed" ? stopGraceMs : failureGraceMs;
+    if (this.#state === "stopping") await this.#shutDown(graceMs, formation);
   }
 
   /** Ends in order: clients, cluster, data folder (operations §1.6). `graceMs`: for requests that are under way. */

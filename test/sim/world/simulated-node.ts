@@ -248,7 +248,8 @@ export class SimulatedNode {
       if (plain.includes("unfinished write")) this.#world.coverage.hit("torn tail cut");
       const [, lostBefore = 0] = lostChanges.exec(plain) ?? [];
       this.changesLostBefore = Math.max(this.changesLostBefore, Number(lostBefore));
-      this.#words.push(plain);
+      // Other nodes may connect any number of times while this one stops, which would push the reason out.
+      if (!plain.startsWith("mux: ")) this.#words.push(plain);
       if (this.#words.length > lastWordsMax) this.#words.shift();
       this.#world.line(this.name, plain);
     }
