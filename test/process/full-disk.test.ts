@@ -1,13 +1,15 @@
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { ServerProcess } from "../../scripts/server-process.ts";
+import { idleCluster } from "../cluster/cluster-fixture.ts";
+import { patient } from "../cluster/raft-timeouts.ts";
 import { SmallDisk } from "../nemesis/small-disk.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 
 const insert = "INSERT INTO t(data) VALUES(randomblob(100000))";
 const done = '{"results":[{"last_insert_id"';
 
-const write = (node: ServerProcess, sql: string): Promise<string> => post(node.url, "/db/execute", [sql]);
+const write = (node: Pick<ServerProcess, "url">, sql: string): Promise<string> => post(node.url, "/db/execute", [sql]);
 
 async function countOf(node: ServerProcess): Promise<number> {
   const answer = JSON.parse(await post(node.url, "/db/query", ["SELECT count(*) FROM t", "PRAGMA integrity_check"]));
@@ -16,7 +18,7 @@ async function countOf(node: ServerProcess): Promise<number> {
 }
 
 /** Adds rows until the node refuses them for three seconds, in which it tidies up. Returns the refusal. */
-async function fill(node: ServerProcess): Promise<string> {
+async function fill(node: Pick<ServerProcess, "url">): Promise<string> {
   for (let refusals = 0; ; ) {
     const answer = await write(node, insert);
     if (answer.startsWith(done)) refusals = 0;
@@ -24,6 +26,22 @@ async function fill(node: ServerProcess): Promise<string> {
     else await new Promise((resolve) => setTimeout(resolve, 1_000));
   }
 }
+
+test("a leader with room stops the growth before the smaller disks of its followers are full", async () => {
+  const cluster = await idleCluster(["bun", "bun", "bun"], patient);
+  for (const { folder } of cluster.nodes.slice(1)) {
+    const disk = SmallDisk.mount(folder);
+    if (disk === null) return;
+    onTestFinished(() => disk.unmount());
+  }
+  await cluster.formUp();
+  const leader = await cluster.leader();
+  expect(leader).toBe(cluster.nodes[0]);
+  await write(leader, "CREATE TABLE t(id INTEGER PRIMARY KEY, data BLOB)");
+  expect(await fill(leader)).toContain('"error":"the disk is full: most voters have no room');
+  expect(await write(leader, "DELETE FROM t WHERE id % 2 = 0")).toContain('"rows_affected"');
+  for (let row = 0; row < 100; row++) expect(await write(leader, insert)).toMatch(done);
+});
 
 test.each(["tmpfs", "btrfs"] as const)(
   "%s: a database that fills its disk refuses to grow, and deleted rows make room for new ones",

@@ -16,11 +16,13 @@ const pauseMs = 1_000;
 const refusalsMax = 15;
 /** Size of a disk that is nearly full, as a multiple of its content. */
 const tightShare = 1.2;
+/** Time in which a leader that commits learns the room of its followers. */
+const noticeMs = 3_000;
 const squeezeMs = 20;
 
 /**
  * Fills the disks of a calm cluster of three voters or more. First all are full: no leader may hand over. Then only the
- * leader's is: the database must grow again.
+ * leader's is: the database must grow again. Then only the followers' are: a write must still get its answer.
  */
 export async function fillLeader(lab: Lab, safety: RaftSafety, machines: readonly Machine[]): Promise<void> {
   const { world } = lab;
@@ -50,6 +52,17 @@ export async function fillLeader(lab: Lab, safety: RaftSafety, machines: readonl
   squeeze();
   world.line("world", "all disks are nearly full");
   world.coverage.hit("disks nearly full");
+  const fillFollowers = async (): Promise<void> => {
+    const roomy = safety.leader;
+    tight = machines.filter(({ name }) => name !== roomy);
+    world.line("world", `only the disk of ${roomy} has room`);
+    // The leader asks again only after a commit.
+    await world.sleep(pauseMs);
+    await client.statements("execute", [["DELETE FROM limbo"]]);
+    await world.sleep(noticeMs);
+    const isStopped = await isRefused();
+    if (isStopped) world.coverage.hit("growth stopped for the followers' disks");
+  };
   const transfers = (): number => world.coverage.count("heir told to stand for election");
   let isFull = false;
   for (let left = writesMax; left > 0 && !isFull; left--) isFull = await isRefused();
@@ -63,6 +76,7 @@ export async function fillLeader(lab: Lab, safety: RaftSafety, machines: readonl
     lab.check(!(await staysRefused()), "a leader with a full disk hands over", `${safety.leader} refuses to grow`);
     if (transfers() > before) world.coverage.hit("leader with a full disk hands over");
   }
+  await fillFollowers();
   tight = [];
   squeeze();
 }

@@ -69,6 +69,7 @@ export const sometimes: readonly string[] = [
   "leadership transferred",
   "heir told to stand for election",
   "all disks full",
+  "growth stopped for the followers' disks",
   "leader with a full disk hands over",
   "declined: leadership transfer timeout",
   // Logs and snapshots.
@@ -131,6 +132,7 @@ export const sometimes: readonly string[] = [
   "vacuum",
   "transaction left open",
   "statement stopped at its limit",
+  "statement aborted",
   "queued write waited for",
   "queued writes of several nodes",
   "snapshot taken",

@@ -30,9 +30,9 @@ import {
   type FileEraser,
   type FullDisk,
   type LogFeed,
+  NodeDisk,
   Replication,
   type RowFeed,
-  roomForGrowth,
   type SnapshotServer,
 } from "../replication/mod.ts";
 import { apiUrlOf } from "./api-url.ts";
@@ -108,6 +108,7 @@ export class NodeHost implements RequestContext {
   readonly #threads: StorageThreads;
   readonly #watch: StorageMetrics;
   readonly #timers: NodeTimers;
+  readonly #space: NodeDisk;
   readonly #requests = new RequestTable(this.cancelTokens);
   readonly #logged: PendingCommits;
   readonly #lifeCycle: LifeCycle;
@@ -214,6 +215,7 @@ export class NodeHost implements RequestContext {
       options,
     );
     this.disk = this.#replication.disk;
+    this.#space = new NodeDisk(ports.files, config.dataFolder, sizes.segmentBytes);
     this.eraser = this.#replication.eraser;
     this.packer = new FilePacker((message, transfer) => this.toBackground(message, transfer));
     this.sizes = new DataFolderSizes(ports, () => this.toBackground({ type: "measure" }));
@@ -268,14 +270,24 @@ export class NodeHost implements RequestContext {
     return this.#options.ports.clock.monotonicMs();
   }
 
-  /** See `roomForGrowth`. 0 if the disk does not tell. */
   get roomBytes(): number {
-    const { ports, config, sizes } = this.#options;
-    try {
-      return roomForGrowth(ports.files.space(config.dataFolder), this.node.logBytes, sizes.segmentBytes);
-    } catch {
-      return 0;
-    }
+    return this.#space.roomForGrowth(this.node.logBytes);
+  }
+
+  get databaseBytesMax(): number {
+    const { pageSize, pageCount } = this.store.history.base;
+    return this.#space.databaseBytesMax(pageSize * pageCount);
+  }
+
+  get databaseBytes(): number {
+    const { pageSize, pageCount } = this.store.history.shape;
+    return pageSize * pageCount;
+  }
+
+  /** See `DiskRoom.majorityBytesMax`. */
+  limitGrowth(databaseBytesMax: number): void {
+    if (!this.#lifeCycle.isOver)
+      this.#lifeCycle.guard(() => this.#threads.toEngine({ type: "limit-growth", databaseBytesMax }));
   }
 
   /** The ID of the cluster, or null if the node is in none. */

@@ -1,16 +1,6 @@
-import type { DiskSpace, Logger, Timers } from "../../ports/mod.ts";
-import { keptRoomBytes } from "../../storage/log/mod.ts";
+import type { Logger, Timers } from "../../ports/mod.ts";
 
 const retryMs = 1_000;
-
-/**
- * Returns the bytes by which the database could surely grow on a disk. A checkpoint may need as much as the log has. The kept
- * room counts twice, so that a disk that is nearly full has none.
- */
-export function roomForGrowth({ freeBytes, totalBytes }: DiskSpace, logBytes: number, segmentBytes: number): number {
-  const roomBytes = freeBytes - logBytes - 2 * keptRoomBytes(segmentBytes, totalBytes);
-  return Math.min(Math.max(0, Math.floor(roomBytes)), Number.MAX_SAFE_INTEGER);
-}
 
 /**
  * State of a full disk. The node goes on serving reads, and looks for room every second. A leader refuses what its disk

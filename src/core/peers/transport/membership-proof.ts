@@ -15,6 +15,7 @@ const forMembers: ReadonlySet<CallName> = new Set([
   "erased",
   "identity",
   "disk-room",
+  "database-room",
   "node-state",
 ]);
 

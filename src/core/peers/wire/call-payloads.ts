@@ -85,6 +85,7 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
     }),
   },
   "disk-room": nothing,
+  "database-room": nothing,
   "keep-capturing": nothing,
   "use-databases": nothing,
   erased: nothing,
@@ -191,6 +192,7 @@ const valueCodecs: { readonly [N in CallName]: Codec<CallValues[N]> } = {
   abilities: { write: ({ names }) => [names], read: (reader) => ({ names: reader.list(() => reader.text()) }) },
   heartbeat: nothing,
   "disk-room": { write: ({ roomBytes }) => [roomBytes], read: (reader) => ({ roomBytes: reader.natural() }) },
+  "database-room": { write: ({ bytesMax }) => [bytesMax], read: (reader) => ({ bytesMax: reader.natural() }) },
   "keep-capturing": { write: ({ since }) => [since], read: (reader) => ({ since: reader.index() }) },
   "use-databases": nothing,
   identity: {

@@ -103,6 +103,8 @@ export interface CallArguments {
   } & Pick<AppendEntries, "term" | "prevLogIndex" | "prevLogTerm" | "leaderCommit" | "round">;
   /** Asks by how much the database could grow on the node's disk. Needs the ability of this name. */
   readonly "disk-room": Nothing;
+  /** Asks for the largest database that the node's disk can hold beside the log. Needs the ability of this name. */
+  readonly "database-room": Nothing;
   /** Asks the leader to record row changes for another hour at least. */
   readonly "keep-capturing": Nothing;
   /** Asks the leader to allow named databases. Needs the ability `databases`. */
@@ -167,6 +169,7 @@ export interface CallValues {
   readonly abilities: { readonly names: readonly string[] };
   readonly heartbeat: Nothing;
   readonly "disk-room": { readonly roomBytes: number };
+  readonly "database-room": { readonly bytesMax: number };
   /** Row changes can be had after this entry. */
   readonly "keep-capturing": { readonly since: LogIndex };
   readonly "use-databases": Nothing;

@@ -10,6 +10,7 @@ const needs: Needs = {
   abilities: () => [],
   heartbeat: () => [],
   "disk-room": () => [],
+  "database-room": () => [],
   "keep-capturing": () => [],
   "use-databases": () => [],
   erased: () => [],

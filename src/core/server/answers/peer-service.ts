@@ -73,6 +73,7 @@ export class PeerService {
       abilities: async () => answered({ names: abilities }),
       heartbeat: (call) => this.#heartbeat(call),
       "disk-room": async () => answered({ roomBytes: options.host.roomBytes }),
+      "database-room": async () => answered({ bytesMax: options.host.databaseBytesMax }),
       "keep-capturing": () => this.#keepCapturing(),
       "use-databases": () => this.#useDatabases(),
       erased: async () => answered({ through: options.erasure.through }),

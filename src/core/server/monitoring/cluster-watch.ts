@@ -106,7 +106,7 @@ export class ClusterWatch implements ClusterReports {
   }
 
   #ownState(): NodeState {
-    const { apiUrl, cluster, node, store, metrics, writes } = this.#host;
+    const { apiUrl, cluster, node, metrics, writes, databaseBytes } = this.#host;
     const { process: system, isOnLoopback } = this.#options;
     return {
       id: cluster.id,
@@ -116,7 +116,7 @@ export class ClusterWatch implements ClusterReports {
       isCandidate: cluster.role === "candidate" || cluster.role === "pre-candidate",
       writes,
       reads: metrics.http.queries,
-      databaseBytes: store.history.shape.pageSize * store.history.shape.pageCount,
+      databaseBytes,
       memoryBytes: system.memory().residentBytes,
       startedMs: this.#startedMs,
       pid: isOnLoopback ? system.pid : null,

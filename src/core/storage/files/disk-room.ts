@@ -29,15 +29,17 @@ export class DiskRoom {
   #isTight = false;
   /** Why the last refused transaction had no room. Null: there is room again, or none was refused. */
   fullReason: string | null = null;
+  /** On a leader: the largest database that the disks of a majority of the voters can hold. */
+  majorityBytesMax = Number.POSITIVE_INFINITY;
 
   constructor(options: Pick<StorageOptions, "files" | "folder" | "segmentBytes" | "wantCheckpoint">, users: RoomUsers) {
     this.#options = options;
     this.#users = users;
   }
 
-  /** True if each transaction has to be checked. Otherwise only those that need a new segment are. */
+  /** True if each transaction has to be checked. Otherwise some may go unchecked until the segment is full. */
   get isTight(): boolean {
-    return this.#isTight || !this.checkLog().ok;
+    return this.#isTight || this.#exceedsMajority || !this.checkLog().ok;
   }
 
   /** Checks the room for the pending pages. The error says why there is none. */
@@ -48,8 +50,10 @@ export class DiskRoom {
     const log = this.checkLog();
     if (!log.ok) return log;
     const logBytes = appender.pendingBytes - writer.roomBytes;
-    if (logBytes <= 0 && !this.#isTight) return done(null);
-    return this.#check(Math.max(0, logBytes - spares.readyBytes), pageCount > pagesBefore);
+    // Growth is checked even if the segment has room for it, because the segments of the followers may not.
+    const isGrowing = pageCount > pagesBefore;
+    if (logBytes <= 0 && !isGrowing && !this.#isTight) return done(null);
+    return this.#check(Math.max(0, logBytes - spares.readyBytes), isGrowing);
   }
 
   /** The error says why nothing may be appended to the log. */
@@ -76,9 +80,16 @@ export class DiskRoom {
     if (leftBytes < keptRoomBytes(segmentBytes) + scarceSegments * segmentBytes) this.#askForCheckpoint();
     if (isGrowing && this.#isTight)
       return failed("the disk is full: the database can't grow, but rows can be deleted and replaced");
+    if (isGrowing && this.#exceedsMajority)
+      return failed("the disk is full: most voters have no room for growth, but rows can be deleted and replaced");
     if (newSegmentBytes > 0 && leftBytes < 0)
       return failed("no room for the log: the disk is full, so change fewer rows at once");
     return done(null);
+  }
+
+  get #exceedsMajority(): boolean {
+    const { pageCount, pageSize } = this.#users.appender.writerStore;
+    return pageCount * pageSize > this.majorityBytesMax;
   }
 
   /** Bytes by which the next checkpoint enlarges the database file. */

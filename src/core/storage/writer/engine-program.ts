@@ -199,6 +199,9 @@ export class EngineProgram {
       "keep-differences": ({ isOn }) => {
         storage.writerStore.keepsDifferences = isOn;
       },
+      "limit-growth": ({ databaseBytesMax }) => {
+        storage.room.majorityBytesMax = databaseBytesMax;
+      },
       "plan-checkpoint": ({ upTo }) => post({ type: "checkpoint-plan", order: storage.planCheckpoint(upTo) }),
       checkpointed: ({ through, keepAfter }) => {
         storage.checkpointed(through, keepAfter);

@@ -81,6 +81,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     round: 5,
   },
   "disk-room": {},
+  "database-room": {},
   "keep-capturing": {},
   "use-databases": {},
   erased: {},
@@ -113,6 +114,7 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
   })),
   abilities: [{ names: [] }, { names: ["row-changes", "later"] }],
   heartbeat: [{}],
+  "database-room": [{ bytesMax: 0 }, { bytesMax: Number.MAX_SAFE_INTEGER }],
   "disk-room": [{ roomBytes: 0 }, { roomBytes: Number.MAX_SAFE_INTEGER }],
   "use-databases": [{}],
   identity: [{ identity: null }, { identity: databaseIdentity(-(2 ** 47)) }],
@@ -176,7 +178,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("every call's arguments and values come out as they went in", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(23);
+  expect(names.length).toBe(24);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });

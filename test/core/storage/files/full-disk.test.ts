@@ -163,3 +163,24 @@ test("the reserve is smaller on a small disk, and no reserve is made on a full o
   };
   expect([Number.POSITIVE_INFINITY, 320_000, 1000].map(sizeOn)).toEqual([segmentBytes, 20_000, null]);
 });
+
+test("growth is refused on a nearly full disk even if the log's segment has room for it", () => {
+  const disk = new Disk(Number.POSITIVE_INFINITY);
+  expect(disk.write(1, 2)).toBeNull();
+  disk.files.roomBytes = disk.files.usedBytes() + 1000;
+  expect(disk.write(3)).toMatch(/^the disk is full: the database can't grow/);
+  expect(disk.write(2)).toBeNull();
+});
+
+test("the database grows no further than a majority of the voters can hold", () => {
+  const disk = new Disk(Number.POSITIVE_INFINITY);
+  disk.storage.room.majorityBytesMax = 2 * pageSize;
+  expect([disk.write(1, 2), disk.write(3)]).toEqual([
+    null,
+    expect.stringMatching(/^the disk is full: most voters have no room/),
+  ]);
+  disk.storage.room.majorityBytesMax = pageSize;
+  expect([disk.write(2), disk.storage.grantLease(null)]).toEqual([null, null]);
+  disk.storage.room.majorityBytesMax = Number.POSITIVE_INFINITY;
+  expect(disk.write(3)).toBeNull();
+});

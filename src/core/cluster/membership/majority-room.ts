@@ -1,0 +1,85 @@
+import type { LogIndex } from "../../base/mod.ts";
+import type { ClusterState } from "../../consensus/node/mod.ts";
+import type { Member } from "../../consensus/raft/mod.ts";
+import type { PeerNetwork } from "../../peers/transport/mod.ts";
+import type { Ability } from "../../peers/wire/mod.ts";
+import { delay, type Timers } from "../../ports/mod.ts";
+
+const askIntervalMs = 1_000;
+const askMsMax = 2_000;
+const needed: Ability = "database-room";
+/** A limit that is further from the database's size is not passed on, because each message interrupts the main thread's writes. */
+const nearBytes = 1024 * 1024 * 1024;
+const noLimit = Number.POSITIVE_INFINITY;
+
+/** The parts of a node that the limit concerns. */
+interface LeadingNode {
+  readonly cluster: ClusterState;
+  readonly network: Pick<PeerNetwork, "call">;
+  readonly node: { readonly commitIndex: LogIndex };
+  readonly databaseBytes: number;
+  limitGrowth(databaseBytesMax: number): void;
+}
+
+/**
+ * Keeps a leader from letting the database outgrow the disks of its followers. A follower can refuse nothing, so once a majority
+ * had no room for the log, not even the deletes that would help could be committed.
+ */
+export class MajorityRoom {
+  readonly #host: LeadingNode;
+  readonly #timers: Timers;
+  readonly #signal: AbortSignal;
+  #isRunning = false;
+  #bytesMax = noLimit;
+
+  /** `signal` is aborted when the node begins to stop. */
+  constructor(host: LeadingNode, timers: Timers, signal: AbortSignal) {
+    this.#host = host;
+    this.#timers = timers;
+    this.#signal = signal;
+    host.cluster.watch(() => void this.#run());
+  }
+
+  /** The other voters, while this node leads. */
+  get #followers(): readonly Member[] {
+    const { role, others } = this.#host.cluster;
+    return role === "leader" && !this.#signal.aborted ? others.filter(({ voter }) => voter) : [];
+  }
+
+  async #run(): Promise<void> {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    // An idle cluster asks nothing, unless the limit is near: then a refused write must see new room at its next attempt.
+    for (let askedAt: LogIndex | null = null; this.#followers.length > 0; ) {
+      const { commitIndex } = this.#host.node;
+      if (commitIndex !== askedAt || this.#bytesMax !== noLimit) this.#limit(await this.#ask());
+      askedAt = commitIndex;
+      await delay(this.#timers, askIntervalMs, this.#signal);
+    }
+    this.#limit(noLimit);
+    this.#isRunning = false;
+  }
+
+  /** Returns the largest database that enough followers can hold to make a majority with the leader. */
+  async #ask(): Promise<number> {
+    const rooms = await Promise.all(this.#followers.map((member) => this.#roomOf(member)));
+    const bytesMax = rooms.toSorted((left, right) => left - right)[Math.floor(rooms.length / 2)] ?? noLimit;
+    return bytesMax - this.#host.databaseBytes < nearBytes ? bytesMax : noLimit;
+  }
+
+  /** A voter that does not answer, or is of a release that can't tell, sets no limit. */
+  async #roomOf({ address }: Member): Promise<number> {
+    const { network } = this.#host;
+    const options = { timeoutMs: askMsMax, signal: this.#signal };
+    const known = await network.call(address, "abilities", {}, options);
+    if (known.type !== "answered" || !known.value.names.includes(needed)) return noLimit;
+    const room = await network.call(address, "database-room", {}, options);
+    return room.type === "answered" ? room.value.bytesMax : noLimit;
+  }
+
+  #limit(bytesMax: number): void {
+    if (bytesMax === this.#bytesMax || this.#signal.aborted) return;
+    this.#bytesMax = bytesMax;
+    this.#host.limitGrowth(bytesMax);
+  }
+}

@@ -1,0 +1,50 @@
+import { expect, test } from "vitest";
+import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
+import { MajorityRoom } from "../../../../src/core/cluster/membership/majority-room.ts";
+import { ClusterState } from "../../../../src/core/consensus/node/cluster-state.ts";
+import type { PeerNetwork } from "../../../../src/core/peers/transport/mod.ts";
+import { Loopback } from "../../peers/transport/loopback.ts";
+import { voter } from "./formation-fixture.ts";
+
+/** Returns a leader whose followers have these rooms. "old": a voter of a release that can't tell. */
+function leaderWith(rooms: (number | "old")[]) {
+  const world = new Loopback();
+  const cluster = new ClusterState(nodeId("a"), { members: ["a", ...rooms.keys()].map(String).map(voter) });
+  const asked: string[] = [];
+  const call = async (address: string, name: string) => {
+    const bytesMax = rooms[Number.parseInt(address, 10)];
+    if (name === "database-room") asked.push(address);
+    return { type: "answered", value: { names: bytesMax === "old" ? [] : ["database-room"], bytesMax }, body: null };
+  };
+  const limits: number[] = [];
+  const node = { commitIndex: logIndex(1) };
+  const network = { call: call as PeerNetwork["call"] };
+  const host = { cluster, network, node, databaseBytes: 0, limitGrowth: (bytes: number) => limits.push(bytes) };
+  new MajorityRoom(host, world.timers, new AbortController().signal);
+  const become = (role: "leader" | "follower") =>
+    cluster.setRole({ type: "tell-role", role, term: term(1), leader: nodeId("a"), ticking: true });
+  become("leader");
+  return { world, node, asked, limits, become };
+}
+
+test.each([
+  [[10], 10],
+  [[10, 20], 20],
+  [[30, 10, 20], 20],
+  [[30, 10, 40, 20], 30],
+])("followers with room for %j hold a majority up to %i", async (rooms, bytesMax) => {
+  const { world, limits, become } = leaderWith(rooms);
+  await world.run(3_000);
+  become("follower");
+  await world.run(3_000);
+  expect(limits).toEqual([bytesMax, Number.POSITIVE_INFINITY]);
+});
+
+test("a voter of an earlier release gets no new call and sets no limit, and an idle leader asks once", async () => {
+  const { world, node, asked, limits } = leaderWith([10, "old"]);
+  await world.run(5_000);
+  expect([asked, limits]).toEqual([["0:4002"], []]);
+  node.commitIndex = logIndex(2);
+  await world.run(5_000);
+  expect(asked).toEqual(["0:4002", "0:4002"]);
+});
