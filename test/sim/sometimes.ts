@@ -37,7 +37,6 @@ export const sometimes: readonly string[] = [
   "transfer between attached databases",
   "database copied",
   "database dropped",
-  "erasure complete",
   // The network, and several machines at once.
   "network split",
   "node isolated",

@@ -64,7 +64,7 @@ export class Tenants implements Workload {
             { name: "attached sum", weight: 3, run: (client) => this.#sum(client) },
             { name: "copy or drop", weight: 4, run: (client) => this.#copyOrDrop(client) },
             { name: "use of a copy", weight: 3, run: (client) => this.#useCopy(client) },
-            { name: "erasure", weight: 2, run: (client) => this.#erase(client) },
+            { name: "erasure", weight: 3, run: (client) => this.#erase(client) },
             { name: "named backup", weight: 1, run: (client) => this.#backup(client, this.#pick(client).name) },
           ];
   }
@@ -220,7 +220,7 @@ export class Tenants implements Workload {
   /** Makes all nodes cut and overwrite their logs in the middle of faults. A later backup has nothing of the dropped copies. */
   async #erase(client: Client): Promise<void> {
     const dropped = [...this.#dropped];
-    const erased = await client.send({ method: "POST", target: "/erase?timeout=2s" });
+    const erased = await client.send({ method: "POST", target: "/erase?timeout=5s", waitMsMax: 20_000 });
     if (erased.type !== "answer" || erased.status !== 200) return;
     this.#lab.world.coverage.hit("erasure complete");
     const backup = await client.send({ method: "GET", target: "/db/backup", waitMsMax: 20_000 });

@@ -1,6 +1,6 @@
 import type { LogIndex } from "../../base/mod.ts";
 import { StatementRunner } from "../../sql/executor/mod.ts";
-import type { StatementOptions } from "../../sql/results/mod.ts";
+import type { DatabaseChoice } from "../../sql/results/mod.ts";
 import { type ConnectionOptions, NoMemoryError, type SnapshotStore, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { DatabaseRows, NamedConnection, orUnusable, type ShownDatabase } from "../databases/mod.ts";
 import { PageVersions, type SnapshotPages } from "../files/mod.ts";
@@ -22,7 +22,7 @@ export interface SnapshotConnection<Pages extends SnapshotPages = SnapshotPages>
  */
 export function showDatabase(
   snapshot: SnapshotConnection,
-  { database, isConfined }: Pick<StatementOptions, "database" | "isConfined">,
+  { database, isConfined, identity }: DatabaseChoice,
 ): ShownDatabase | null {
   const { connection, named, pages } = snapshot;
   if (database === undefined) {
@@ -30,10 +30,10 @@ export function showDatabase(
     return snapshot;
   }
   if (!connection.inTransaction) connection.run("BEGIN");
-  let shown = named.show(database, pages);
+  let shown = named.show(database, pages, identity);
   if (shown?.connection.isAborted === true) {
     named.close();
-    shown = named.show(database, pages);
+    shown = named.show(database, pages, identity);
   }
   if (shown !== null) named.begin(isConfined === true);
   return shown;
