@@ -86,7 +86,7 @@ export class RqliteScript {
     const first = parts.findIndex(({ statements }) => statements.length > 0);
     for (const [place, part] of parts.entries()) {
       context.batchPlace = place;
-      if (!each.startRequest() && place > first) {
+      if (part.fault === notBegun || (!each.startRequest() && place > first)) {
         faults.set(notBegun, [...parts.keys()].slice(place));
         break;
       }

@@ -1,6 +1,6 @@
 import { assert, freeBytes, present, type Term } from "../../base/mod.ts";
 import type { ParsedBody } from "../../sql/request/mod.ts";
-import { encodeFaults, foreignKeysOf, parseBody, refusedBody } from "../../sql/request/mod.ts";
+import { encodeFaults, foreignKeysOf, notBegun, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { changedError, type GroupRunResult, namingLimit, type TransactionScope } from "../../sql/results/mod.ts";
 import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, StatementAborted } from "../../sql/sqlite/mod.ts";
 import type { Storage } from "../files/mod.ts";
@@ -147,8 +147,7 @@ export class GroupRunner {
     // Queued writes get their full time only when their batch runs alone (`BatchLimit`).
     else if (isAborted && !job.alone) job.alone = true;
     // A batch has the queued writes of many clients. Only the running one fails, and the others run again.
-    else if ((parts[place]?.statements.length ?? 0) > 0)
-      job.body = { ...job.body, parts: parts.with(place, { statements: [], fault: message }) };
+    else if ((parts[place]?.statements.length ?? 0) > 0) job.body = withFailedPart(job.body, place, message);
     // No statement is the cause, but their named database. The queue would repeat a batch that fails as a whole.
     else settle(job, { type: "json", body: encodeFaults(new Map([[message, [...parts.keys()]]])), failed: false });
   }
@@ -329,6 +328,15 @@ export class GroupRunner {
     settle(job, stoppedResult);
     return null;
   }
+}
+
+/** Returns a batch whose request at `place` fails without running. That has used up a database's time, so the later ones wait. */
+function withFailedPart(batch: ParsedBody, place: number, fault: string): ParsedBody {
+  const parts = present(batch.parts, "the body is a batch").map((part, at) => {
+    if (at === place) return { statements: [], fault };
+    return at > place && batch.partMsMax !== undefined ? { statements: [], fault: notBegun } : part;
+  });
+  return { ...batch, parts };
 }
 
 /** Settles a request of which nothing was written. */

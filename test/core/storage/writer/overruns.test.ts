@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
+import { decodeFaults, joinBatch, notBegun } from "../../../../src/core/sql/request/mod.ts";
 import { loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { unpackResults } from "../../../../src/core/storage/work/mod.ts";
 import { stuckQueries } from "../../../stuck-statements.ts";
@@ -45,4 +46,16 @@ test("a database that has had its time in a group gets its further requests back
   expect(results.returned?.map(({ id }) => id)).toEqual([requests[2]?.id]);
   expect(results.uses?.find(({ name }) => name === "slow")?.ms).toBeGreaterThan(200);
   expect(engine.values("slow", "SELECT count(*) FROM t")).toEqual([[0]]);
+});
+
+test("queued writes behind an aborted one are left to the next batch", async () => {
+  const engine = await start();
+  const writes = ["INSERT INTO t VALUES(1)", stuck, stuck, "INSERT INTO t VALUES(2)"];
+  const body = joinBatch(writes.map((sql) => new TextEncoder().encode(JSON.stringify([sql]))));
+  const [result] = engine.runRequests([{ ...engine.request(ask("slow")), endpoint: "execute", format: "batch", body }]);
+  expect(result?.type === "json" && [...decodeFaults(result.body)]).toEqual([
+    [expect.stringContaining("execute timeout"), [1]],
+    [notBegun, [2, 3]],
+  ]);
+  expect(engine.values("slow", "SELECT a FROM t")).toEqual([[1]]);
 });
