@@ -123,6 +123,20 @@ test("a write without a limit shows in the log, a metric and /readyz until its c
   expect(server.said).toContain("the writer is working again after");
 });
 
+test("the check of a file for a named database ends in time, although its client waits", async () => {
+  const [runtime = "node"] = drawnRuntimes(import.meta.url);
+  const { url } = await startNode(runtime);
+  await fetch(`${url}/databases/slow`, { method: "POST" });
+  const column = `b AS (${stuckQueries.instr.replace("SELECT ", "").replace("'a'", "a")}) NULL NULL`;
+  const schema = ["CREATE TABLE t(a)", "INSERT INTO t VALUES('a')", `ALTER TABLE t ADD ${column}`];
+  await post(url, "/db/execute?db=slow", schema);
+  // SQLite's check computes a generated column only if it is NOT NULL.
+  const body = Buffer.from(await (await fetch(`${url}/db/backup?db=slow`)).arrayBuffer());
+  body.write("NOT  NULL", body.indexOf("NULL NULL"));
+  const response = await fetch(`${url}/db/load?db=slow`, { method: "POST", body });
+  expect(`${response.status} ${await response.text()}`).toMatch(/^400 .*its check did not finish within 5 s/);
+});
+
 test("a node stops with code 0 while a statement is inside one call of a function", async () => {
   const runs = drawnRuntimes(import.meta.url).map(async (runtime) => {
     const server = await startNode(runtime);

@@ -162,8 +162,12 @@ export class LocalOperations {
   }
 
   /** Receives and checks a database file, and holds it until `install` or `drop`. */
-  check(body: ReadableStream<Uint8Array>, caller: ConnectionInfo): Promise<HeldUpload | UploadEnd> {
-    return new UploadTask(this.#host, caller).run(body);
+  check(
+    body: ReadableStream<Uint8Array>,
+    caller: ConnectionInfo,
+    checkMsMax = () => 0,
+  ): Promise<HeldUpload | UploadEnd> {
+    return new UploadTask(this.#host, caller, checkMsMax).run(body);
   }
 
   /** Copies all committed pages into the database file. */

@@ -11,6 +11,11 @@ import type { WriteLock } from "./write-lock.ts";
 
 /** Bytes of the file in one write, which takes a few ms of the writer. */
 const pieceBytes = 1024 * 1024;
+/**
+ * Returns the time limit for checking a file. Checkpoints and all other loads wait for a check, and a small file with a generated
+ * column could take hours. An ordinary file takes about 1 ms per MB.
+ */
+const checkMsMax = (fileBytes: number): number => 5_000 + (200 * fileBytes) / 1e6;
 const wholeBackup = "the file holds named databases, so it can only replace all databases: load it without db";
 
 /** A checked file, and the database for which it was sent. */
@@ -23,6 +28,8 @@ export class NamedLoads {
   readonly #writeLock: WriteLock;
   readonly #entropy: Entropy;
   readonly #keys = new Set<number>();
+  /** By database, the end of its last check. They run one at a time, so that other work gets its turn in between. */
+  readonly #checks = new Map<string, Promise<unknown>>();
 
   constructor(local: Operations, writeLock: WriteLock, entropy: Entropy) {
     this.#local = local;
@@ -63,16 +70,29 @@ export class NamedLoads {
     if (row === undefined) return noSuchDatabase(name);
     const { bytesMax = Number.POSITIVE_INFINITY } = listedDatabase(row).limits;
     let receivedBytes = 0;
+    const checked = Promise.withResolvers<void>();
     const bounded = new TransformStream<Uint8Array, Uint8Array>({
       transform(chunk, controller) {
         receivedBytes += chunk.length;
         if (receivedBytes > bytesMax) throw new Error("the file is too large");
         controller.enqueue(chunk);
       },
+      flush: () => this.#awaitTurn(name, checked.promise),
     });
-    const held = await this.#local.check(file.pipeThrough(bounded), caller);
+    const held = await this.#local.check(file.pipeThrough(bounded), caller, () => checkMsMax(receivedBytes));
+    checked.resolve();
     if (receivedBytes > bytesMax) return fileTooLarge(name, bytesMax);
     return held.type === "held" ? { ...held, identity: listedIdentity(row) } : held;
+  }
+
+  /** Resolves when the database's earlier checks have ended. Later ones also wait for `checked`. */
+  async #awaitTurn(name: string, checked: Promise<void>): Promise<void> {
+    const earlier = this.#checks.get(name);
+    const last: Promise<unknown> = Promise.all([earlier, checked]).then(
+      () => this.#checks.get(name) === last && this.#checks.delete(name),
+    );
+    this.#checks.set(name, last);
+    await earlier;
   }
 
   async #write(name: string, { image, hasDatabases, warning, identity }: HeldLoad, key: number): Promise<UploadEnd> {

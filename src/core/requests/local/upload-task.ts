@@ -43,6 +43,7 @@ export class UploadTask extends Task {
   /** Null until the file is checked. */
   held: HeldUpload | null = null;
   readonly #host: RequestContext;
+  readonly #checkMsMax: () => number;
   /** Resolves when the file is checked, or the upload has ended before. */
   readonly #checked = Promise.withResolvers<HeldUpload | UploadEnd>();
   readonly #ended = Promise.withResolvers<UploadEnd>();
@@ -50,8 +51,10 @@ export class UploadTask extends Task {
   #credited: (() => void) | null = null;
   #step: "receiving" | "checking" | "held" | "installing" | "over" = "receiving";
 
-  constructor(host: RequestContext, connection: ConnectionInfo) {
+  /** `checkMsMax` is called when the file is complete, and returns the time limit of its check, or 0 for none. */
+  constructor(host: RequestContext, connection: ConnectionInfo, checkMsMax: () => number) {
     super(connection);
+    this.#checkMsMax = checkMsMax;
     this.#host = host;
   }
 
@@ -72,7 +75,8 @@ export class UploadTask extends Task {
         if (this.#step !== "receiving") break;
         if (done) {
           this.#step = "checking";
-          this.#host.toBackground({ type: "upload-end", id: this.id, cancelToken: this.cancelToken });
+          const { id, cancelToken } = this;
+          this.#host.toBackground({ type: "upload-end", id, cancelToken, timeoutMs: this.#checkMsMax() });
           return;
         }
         if (value.length > 0) await this.#send(value);

@@ -99,6 +99,9 @@ export function backgroundProgram(parts: BackgroundParts): MessageHandlers<ToBac
   };
 }
 
+const checkTimedOut = (timeoutMs: number): string =>
+  `its check did not finish within ${Math.round(timeoutMs / 1000)} s. Simplify its schema and generated columns, or load it as SQL text`;
+
 /** Returns the handlers that store and check uploaded database files. */
 function uploads(parts: BackgroundParts, imageNames: ImageNames): Handlers<"upload"> {
   const { files, folder, post } = parts;
@@ -131,15 +134,17 @@ function uploads(parts: BackgroundParts, imageNames: ImageNames): Handlers<"uplo
         freeBytes(bytes);
         post({ type: "upload-credit", id });
       }),
-    async "upload-end"({ id, cancelToken }) {
+    async "upload-end"({ id, cancelToken, timeoutMs = 0 }) {
       // A new instance for this file alone. Idle nodes save its memory, and a large check returns its own.
       const sqlite = await parts.loadSqlite();
       const upload = open.get(id);
       if (upload === undefined) return;
-      const limit = new RequestLimit(parts, cancelToken);
+      const limit = new RequestLimit(parts, cancelToken, timeoutMs);
       withRoom(id, () => {
         const checked = beginCancelToken(parts.cells, cancelToken) ? check(parts, sqlite, upload, limit) : null;
-        if (checked === null || limit.stopReason() !== null) refuse(id, "stopped", "stopped");
+        const stopReason = limit.stopReason();
+        if (checked === null || stopReason === "stopped") refuse(id, "stopped", "stopped");
+        else if (stopReason === "timeout") refuse(id, "unsound", checkTimedOut(timeoutMs));
         else if (!checked.ok) refuse(id, "unsound", checked.error);
         else keep(id, upload, checked.value);
       });

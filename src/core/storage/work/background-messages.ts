@@ -34,8 +34,13 @@ export type ToBackground =
   /** Begins the upload of a database file. Chunks follow as credit allows, the first few at once. */
   | { readonly type: "upload-begin"; readonly id: RequestId }
   | { readonly type: "upload-chunk"; readonly id: RequestId; readonly bytes: Uint8Array }
-  /** The file is complete. Check all of it. */
-  | { readonly type: "upload-end"; readonly id: RequestId; readonly cancelToken: CancelToken }
+  /** The file is complete. Check all of it, within `timeoutMs` if that is given. */
+  | {
+      readonly type: "upload-end";
+      readonly id: RequestId;
+      readonly cancelToken: CancelToken;
+      readonly timeoutMs?: number;
+    }
   /** Cancel the upload and delete its file. */
   | { readonly type: "upload-drop"; readonly id: RequestId }
   /** This checked image will not be installed. */
