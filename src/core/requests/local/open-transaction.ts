@@ -27,6 +27,7 @@ export const notKept = failure(
   "the request was carried out, but its answer is too long to be repeated",
   "ANSWER_TOO_LONG",
 );
+const ignoreStep = (_step: SessionStep): void => undefined;
 const lockTimeout = failure("SQLite error: database is locked", "SQLITE_BUSY");
 
 /** Steps after which the session goes on. */
@@ -87,7 +88,7 @@ export class OpenTransaction {
   /** Name of the user who has begun it, and may continue it. Null: a client without credentials. */
   readonly user: string | null;
   #task: EventTask | null = null;
-  #stepped: (step: SessionStep) => void = () => undefined;
+  #stepped = ignoreStep;
   /** Its locks. A write after an ATTACH adds those of the attached databases. */
   readonly #locks: Locks[] = [];
   /** Monotonic time since which it has the lock, or null. */
@@ -305,7 +306,11 @@ export class OpenTransaction {
   #next(order: () => void): Promise<SessionStep> {
     if (this.#isOver || this.#isBroken) return Promise.resolve({ type: "stopped" });
     return new Promise((resolve) => {
-      this.#stepped = resolve;
+      this.#stepped = (step) => {
+        // The promise would keep the answer in memory until the next request.
+        this.#stepped = ignoreStep;
+        resolve(step);
+      };
       order();
     });
   }

@@ -97,6 +97,13 @@ export class HranaSession {
     this.#takeChanges = takeChanges;
   }
 
+  /** Memory of the SQL texts that the client has stored. */
+  get textBytes(): number {
+    let length = 0;
+    for (const text of this.#texts.values()) length += text.length;
+    return 2 * length;
+  }
+
   get isInTransaction(): boolean {
     return !this.#scope.isAutocommit;
   }
@@ -163,6 +170,7 @@ export class HranaSession {
   #finish({ body }: JsonReply): SessionStep {
     const scope = this.#scope;
     this.#context.setLimit(null);
+    this.#context.output.shrink();
     this.#stream = { ...stateOf(scope.connection), texts: this.#texts };
     const isOpen = this.isInTransaction;
     const isResting = !isOpen && this.#mayRest && scope.keptBaton() !== null;

@@ -122,6 +122,13 @@ export class ByteOutput {
     return taken;
   }
 
+  /** Gives up a grown buffer. Call it when the output is empty and may stay unused for long. */
+  shrink(): void {
+    if (this.bytes.length <= startBytes) return;
+    freeBytes(this.bytes);
+    this.clear();
+  }
+
   clear(): void {
     this.length = 0;
     if (this.bytes.length > keptBytesMax || this.bytes.length === 0) this.bytes = new Uint8Array(startBytes);

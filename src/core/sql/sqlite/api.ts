@@ -210,6 +210,7 @@ export interface SqlConnection {
   isShadowName(module: string | null, ending: string): boolean;
   /** True while a COMMIT would fail because of a deferred foreign key (`SQLITE_DBSTATUS_DEFERRED_FKS`). */
   readonly hasDeferredViolations: boolean;
+  memoryUse(): MemoryUse;
   /**
    * Enforces foreign keys or not, also after `resetState`; null: as the connection was opened. Only outside of
    * transactions. A change makes SQLite prepare all statements again.
@@ -327,6 +328,8 @@ export interface ConnectionOptions {
   readonly observer?: WriteObserver;
   /** Set for a named database. Returns the pages of the one that an ATTACH names, or the reason for a refusal. */
   readonly attach?: (name: string) => TransactionStore | string;
+  /** Set for a named database. Returns the one whose share of the temporary space a new temporary file uses. */
+  readonly tenant?: () => Tenant;
   /** Set for a session's connection that serves one request after the other. It refuses temporary objects. */
   readonly isShared?: boolean;
   /** Returns the reason why a VACUUM may not run, or null. */
@@ -374,8 +377,8 @@ export interface Sqlite {
    * create temporary objects. Throws NoMemoryError.
    */
   openSession(store: TransactionStore, options: ConnectionOptions): SqlConnection;
-  /** Releases the reserved memory once the last connection is closed. Do not open connections afterwards. */
-  retire(): void;
+  /** Releases the reserved memory once the last connection is closed, and then calls `released`. Do not open connections afterwards. */
+  retire(released?: () => void): void;
   /** Releases all resources of an instance that an exception left in an undefined state. Do not use it afterwards. */
   abandon(): void;
 }
@@ -392,6 +395,21 @@ export interface SharedMemory {
    */
   reserve(bytes: number): boolean;
   release(bytes: number): void;
+}
+
+/** The memory that SQLite has allocated. */
+export interface MemoryUse {
+  /** Total of all connections of the instance, without the stack. */
+  readonly instanceBytes: number;
+  /** Measures the connection's parsed schemas and prepared statements, by walking them. */
+  schemaBytes(): number;
+}
+
+/** A named database as a user of temporary space. */
+export interface Tenant {
+  readonly name: string;
+  /** Size limit for the temporary tables of all its connections to one instance. */
+  readonly tableBytesMax?: number | undefined;
 }
 
 /** A temporary file on disk. Closing deletes it. */
@@ -535,7 +553,8 @@ export interface SqlitePorts {
   /** Limit for temporary files in memory. Default: 8 MiB. */
   readonly scratchMemoryBytesMax?: number;
   /**
-   * Total size limit of the instance's temporary files. Beyond it, statements fail with SQLITE_FULL. Default: 1 GiB.
+   * Size limit for the instance's temporary files, with half as much again as headroom (`Budget`). Beyond it, statements
+   * fail with SQLITE_FULL. Default: 1 GiB.
    */
   readonly scratchBytesMax?: number;
   /**

@@ -55,6 +55,11 @@ export const LimitId = { length: 0, sqlLength: 1, expressionDepth: 3, attached: 
 
 /** `SQLITE_DBSTATUS_DEFERRED_FKS`. */
 export const statusDeferredForeignKeys = 10;
+/** `SQLITE_DBSTATUS_SCHEMA_USED` and `SQLITE_DBSTATUS_STMT_USED`. */
+export const statusSchemaBytes = 2;
+export const statusStatementBytes = 3;
+/** `SQLITE_STATUS_MEMORY_USED`. */
+export const statusMemoryBytes = 0;
 /** `SQLITE_STMTSTATUS_FULLSCAN_STEP`. */
 export const statusScanSteps = 1;
 /** `SQLITE_STMTSTATUS_REPREPARE`. */

@@ -2,6 +2,7 @@ import { assert, done, failed, type Outcome, present } from "../../base/mod.ts";
 import {
   type ChangeCounters,
   type ConnectionOptions,
+  type MemoryUse,
   NoMemoryError,
   type PreparedText,
   type SharedMemory,
@@ -9,19 +10,12 @@ import {
   type SqlError,
   SqliteCrash,
   type SqlStatement,
+  type Tenant,
   type TransactionStore,
 } from "./api.ts";
 import { Attachments } from "./attachments.ts";
 import { type AuthorizerContext, actionRefusal, changesNamedDatabases } from "./authorizer.ts";
-import {
-  Action,
-  LimitId,
-  outOfMemory,
-  preparePersistent,
-  ResultCode,
-  statusDeferredForeignKeys,
-  Verdict,
-} from "./codes.ts";
+import { Action, LimitId, outOfMemory, preparePersistent, ResultCode, Verdict } from "./codes.ts";
 import { Settings } from "./connection-settings.ts";
 import type { Caller, Heap } from "./heap.ts";
 import { InnerTableGuard } from "./inner-tables.ts";
@@ -41,6 +35,7 @@ import { SqlWindow } from "./sql-window.ts";
 import { Statement } from "./statement.ts";
 import { cachedTextBytesMax, StatementCache } from "./statement-cache.ts";
 import { statementKind } from "./statement-kind.ts";
+import { hasDeferredViolations, memoryUse } from "./status-counters.ts";
 import { textRows } from "./text-rows.ts";
 import type { Watchdog } from "./watchdog.ts";
 import { savepointTable } from "./write-hooks.ts";
@@ -276,10 +271,15 @@ export class Connection implements SqlConnection, Caller {
   }
 
   get hasDeferredViolations(): boolean {
-    const { heap, outPointer: out } = this.shared;
-    const code = heap.exports.sqlite3_db_status(this.database, statusDeferredForeignKeys, out, out + 4, 0);
-    assert(code === ResultCode.ok, `SQLite knows this counter: ${code}`);
-    return heap.word(out) !== 0;
+    return hasDeferredViolations(this.shared, this.database);
+  }
+
+  memoryUse(): MemoryUse {
+    return memoryUse(this.shared, this.database);
+  }
+
+  get tenant(): Tenant | null {
+    return this.#options.tenant?.() ?? null;
   }
 
   setForeignKeys(isOn: boolean | null): void {

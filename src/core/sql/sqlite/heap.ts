@@ -1,5 +1,5 @@
 import { assert } from "../../base/mod.ts";
-import { SqliteCrash, StatementAborted, type TransactionStore } from "./api.ts";
+import { SqliteCrash, StatementAborted, type Tenant, type TransactionStore } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { WasmExports } from "./wasm-exports.ts";
 import { wasmFunction } from "./wasm-functions.ts";
@@ -9,6 +9,12 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 /** Shorter ASCII strings skip the decoder. Its calls for names and types took 8 % of a point read with a new text. */
 const shortStringBytesMax = 24;
 
+/**
+ * Size of C's stack. The build's own stack has 0.5 MiB, with SQLite's data directly below it. Deeply nested SQL, such
+ * as triggers that fire triggers, would overwrite that data unnoticed.
+ */
+export const stackBytes = 16 * 1024 * 1024;
+
 /** A connection while it is inside of SQLite. */
 export interface Caller {
   shouldInterrupt(): boolean;
@@ -17,6 +23,8 @@ export interface Caller {
   /** Called after an abort. Returns false if the connection can't be lost without its instance. */
   abandon(): boolean;
   attach(name: string): TransactionStore | null;
+  /** Null: the first database. */
+  readonly tenant: Tenant | null;
 }
 
 /**

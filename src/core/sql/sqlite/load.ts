@@ -15,7 +15,7 @@ import { attachedMax } from "./attachments.ts";
 import { CSystem } from "./c-system.ts";
 import { DatabaseConfig, LimitId, OpenFlag, ResultCode } from "./codes.ts";
 import { Connection } from "./connection.ts";
-import { Heap, ScratchBuffer } from "./heap.ts";
+import { Heap, ScratchBuffer, stackBytes } from "./heap.ts";
 import type { InstanceState } from "./instance-state.ts";
 import { ObservedWrites } from "./observed-writes.ts";
 import { type PageFile, ReaderFile, WriterFile } from "./page-file.ts";
@@ -38,11 +38,6 @@ const valueBytesMax = 256 * 1024 * 1024;
 const likePatternBytesMax = 2_000;
 const writerCacheBytesDefault = 64 * 1024 * 1024;
 
-/**
- * Size of C's stack. The build's own stack has 0.5 MiB, with SQLite's data directly below it. Deeply nested SQL, such
- * as triggers that fire triggers, would overwrite that data unnoticed.
- */
-const stackBytes = 16 * 1024 * 1024;
 const stackAlignment = 16;
 /** `SQLITE_UTF8`. */
 const utf8 = 1;
@@ -107,7 +102,8 @@ class Instance implements Sqlite {
   readonly #connections: (Connection | null)[] = [];
   readonly #memory: WasmMemory;
   readonly #ports: SqlitePorts;
-  #isRetired = false;
+  /** Null until the instance is retired. */
+  #released: (() => void) | null = null;
 
   constructor(heap: Heap, ports: SqlitePorts, memory: WasmMemory) {
     const { exports } = heap;
@@ -192,8 +188,8 @@ class Instance implements Sqlite {
     return this.#memory.isLarge;
   }
 
-  retire(): void {
-    this.#isRetired = true;
+  retire(released = (): void => undefined): void {
+    this.#released = released;
     this.#releaseIfUnused();
   }
 
@@ -203,7 +199,9 @@ class Instance implements Sqlite {
   }
 
   #releaseIfUnused(): void {
-    if (this.#isRetired && this.#connections.every((connection) => connection === null)) this.#memory.release();
+    if (this.#released === null || this.#connections.some((connection) => connection !== null)) return;
+    this.#memory.release();
+    this.#released();
   }
 
   openWriter(store: WritablePageStore, options: ConnectionOptions): SqlConnection {
@@ -229,9 +227,16 @@ class Instance implements Sqlite {
 
   openSession(store: TransactionStore, options: ConnectionOptions): SqlConnection {
     const file = new ReaderFile(this.#heap, store, store);
-    return this.#open(file, OpenFlag.readWrite, options.isShared === true, options, (connection) =>
-      setPager(connection, "PRAGMA synchronous=OFF", options),
-    );
+    return this.#open(file, OpenFlag.readWrite, options.isShared === true, options, (connection) => {
+      // Small temporary tables stay in the page cache, where the limit on temporary files does not see them.
+      const tableBytesMax = options.isShared === true ? undefined : options.tenant?.().tableBytesMax;
+      const pagesMax = Math.min(2 ** 31, Math.ceil((tableBytesMax ?? 0) / 4096) + 1);
+      const limit =
+        tableBytesMax === undefined ? "" : `; PRAGMA temp.page_size=4096; PRAGMA temp.max_page_count=${pagesMax}`;
+      const cache =
+        options.isShared === true || options.cacheBytes === undefined ? "" : `; ${cachePragma(options.cacheBytes)}`;
+      setPager(connection, `PRAGMA synchronous=OFF${cache}${limit}`, options);
+    });
   }
 
   /** `setUp` runs the PRAGMAs for this kind of connection. */

@@ -1,4 +1,5 @@
-import type { ScratchDisk, SqlitePorts } from "./api.ts";
+import { Budget } from "../../base/mod.ts";
+import type { ScratchDisk, SqlitePorts, Tenant } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { Caller, Heap } from "./heap.ts";
 import type { VfsFile } from "./vfs-file.ts";
@@ -11,24 +12,35 @@ const memoryBytesMaxDefault = 8 * 1024 * 1024;
 
 export type ScratchLimits = Pick<SqlitePorts, "scratchBytesMax" | "scratchMemoryBytesMax" | "openScratchDisk">;
 
-/** Limits the total size of an instance's temporary files. */
+/** The database for which a file counts, and whether the file holds temporary tables. */
+interface Owner {
+  readonly tenant: Tenant | null;
+  readonly hasTables: boolean;
+}
+
+/** Limits the size of an instance's temporary files, in all and for each database. */
 export class ScratchBudget {
   readonly limits: ScratchLimits;
-  /** Size of all files, and of their part in memory. */
-  bytes = 0;
+  readonly space: Budget;
+  /** Counts temporary tables once more, for `Tenant.tableBytesMax`. */
+  readonly #tables = new Budget(Number.POSITIVE_INFINITY);
+  /** Size of the files' parts in memory. */
   #memoryBytes = 0;
   /** A zeroed chunk of a closed file. Each write to a named database opens a journal, and a new chunk takes a quarter of its time. */
   spare: Uint8Array | null = null;
 
   constructor(limits: ScratchLimits) {
     this.limits = limits;
+    const { scratchBytesMax = bytesMaxDefault } = limits;
+    this.space = new Budget(scratchBytesMax, scratchBytesMax / 2);
   }
 
   /** Returns a zeroed chunk, "disk" for a chunk that must be on disk, or null if the limit is reached. */
-  allocate(): Chunk | null {
-    const { scratchBytesMax = bytesMaxDefault, scratchMemoryBytesMax = memoryBytesMaxDefault } = this.limits;
-    if (this.bytes + chunkBytes > scratchBytesMax) return null;
-    this.bytes += chunkBytes;
+  allocate({ tenant, hasTables }: Owner): Chunk | null {
+    const { scratchMemoryBytesMax = memoryBytesMaxDefault } = this.limits;
+    const { name = null, tableBytesMax = Number.POSITIVE_INFINITY } = tenant ?? {};
+    if ((hasTables && this.#tables.heldBy(name) > tableBytesMax) || !this.space.reserve(chunkBytes, name)) return null;
+    if (hasTables) this.#tables.charge(chunkBytes, name);
     const isMemoryFull = this.#memoryBytes + chunkBytes > scratchMemoryBytesMax;
     if (isMemoryFull && this.limits.openScratchDisk !== undefined) return "disk";
     this.#memoryBytes += chunkBytes;
@@ -37,8 +49,9 @@ export class ScratchBudget {
     return spare ?? new Uint8Array(chunkBytes);
   }
 
-  free(chunks: readonly Chunk[]): void {
-    this.bytes -= chunks.length * chunkBytes;
+  free(chunks: readonly Chunk[], { tenant, hasTables }: Owner): void {
+    this.space.charge(-chunks.length * chunkBytes, tenant?.name);
+    if (hasTables) this.#tables.charge(-chunks.length * chunkBytes, tenant?.name);
     for (const chunk of chunks) if (chunk !== "disk") this.#memoryBytes -= chunkBytes;
   }
 }
@@ -53,12 +66,14 @@ export class ScratchFile implements VfsFile {
   readonly opener: Caller | null;
   readonly #heap: Heap;
   readonly #budget: ScratchBudget;
+  readonly #owner: Owner;
   readonly #chunks: Chunk[] = [];
   #disk: ScratchDisk | null = null;
   #sizeBytes = 0;
 
-  constructor(heap: Heap, budget: ScratchBudget) {
+  constructor(heap: Heap, budget: ScratchBudget, hasTables = false) {
     this.opener = heap.running;
+    this.#owner = { tenant: heap.running?.tenant ?? null, hasTables };
     this.#heap = heap;
     this.#budget = budget;
   }
@@ -87,7 +102,7 @@ export class ScratchFile implements VfsFile {
     const bytes = this.#heap.bytes;
     const end = offset + length;
     while (this.#chunks.length * chunkBytes < end) {
-      const chunk = this.#budget.allocate();
+      const chunk = this.#budget.allocate(this.#owner);
       if (chunk === null) return ResultCode.full;
       this.#chunks.push(chunk);
     }
@@ -111,7 +126,7 @@ export class ScratchFile implements VfsFile {
     // Keep the first chunk if it is in memory: SQLite empties the journal after every transaction.
     const keptLeast = this.#chunks[0] === "disk" ? 0 : 1;
     const kept = Math.max(keptLeast, Math.ceil(sizeBytes / chunkBytes));
-    this.#budget.free(this.#chunks.splice(kept));
+    this.#budget.free(this.#chunks.splice(kept), this.#owner);
     if (this.#chunks.includes("disk")) this.#disk?.truncate(sizeBytes);
     else this.#closeDisk();
     const last = this.#chunks[kept - 1];
@@ -128,7 +143,7 @@ export class ScratchFile implements VfsFile {
     const [first] = this.#chunks;
     if (first instanceof Uint8Array) this.#budget.spare = first.fill(0, 0, this.#sizeBytes);
     this.#sizeBytes = 0;
-    this.#budget.free(this.#chunks.splice(0));
+    this.#budget.free(this.#chunks.splice(0), this.#owner);
     this.#closeDisk();
   }
 

@@ -69,7 +69,8 @@ export class Vfs {
   }
 
   #open(namePointer: number, flags: number): VfsFile | null {
-    if ((flags & scratchFlags) !== 0) return new ScratchFile(this.#heap, this.#scratch);
+    if ((flags & scratchFlags) !== 0)
+      return new ScratchFile(this.#heap, this.#scratch, (flags & OpenFlag.temporaryDatabase) !== 0);
     if ((flags & OpenFlag.mainDatabase) === 0 || namePointer === 0) return null;
     const name = this.#heap.string(namePointer);
     const file = this.#unopened.get(name);

@@ -110,6 +110,7 @@ export interface WasmExports {
   sqlite3_step(statement: number): number;
   sqlite3_stmt_isexplain(statement: number): number;
   sqlite3_stmt_readonly(statement: number): number;
+  sqlite3_status(what: number, current: number, highest: number, reset: number): number;
   sqlite3_stmt_status(statement: number, what: number, reset: number): number;
   /** The last five are pointers for results, or 0. */
   sqlite3_table_column_metadata(

@@ -17,7 +17,7 @@ export interface ShownDatabase {
 /** Opens a connection on the pages, with these options besides its own. */
 type Opener = (
   pages: DatabasePages,
-  options: Pick<ConnectionOptions, "attach" | "cacheBytes">,
+  options: Pick<ConnectionOptions, "attach" | "cacheBytes" | "tenant">,
 ) => Omit<ShownDatabase, "limits">;
 
 interface Opened extends Omit<ShownDatabase, "limits"> {
@@ -113,8 +113,9 @@ export class NamedConnection {
   #openOn(name: string, database: StoredDatabase): Opened {
     const pages = new DatabasePages(this.rows, database);
     const schema = new StoredSchema(pages);
+    const tenant = () => ({ name: this.#opened?.name ?? name });
     try {
-      const opened = this.#open(pages, { cacheBytes, attach: (other) => this.#attach(other) });
+      const opened = this.#open(pages, { cacheBytes, tenant, attach: (other) => this.#attach(other) });
       opened.connection.settings.setSecureDelete(true);
       return { ...opened, pages, schema, name, id: database.id };
     } catch (error) {

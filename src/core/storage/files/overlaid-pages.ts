@@ -29,6 +29,11 @@ export abstract class OverlaidPages implements WritablePageStore {
     return this.#pageCount;
   }
 
+  /** Approximate memory for the numbers of the written pages. */
+  protected get writtenListBytes(): number {
+    return (24 * this.pending.bytesWritten) / this.pending.pageSize;
+  }
+
   get pagesBefore(): number {
     return this.#pagesBefore;
   }

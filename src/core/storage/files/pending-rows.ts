@@ -1,4 +1,4 @@
-import { assert } from "../../base/mod.ts";
+import { assert, type Reservation } from "../../base/mod.ts";
 import { type FileHandle, type Files, failureText, isDiskFull } from "../../ports/mod.ts";
 import { type ChangedTable, RowEncoder } from "../rows/mod.ts";
 
@@ -6,9 +6,16 @@ import { type ChangedTable, RowEncoder } from "../rows/mod.ts";
 const keptBytes = 256 * 1024;
 /** Length of optional changes after which the others are left out. Recording them takes five times as long as making them. */
 const optionalBytesMax = 64 * 1024;
-/** Limit for the changed rows of an open transaction, which stay in memory. */
-const handedBytesMax = 64 * 1024 * 1024;
-const tooManyRows = "the transaction has changed more than 64 MiB of rows: send such amounts at once, with batch()";
+/** Length of changes that needs no reservation. */
+const unreservedBytes = 16 * 1024;
+
+/** Limits for the rows of an open transaction. */
+export interface SessionRowLimits {
+  /** Pays for the rows in memory. When it is refused, they go to the file. */
+  readonly reservation?: Reservation;
+  /** Limit for `handOver`, which has all rows in memory. */
+  readonly handedBytesMax?: number;
+}
 
 /** A length to which changes may be taken back. */
 interface Mark {
@@ -39,6 +46,7 @@ export class PendingRows {
   readonly #files: Files;
   readonly #path: string;
   readonly #memoryBytesMax: number;
+  readonly #limits: SessionRowLimits;
   /** Writes records. Call `ended` after each one. */
   readonly encoder = new RowEncoder();
   #file: FileHandle | null = null;
@@ -54,7 +62,8 @@ export class PendingRows {
   readonly #first: Marks = { savepoints: [], committed: nothing };
   readonly #nested: Marks = { savepoints: [], committed: nothing };
 
-  constructor(files: Files, path: string, memoryBytesMax: number) {
+  constructor(files: Files, path: string, memoryBytesMax: number, limits: SessionRowLimits = {}) {
+    this.#limits = limits;
     this.#files = files;
     this.#path = path;
     this.#memoryBytesMax = memoryBytesMax;
@@ -106,7 +115,18 @@ export class PendingRows {
   /** Ends a record. */
   ended(): void {
     if (this.#isOptional && this.bytes > optionalBytesMax) this.#isCut = true;
-    else if (this.encoder.length > this.#memoryBytesMax) this.#moveToFile();
+    else if (this.encoder.length > this.#memoryBytesMax || !this.#isPaidFor()) this.#moveToFile();
+  }
+
+  /** The encoder's buffer doubles when it grows. */
+  #isPaidFor(): boolean {
+    return this.#limits.reservation?.covers(2 * (this.encoder.length - unreservedBytes)) !== false;
+  }
+
+  #emptyEncoder(): void {
+    const { reservation } = this.#limits;
+    this.encoder.clear(reservation === undefined ? keptBytes : 2 * unreservedBytes);
+    reservation?.resize(0);
   }
 
   /** Names the database of the next changes, if it is another one. Null: the first one. */
@@ -156,7 +176,9 @@ export class PendingRows {
   handOver(): Uint8Array | string | null {
     if (this.#isCut) return null;
     if (!this.#isOn || this.#fault !== null) return this.#fault;
-    if (this.bytes > handedBytesMax) return tooManyRows;
+    const { handedBytesMax = 64 * 2 ** 20 } = this.#limits;
+    if (this.bytes > handedBytesMax)
+      return `the transaction has changed more than ${handedBytesMax / 2 ** 20} MiB of rows: send such amounts at once, with batch()`;
     const rows = new Uint8Array(this.bytes);
     this.read(0, rows);
     return rows;
@@ -177,6 +199,7 @@ export class PendingRows {
   }
 
   close(): void {
+    this.#limits.reservation?.resize(0);
     this.#file?.close();
     this.#file = null;
   }
@@ -189,7 +212,7 @@ export class PendingRows {
     this.#tables.length = 0;
     this.#database = null;
     this.#nested.savepoints.length = 0;
-    this.encoder.clear(keptBytes);
+    this.#emptyEncoder();
     if (this.#isOn) this.encoder.begin();
     this.commit();
   }
@@ -218,7 +241,7 @@ export class PendingRows {
       this.fail(`no room for the changed rows of the transaction: ${failureText(error)}`);
     }
     this.#fileBytes += bytes.length;
-    this.encoder.clear(keptBytes);
+    this.#emptyEncoder();
   }
 
   #scratch(): FileHandle {

@@ -54,6 +54,11 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     return image !== null && image <= at;
   }
 
+  /** Approximate memory for the numbers of the pages that it has read and written. */
+  get listBytes(): number {
+    return 32 * this.#read.size + this.writtenListBytes;
+  }
+
   get stamp(): number {
     return Math.imul(this.#snapshot.stamp, stampStep) >>> 0;
   }

@@ -8,7 +8,7 @@ import { scratchDisks } from "./scratch-disk.ts";
 export type WorkerPorts = Pick<RuntimePorts, "files" | "clock" | "entropy">;
 
 type ExtensionPorts = Pick<SqlitePorts, "functions" | "loadExtensions">;
-type AbortPorts = Pick<SqlitePorts, "graceMs" | "survivesAborts">;
+type OwnPorts = Pick<SqlitePorts, "graceMs" | "survivesAborts" | "softHeapBytes">;
 
 const mebibyte = 1024 * 1024;
 
@@ -32,14 +32,14 @@ export function sqliteLoaders(
   let extended: Promise<ExtensionPorts> | null = null;
   /** `freeBytes`: memory that an instance may use without a share of the common limit. */
   const loader =
-    (freeBytes: number, scratchBytesMax: number, aborts: AbortPorts = {}) =>
+    (freeBytes: number, scratchBytesMax: number, own: OwnPorts = {}) =>
     async (): Promise<Sqlite> => {
       const { loadSqlite } = await import("../../sql/sqlite/mod.ts");
       if (extensions.packs.length + extensions.files.length > 0) extended ??= extensionPorts(extensions, place);
       return loadSqlite(wasm, {
         ...ports,
         ...sizes,
-        ...aborts,
+        ...own,
         memory: new ThreadMemory(memory, freeBytes),
         scratchMemoryBytesMax: sizes.temporaryBytes,
         scratchBytesMax,
@@ -51,7 +51,10 @@ export function sqliteLoaders(
     /** A transaction may be as large as the disk allows, also for VACUUM. */
     writer: loader(sizes.writerFreeBytes, Number.POSITIVE_INFINITY),
     /** The open transactions and long answers of many clients share a reader's instance. */
-    reader: loader(sizes.readerFreeBytes, 1024 * mebibyte, { survivesAborts: true }),
+    reader: loader(sizes.readerFreeBytes, 1024 * mebibyte, {
+      survivesAborts: true,
+      softHeapBytes: sizes.readerSoftHeapBytes,
+    }),
     /** For short statements only. */
     inline: loader(44 * mebibyte + sizes.shortCacheBytes, 4 * mebibyte, { graceMs: 10 }),
   };

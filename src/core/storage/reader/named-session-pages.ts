@@ -33,6 +33,11 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
     return this.#below.firstPage;
   }
 
+  /** See `TransactionPages`. */
+  get listBytes(): number {
+    return 24 * this.#read.length + this.writtenListBytes;
+  }
+
   get limits(): DatabasePages["limits"] {
     return this.#below.limits;
   }

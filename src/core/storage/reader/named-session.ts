@@ -79,6 +79,10 @@ export class NamedSession {
     return pages;
   }
 
+  get listBytes(): number {
+    return this.#attached.reduce((sum, { listBytes }) => sum + listBytes, this.main.listBytes);
+  }
+
   /** Names of the attached databases. */
   get attached(): readonly string[] {
     return [...this.#connection.attached.values()];

@@ -106,7 +106,7 @@ export class ReaderProgram {
   receive(message: ToReader): unknown {
     if ("frames" in message) this.#view.add(message.frames);
     const work = handleMessage(this.#handlers, message);
-    this.#recycler.check((sqlite) => this.#view.renew(sqlite));
+    if (!this.#sessions.fillInstance) this.#recycler.check((sqlite) => this.#view.renew(sqlite));
     return work;
   }
 

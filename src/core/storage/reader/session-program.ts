@@ -1,4 +1,4 @@
-import type { LogIndex } from "../../base/mod.ts";
+import { type LogIndex, Reservation } from "../../base/mod.ts";
 import { failedStep, HranaSession, type SessionStep } from "../../sql/executor/mod.ts";
 import { NoMemoryError, type SqlConnection } from "../../sql/sqlite/mod.ts";
 import { orUnusable, timeoutMsOf } from "../databases/mod.ts";
@@ -7,6 +7,7 @@ import type { FromReader, ProgramPorts, ReaderData, SessionOrder } from "../work
 import { beginCancelToken, RequestLimit, transactionName } from "../work/mod.ts";
 import { RowCapture, TableCatalog } from "../writer/mod.ts";
 import { NamedSession, noMemory } from "./named-session.ts";
+import { noSessionMemory, SessionMemory } from "./session-memory.ts";
 import { type ReaderView, SnapshotConnections } from "./snapshot-connections.ts";
 
 type RunOrder = Extract<SessionOrder, { readonly type: "run" }>;
@@ -21,6 +22,10 @@ interface OpenSession {
   readonly catalog: TableCatalog;
   /** The limit of the current request. It stands still while the session waits. */
   limit: RequestLimit | null;
+  /** The memory that it keeps between two requests (`SessionMemory`). */
+  readonly kept: Reservation;
+  /** True once the current request has handed changes to the engine. */
+  hasCommitted: boolean;
 }
 
 /** Open transactions of clients in a reader thread. */
@@ -30,6 +35,7 @@ export class SessionProgram {
   readonly #sessions = new Map<number, OpenSession>();
   /** Connections to the first database, below the sessions in named ones. */
   readonly #below: SnapshotConnections;
+  readonly #memory: SessionMemory;
   /** See `SessionOrder`. */
   #isCapturing = false;
   /** Tables that earlier sessions have seen. */
@@ -38,7 +44,13 @@ export class SessionProgram {
   constructor(view: ReaderView, parts: SessionParts) {
     this.#view = view;
     this.#parts = parts;
+    this.#memory = new SessionMemory(parts.memory);
     this.#below = new SnapshotConnections(view, SnapshotPages, Number.POSITIVE_INFINITY);
+  }
+
+  /** True if replacing the thread's instance of SQLite would free nothing, because sessions use its memory. */
+  get fillInstance(): boolean {
+    return this.#memory.isInstanceFull;
   }
 
   /** Carries out an order. `at` is the snapshot for statements that begin no transaction before they read. */
@@ -71,8 +83,10 @@ export class SessionProgram {
     if (order.type === "end") {
       session.close();
       pages.close();
+      open.kept.resize(0);
       this.#tables = open.catalog.tables;
       this.#sessions.delete(id);
+      this.#memory.check(this.#sessions.values().next().value?.connection);
     } else if (order.type === "resume") {
       // The session has no lock, so the cluster may begin to record changes.
       this.#capture(open, true, !this.#isCapturing);
@@ -112,6 +126,7 @@ export class SessionProgram {
         pages instanceof NamedSession
           ? timeoutMsOf({ ...request.options, dbTimeoutMs: 0 }, pages.main.limits, true)
           : 0;
+      open.hasCommitted = false;
       open.limit = new RequestLimit(this.#parts, cancelToken, timeoutMs);
       this.#answer(id, open, open.session.begin(request, hasLock, open.limit));
     } else this.#post(id, { type: "stopped" });
@@ -121,12 +136,22 @@ export class SessionProgram {
     this.#parts.post({ type: "session", id, step });
   }
 
-  #answer(id: number, { pages, limit }: OpenSession, step: SessionStep): void {
+  #answer(id: number, open: OpenSession, given: SessionStep): void {
+    const { pages, limit } = open;
     limit?.pause();
+    open.hasCommitted ||= given.type === "commit" && given.body !== null;
+    const goesOn = given.type === "done" && (given.isOpen || given.isResting === true);
+    const step = goesOn && !this.#mayKeep(open) ? failedStep(noSessionMemory) : given;
     const isNamed = pages instanceof NamedSession;
     if (step.type === "done" ? step.isResting === true : isNamed && step.type === "snapshot") pages.forgetReads();
     const needsLocks = isNamed && (step.type === "lock" || step.type === "commit");
     this.#post(id, needsLocks ? { ...step, attached: pages.attached } : step);
+  }
+
+  /** Reserves the memory that a session keeps until its next request. Returns false if it has to end instead. */
+  #mayKeep({ connection, pages, session, kept, hasCommitted }: OpenSession): boolean {
+    // An error must not hide a commit.
+    return this.#memory.keep(kept, connection, pages.listBytes + session.textBytes) || hasCommitted;
   }
 
   /** Returns the last step if the session can't be opened. */
@@ -134,9 +159,17 @@ export class SessionProgram {
     const { files, folder, hasher, memory } = this.#parts;
     const { versions } = this.#view;
     const { database, isConfined = false } = request.options;
-    const rows = new PendingRows(files, `${folder}/${transactionName(id)}-rows`, memory.sizes.temporaryBytes);
+    const kept = this.#memory.admit(database ?? null);
+    if (kept === null) return failedStep(noSessionMemory);
+    const { temporaryBytes, transactionPagesMax, sessionRowBytesMax: handedBytesMax } = memory.sizes;
+    const limits = () => ({
+      reservation: new Reservation(this.#memory.changes, database),
+      transactionPagesMax,
+      handedBytesMax,
+    });
+    const rows = new PendingRows(files, `${folder}/${transactionName(id)}-rows`, temporaryBytes, limits());
     const openPending = (attached: number, pageSize: number): PendingPages =>
-      new PendingPages(files, `${folder}/${transactionName(id, attached)}`, pageSize, memory.sizes.temporaryBytes);
+      new PendingPages(files, `${folder}/${transactionName(id, attached)}`, pageSize, temporaryBytes, limits());
     let pages: OpenSession["pages"] | null = null;
     try {
       pages =
@@ -144,7 +177,7 @@ export class SessionProgram {
           ? new TransactionPages(versions, at, openPending(0, versions.index.shape(at).pageSize), rows)
           : NamedSession.open(database, at, { connections: this.#below, hasher, rows, isConfined, openPending });
       if (pages === null) return { type: "missing" };
-      const opened = this.#connect(pages, rows, request.endpoint === "execute" ? null : true);
+      const opened = this.#connect(pages, rows, kept, request.endpoint === "execute" ? null : true);
       // Without the lock, the cluster may begin to record changes before the session commits.
       this.#capture(opened, isCapturing || !hasLock, !isCapturing);
       this.#sessions.set(id, opened);
@@ -153,19 +186,27 @@ export class SessionProgram {
       pages?.close();
       if (error instanceof NoMemoryError) return failedStep(noMemory);
       throw error;
+    } finally {
+      if (!this.#sessions.has(id)) kept.resize(0);
     }
   }
 
   /** `requestKeys`: see `foreignKeysOf`. */
-  #connect(pages: OpenSession["pages"], rows: PendingRows, requestKeys: true | null): OpenSession {
-    const { bounds, foreignKeys, clock } = this.#parts;
+  #connect(pages: OpenSession["pages"], rows: PendingRows, kept: Reservation, requestKeys: true | null): OpenSession {
+    const { bounds, foreignKeys, clock, memory } = this.#parts;
     const { sqlite } = this.#view;
     const catalog = new TableCatalog(this.#tables);
     const observer = new RowCapture(rows, catalog);
-    const options = { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, observer };
+    // With a small cache, changed pages soon move on to `PendingPages`.
+    const cacheBytes = memory.sizes.readerSoftHeapBytes / 8;
+    const options = { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, observer, cacheBytes };
     const isNamed = pages instanceof NamedSession;
     const connection = isNamed
-      ? sqlite.openSession(pages.main, { ...options, attach: (name) => pages.attach(name) })
+      ? sqlite.openSession(pages.main, {
+          ...options,
+          attach: (name) => pages.attach(name),
+          tenant: () => ({ name: pages.main.name, tableBytesMax: pages.main.limits.bytesMax }),
+        })
       : sqlite.openSession(pages, options);
     const changes = () => pages.takeChanges();
     const hasLocks = (): boolean => !isNamed || pages.hasAllLocks;
@@ -177,6 +218,6 @@ export class SessionProgram {
         observer.restart();
       });
     }
-    return { connection, observer, rows, session, pages, catalog, limit: null };
+    return { connection, observer, rows, session, pages, catalog, limit: null, kept, hasCommitted: false };
   }
 }

@@ -4,11 +4,14 @@ import { noSuchDatabase, parseBody } from "../../sql/request/mod.ts";
 import { errorBody, type RunLimit } from "../../sql/results/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
 import { type RecordedPages, sizeFieldOffsets } from "../files/mod.ts";
-import type { StatementRequest, ThreadResult, WatchedResult } from "../work/mod.ts";
+import type { MemoryShare, StatementRequest, ThreadResult, WatchedResult } from "../work/mod.ts";
 import { orDamage, type SnapshotConnection, type SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
 /** Longest result of one query. */
 const resultBytesMax = 1024 * 1024;
+/** Results of up to this length are never refused for lack of memory. */
+const shortResultBytes = 4096;
+const noRoom = '{"error":"not enough memory for the results of live queries"}';
 /** Queries that read more pages than this, and more than this part of the database, depend on all pages. */
 const pagesMin = 1024;
 const pagesShareMax = 0.25;
@@ -23,7 +26,7 @@ const tooLong = (): Uint8Array<ArrayBuffer> => encoder.encode(`{"error":"the res
  */
 export function runWatched(
   connections: SnapshotConnections<RecordedPages>,
-  { clock, hasher }: { readonly clock: Clock; readonly hasher: Hasher },
+  { clock, hasher, memory }: { readonly clock: Clock; readonly hasher: Hasher; readonly memory: MemoryShare },
   { body, options }: StatementRequest,
   at: LogIndex,
   createLimit: (timeoutMs: number) => RunLimit,
@@ -66,12 +69,16 @@ export function runWatched(
   };
   const firstPage = hasher.hash64(steadyFirstPage(taken.pages));
   const results: WatchedResult[] = [];
+  // The results stay here until all are ready.
+  let leftBytes = memory.bytesMax + 2 * resultBytesMax;
   for (const query of queries) {
     taken = connections.usable(taken, at);
     if (taken === null) return noMemory;
     const result = runOne(taken, query);
     if (result === null) break;
-    results.push(result);
+    const fits = result.entry.length <= Math.max(leftBytes, shortResultBytes);
+    if (fits) leftBytes -= result.entry.length;
+    results.push(fits ? result : { ...result, entry: encoder.encode(noRoom) });
   }
   connections.give(taken);
   return results.length < queries.length ? { type: "stopped" } : { type: "watched", index: at, firstPage, results };

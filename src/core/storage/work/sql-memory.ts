@@ -10,7 +10,13 @@ export interface MemorySizes {
   readonly shortCacheBytes: number;
   /** Memory in use by an instance from which on its page caches stop growing. Null: no limit. */
   readonly softHeapBytes: number | null;
-  /** Pages of an open transaction in memory. The rest is in a file. */
+  /** The same for a reader, which always has one: each of its sessions has page caches of its own. */
+  readonly readerSoftHeapBytes: number;
+  /** Memory that the sessions of a reader may keep, besides their changes. A quarter of the common limit comes on top. */
+  readonly sessionBytes: number;
+  /** Changed rows that an open transaction may hand to the engine. */
+  readonly sessionRowBytesMax: number;
+  /** Changed pages in memory: of the writer's transaction, and of all sessions of a reader together. The rest is in files. */
   readonly transactionBytes: number;
   /** Pages that one transaction may change, or that may pile up behind a snapshot. Every thread indexes them until a checkpoint. */
   readonly transactionPagesMax: number;
@@ -28,7 +34,7 @@ export interface MemorySizes {
 
 const mebibyte = 1024 * 1024;
 
-/** Returns the sizes for a node with this much memory. From 2 GiB on they don't grow any more. */
+/** Returns the sizes for a node with this much memory. From 2 GiB on its caches don't grow any more. */
 export function memorySizes(nodeBytes: number): MemorySizes {
   const part = (divisor: number, least: number, most: number): number =>
     Math.min(most * mebibyte, Math.max(least * mebibyte, Math.floor(nodeBytes / divisor)));
@@ -37,6 +43,9 @@ export function memorySizes(nodeBytes: number): MemorySizes {
     readerCacheBytes: nodeBytes >= 1024 * mebibyte ? null : part(64, 2, 16),
     shortCacheBytes: part(64, 4, 32),
     softHeapBytes: nodeBytes >= 1024 * mebibyte ? null : part(12, 10, 128),
+    readerSoftHeapBytes: part(12, 10, 64),
+    sessionBytes: part(10, 13, 96),
+    sessionRowBytesMax: Math.min(64, Math.max(12, Math.floor(nodeBytes / mebibyte / 5) - 13)) * mebibyte,
     transactionBytes: part(32, 4, 64),
     transactionPagesMax: Math.floor(Math.max(nodeBytes - 48 * mebibyte, 80 * mebibyte) / 700),
     temporaryBytes: part(128, 1, 8),

@@ -9,12 +9,18 @@ export class SqliteRecycler {
   /** Null from a crash until the next instance is loaded. */
   #sqlite: Sqlite | null;
   #isLoading = false;
+  /** True while connections keep a replaced instance alive. Each instance has memory of its own, so there are two at most. */
+  #hasRetired = false;
   #crashes = 0;
 
   constructor(sqlite: Sqlite, load: () => Promise<Sqlite>) {
     this.#load = load;
     this.#sqlite = sqlite;
   }
+
+  readonly #released = (): void => {
+    this.#hasRetired = false;
+  };
 
   /** Replaces an instance that has crashed. Rejects if another one can't be loaded. */
   async replaceCrashed(): Promise<Sqlite> {
@@ -31,7 +37,7 @@ export class SqliteRecycler {
    * must release the old one.
    */
   check(take: (sqlite: Sqlite) => void): void {
-    if (this.#isLoading || this.#sqlite === null || !this.#sqlite.isLarge) return;
+    if (this.#isLoading || this.#hasRetired || this.#sqlite === null || !this.#sqlite.isLarge) return;
     this.#isLoading = true;
     // No function here may refer to the old instance. It would keep the memory, which is collected as soon as it retires.
     const crashes = this.#crashes;
@@ -46,7 +52,8 @@ export class SqliteRecycler {
           const old = this.#sqlite;
           this.#sqlite = sqlite;
           take(sqlite);
-          old?.retire();
+          this.#hasRetired = old !== null;
+          old?.retire(this.#released);
         },
         // There may be no memory for a new instance now. The old one still works.
         () => undefined,

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ScratchDisk } from "../../../../src/core/sql/sqlite/api.ts";
 import { ResultCode } from "../../../../src/core/sql/sqlite/codes.ts";
-import { Heap } from "../../../../src/core/sql/sqlite/heap.ts";
+import { type Caller, Heap } from "../../../../src/core/sql/sqlite/heap.ts";
 import { ScratchBudget, ScratchFile } from "../../../../src/core/sql/sqlite/scratch-file.ts";
 import type { WasmExports } from "../../../../src/core/sql/sqlite/wasm-exports.ts";
 import { database, refusal, rows, startSqlite } from "./sqlite-fixture.ts";
@@ -99,7 +99,7 @@ test.each([0, 1, 3, 100])("it is a file: compared with plain bytes, %i chunks in
         expect(file.sizeBytes()).toBe(model.length);
       }
       file.close();
-      expect(budget.bytes).toBe(0);
+      expect(budget.space.heldBy(null)).toBe(0);
       expect(DiskDouble.open).toBe(0);
     }),
     { numRuns: 100 },
@@ -118,7 +118,7 @@ test("the budget is one for all files, and comes back", () => {
   expect(one.write(0, 100, chunkBytes - 50)).toBe(ResultCode.ok);
   one.close();
   other.close();
-  expect(budget.bytes).toBe(0);
+  expect(budget.space.heldBy(null)).toBe(0);
 });
 
 test("a journal that had to begin on the disk comes back to memory", () => {
@@ -187,4 +187,14 @@ describe("SQLite's own temporary files", () => {
     expect(rows(writer, "PRAGMA integrity_check")).toEqual([["ok"]]);
     expect(rows(writer, `SELECT x FROM (${series(100)}) ORDER BY y, -x LIMIT 1`)).toEqual([[100]]);
   });
+});
+
+test("a database that has filled the temporary space leaves room for its neighbour", () => {
+  const [heap, budget] = [bareHeap(), budgetOf(8 * chunkBytes)];
+  const write = (name: string, chunks: number): number => {
+    heap.running = { tenant: { name } } as Caller;
+    return new ScratchFile(heap, budget).write(0, 1, chunks * chunkBytes - 1);
+  };
+  const { ok, full } = ResultCode;
+  expect([write("greedy", 8), write("greedy", 1), write("neighbour", 2)]).toEqual([ok, full, ok]);
 });

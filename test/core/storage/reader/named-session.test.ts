@@ -170,3 +170,16 @@ test("a transaction does not commit into an equal database that has got its name
   expect(await run("reused", "SELECT count(*) FROM t")).toEqual([[0]]);
   await client.end();
 });
+
+test("the temporary tables of all of a database's sessions count against its bytes_max", async () => {
+  await node.order({ type: "create", name: "limited", limits: { bytesMax: 30_000_000 } });
+  const blobs = (megabytes: number): string =>
+    `CREATE TEMP TABLE z AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${megabytes}) SELECT zeroblob(1000000) FROM n`;
+  const [first, second] = [session("limited"), session("limited")];
+  expect(await first.send(blobs(31))).toMatch("database or disk is full");
+  await first.end();
+  const third = session("limited");
+  expect(await third.send(blobs(29))).not.toMatch(failed);
+  expect(await second.send(blobs(29))).toMatch("database or disk is full");
+  await Promise.all([second.end(), third.end()]);
+});

@@ -127,7 +127,8 @@ test("small nodes have small caches, and those with 2 GiB and more the same ones
     4 * mib,
     mib,
   ]);
-  expect(memorySizes(2048 * mib)).toEqual(memorySizes(Number.POSITIVE_INFINITY));
+  // Only the limit on pages keeps growing, and that is no cache.
+  expect(memorySizes(2048 * mib)).toEqual({ ...memorySizes(Number.POSITIVE_INFINITY), transactionPagesMax: 2_995_931 });
 });
 
 test("temporary tables of a small node don't have SQLite's own caches", async () => {
