@@ -343,7 +343,7 @@ class Run {
     await this.#until(
       "the replica has everything that is committed",
       convergeMsMax,
-      () => this.#replica?.isAt(checksum) ?? true,
+      () => this.#replica?.isAt(checksum, commitIndex) ?? true,
     );
     if (this.#options.hasWebhook)
       await this.#do("the webhook has everything", convergeMsMax, client, (asking) => this.#hasWebhookAll(asking));

@@ -25,10 +25,12 @@ export class ReplicaCheck {
     this.#received = received;
   }
 
-  /** Whether the newest file leads to the database with this checksum. */
-  isAt(checksum: bigint): boolean {
+  /** Whether the newest file leads to the database with this checksum, or to a state after the entry `index`. */
+  isAt(checksum: bigint, index: number): boolean {
     const newest = newestOf(this.#files, changesLevel);
-    return newest !== null && this.#headerOf(newest.key).entry?.checksum === checksum;
+    const entry = newest && this.#headerOf(newest.key).entry;
+    // The leader goes on freeing the pages of dropped databases after the last client has finished.
+    return entry !== null && (entry.checksum === checksum || entry.index > index);
   }
 
   /** Every state of the replica can be restored, was committed, and none is missing. */
