@@ -33,6 +33,10 @@ const authCode = 23;
 /** Memory of a step's error besides its message: its objects, and then its JSON. */
 const keptErrorBytes = 256;
 const resultTooBig: HranaError = { code: "RESPONSE_TOO_LARGE", message: "the response is too big" };
+const otherDatabase: HranaError = {
+  code: "STREAM_EXPIRED",
+  message: "The stream has expired: it began in another database, or in one that has lost this name",
+};
 const noStatement: HranaError = { code: "SQL_NO_STATEMENT", message: "the text has no SQL statement" };
 const manyStatements: HranaError = { code: "SQL_MANY_STATEMENTS", message: "the text has more than one SQL statement" };
 
@@ -69,6 +73,8 @@ export class HranaScript implements ResultSink {
     const sink = this.#sink;
     const { output } = scope.context;
     const { form, requests, isClosed } = this.#body;
+    const { identity } = scope.connection.settings;
+    if ((this.#body.stream.identity ?? identity) !== identity) throw new Halt(otherDatabase);
     sink.open(form);
     // The first chunk of a read may leave before its end. Reads don't change the stream.
     if (form === "cursor" && scope.kind === "read") output.raw(sink.cursorHead(this.#baton()));

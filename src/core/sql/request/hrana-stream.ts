@@ -1,4 +1,4 @@
-import { done, failed, type Outcome } from "../../base/mod.ts";
+import { type DatabaseIdentity, databaseIdentity, done, failed, type Outcome } from "../../base/mod.ts";
 import type { ChangeCounters, ConnectionSettings, SqlConnection } from "../sqlite/mod.ts";
 import { storeText, textsLengthMax } from "./stored-text.ts";
 
@@ -7,6 +7,8 @@ export interface ConnectionState {
   readonly counters: ChangeCounters;
   readonly totalChanges: number;
   readonly settings: ConnectionSettings;
+  /** The named database in which the stream has run. Absent: it is new, or its database has no identity. */
+  readonly identity?: DatabaseIdentity;
 }
 
 /**
@@ -29,6 +31,7 @@ export const stateOf = (connection: SqlConnection): ConnectionState => ({
   counters: connection.counters(),
   totalChanges: connection.totalChanges,
   settings: connection.settings.changed(),
+  ...(connection.settings.identity !== 0 && { identity: connection.settings.identity }),
 });
 
 /** Restores the counters. It leaves out the settings, because other requests may share the connection. */
@@ -42,9 +45,13 @@ const batonLengthMax = 7 * textsLengthMax;
 const pattern = /^0\.(-?\d{1,19})\.(\d{1,15})\.(\d{1,15})(?:\.(\[.+))?$/s;
 
 /** Returns the baton for a stream: version, counters, and a list of its settings and stored texts if there are any. */
-export function encodeBaton({ counters, totalChanges, settings, texts }: HranaStream): string {
+export function encodeBaton({ counters, totalChanges, settings, identity, texts }: HranaStream): string {
   const baton = `0.${counters.lastInsertRowid}.${counters.changes}.${totalChanges}`;
-  const kept = [...Object.entries(settings), ...texts];
+  // Earlier releases take the identity for a setting that they don't know, and ignore it.
+  const kept = [
+    ...Object.entries(identity === undefined ? settings : { ...settings, identity: `${identity}` }),
+    ...texts,
+  ];
   return kept.length === 0 ? baton : `${baton}.${JSON.stringify(kept)}`;
 }
 
@@ -79,7 +86,9 @@ export function decodeBaton(baton: string): Outcome<HranaStream> {
   }
   const rowid = BigInt.asIntN(64, BigInt(lastInsertRowid));
   const counters = { lastInsertRowid: rowid, changes: Number(changes) };
-  return done({ counters, totalChanges: Number(totalChanges), settings, texts });
+  const { identity, ...pragmas } = settings;
+  const stream = { counters, totalChanges: Number(totalChanges), settings: pragmas, texts };
+  return done(identity === undefined ? stream : { ...stream, identity: databaseIdentity(Number(identity)) });
 }
 
 function listOf(json: string | undefined): readonly unknown[] {

@@ -1,4 +1,4 @@
-import type { Outcome } from "../../base/mod.ts";
+import type { DatabaseIdentity, Outcome } from "../../base/mod.ts";
 import type { Clock, Entropy } from "../../ports/mod.ts";
 import type { Heap } from "./heap.ts";
 import type { StatementKind } from "./statement-kind.ts";
@@ -139,6 +139,8 @@ export type ConnectionSettings = Readonly<Record<string, string>>;
 
 /** The settings of a connection that clients can change. */
 export interface ChangeableSettings {
+  /** The named database that the connection shows, or 0. */
+  identity: DatabaseIdentity;
   /** Returns the settings that SQL has changed and `resetState` would restore. */
   changed(): ConnectionSettings;
   /** Changes settings as SQL can, until `resetState`. Only outside of transactions. Ignores names that are no settings. */

@@ -1,4 +1,4 @@
-import { assert } from "../../base/mod.ts";
+import { assert, databaseIdentity } from "../../base/mod.ts";
 import type { ChangeableSettings, ConnectionSettings, SqlConnection } from "./api.ts";
 import { DatabaseConfig } from "./codes.ts";
 import type { Heap } from "./heap.ts";
@@ -19,6 +19,7 @@ interface Owner extends Pick<SqlConnection, "run" | "firstColumn"> {
 export class Settings implements ChangeableSettings {
   /** PRAGMAs that SQL has set since the last `reset`, with their arguments. */
   readonly arguments = new Map<string, string>();
+  identity = databaseIdentity(0);
   readonly #owner: Owner;
   #foreignKeys: boolean;
   #areKeysSuspended = false;

@@ -60,6 +60,7 @@ export class NamedConnection {
     if (stamp === null || stamp !== this.#stamp || name !== this.#opened?.name) this.#switch(name, database);
     this.#stamp = stamp;
     const { connection, runner } = present(this.#opened, "a database is shown");
+    connection.settings.identity = database.identity;
     return { connection, runner, limits: database.limits };
   }
 
