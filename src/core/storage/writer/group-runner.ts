@@ -40,7 +40,14 @@ interface Group {
   before: ChangeCounters;
   /** The request whose statements are running. */
   running: Job | null;
+  /** Length of the results so far. They stay in memory until the whole group is committed. */
+  resultBytes: number;
 }
+
+/** Length of results after which a group's remaining requests wait for a later one. */
+const groupResultBytes = 2 * 1024 * 1024;
+/** Requests with short results, whose order may matter. */
+const unpostponed: ReadonlySet<StatementRequest["format"]> = new Set(["commit", "databases", "batch"]);
 
 const noStatements: ParsedBody = { statements: [], disallowedPragma: false };
 
@@ -86,7 +93,7 @@ export class GroupRunner {
    */
   run(requests: readonly StatementRequest[], term: Term): GroupOutcome | null {
     const jobs = requests.map((request) => this.#admit(request, requests.length));
-    this.#group = { jobs, term, frames: [], answers: [], from: 0, before: noCounters, running: null };
+    this.#group = { jobs, term, frames: [], answers: [], from: 0, before: noCounters, running: null, resultBytes: 0 };
     return this.#finish(this.#group);
   }
 
@@ -182,7 +189,7 @@ export class GroupRunner {
       const job = jobs[next];
       if (job === undefined || job.final) continue;
       if (job.alone || (isOpen && foreignKeysFor(job) !== foreignKeys)) break;
-      const limit = this.#begin(job);
+      const limit = this.#begin(job, group);
       if (limit === null) continue;
       if (!isOpen) {
         foreignKeys = foreignKeysFor(job);
@@ -209,7 +216,7 @@ export class GroupRunner {
 
   /** Runs a single request. Its statements commit as they would for a lone client, and still make one entry. */
   #runAlone(job: Job, group: Group): void {
-    const limit = this.#begin(job);
+    const limit = this.#begin(job, group);
     if (limit === null) return;
     this.#writer.connection.setForeignKeys(foreignKeysFor(job));
     // Rows of pages are written only within a transaction of the first database.
@@ -248,12 +255,13 @@ export class GroupRunner {
     const outcome = this.#jobs.run(job, scope, limit);
     group.running = null;
     if (outcome.type !== "move") job.result = outcome.type === "stopped" ? stoppedResult : outcome.result;
+    if (job.result.type === "json") group.resultBytes += job.result.body.length;
     return outcome;
   }
 
   /** Makes an entry of the pages that an open transaction has changed. */
   #takeTransaction(job: Job, group: Group): void {
-    if (this.#begin(job) === null) return;
+    if (this.#begin(job, group) === null) return;
     group.before = this.#writer.counters ?? noCounters;
     // The pages bypass SQLite.
     this.#writer.outdate(group.before);
@@ -319,9 +327,10 @@ export class GroupRunner {
   }
 
   /** Begins a request and returns its limit. Returns null if it is postponed, or if the main thread has cancelled it or taken it back. */
-  #begin(job: Job): RequestLimit | null {
-    const { cancelToken, options } = job.request;
-    job.isPostponed = this.#jobs.mustWait(job);
+  #begin(job: Job, { resultBytes }: Group): RequestLimit | null {
+    const { cancelToken, options, format } = job.request;
+    const isFull = resultBytes > groupResultBytes && job.limit === null && !unpostponed.has(format);
+    job.isPostponed = isFull || this.#jobs.mustWait(job);
     if (job.limit === null && !job.isPostponed && beginCancelToken(this.#parts.cells, cancelToken))
       job.limit = new RequestLimit(this.#parts, cancelToken, options.dbTimeoutMs);
     if (job.limit !== null && job.limit.stopReason() !== "stopped") return job.limit;

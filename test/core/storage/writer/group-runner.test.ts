@@ -247,3 +247,9 @@ test("a request that can't be judged among others costs its neighbours at most o
   expect(answers.filter((answer) => answer.includes("UNIQUE")).length).toBe(16);
   expect(ids(engine).split(",").length).toBe(48);
 });
+
+test("once a group has long results, its other requests are postponed without running", async () => {
+  const engine = await freshEngine();
+  const answers = engine.run({ sql: [`${insert(1)} RETURNING hex(zeroblob(1100000))`] }, { sql: [insert(2)] });
+  expect([answers[1], ids(engine)]).toEqual(["not-read-only", "1"]);
+});
