@@ -32,7 +32,7 @@ const askMsMax = 30_000;
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
 /** See `storage/databases/erasure`. */
-const erasureQuery = "SELECT count(*) FROM sqlite_sweeps WHERE id = 0";
+const erasureQuery = "SELECT count(*) FROM sqlite_sweeps WHERE id >= 0";
 const nothingToErase: Reply = { type: "json", body: encoder.encode("{}"), failed: false };
 
 interface NamedContext {

@@ -66,9 +66,11 @@ export function carryOut(rows: DatabaseRows, order: DatabaseOrder, first: FirstP
   }
   if (rows.number(hasTablesSql) === 0) return answered({ needsSweep: false });
   if (order.type === "erase") {
-    rows.run("INSERT OR REPLACE INTO sqlite_sweeps SELECT DISTINCT base, 0 FROM sqlite_databases WHERE base > 0");
-    requestErasure(rows, true);
-    return answered({ ...workLeft(rows, false), isUrgent: true });
+    rows.run("INSERT OR IGNORE INTO sqlite_sweeps SELECT DISTINCT base, 0 FROM sqlite_databases WHERE base > 0");
+    // A client that repeats its request must not make the nodes begin again.
+    if (!rows.isScrubbed) requestErasure(rows, true);
+    const left = workLeft(rows, false);
+    return answered(left.needsSweep || left.needsErasure ? { ...left, isUrgent: true } : left);
   }
   const { loads = [], onlyFrees = false, isAnnounced = false } = order;
   if (!onlyFrees && nextMarked(rows, false) === null) scrub(rows, first);

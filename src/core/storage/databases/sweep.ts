@@ -6,6 +6,7 @@
  * the load's key. So its pages can be found and freed if the load never ends.
  */
 import { type DatabaseRows, pgnoMax, rowOf, rowsOf, type StoredDatabase } from "./database-rows.ts";
+import { requestErasure } from "./erasure.ts";
 import { fileHeaderBytes } from "./packed-page.ts";
 import { unreadPages } from "./unread-pages.ts";
 
@@ -103,6 +104,7 @@ function prune(rows: DatabaseRows, { id, pgno, base }: Marked, limit: number): n
   const { unread, visits } = unreadPages(rows, id, new Set(pgnos));
   const deleted = unread.toSorted((left, right) => left - right).slice(0, limit);
   for (const one of deleted) rows.run(`DELETE FROM sqlite_pages WHERE id = ${rowOf("?1", "?2")}`, id, one);
+  if (deleted.length > 0) requestErasure(rows, false);
   const last = (deleted.length < unread.length ? deleted : pgnos).at(-1) ?? pageCount;
   if (last < pageCount) setProgress(rows, id, last);
   else {

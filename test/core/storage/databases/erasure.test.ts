@@ -120,6 +120,15 @@ test("an erasure stays due until it was announced after the last drop", () => {
   expect([isDue(true), isDue(true), engine.count("sqlite_sweeps")]).toEqual([true, false, 0]);
 });
 
+test("a repeated request for an erasure does not begin another one", () => {
+  engine.create("a");
+  expect(engine.order({ type: "erase" })).toContain("isUrgent");
+  engine.sweepAll();
+  engine.order({ type: "erase" });
+  expect([engine.sweepAll(), engine.count("sqlite_sweeps")]).toEqual([1, 0]);
+  expect(engine.order({ type: "erase" })).toBe(`{"needsSweep":false}`);
+});
+
 test("pages that only look like those of a B-tree stay as they are", () => {
   const overflow = Buffer.alloc(4096, 1);
   overflow.set([0x02, 0, 0, 0, 1, 0x08, 0]);

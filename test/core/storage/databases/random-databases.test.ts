@@ -89,7 +89,7 @@ test.for(Array.from({ length: seeds }, (_, seed) => seed))(
         twins.set(database, original === undefined ? new GroupEngine(instance) : copyOf(original));
         return [engine.orderRequest({ type: "create", name: database, ...(original && { from: other }) }), "{"];
       }
-      if (choice === 0 || choice === 1) return [engine.orderRequest({ type: "sweep" }), "{"];
+      if (choice === 0 || choice === 1) return [engine.orderRequest({ type: draw(4) === 0 ? "erase" : "sweep" }), "{"];
       if (choice === 2 || (choice === 3 && original === undefined)) {
         twins.delete(database);
         if (choice === 2) twin?.close();
