@@ -233,7 +233,7 @@ export class RqliteScript {
     const context = this.#context;
     const { rows } = context;
     const isGuarded = scope.kind === "alone" && !this.#hasTransaction;
-    if (isGuarded) context.runWithoutLimit("SAVEPOINT quolite_statement");
+    if (isGuarded) context.runWatched("SAVEPOINT quolite_statement");
     rows.count = 0;
     const error = yield* runStatement(scope, statement, sql, rows);
     const isUnreported = error !== null && rows.count > 0 && !isInterrupt(error);
@@ -242,7 +242,7 @@ export class RqliteScript {
       throw new Halt({ code: "RESPONSE_TOO_LARGE", message: error.message });
     // A rollback of the transaction has removed the savepoint.
     if (!isGuarded || scope.isAutocommit) return error;
-    const released = isUnreported ? null : context.runWithoutLimit("RELEASE quolite_statement");
+    const released = isUnreported ? null : context.runWatched("RELEASE quolite_statement");
     if (released?.ok === true) return error;
     context.runWithoutLimit("ROLLBACK TO quolite_statement; RELEASE quolite_statement");
     return released?.error ?? error;

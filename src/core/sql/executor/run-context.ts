@@ -26,7 +26,9 @@ export class RunContext {
   dumpLoad: DumpLoad | null = null;
   /** Position of the request of a batch that ran last. */
   batchPlace = 0;
-  readonly #shouldStop = (): boolean => this.stopReason() !== null;
+  readonly #shouldStop = (isWatchdog: boolean): boolean =>
+    (isWatchdog || this.#mayInterrupt) && this.stopReason() !== null;
+  #mayInterrupt = true;
   #limit: RunLimit | null = null;
 
   /** `resultBytesMax` limits a response that is not streamed. */
@@ -49,12 +51,25 @@ export class RunContext {
     return this.#limit === null ? null : this.#limit.stopReason();
   }
 
-  /** Runs SQL of quolite itself, such as BEGIN and ROLLBACK. Ignores the limit, so that a transaction can always end. */
+  /** Runs SQL of quolite itself, such as ROLLBACK. Ignores the limit, so that a transaction can always end. */
   runWithoutLimit(sql: string): Outcome<null, SqlError> {
     const limit = this.#limit;
     this.#limit = null;
     const outcome = this.connection.run(sql);
     this.#limit = limit;
+    return outcome;
+  }
+
+  /**
+   * Runs a COMMIT, SAVEPOINT or RELEASE of quolite itself. It is never interrupted, so that a request that was just in time keeps its
+   * changes. But the watchdog aborts a long one: FTS5 writes its index at these moments, and may merge all of it.
+   */
+  runWatched(sql: string): Outcome<null, SqlError> {
+    // The statement gets a grace period of its own.
+    this.setLimit(this.#limit);
+    this.#mayInterrupt = false;
+    const outcome = this.connection.run(sql);
+    this.#mayInterrupt = true;
     return outcome;
   }
 }

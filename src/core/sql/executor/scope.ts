@@ -97,7 +97,8 @@ export class Scope {
 
   /** Begins or ends the client's transaction. Returns the error, or null. */
   change(type: TransactionVerb["type"], mode: TransactionMode = "deferred"): StatementError | null {
-    const outcome = this.context.runWithoutLimit(type.toUpperCase());
+    const { context } = this;
+    const outcome = type === "commit" ? context.runWatched("COMMIT") : context.runWithoutLimit(type.toUpperCase());
     if (outcome.ok) this.mode = mode;
     this.#resumeKeys();
     return outcome.ok ? null : outcome.error;
@@ -218,7 +219,7 @@ export class GroupScope extends SnapshotScope {
     // COMMIT would fail now, but RELEASE does not.
     if (type === "commit" && this.connection.hasDeferredViolations) throw new Halt("alone");
     if (type === "rollback") this.context.runWithoutLimit("ROLLBACK TO quolite_request");
-    this.context.runWithoutLimit(type === "begin" ? "SAVEPOINT quolite_request" : "RELEASE quolite_request");
+    this.context.runWatched(type === "begin" ? "SAVEPOINT quolite_request" : "RELEASE quolite_request");
     return null;
   }
 

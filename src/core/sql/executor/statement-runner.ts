@@ -78,6 +78,14 @@ export class StatementRunner {
     return outcome;
   }
 
+  /** Commits the transaction that the writes of a group have shared. Returns false if that fails. */
+  commit(limit: RunLimit): boolean {
+    this.#context.setLimit(limit);
+    const { ok } = this.#context.runWatched("COMMIT");
+    this.#context.setLimit(null);
+    return ok;
+  }
+
   /** Starts a read. A `request` that contains a write moves before anything has run. */
   startRead(
     endpoint: "query" | "request",

@@ -221,9 +221,9 @@ export interface SqlConnection {
   /**
    * Stops running and later statements with SQLITE_INTERRUPT once `due()` returns true; null removes the check.
    * SQLite's progress handler calls `due` every few thousand steps of the VM. A statement that runs on for
-   * `SqlitePorts.graceMs` is aborted.
+   * `SqlitePorts.graceMs` is aborted. `isWatchdog` is true for the calls that decide about an abort.
    */
-  setInterrupt(due: (() => boolean) | null): void;
+  setInterrupt(due: ((isWatchdog: boolean) => boolean) | null): void;
   /**
    * True after an abort in an instance that `survivesAborts`. The connection's transaction is lost, and all its statements
    * fail with SQLITE_INTERRUPT.

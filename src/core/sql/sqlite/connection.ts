@@ -102,7 +102,7 @@ export class Connection implements SqlConnection, Caller {
   #changesShown: number | null = null;
   /** Added to SQLite's own number for `total_changes()`. */
   #totalChangesBefore = 0;
-  #interruptCheck: (() => boolean) | null = null;
+  #interruptCheck: ((isWatchdog: boolean) => boolean) | null = null;
 
   constructor(shared: InstanceState, database: number, number: number, isWriter: boolean, options: ConnectionOptions) {
     this.heap = shared.heap;
@@ -286,7 +286,7 @@ export class Connection implements SqlConnection, Caller {
     this.settings.setForeignKeys(isOn ?? this.#options.foreignKeys);
   }
 
-  setInterrupt(due: (() => boolean) | null): void {
+  setInterrupt(due: ((isWatchdog: boolean) => boolean) | null): void {
     if (due === null && this.#interruptCheck === null) return;
     this.watchdog.reset();
     if ((due === null) !== (this.#interruptCheck === null)) {
@@ -341,6 +341,7 @@ export class Connection implements SqlConnection, Caller {
   /** Returns the error of the last call, which returned `code`. */
   failure(code: number): SqlError {
     if (this.isAborted) return interrupted;
+    this.watchdog.rolledBack();
     const refusal = this.#refusal;
     this.#refusal = null;
     const isRefused = (code & 0xff) === ResultCode.auth || code === ResultCode.cantOpen;
@@ -432,14 +433,14 @@ export class Connection implements SqlConnection, Caller {
   }
 
   /** Answers SQLite's progress handler. Returns true to interrupt the statement. */
-  shouldInterrupt(): boolean {
+  shouldInterrupt(isWatchdog = false): boolean {
     if (this.#interruptCheck === null || (this.observed?.isPaused === true && this.#options.isShort !== true))
       return false;
-    return this.#interruptCheck();
+    return this.#interruptCheck(isWatchdog);
   }
 
   mustAbort(): boolean {
-    return this.watchdog.mustAbort(this.shouldInterrupt());
+    return this.watchdog.mustAbort(this.shouldInterrupt(true));
   }
 
   /** SQLite's structures of this connection are inconsistent, so not even closing is safe. They stay until the instance ends. */

@@ -40,6 +40,11 @@ export class Watchdog {
     this.#isInterrupted = true;
   }
 
+  /** Notes that the interrupted statement has ended. Later ones of its request have no grace period of their own. */
+  rolledBack(): void {
+    this.#isInterrupted = false;
+  }
+
   reset(): void {
     this.#isInterrupted = false;
     this.#checks = 0;

@@ -333,7 +333,7 @@ export class GroupRunner {
     job.isPostponed = isFull || this.#jobs.mustWait(job);
     if (job.limit === null && !job.isPostponed && beginCancelToken(this.#parts.cells, cancelToken))
       job.limit = new RequestLimit(this.#parts, cancelToken, options.dbTimeoutMs);
-    if (job.limit !== null && job.limit.stopReason() !== "stopped") return job.limit;
+    if (!job.isPostponed && job.limit !== null && job.limit.stopReason() !== "stopped") return job.limit;
     settle(job, stoppedResult);
     return null;
   }

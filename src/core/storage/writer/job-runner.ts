@@ -16,6 +16,10 @@ export class JobRunner {
   readonly #parts: LimitParts;
   readonly #slow: SlowRequests;
   readonly #uses = new Map<string, WriterUse>();
+  /** By database, the time of its requests in this group that were aborted or ran alone. Unlike others, these are never undone. */
+  readonly #settledMs = new Map<string, number>();
+  /** Time limit of the last request in a named database, or 0. The COMMIT after it gets as much. */
+  #timeoutMs = 0;
 
   constructor(writer: Writer, parts: LimitParts & SlowParts) {
     this.#writer = writer;
@@ -47,20 +51,26 @@ export class JobRunner {
    * Returns whether a request has to wait for a later group, because its database has had its time in this one. The main thread
    * can only estimate the time of a request, and a database with cheap writes may send hundreds of slow ones at once.
    */
-  mustWait({ request: { options, format }, limit }: Job): boolean {
+  mustWait({ request: { options, format }, limit, body }: Job): boolean {
     // A COMMIT holds the lock, and costs no more than its pages.
-    if (options.database === undefined || format === "commit" || limit !== null) return false;
-    return (this.#uses.get(options.database)?.ms ?? 0) >= groupShareMs;
+    if (options.database === undefined || format === "commit") return false;
+    if (limit === null) return (this.#uses.get(options.database)?.ms ?? 0) >= groupShareMs;
+    // A request that was undone waits only behind one that has its answer, so that each group makes progress.
+    return body.parts === undefined && (this.#settledMs.get(options.database) ?? 0) >= groupShareMs;
   }
 
   /** See `NamedWriter.commit`. */
   commitNamed(): boolean {
     const { named } = this.#writer;
     const use = this.#uses.get(named.current ?? "");
-    const beganMs = this.#parts.clock.monotonicMs();
-    const isDone = named.commit();
-    if (use !== undefined) use.ms += this.#parts.clock.monotonicMs() - beganMs;
-    return isDone;
+    const { clock } = this.#parts;
+    const beganMs = clock.monotonicMs();
+    const dueMs = this.#timeoutMs === 0 ? Number.POSITIVE_INFINITY : beganMs + this.#timeoutMs;
+    try {
+      return named.commit({ stopReason: () => (clock.monotonicMs() < dueMs ? null : "timeout") });
+    } finally {
+      if (use !== undefined) use.ms += clock.monotonicMs() - beganMs;
+    }
   }
 
   /** Adds the times since the last call to a group's results. */
@@ -68,6 +78,7 @@ export class JobRunner {
     if (this.#uses.size === 0) return results;
     const uses = [...this.#uses.values()];
     this.#uses.clear();
+    this.#settledMs.clear();
     return { ...results, uses };
   }
 
@@ -77,6 +88,7 @@ export class JobRunner {
     const shown = this.#writer.named.enter(name, options, scope, foreignKeysOf(job.body));
     if (shown === null) return { type: "done", result: noSuchDatabase(name) };
     const timeoutMs = timeoutMsOf(options, shown.limits, true);
+    this.#timeoutMs = timeoutMs;
     // A run that is undone because of a neighbour does not count against the limit.
     const leftMs = Math.max(Number.MIN_VALUE, timeoutMs - job.spentMs);
     const isBatch = job.body.parts !== undefined;
@@ -85,13 +97,15 @@ export class JobRunner {
     const use = this.#uses.get(name) ?? { name, ms: 0, requests: 0, share: shown.limits.writerShare };
     this.#uses.set(name, use);
     const usedBeforeMs = use.ms;
-    let outcome: GroupRunResult;
+    let outcome: GroupRunResult | null = null;
     try {
       outcome = this.#runStatements(job, shown.runner, scope, own);
     } finally {
       // A request that is aborted has used the writer, too.
-      use.ms += this.#parts.clock.monotonicMs() - beganMs;
+      const tookMs = this.#parts.clock.monotonicMs() - beganMs;
+      use.ms += tookMs;
       use.requests++;
+      if (outcome === null || scope === "alone") this.#settledMs.set(name, (this.#settledMs.get(name) ?? 0) + tookMs);
     }
     if (outcome.type === "move") job.spentMs += use.ms - usedBeforeMs;
     if (scope === "alone" && outcome.type === "done") this.commitNamed();

@@ -1,6 +1,6 @@
 import { assert } from "../../base/mod.ts";
 import type { DatabaseOrder } from "../../sql/request/mod.ts";
-import type { DatabaseChoice, GroupRunResult, RunResult, TransactionScope } from "../../sql/results/mod.ts";
+import type { DatabaseChoice, GroupRunResult, RunLimit, RunResult, TransactionScope } from "../../sql/results/mod.ts";
 import {
   carryOut,
   type FirstPages,
@@ -65,10 +65,10 @@ export class NamedWriter {
   }
 
   /** Makes rows of the current database's changed pages. Returns false if it has no room for them. */
-  commit(): boolean {
+  commit(limit: RunLimit): boolean {
     if (this.#entered === null) return true;
     const { shown, restoreCounters } = this.#entered;
-    if (shown.connection.inTransaction && !shown.connection.run("COMMIT").ok) return false;
+    if (shown.connection.inTransaction && !shown.runner.commit(limit)) return false;
     this.#named.leave();
     keepPace(this.#named.rows);
     restoreCounters();

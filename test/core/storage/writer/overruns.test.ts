@@ -10,10 +10,10 @@ import { resultText } from "./group-fixture.ts";
 const stuck = `INSERT INTO t ${stuckQueries.instr}`;
 const written = expect.stringContaining('"rows_affected":1');
 
-/** Returns a writer with the databases `slow` and `good`, whose clock advances by 0.2 ms at each reading. */
-async function start(): Promise<DatabasesEngine> {
+/** Returns a writer with the databases `slow` and `good`, whose clock advances by `tickMs` at each reading. */
+async function start(tickMs = 0.2): Promise<DatabasesEngine> {
   let nowMs = 0;
-  const clock = { nowMs: () => 0, monotonicMs: () => (nowMs += 0.2) };
+  const clock = { nowMs: () => 0, monotonicMs: () => (nowMs += tickMs) };
   const load = () => loadSqlite(wasm, { clock, entropy });
   const engine = new DatabasesEngine(await load(), false, 4096, clock);
   onTestFinished(() => engine.close());
@@ -58,4 +58,49 @@ test("queued writes behind an aborted one are left to the next batch", async () 
     [notBegun, [2, 3]],
   ]);
   expect(engine.values("slow", "SELECT a FROM t")).toEqual([[1]]);
+});
+
+test("the time for rolling back an interrupted statement is not given to the next ones of its pipeline", async () => {
+  const engine = await start();
+  const endless = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) INSERT INTO t SELECT max(i) FROM c";
+  const requests = [endless, stuckQueries.preparing].map((sql) => ({ type: "execute", stmt: { sql } }));
+  const body = new TextEncoder().encode(JSON.stringify({ requests }));
+  const { results } = engine.runGroup([{ ...engine.request(ask("slow")), format: "pipeline", body }]);
+  expect(unpackResults(results).map(resultText)).toEqual([expect.stringContaining("timeout_ms has passed")]);
+  // The writer's clock counts checks, not real time.
+  expect(results.uses?.[0]?.ms).toBeLessThan(300);
+});
+
+/** Returns a writer in whose database `slow` the next commit to the table `f` merges all of a full-text index. */
+async function startBeforeMerge(): Promise<DatabasesEngine> {
+  const engine = await start(2);
+  const words = `INSERT INTO f WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 80000)
+    SELECT group_concat(hex(randomblob(4)), ' ') FROM c`;
+  const mergeAt = (segments: number) => `INSERT INTO f(f, rank) VALUES('crisismerge', ${segments})`;
+  engine.order({ type: "change", name: "slow", limits: { timeoutMs: null } });
+  engine.in("slow", "CREATE VIRTUAL TABLE f USING fts5(a)", "INSERT INTO f(f, rank) VALUES('automerge', 0)");
+  for (const sql of [words, words, words, mergeAt(2)]) engine.in("slow", sql);
+  engine.order({ type: "change", name: "slow", limits: { timeoutMs: 100 } });
+  return engine;
+}
+
+const timedOut = expect.stringContaining("timeout");
+
+test.each([false, true])(
+  "the time limit holds for FTS5's work at the commit (transaction: %s)",
+  async (transaction) => {
+    const engine = await startBeforeMerge();
+    const insert = { ...ask("slow", "INSERT INTO f VALUES('word')"), options: { database: "slow", transaction } };
+    expect(engine.run(insert, ask("good", "INSERT INTO t VALUES(1)"))).toEqual([timedOut, written]);
+    expect(engine.values("slow", "SELECT count(*) FROM f")).toEqual([[3]]);
+    expect(engine.values("good", "SELECT count(*) FROM t")).toEqual([[1]]);
+  },
+);
+
+test("requests that were undone with their commit do not each take the database's time in the same group", async () => {
+  const engine = await startBeforeMerge();
+  const requests = [1, 2, 3].map(() => engine.request(ask("slow", "INSERT INTO f VALUES('word')")));
+  const results = unpackResults(engine.runGroup(requests).results);
+  const answers = results.map((result) => (result.type === "move" ? result.to : resultText(result)));
+  expect(answers).toEqual([timedOut, "writer", "writer"]);
 });
