@@ -53,7 +53,7 @@ test("queued writes behind an aborted one are left to the next batch", async () 
   const writes = ["INSERT INTO t VALUES(1)", stuck, stuck, "INSERT INTO t VALUES(2)"];
   const body = joinBatch(writes.map((sql) => new TextEncoder().encode(JSON.stringify([sql]))));
   const [result] = engine.runRequests([{ ...engine.request(ask("slow")), endpoint: "execute", format: "batch", body }]);
-  expect(result?.type === "json" && [...decodeFaults(result.body)]).toEqual([
+  expect(result?.type === "json" && [...(decodeFaults(result.body) ?? [])]).toEqual([
     [expect.stringContaining("execute timeout"), [1]],
     [notBegun, [2, 3]],
   ]);
