@@ -123,10 +123,15 @@ test("a write without a limit shows in the log, a metric and /readyz until its c
   expect(server.said).toContain("the writer is working again after");
 });
 
-test("the check of a file for a named database ends in time, although its client waits", async () => {
+test("a named database's dump and the check of its file end in time, although their client waits", async () => {
   const [runtime = "node"] = drawnRuntimes(import.meta.url);
   const { url } = await startNode(runtime);
-  await fetch(`${url}/databases/slow`, { method: "POST" });
+  await fetch(`${url}/databases/slow`, { method: "POST", body: `{"limits": {"timeout_ms": 100}}` });
+  const view = `CREATE VIEW v(a) AS ${stuckQueries.instr}`;
+  await post(url, "/db/execute?db=slow", [view, "CREATE VIRTUAL TABLE f USING fts5(a, content=v, content_rowid=a)"]);
+  const dump = await fetch(`${url}/db/backup?db=slow&fmt=sql`);
+  expect(`${dump.status} ${await dump.text()}`).toMatch(/^500 .*virtual table "f" took longer than.*timeout_ms/);
+
   const column = `b AS (${stuckQueries.instr.replace("SELECT ", "").replace("'a'", "a")}) NULL NULL`;
   const schema = ["CREATE TABLE t(a)", "INSERT INTO t VALUES('a')", `ALTER TABLE t ADD ${column}`];
   await post(url, "/db/execute?db=slow", schema);

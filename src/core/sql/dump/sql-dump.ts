@@ -54,6 +54,8 @@ const otherObjects =
  * because creating the other tables creates them. A comment replaces what can't be read.
  */
 export class SqlDump {
+  /** Name of the virtual table that is being read, or null. Its rows may come from a view, which can take any time. */
+  virtualTable: string | null = null;
   readonly #connection: SqlConnection;
   readonly #tables: ReadonlySet<string>;
   readonly #output = new ByteOutput();
@@ -80,6 +82,11 @@ export class SqlDump {
     }
   }
 
+  /** Makes the running call of `next` return after the current row. */
+  endChunk(): void {
+    this.#bytesMax = 0;
+  }
+
   /** Ends the dump's transaction, also in the middle of the dump. May be called twice. */
   close(): void {
     if (this.#closed) return;
@@ -92,7 +99,11 @@ export class SqlDump {
     this.#line("PRAGMA foreign_keys=OFF;");
     this.#line("BEGIN TRANSACTION;");
     must(this.#connection.run("BEGIN"));
-    for (const table of this.#listTables()) yield* this.#writeTable(table);
+    for (const table of this.#listTables()) {
+      this.virtualTable = table.kind === "virtual" ? table.name : null;
+      yield* this.#writeTable(table);
+    }
+    this.virtualTable = null;
     // Indexes, triggers and views come in the order of their creation.
     for (const [sql, table = ""] of this.#rows(otherObjects)) {
       if (this.#isWanted(table)) this.#line(`${sql};`);

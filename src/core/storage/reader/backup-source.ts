@@ -2,14 +2,17 @@ import { done, failed, type Outcome } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import { SqlDump } from "../../sql/dump/mod.ts";
 import type { RunLimit } from "../../sql/results/mod.ts";
-import { type SnapshotStore, type SqlConnection, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
-import { pageCleaner, pagesOf } from "../databases/mod.ts";
+import { type SnapshotStore, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
+import { pageCleaner, pagesOf, type ShownDatabase } from "../databases/mod.ts";
 import type { PageSource } from "../pages/mod.ts";
-import type { BackupOrder } from "../work/mod.ts";
+import type { BackupOrder, RequestLimit } from "../work/mod.ts";
 import { pageStream } from "./page-stream.ts";
 import type { ChunkSource } from "./read-streams.ts";
 import { ScratchPages } from "./scratch-pages.ts";
 import { type SnapshotConnection, showDatabase } from "./snapshot-connections.ts";
+
+/** Checks of the limit for which a dump's row may go on after its time. Time alone is no proof, because the process may have been paused. */
+const lateChecksMax = 30;
 
 /** The tools for a vacuumed copy. */
 export interface VacuumTools {
@@ -28,12 +31,12 @@ export function openBackup(
   snapshot: SnapshotConnection,
   { database, format, tables }: BackupOrder,
   tools: VacuumTools | null,
-  limit: RunLimit,
+  limit: RequestLimit,
 ): Outcome<ChunkSource> | null {
   const shown = database === undefined ? snapshot : showDatabase(snapshot, { database, isConfined: true });
   const pages = database === undefined ? snapshot.pages : pagesOf(snapshot.named.rows, database);
   if (shown === null || pages === null) return null;
-  if (tools === null && format === "sql") return done(openDump(shown.connection, tables, limit));
+  if (tools === null && format === "sql") return done(openDump(shown, tables, limit));
   pages.pin();
   if (tools !== null) return openVacuumed(tools, pages, limit);
   const source = database === undefined ? pages : cleaned(pages);
@@ -51,11 +54,28 @@ function cleaned(pages: PageSource): PageSource {
   return { pageSize, pageCount, readPages };
 }
 
-function openDump(connection: SqlConnection, tables: readonly string[], limit: RunLimit): ChunkSource {
-  connection.setInterrupt(() => limit.stopReason() !== null);
+/** A dump may take any time, but a row of a virtual table only the database's `timeout_ms`, because its thread serves others, too. */
+function openDump({ connection, limits }: ShownDatabase, tables: readonly string[], limit: RequestLimit): ChunkSource {
   const dump = new SqlDump(connection, tables);
+  let dueMs = 0;
+  let lateChecks = 0;
+  connection.setInterrupt(() => {
+    if (dump.virtualTable !== null && limit.elapsedMs >= dueMs) {
+      dump.endChunk();
+      lateChecks++;
+    }
+    return limit.stopReason() !== null || lateChecks > lateChecksMax;
+  });
   return {
-    next: (bytesMax) => dump.next(bytesMax),
+    next: (bytesMax) => {
+      dueMs = limit.elapsedMs + (limits.timeoutMs ?? Number.POSITIVE_INFINITY);
+      lateChecks = 0;
+      const step = dump.next(bytesMax);
+      if (step.type !== "broken" || lateChecks <= lateChecksMax) return step;
+      const table = JSON.stringify(dump.virtualTable);
+      const reason = `reading the virtual table ${table} took longer than the database's timeout_ms: simplify its content, or take a backup without fmt=sql`;
+      return { type: "broken", reason };
+    },
     close: () => {
       dump.close();
       connection.setInterrupt(null);
