@@ -28,9 +28,10 @@ export const restrictsDatabases = (claims: JsonObject): boolean =>
 
 /** Interprets the payload of a token. With an `audience`, the claim `aud` must name it. */
 export function readClaims(
-  claims: JsonObject,
+  payload: JsonObject,
   audience: string | null,
 ): Claims | "invalid" | "unsupported" | "audience" {
+  const claims = withoutUnrelated(payload);
   const { sub: subject = null, exp: until = Number.POSITIVE_INFINITY, nbf: from = 0, db: database } = claims;
   if (subject !== null && (typeof subject !== "string" || subject === "")) return "invalid";
   if (database !== undefined && (typeof database !== "string" || databaseNameFault(database) !== null))
@@ -40,6 +41,16 @@ export function readClaims(
   if (unsupportedClaims.some((name) => (claims[name] ?? null) !== null)) return "unsupported";
   if (audience !== null && ![claims["aud"]].flat().includes(audience)) return "audience";
   return { subject, from, until, ...rights, ...(database === undefined ? {} : { database }) };
+}
+
+/**
+ * A token with `db` was issued for quolite, and is confined to that database. Its `id` and `gid` mean something else, such as a user
+ * and a group, and so does a `p` that is not libSQL's list.
+ */
+function withoutUnrelated(claims: JsonObject): JsonObject {
+  if (claims["db"] === undefined) return claims;
+  const { p = null } = claims;
+  return { ...claims, id: null, gid: null, p: isJsonObject(p) ? p : null };
 }
 
 /** Reads `a`, `id` and `p` as libSQL's server does, where `p` overrides the other two. Returns null if one is malformed. */
