@@ -212,7 +212,7 @@ const trials: Readonly<Record<string, () => Promise<string>>> = {
   },
   "unread-writes": () => {
     const body = sql(`INSERT INTO t(a) VALUES(1) RETURNING hex(zeroblob(${Math.floor(Number(values.body) / 9)}))`);
-    return clients(900, 1, () => post("/db/execute", body, "head"));
+    return clients(Math.min(900, Math.floor(6e9 / Number(values.body))), 1, () => post("/db/execute", body, "head"));
   },
   watches: () =>
     clients(500, 1, (client) => post(`/db/watch?q=SELECT+${client},hex(zeroblob(400000))`, "", "head", "GET")),

@@ -107,7 +107,7 @@ export function tenantTrials({ port, bodyBytes, post, clients }: TrialTools) {
       let views = 0;
       const create = (): string => `CREATE VIEW v${views++} AS SELECT ${longColumns}`;
       const request = (): string => pipeline(...Array.from({ length: bodyBytes > 1e7 ? 100 : 10 }, create));
-      return withNeighbour(clients(1, 40, () => post("/dev/greedy/v3/pipeline", request())));
+      return withNeighbour(clients(1, 16, () => post("/dev/greedy/v3/pipeline", request())));
     },
     pipeline: () => post("/v3/pipeline", `{"requests":[${list('{"type":"get_autocommit"}')}]}`),
     baton: () => post("/v3/pipeline", `{"baton":"0.0.0.0.[${list("[]")}]","requests":[]}`),
