@@ -47,7 +47,7 @@ export function memorySizes(nodeBytes: number): MemorySizes {
     sessionBytes: part(10, 13, 96),
     sessionRowBytesMax: Math.min(64, Math.max(12, Math.floor(nodeBytes / mebibyte / 5) - 13)) * mebibyte,
     transactionBytes: part(32, 4, 64),
-    transactionPagesMax: Math.floor(Math.max(nodeBytes - 48 * mebibyte, 80 * mebibyte) / 700),
+    transactionPagesMax: Math.floor(Math.max(nodeBytes - 68 * mebibyte, 60 * mebibyte) / 520),
     temporaryBytes: part(128, 1, 8),
     writerFreeBytes: part(4, 48, 192),
     readerFreeBytes: part(8, 32, 96),

@@ -128,7 +128,7 @@ test("small nodes have small caches, and those with 2 GiB and more the same ones
     mib,
   ]);
   // Only the limit on pages keeps growing, and that is no cache.
-  expect(memorySizes(2048 * mib)).toEqual({ ...memorySizes(Number.POSITIVE_INFINITY), transactionPagesMax: 2_995_931 });
+  expect(memorySizes(2048 * mib)).toEqual({ ...memorySizes(Number.POSITIVE_INFINITY), transactionPagesMax: 3_992_654 });
 });
 
 test("temporary tables of a small node don't have SQLite's own caches", async () => {
