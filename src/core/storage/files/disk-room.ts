@@ -63,9 +63,12 @@ export class DiskRoom {
     return isFull ? failed("no room for the log: the disk is full") : done(null);
   }
 
-  /** Returns whether the database may grow again. Clears `fullReason` then. */
+  /**
+   * Returns whether the database may grow again, and clears `fullReason` then. It takes a segment's worth of room, because a refused
+   * transaction always leaves a little.
+   */
   hasRoom(): boolean {
-    if (!this.checkLog().ok || !this.#check(0, true).ok) return false;
+    if (!this.checkLog().ok || !this.#check(this.#options.segmentBytes, true).ok) return false;
     this.fullReason = null;
     return true;
   }
