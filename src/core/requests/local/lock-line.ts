@@ -35,11 +35,12 @@ export class LockLine {
   /**
    * Returns whether the holder, whose time is up, must be rolled back because others wait. Its successor then yields only to
    * ordinary writes. Otherwise two programs that retry a long transaction, such as a migration, would preempt each other for ever.
+   * `isWriteComing`: an ordinary write waits elsewhere, on its way to this line.
    */
-  preempts(): boolean {
+  preempts(isWriteComing = false): boolean {
     const isSuccessor = this.#successor?.isWaiting === false && !this.#successor.hasLeft;
-    if (this.#writes.every(({ isPatient }) => isPatient) && (isSuccessor || this.#transactions.length === 0))
-      return false;
+    const isWriteWaiting = isWriteComing || this.#writes.some(({ isPatient }) => !isPatient);
+    if (!isWriteWaiting && (isSuccessor || this.#transactions.length === 0)) return false;
     this.#successor = this.#transactions[0] ?? null;
     return true;
   }

@@ -368,9 +368,10 @@ export class OpenTransaction {
   #watchLock(ms: number): void {
     this.#cancelLock();
     this.#cancelLock = this.#parts.timers.after(ms, () => {
-      const { writeLock } = this.#parts.host;
+      const { writeLock, writerShares } = this.#parts.host;
       const names = this.#lockedNames;
-      if (this.#isClientNodeLost ? writeLock.isWantedIn(names) : writeLock.preempts(names)) this.abort(tookTooLong);
+      const mustYield = this.#isClientNodeLost ? writeLock.isWantedIn(names) : writeLock.preempts(names, writerShares);
+      if (mustYield) this.abort(tookTooLong);
       else this.#watchLock(lockCheckMs);
     });
   }

@@ -173,6 +173,7 @@ export class StatementTask extends ReadTask {
         this.#share = begun;
         this.#lock();
       });
+      share.isPatient = this.#isPatient;
       if (share.isWaiting) this.#share = share;
     }
   }

@@ -1,5 +1,6 @@
 import { LockLine } from "./lock-line.ts";
 import { WriteTurn } from "./write-turn.ts";
+import type { WriterShares } from "./writer-shares.ts";
 
 /** Takes a place in one line, and calls `reached` at its front. */
 type Queue = (line: LockLine, reached: () => void) => WriteTurn;
@@ -28,10 +29,10 @@ export class WriteLock {
   }
 
   /** Returns whether the transaction that has held these locks for too long must be rolled back. See `LockLine.preempts`. */
-  preempts(names: readonly string[]): boolean {
+  preempts(names: readonly string[], shares: Pick<WriterShares, "holdsBackWrite">): boolean {
     return names.length === 0
       ? this.#first.preempts()
-      : names.some((name) => this.#named.get(name)?.preempts() === true);
+      : names.some((name) => this.#named.get(name)?.preempts(shares.holdsBackWrite(name)) === true);
   }
 
   /** Calls `begin` when an ordinary write to these databases may begin, which may be at once. `isPatient`: see `WriteTurn`. */

@@ -62,6 +62,11 @@ export class WriterShares {
     return turn;
   }
 
+  /** Returns whether a write that is not patient waits here. It may be behind patient ones, which wait for a transaction. */
+  holdsBackWrite(name: string): boolean {
+    return [...(this.#accounts.get(name)?.waiting ?? [])].some(({ isPatient }) => !isPatient);
+  }
+
   /** Takes the writer's report of a group. Comes before the group's writes leave. */
   used(uses: readonly WriterUse[]): void {
     const nowMs = this.#ports.clock.monotonicMs();

@@ -22,3 +22,16 @@ test.for([false, true])("a program that starts does not end another one's migrat
   await expect(migrateBeside("DELETE FROM done WHERE 0")).rejects.toMatchObject({ code: "TRANSACTION_TIMEOUT" });
   expect(await db.query("SELECT * FROM done")).toEqual([{ name: "first" }]);
 });
+
+test("a write ends a long transaction although a starting program has used up the database's share of the writer", async () => {
+  const first = await open({ memory: true, txLockMax: "1ms" });
+  onTestFinished(() => first.close());
+  const db = await first.databases.create("named");
+  const schema = "CREATE TABLE IF NOT EXISTS done(name)";
+  await db.exec(schema);
+  const migration = db.transaction(async (tx) => {
+    await Promise.all([...Array.from({ length: 400 }, () => db.exec(schema)), db.exec("DELETE FROM done")]);
+    await tx.execute("INSERT INTO done VALUES('first')");
+  });
+  await expect(migration).rejects.toMatchObject({ code: "TRANSACTION_TIMEOUT" });
+});
