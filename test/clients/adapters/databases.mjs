@@ -75,6 +75,12 @@ export async function checkConnection(db, run, transaction) {
   assert.equal(await value("SELECT * FROM total"), 10);
   await assert.rejects(db.query("SELECT * FROM scratch"), /no such table/);
   for (const sql of ["DROP VIEW total", "DROP TABLE scratch"]) await run(sql);
+  for (const name of ['"Ärger"', '"a""b"']) {
+    await run(`CREATE TABLE ${name} AS SELECT 1`);
+    await run(`CREATE TEMP TABLE ${name} AS SELECT 2`);
+    assert.equal(await value(`SELECT * FROM ${name}`), 2);
+    for (const schema of ["temp", "main"]) await run(`DROP TABLE ${schema}.${name}`);
+  }
   assert.equal(await value("SELECT 'a' LIKE 'A'"), 0);
   assert.equal(await value("SELECT 'a' LIKE 'A'", (sql) => db.query(sql)), 1);
 

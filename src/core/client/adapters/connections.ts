@@ -36,11 +36,14 @@ const sessionLimits = { runningMax: 1, waitingMax: 10_000, patienceMs: 8_000, fu
 const sessions = new Set<Stream>();
 const sessionsMax = 32;
 
+/** Returns a name or an SQL text in lower case and without quotes, because SQL doubles a quote within a name. */
+const comparable = (text: string): string => text.toLowerCase().replace(/["'`]/g, "");
+
 /** Returns whether a text may refer to one of a stream's temporary objects. */
 function mentionsTemporary(stream: Stream | null, sql: string): boolean {
   if (stream === null || stream.temporaryNames.length === 0) return false;
-  const text = sql.toLowerCase();
-  return /\btemp\b|sqlite_temp_/.test(text) || stream.temporaryNames.some((name) => text.includes(name));
+  const text = comparable(sql);
+  return /\btemp\b|sqlite_temp_/i.test(sql) || stream.temporaryNames.some((name) => text.includes(comparable(name)));
 }
 
 /** The state of one ORM instance's connection. */

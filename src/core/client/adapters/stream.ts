@@ -16,7 +16,7 @@ import {
 
 /** Interval of the requests that keep temporary objects, well below the default of `-tx-idle-max`. */
 const keepAliveMs = 2_000;
-const listObjects = encodeExecution("SELECT DISTINCT lower(tbl_name) FROM sqlite_temp_schema", [], true);
+const listObjects = encodeExecution("SELECT DISTINCT tbl_name FROM sqlite_temp_schema", [], true);
 
 const rowStatement = /^\s*(?:select|insert|replace|update|delete)\b/i;
 /** Matches SQL that may call `last_insert_rowid()`, `changes()` or `total_changes()`. */
