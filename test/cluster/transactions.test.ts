@@ -175,6 +175,11 @@ test("PRAGMA foreign_keys=OFF holds for a DROP TABLE through another node, and a
   await send(first, "PRAGMA foreign_keys=OFF");
   await send(second, `DROP TABLE parent; ${parent}`);
   await handOver(cluster, second);
+  // The new leader has not seen the PRAGMA, so it can only refuse what looks like a rebuild.
+  const client = new StreamClient((path, init) => fetch(second.url + path, init));
+  expect(await client.send(script("CREATE TABLE copy AS SELECT * FROM parent; DROP TABLE parent"), close)).toEqual([
+    expect.stringContaining("send PRAGMA foreign_keys=OFF"),
+  ]);
   await send(first, "DROP TABLE parent");
   expect(await numberOf(second, "SELECT count(*) FROM child")).toBe(1);
 });

@@ -340,10 +340,10 @@ const limitCount = resultLimitMax + 1;
  * Returns four options as one number, 0 or negative. Older nodes refuse another field, but ignore this one: it held the
  * number of retries. Give each option a field with the next protocol version.
  */
-function packOptions({ exact, rowsMax, valueBytesMax, dropsWithoutKeys }: StatementOptions): number {
+function packOptions({ exact, rowsMax, valueBytesMax, earlierKeys }: StatementOptions): number {
   const whole = (valueBytesMax * limitCount + rowsMax) * 2 + (exact ? 1 : 0);
   // Larger doubles have no halves.
-  return 0 - (whole + (dropsWithoutKeys === true && whole < 2 ** 52 ? 0.5 : 0));
+  return 0 - (whole + (earlierKeys === "off" && whole < 2 ** 52 ? 0.5 : 0));
 }
 
 /**
@@ -397,7 +397,7 @@ function readTerms(reader: HeadReader): ForwardedTerms {
       raftIndex: reader.flag(),
       dbTimeoutMs: reader.number(),
       ...(hasIdentity && { identity: databaseIdentity(freshnessMs - identityOrigin) }),
-      ...(withHalf > packed && { dropsWithoutKeys: true }),
+      ...(withHalf > packed && { earlierKeys: "off" as const }),
     },
   };
 }

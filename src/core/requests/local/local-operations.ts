@@ -61,7 +61,7 @@ export class LocalOperations {
     backedUp: () => void,
     log: Logger = { log: () => undefined },
   ) {
-    this.lonePragmas = new LonePragmas(ports.clock, log);
+    this.lonePragmas = new LonePragmas(host, ports.clock, log);
     this.#host = host;
     this.#timers = ports.timers;
     this.transactions = new Transactions(host, this, ports, limits);

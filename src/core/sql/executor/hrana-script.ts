@@ -62,7 +62,7 @@ export class HranaScript implements ResultSink {
   constructor(scope: Scope, body: HranaBody, options: StatementOptions, protobufRows = false) {
     this.#options = options;
     this.#scope = scope;
-    scope.dropsWithoutKeys = options.dropsWithoutKeys === true;
+    scope.earlierKeys = options.earlierKeys ?? null;
     this.#body = body;
     this.#sink = protobufRows ? scope.context.hranaProtobuf : scope.context.hranaJson;
   }

@@ -61,7 +61,7 @@ export class RqliteScript {
 
   constructor(scope: Scope, endpoint: StatementEndpoint, options: StatementOptions) {
     this.#scope = scope;
-    scope.dropsWithoutKeys = options.dropsWithoutKeys === true;
+    scope.earlierKeys = options.earlierKeys ?? null;
     this.#context = scope.context;
     this.#endpoint = endpoint;
     this.#options = options;

@@ -20,8 +20,7 @@ export function* runStatement(
 ): Steps<StatementError | null> {
   let end: StatementError | "more" | null;
   try {
-    end = scope.needsLock(statement, sql) ? yield "lock" : null;
-    if (end === null) scope.admit(statement, sql);
+    end = (scope.needsLock(statement, sql) ? yield "lock" : null) ?? scope.admit(statement, sql);
     end ??= stepRows(scope, statement, sink, true);
     while (end === "more") {
       yield "output";

@@ -1,6 +1,7 @@
 import type { Outcome } from "../../base/mod.ts";
 import {
   collectAfter,
+  type EarlierKeys,
   type HranaError,
   isConstraint,
   isSqlError,
@@ -11,6 +12,7 @@ import type { PreparedText, SqlConnection, SqlError, SqlStatement } from "../sql
 import { isOn, readStatement, type TransactionMode, type TransactionVerb } from "../words/mod.ts";
 import { Halt } from "./halt.ts";
 import type { RunContext } from "./run-context.ts";
+import { riskOfDrop } from "./table-rebuild.ts";
 
 /** Returns an error that has the form of SQLite's own. */
 const sqliteError = (code: string, message: string): HranaError => ({
@@ -48,7 +50,7 @@ export class Scope {
   /** Time that a read has waited for its client. */
   pausedMs = 0;
   /** See `StatementOptions`. A `PRAGMA foreign_keys` in the request itself overrides it. */
-  dropsWithoutKeys = false;
+  earlierKeys: EarlierKeys | null = null;
   protected mode: TransactionMode = "deferred";
   /** The end until which foreign keys are suspended, or null. */
   #keysOffUntil: "statement" | "transaction" | null = null;
@@ -109,16 +111,19 @@ export class Scope {
     if (!this.isAutocommit) this.change("rollback");
   }
 
-  /** Called before a statement's first step. */
-  admit(statement: SqlStatement, sql: Uint8Array): void {
+  /** Called before a statement's first step. Returns the reason why it can't run, or null. */
+  admit(statement: SqlStatement, sql: Uint8Array): HranaError | null {
     if (statement.outsideTransaction) this.#followKeysPragma(sql);
-    if (!isWrite(statement)) return;
-    if (this.dropsWithoutKeys) {
+    if (!isWrite(statement)) return null;
+    if (this.earlierKeys === "off") {
       const words = readStatement(sql);
       if (words.type === "write" && words.table === "drop") this.#suspendKeys("statement");
     }
+    const risk = this.earlierKeys === "unknown" ? riskOfDrop(this.connection, sql) : null;
+    if (risk !== null) return sqliteError("CONSTRAINT", risk);
     this.wrote = true;
     this.mayHaveChanged = true;
+    return null;
   }
 
   /**
@@ -129,7 +134,7 @@ export class Scope {
   #followKeysPragma(sql: Uint8Array): void {
     const words = readStatement(sql);
     if (words.type !== "pragma" || words.name !== "foreign_keys" || words.argument === null) return;
-    if (!this.connection.inTransaction) this.dropsWithoutKeys = false;
+    if (!this.connection.inTransaction) this.earlierKeys = null;
     else if (isOn(words.argument)) this.#keysOffUntil &&= "statement";
     else this.#suspendKeys("transaction");
   }
@@ -224,9 +229,9 @@ export class GroupScope extends SnapshotScope {
   }
 
   /** Halts if foreign keys may have to be suspended, which would affect the other requests if this one were stopped. */
-  override admit(statement: SqlStatement, sql: Uint8Array): void {
-    if (this.dropsWithoutKeys && isWrite(statement) && !statement.countsChanges) throw new Halt("alone");
-    super.admit(statement, sql);
+  override admit(statement: SqlStatement, sql: Uint8Array): HranaError | null {
+    if (this.earlierKeys === "off" && isWrite(statement) && !statement.countsChanges) throw new Halt("alone");
+    return super.admit(statement, sql);
   }
 
   /** Halts if a statement outside of a transaction would have failed at its own commit. */

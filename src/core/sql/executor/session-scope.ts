@@ -89,7 +89,7 @@ export class SessionScope extends Scope {
     return super.change(type, mode);
   }
 
-  override admit(statement: SqlStatement, sql: Uint8Array): void {
+  override admit(statement: SqlStatement, sql: Uint8Array): HranaError | null {
     this.#mayCommit = !statement.readonly || !this.isAutocommit;
     if (this.isAutocommit) this.#opening = [];
     if (isWrite(statement)) this.#opening = null;
@@ -97,7 +97,7 @@ export class SessionScope extends Scope {
       const fits = this.#opening.length < openingMax && sql.length <= openingBytesMax;
       this.#opening = fits ? [...this.#opening, sql.slice()] : null;
     }
-    super.admit(statement, sql);
+    return super.admit(statement, sql);
   }
 
   /**

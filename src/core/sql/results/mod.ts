@@ -24,6 +24,7 @@ export {
   type BodyFormat,
   choiceOf,
   type DatabaseChoice,
+  type EarlierKeys,
   type HranaFormat,
   isHrana,
   plainOptions,

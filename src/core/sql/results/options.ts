@@ -20,8 +20,8 @@ export interface StatementOptions {
   readonly dbTimeoutMs: number;
   /** Allows rows in protobuf within the JSON for libSQL's clients (`HranaProtobuf`). Other nodes and sessions ignore it. */
   readonly protobufRows?: boolean;
-  /** Runs DROP TABLE without foreign keys, because the client has turned them off in an earlier request (`LonePragmas`). */
-  readonly dropsWithoutKeys?: boolean;
+  /** Absent if the client has not turned foreign keys off in an earlier request. */
+  readonly earlierKeys?: EarlierKeys;
   /** Name of the database. Absent: the first one. */
   readonly database?: string;
   /** True if the user may reach no other database, so that ATTACH is refused. */
@@ -29,6 +29,12 @@ export interface StatementOptions {
   /** If present, a database of that name with another identity counts as missing. */
   readonly identity?: DatabaseIdentity;
 }
+
+/**
+ * The effect of a client's earlier requests on its DROP TABLE (`LonePragmas`). `off`: it runs without foreign keys. `unknown`:
+ * the client may have turned them off, so it is refused if it looks like a rebuild that would lose rows.
+ */
+export type EarlierKeys = "off" | "unknown";
 
 /** The options that say in which database a request runs. */
 export type DatabaseChoice = Pick<StatementOptions, "database" | "isConfined" | "identity">;

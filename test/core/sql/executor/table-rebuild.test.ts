@@ -1,4 +1,7 @@
 /** Tests migrations that turn foreign keys off in order to rebuild a table, on a whole node in this process. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { close, execute, StreamClient, script } from "../../requests/local/stream-client.ts";
 import { open } from "../../this-runtime.ts";
@@ -54,6 +57,48 @@ test("any other DROP TABLE deletes the children, whatever the tables are called"
   await other.execute("DROP TABLE parents");
   expect(await other.query("SELECT * FROM kids")).toEqual([]);
   await send(execute(on), execute("DROP TABLE parents"));
+  expect(await kids()).toBe(0);
+});
+
+const refusal = "send PRAGMA foreign_keys=OFF";
+
+test("a rebuild is refused instead of losing rows if a restart has made the node forget the OFF", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "quolite-"));
+  onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+  const [create = "", copy = "", drop = ""] = rebuild("parents_v2");
+  const first = await open({ dir });
+  await first.batch(schema);
+  for (const sql of [off, create, copy]) await first.execute(sql);
+  await first.close();
+
+  const db = await open({ dir });
+  onTestFinished(() => db.close());
+  await expect(db.execute(drop)).rejects.toThrow(refusal);
+  await expect(db.batch([drop])).rejects.toThrow(refusal);
+  await expect(db.transaction((tx) => tx.execute(drop))).rejects.toThrow(refusal);
+  for (const sql of [off, drop]) await db.execute(sql);
+  expect(await db.query("SELECT * FROM kids")).toHaveLength(1);
+});
+
+test.each([
+  ["all rows, with other values", "(id, name, extra); INSERT INTO copy SELECT id, 'b', 0 FROM parents"],
+  ["some of the rows", " AS SELECT * FROM parents LIMIT 1"],
+])("after another program's ON, a table is not dropped with its children if a copy has %s", async (_, copy) => {
+  const { db, send, kids } = await start();
+  await db.execute("INSERT INTO parents(id) VALUES(2)");
+  for (const sql of [off, on, `CREATE TABLE copy${copy}`]) await db.exec(sql);
+  expect(await send(execute("DROP TABLE IF EXISTS main.Parents"))).toEqual([expect.stringContaining(refusal)]);
+  expect(await kids()).toBe(1);
+  await db.exec(`${on} DROP TABLE parents`);
+  expect(await kids()).toBe(0);
+});
+
+test("after such an ON, tables that are merely similar don't keep a table from being dropped", async () => {
+  const { db, kids } = await start();
+  await db.exec(`CREATE TABLE tags(id, name); INSERT INTO tags VALUES(1, 'x'), (2, 'y');
+    CREATE TABLE notes(id, text); INSERT INTO notes VALUES(1, 'a');
+    CREATE TABLE pets(id, name, parent REFERENCES parents); INSERT INTO pets VALUES(1, 'a', NULL)`);
+  for (const sql of [off, on, "DROP TABLE parents"]) await db.execute(sql);
   expect(await kids()).toBe(0);
 });
 
