@@ -1,7 +1,7 @@
 import type { Clock, Logger } from "../../ports/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import type { RequestOutline } from "../../sql/request/mod.ts";
-import { type EarlierKeys, failedReply, isHrana, type JsonReply } from "../../sql/results/mod.ts";
+import { type BodyFormat, type EarlierKeys, failedReply, isHrana, type JsonReply } from "../../sql/results/mod.ts";
 import { pragmaRules } from "../../sql/sqlite/mod.ts";
 import type { RequestContext } from "./request-context.ts";
 import { outlineOfWork } from "./request-way.ts";
@@ -9,8 +9,13 @@ import type { StatementWork } from "./statement-task.ts";
 
 const endsAtOnce = "it ends with its request or stream, so send it together with the statements that it is meant for";
 const keysAdvice = ". libSQL's clients have foreign keys on, and migrate() turns them off; other clients follow -fk";
-/** Settings that are off by default, and change what statements do. */
-const decisive = ["case_sensitive_like", "ignore_check_constraints", "legacy_alter_table", "recursive_triggers"];
+
+/** Returns whether turning a setting on for no statement is an error. These settings change what statements do. */
+function isRefusedAlone(name: string, format: BodyFormat): boolean {
+  // Programs send this one through libSQL's clients when they start, and libSQL's server accepts it.
+  if (name === "recursive_triggers") return format === "single";
+  return isHrana(format) && ["case_sensitive_like", "ignore_check_constraints", "legacy_alter_table"].includes(name);
+}
 
 /** Time for which `PRAGMA foreign_keys=OFF` counts if no `ON` follows. */
 const keysOffMs = 3_600_000;
@@ -87,7 +92,7 @@ export class LonePragmas {
     const off = this.#keysOffOf(work, caller);
     if (off !== null && tableChange !== null) off.isCopying = tableChange !== "drop";
     for (const { name, isOn } of pragmas) {
-      if (isOnlyPragmas && isHrana(work.format) && decisive.includes(name) && isOn)
+      if (isOnlyPragmas && isOn && isRefusedAlone(name, work.format))
         return failedReply({ code: "SQLITE_MISUSE", message: `PRAGMA ${name} would have no effect: ${endsAtOnce}` });
       const reason = this.#logged.has(name) ? null : reasonOf(name, isOnlyPragmas);
       if (reason === null) continue;

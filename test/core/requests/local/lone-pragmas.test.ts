@@ -29,5 +29,7 @@ test("a setting that would change results is refused if it ends at once, and har
     });
   for (const pragma of ["legacy_alter_table=OFF", "foreign_keys=ON", "journal_mode=WAL", "busy_timeout=5000"])
     await db.execute(`PRAGMA ${pragma}`);
+  // Programs send this one through libSQL's client when they start.
+  expect(await new StreamClient(db.fetch).send(execute("PRAGMA recursive_triggers = ON"), close)).toEqual([]);
   await db.exec("PRAGMA recursive_triggers=ON; CREATE TABLE t(x)");
 });
