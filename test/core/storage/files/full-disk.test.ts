@@ -77,7 +77,9 @@ test("the database stops growing while pages can still be replaced and given bac
   let refusal: string | null = null;
   for (let pgno = 1; refusal === null; pgno++) {
     refusal = disk.write(pgno);
-    if (pgno % 40 === 0) disk.tidy();
+    if (pgno % 40 === 0 || refusal !== null) disk.tidy();
+    // The checkpoint may have freed some of the log.
+    if (refusal !== null) refusal = disk.write(pgno);
   }
   expect(refusal).toBe("the disk is full: the database can't grow, but rows can be deleted and replaced");
   expect(disk.storage.room.fullReason).toBe(refusal);
