@@ -1,5 +1,5 @@
 import { quotedText } from "../../sql/dump/mod.ts";
-import { isInnerTable } from "../../sql/sqlite/mod.ts";
+import { ownerFinder } from "../../sql/sqlite/mod.ts";
 import { quotedName } from "../../sql/words/mod.ts";
 import { type ApiHandler, ownQuery, type OwnRow as Row, refuse, send, textError } from "../http/mod.ts";
 
@@ -46,15 +46,14 @@ export const tables: ApiHandler = async (c) => {
 /** Returns the user's tables, each with its inner ones. SQLite takes some tables of users for inner ones, by their names alone. */
 function tablesOf(listed: readonly Row[]): readonly { name: string; type: Row[number]; inner: readonly string[] }[] {
   const suspects = listed.flatMap(([name, type]) => (type === "shadow" ? [String(name)] : []));
-  const all = listed.map(([given, type, sql]) => {
+  const virtual = listed.flatMap(([name, type, sql]) =>
+    type === "virtual" ? [{ name: String(name), sql: String(sql) }] : [],
+  );
+  const ownerOf = ownerFinder({ isShadowName: () => true }, virtual);
+  const byOwner = Map.groupBy(suspects, (name) => ownerOf(name)?.name);
+  const all = listed.map(([given, type]) => {
     const name = String(given);
-    const isInner = (other: string): boolean =>
-      isInnerTable({ isShadowName: () => true }, { name, sql: String(sql) }, other);
-    return {
-      name,
-      type: type === "shadow" ? "table" : (type ?? null),
-      inner: type === "virtual" ? suspects.filter(isInner) : [],
-    };
+    return { name, type: type === "shadow" ? "table" : (type ?? null), inner: byOwner.get(name) ?? [] };
   });
   const hidden = new Set(all.flatMap(({ inner }) => inner));
   return all.filter(({ name }) => !hidden.has(name));

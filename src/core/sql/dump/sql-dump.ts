@@ -4,8 +4,8 @@ import {
   isBuiltIn,
   isContentless,
   isDerived,
-  isInnerTable,
   moduleOf,
+  ownerFinder,
   type SqlConnection,
   type SqlError,
   type SqlStatement,
@@ -121,8 +121,8 @@ export class SqlDump {
       }),
     );
     const virtual = all.filter(({ kind }) => kind === "virtual");
-    const isInner = (name: string): boolean => virtual.some((table) => isInnerTable(this.#connection, table, name));
-    const tables = all.filter(({ name }) => this.#isWanted(name) && !isInner(name));
+    const ownerOf = ownerFinder(this.#connection, virtual);
+    const tables = all.filter(({ name }) => this.#isWanted(name) && ownerOf(name) === undefined);
     return [
       ...tables.filter(({ name }) => !name.startsWith("sqlite_")),
       ...tables.filter(({ name }) => ownTables.has(name)),

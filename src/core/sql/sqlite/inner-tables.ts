@@ -54,6 +54,19 @@ export function isInnerTable(
   return innerEndings(virtual.sql)?.includes(ending.toLowerCase()) ?? connection.isShadowName(module, ending);
 }
 
+/** Returns a function that finds the owner of an inner table. Trying each virtual table would take quadratic time for a whole schema. */
+export function ownerFinder(
+  connection: Pick<SqlConnection, "isShadowName">,
+  tables: readonly VirtualTable[],
+): (name: string) => VirtualTable | undefined {
+  const byName = Map.groupBy(tables, ({ name }) => name.toLowerCase());
+  const lengths = [...new Set(tables.map(({ name }) => name.length))];
+  return (name) =>
+    lengths
+      .flatMap((length) => (name[length] === "_" ? (byName.get(name.slice(0, length).toLowerCase()) ?? []) : []))
+      .find((table) => isInnerTable(connection, table, name));
+}
+
 /** Finds the changes of inner tables among those that the authorizer reports while a statement is prepared. */
 export class InnerTableGuard {
   readonly #connection: Connection;

@@ -2,7 +2,7 @@
 export * from "./api.ts";
 export { outOfMemory } from "./codes.ts";
 export type { Heap } from "./heap.ts";
-export { isInnerTable, virtualTablesOf } from "./inner-tables.ts";
+export { isInnerTable, ownerFinder, virtualTablesOf } from "./inner-tables.ts";
 export { loadSqlite } from "./load.ts";
 export { pragmaRules } from "./pragma-rules.ts";
 export { textRows } from "./text-rows.ts";

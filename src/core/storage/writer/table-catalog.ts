@@ -1,5 +1,5 @@
 import { waitingPrefix } from "../../base/mod.ts";
-import { isInnerTable, type SqlConnection, textRows } from "../../sql/sqlite/mod.ts";
+import { ownerFinder, type SqlConnection, textRows } from "../../sql/sqlite/mod.ts";
 import { quotedName } from "../../sql/words/mod.ts";
 import type { ChangedTable } from "../rows/mod.ts";
 
@@ -50,10 +50,11 @@ export class TableCatalog {
     if (!rows.ok) return rows.error.message;
     const found = rows.value.map(([name = "", sql = "", rootPage]) => ({ name, sql, isVirtual: rootPage === "0" }));
     const virtual = found.filter(({ isVirtual }) => isVirtual);
+    const ownerOf = ownerFinder(connection, virtual);
     const tables = new Map<string, CatalogTable>();
     for (const { name, sql, isVirtual } of found) {
       const known = this.tables.get(name);
-      const isInner = virtual.some((table) => isInnerTable(connection, table, name));
+      const isInner = ownerOf(name) !== undefined;
       const isWaiting = name.startsWith(waitingPrefix);
       const isInternal = isInner || isWaiting || name.startsWith("sqlite_");
       if (known?.sql === sql && known.isInternal === isInternal) {

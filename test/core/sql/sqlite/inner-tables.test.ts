@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { ownerFinder } from "../../../../src/core/sql/sqlite/mod.ts";
 import { database, refusal, rows, startSqlite } from "./sqlite-fixture.ts";
 
 const sqlite = await startSqlite();
@@ -103,4 +104,20 @@ test("clients can't reach the schema table, its version or the journal", () => {
   expect(rows(writer, "PRAGMA schema_version")).toEqual(version);
   expect(writer.firstColumn("PRAGMA journal_mode")).toEqual(["truncate"]);
   writer.close();
+});
+
+test("the owner of an inner table is found without trying every virtual table", () => {
+  let looks = 0;
+  const tables = ["a", "A_b", ...Array.from({ length: 500 }, (_, at) => `f${at}`)].map((name) => ({
+    get name() {
+      looks++;
+      return name;
+    },
+    sql: `CREATE VIRTUAL TABLE ${name} USING fts5(x)`,
+  }));
+  const ownerOf = ownerFinder({ isShadowName: () => false }, tables);
+  looks = 0;
+  const owners = ["a_data", "a_B_idx", "f499_config", "a_b_notes", "a"].map((name) => ownerOf(name)?.name);
+  expect(owners).toEqual(["a", "A_b", "f499", undefined, undefined]);
+  expect(looks).toBeLessThan(20);
 });
