@@ -77,7 +77,7 @@ export const table: Readonly<Record<string, Room>> = {
   },
   "storage/databases": {
     rooms: ["base", "sql/sqlite", "sql/request", "storage/files"],
-    types: ["sql/results", "sql/executor"],
+    types: ["sql/results", "sql/executor", "storage/pages"],
   },
   "storage/writer": {
     rooms: [

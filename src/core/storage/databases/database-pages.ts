@@ -3,7 +3,7 @@ import type { TransactionStore } from "../../sql/sqlite/mod.ts";
 import { stampStep } from "../files/mod.ts";
 import { type DatabaseRows, pgnoMax, type StoredDatabase } from "./database-rows.ts";
 import { pageCountIn } from "./packed-page.ts";
-import { clearSlack } from "./unused-bytes.ts";
+import { clearSlack, trunkEnd, trunksOf } from "./unused-bytes.ts";
 
 /** Returns the pages of the database that `DatabaseRows.find` finds, or null if there is none. */
 export function pagesOf(rows: DatabaseRows, name: string, identity?: DatabaseIdentity): DatabasePages | null {
@@ -98,6 +98,17 @@ export class DatabasePages implements TransactionStore {
     this.#rows.write(this.#database, pgno, bytes);
     this.pageCount = Math.max(this.pageCount, pgno);
     return true;
+  }
+
+  /** Clears the old content of the pages that the last transaction has made trunks of the freelist. SQLite must have ended it. */
+  clearTrunks(): void {
+    // A change of the freelist changes page 1.
+    if (!this.written.has(1)) return;
+    for (const [pgno, trunk] of trunksOf(this)) {
+      if (!this.written.has(pgno)) return;
+      const end = trunkEnd(trunk);
+      if (trunk.subarray(end).some((byte) => byte !== 0)) this.#rows.write(this.#database, pgno, trunk.fill(0, end));
+    }
   }
 
   truncate(pageCount: number): void {

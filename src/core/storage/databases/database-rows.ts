@@ -15,6 +15,7 @@ const findSql = "SELECT id, base, settings FROM sqlite_databases WHERE name = ?1
 const baseSql = "SELECT base FROM sqlite_databases WHERE id = ?1";
 const readSql = `SELECT data FROM sqlite_pages WHERE id = ${rowOf("?1", "?2")}`;
 const writeSql = `INSERT OR REPLACE INTO sqlite_pages VALUES(${rowOf("?1", "?2")}, ?3)`;
+const removeSql = `DELETE FROM sqlite_pages WHERE id = ${rowOf("?1", "?2")}`;
 const truncateSql = `DELETE FROM sqlite_pages WHERE ${rowsOf("?1", "?2 + 1")}`;
 
 const encoder = new TextEncoder();
@@ -29,6 +30,13 @@ export interface StoredDatabase {
   readonly layers: readonly number[];
   readonly limits: DatabaseLimits;
   readonly identity: DatabaseIdentity;
+}
+
+/** A search among the pages of the base `id` that follow `pgno`. See `unreadPages`. */
+export interface PageSearch {
+  readonly id: number;
+  readonly pgno: number;
+  readonly steps: Generator<number, readonly number[]>;
 }
 
 type Value = number | string | Uint8Array | null;
@@ -46,6 +54,8 @@ export class DatabaseRows {
   isScrubbed = false;
   /** Number of pages written since `keepPace` has last freed as many. */
   unpaidPages = 0;
+  /** The search for unread pages that the last sweep has left unfinished. */
+  search: PageSearch | null = null;
   readonly #packer = new PagePacker();
 
   constructor(connection: SqlConnection) {
@@ -99,18 +109,28 @@ export class DatabaseRows {
   }
 
   /** Copies a page to memory that is not SQLite's. A page that was never written is blank. */
-  read({ layers }: Pick<StoredDatabase, "layers">, pgno: number, into: Uint8Array): void {
+  read(database: Pick<StoredDatabase, "layers">, pgno: number, into: Uint8Array): void {
+    if (!this.readIfSound(database, pgno, into)) throw unusable(`page ${pgno} is damaged`);
+  }
+
+  /** Does the same, but returns false for a damaged page. */
+  readIfSound({ layers }: Pick<StoredDatabase, "layers">, pgno: number, into: Uint8Array): boolean {
     for (const layer of layers) {
       const isWhole = this.first(readSql, [layer, pgno], (row) => unpackPage(row.columnBytes(0), into));
-      if (isWhole === false) throw unusable(`page ${pgno} is damaged`);
-      if (isWhole === true) return;
+      if (isWhole !== null) return isWhole;
     }
     into.fill(0);
+    return true;
   }
 
   write({ id }: Pick<StoredDatabase, "id">, pgno: number, page: Uint8Array): void {
     this.unpaidPages++;
     if (!this.isDiscarding) this.run(writeSql, id, pgno, this.#packer.pack(pgno, page));
+  }
+
+  /** Deletes these of the database's own pages. */
+  remove({ id }: Pick<StoredDatabase, "id">, pgnos: readonly number[]): void {
+    for (const pgno of pgnos) this.run(removeSql, id, pgno);
   }
 
   /** Deletes the database's own pages beyond a number. */

@@ -1,4 +1,5 @@
 /** storage/databases: named databases, whose pages are rows of the first database. */
+export { treePages } from "./btree-pages.ts";
 export { carryOut, finishLoad, hasNamedDatabases, loadEntry, vacatedBy, vacuumRefusal } from "./catalogue.ts";
 export { DatabasePages, pagesOf } from "./database-pages.ts";
 export { DatabaseRows, orUnusable, pgnoMax, type StoredDatabase, UnusableDatabase } from "./database-rows.ts";

@@ -82,6 +82,7 @@ export class NamedConnection {
     const opened = this.#opened;
     if (opened === null) return;
     opened.connection.resetState();
+    opened.pages.clearTrunks();
     if (opened.schema.wasChangedIn(opened.pages)) opened.schema = new StoredSchema(opened.pages);
   }
 
@@ -117,7 +118,6 @@ export class NamedConnection {
     const tenant = () => ({ name: this.#opened?.name ?? name });
     try {
       const opened = this.#open(pages, { cacheBytes, tenant, attach: (other) => this.#attach(other) });
-      opened.connection.settings.setSecureDelete(true);
       return { ...opened, pages, schema, name, id: database.id };
     } catch (error) {
       throw unusable(messageOf(error));

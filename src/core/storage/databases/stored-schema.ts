@@ -1,11 +1,10 @@
 import { equalBytes } from "../../base/mod.ts";
 import { sizeFieldOffsets } from "../files/mod.ts";
+import { treePages } from "./btree-pages.ts";
 import type { DatabasePages } from "./database-pages.ts";
-import { fileHeaderBytes, uint16At, uint32At } from "./packed-page.ts";
 
-/** A longer schema is equal to no other. It may also be a damaged one with a ring of pages. */
+/** A longer schema is equal to no other. */
 const schemaBytesMax = 4 * 1024 * 1024;
-const interiorPage = 0x05;
 /** Parts of the header that SQLite keeps in an open connection: page size, reserved bytes, and automatic vacuum. */
 const layoutBytes = [16, 17, 20, 52, 53, 54, 55, 67];
 const ownStateTexts = ["CREATE VIRTUAL TABLE", "sqlite_stat1"].map((text) => new TextEncoder().encode(text));
@@ -55,57 +54,16 @@ export class StoredSchema {
     return layoutBytes.every((at) => firstPage[at] === this.#firstPage[at]);
   }
 
-  /** Reads the B-tree and its overflow pages (sqlite.org/fileformat2.html §1.6). Returns false if there are too many. */
+  /** Reads the B-tree and its overflow pages. Returns false if there are too many, or if they are damaged. */
   #walk(store: DatabasePages): boolean {
-    const usableBytes = store.pageSize - (this.#firstPage[20] ?? 0);
-    const waiting: { readonly pgno: number; readonly isOverflow: boolean }[] = [];
-    const follow = (page: Uint8Array, at: number, isOverflow: boolean): void => {
-      const pgno = uint32At(page, at);
-      if (pgno !== 0) waiting.push({ pgno, isOverflow });
-    };
-    const followCells = (page: Uint8Array, header: number): void => {
-      const isInterior = page[header] === interiorPage;
-      if (isInterior) follow(page, header + 8, false);
-      for (let cell = uint16At(page, header + 3) - 1; cell >= 0; cell--) {
-        const start = uint16At(page, header + (isInterior ? 12 : 8) + 2 * cell);
-        const at = isInterior ? start : overflowAt(page, start, usableBytes);
-        if (at !== null) follow(page, at, !isInterior);
-      }
-    };
-    followCells(this.#firstPage, fileHeaderBytes);
-    for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
-      if ((this.#pages.length + waiting.length) * store.pageSize > schemaBytesMax || next.pgno > store.pageCount)
-        return false;
-      const page = new Uint8Array(store.pageSize);
-      store.readPage(next.pgno, page);
-      this.#pages.push(page);
-      this.#pgnos.push(next.pgno);
-      if (next.isOverflow) follow(page, 0, true);
-      else followCells(page, 0);
+    for (const found of treePages(store, [1])) {
+      if (found === null || this.#pages.length * store.pageSize > schemaBytesMax) return false;
+      if (found.pgno === 1) continue;
+      this.#pages.push(found.page.slice());
+      this.#pgnos.push(found.pgno);
     }
     return true;
   }
-}
-
-/** Returns the offset at which a leaf's cell names its first overflow page, or null if it has none. */
-function overflowAt(page: Uint8Array, start: number, usableBytes: number): number | null {
-  let at = start;
-  const varint = (): number => {
-    let value = 0;
-    for (let length = 1; ; length++) {
-      const byte = page[at++] ?? 0;
-      value = value * 128 + (byte & 0x7f);
-      if (byte < 0x80 || length === 9) return value;
-    }
-  };
-  const payloadBytes = varint();
-  // The row's ID.
-  varint();
-  const localMax = usableBytes - 35;
-  if (payloadBytes <= localMax) return null;
-  const localMin = Math.floor(((usableBytes - 12) * 32) / 255) - 23;
-  const local = localMin + ((payloadBytes - localMin) % (usableBytes - 4));
-  return at + (local <= localMax ? local : localMin);
 }
 
 function contains(page: Uint8Array, text: Uint8Array): boolean {

@@ -14,9 +14,8 @@ import { unreadPages } from "./unread-pages.ts";
 const rowsPerSweep = 256;
 /** Cost of a step besides its rows. */
 const rowsPerStep = 8;
-/** Pages of a base that one step examines. Most often that costs about as much as changing 16 rows. */
-const pagesPerPrune = 1024;
-const rowsPerPrune = 16;
+/** Pages of a base that one search examines, and that one step may delete. */
+const pagesPerSearch = 512;
 /**
  * Most layers of a database that is copied again and again. An old page takes a search in each. Beyond that the database gets its
  * own copy of all pages.
@@ -81,40 +80,44 @@ export function keepPace(rows: DatabaseRows): void {
 export const freeAtOnce = (rows: DatabaseRows, { id, layers }: StoredDatabase): boolean =>
   free(rows, { id, base: layers[1] ?? 0 }, rowsPerSweep) < rowsPerSweep;
 
-/** Changes up to `limit` rows, and returns their number. So do the functions below. */
+/** Changes about `limit` rows at most, and returns their number. So do the functions below. */
 function step(rows: DatabaseRows, marked: Marked, limit: number): number {
-  const { id, base } = marked;
-  if (marked.isNamed) return separate(rows, marked, limit);
+  const { id, pgno, base } = marked;
   const above = "SELECT id FROM sqlite_databases WHERE base = ?1 AND id > ?1 LIMIT 1 OFFSET ?2";
   const child = rows.number(above, id, 0);
-  if (child === 0) return free(rows, marked, limit);
+  if (!marked.isNamed && child === 0) return free(rows, marked, limit);
+  if (!marked.isNamed && pgno < (rows.pageCountOf(id) ?? 0)) return prune(rows, marked);
+  // The steps below move pages and entries, which a search that is under way would miss.
+  rows.search = null;
+  if (marked.isNamed) return separate(rows, marked, limit);
   if (rows.number(`SELECT 1 FROM sqlite_pages WHERE ${rowsOf("?1", 1)}`, id) === 0) {
     // It was joined to its base, which takes over the entries above it.
     const some = "SELECT id FROM sqlite_databases WHERE base = ?1 LIMIT ?3";
     return changed(rows, `UPDATE sqlite_databases SET base = nullif(?2, 0) WHERE id IN (${some})`, id, base, limit);
   }
-  return rows.number(above, id, 1) === 0 ? join(rows, id, child, limit) : prune(rows, marked, limit);
+  if (rows.number(above, id, 1) === 0) return join(rows, id, child, limit);
+  // Every database has a page 1 of its own. Only the sweeps read the header of this one.
+  const header = rows.soundFirstPage(id)?.fill(0, fileHeaderBytes);
+  if (header !== undefined) rows.write({ id }, 1, header);
+  unmark(rows, id);
+  if (base < id) markForSweep(rows, base);
+  return 1;
 }
 
-/** Deletes the pages of a base that every database above it has replaced or cut off. */
-function prune(rows: DatabaseRows, { id, pgno, base }: Marked, limit: number): number {
-  const pageCount = rows.pageCountOf(id) ?? 0;
-  const first = Math.max(2, pgno + 1);
-  const pgnos = Array.from({ length: Math.min(pagesPerPrune, pageCount + 1 - first) }, (_, at) => first + at);
-  const { unread, visits } = unreadPages(rows, id, new Set(pgnos));
-  const deleted = unread.toSorted((left, right) => left - right).slice(0, limit);
-  for (const one of deleted) rows.run(`DELETE FROM sqlite_pages WHERE id = ${rowOf("?1", "?2")}`, id, one);
-  if (deleted.length > 0) requestErasure(rows, false);
-  const last = (deleted.length < unread.length ? deleted : pgnos).at(-1) ?? pageCount;
-  if (last < pageCount) setProgress(rows, id, last);
-  else {
-    // Every database has a page 1 of its own. Only the sweeps read the header of this one.
-    const header = rows.soundFirstPage(id)?.fill(0, fileHeaderBytes);
-    if (header !== undefined) rows.write({ id }, 1, header);
-    unmark(rows, id);
-    if (base < id) markForSweep(rows, base);
+/** Deletes the next pages of a base that every database above it has replaced, freed or cut off. */
+function prune(rows: DatabaseRows, { id, pgno }: Marked): number {
+  const last = Math.min(rows.pageCountOf(id) ?? 0, pgno + pagesPerSearch);
+  if (rows.search?.id !== id || rows.search.pgno !== pgno) {
+    const pgnos = Array.from({ length: last - pgno }, (_, at) => pgno + 1 + at).filter((one) => one > 1);
+    rows.search = { id, pgno, steps: unreadPages(rows, id, new Set(pgnos)) };
   }
-  return deleted.length + rowsPerPrune * visits;
+  const found = rows.search.steps.next();
+  if (found.done !== true) return found.value;
+  rows.search = null;
+  rows.remove({ id }, found.value);
+  if (found.value.length > 0) requestErasure(rows, false);
+  setProgress(rows, id, last);
+  return found.value.length;
 }
 
 const setProgress = (rows: DatabaseRows, id: number, pgno: number): void =>
@@ -136,6 +139,8 @@ function free(rows: DatabaseRows, { id, base }: Pick<Marked, "id" | "base">, lim
   const count = remove(rows, id, 1, limit);
   if (count === limit) return count;
   rows.run("DELETE FROM sqlite_databases WHERE id = ?1", id);
+  // Another entry may get this number.
+  if (rows.search?.id === id) rows.search = null;
   unmark(rows, id);
   markForSweep(rows, base);
   return count;

@@ -1,6 +1,11 @@
 /** Finds the pages of a base that none of the databases above it reads any more. */
-import { type DatabaseRows, pgnoMax, rowOf } from "./database-rows.ts";
+import { type DatabaseRows, rowOf } from "./database-rows.ts";
+import { requestErasure } from "./erasure.ts";
+import { pageCountIn } from "./packed-page.ts";
+import { forEachLeaf, trunksOf } from "./unused-bytes.ts";
 
+/** Looking at an entry costs about as much as changing this many rows. */
+const rowsPerVisit = 16;
 const storedSql = `SELECT json_group_array(value) FROM json_each(?2)
   WHERE EXISTS(SELECT 1 FROM sqlite_pages WHERE id = ${rowOf("?1", "value")})`;
 const nextSql = "SELECT id, name IS NOT NULL FROM sqlite_databases WHERE base = ?1 AND id > ?2 ORDER BY id LIMIT 1";
@@ -22,14 +27,35 @@ interface Readers {
   readonly pgnos: ReadonlySet<number>;
 }
 
-/** Returns those of a base's pages that can go, and the number of entries that were looked at. */
-export function unreadPages(
+/** Returns those of the pages that a database has cut off or put on its freelist. A damaged database has none. */
+function unusedBy(rows: DatabaseRows, id: number, base: number, pgnos: ReadonlySet<number>): ReadonlySet<number> {
+  const first = rows.soundFirstPage(id);
+  if (first === null) return new Set();
+  const [layers, pageCount] = [rows.layersOf(id, base), pageCountIn(first)];
+  const readPages = (pgno: number, into: Uint8Array): void => {
+    if (!rows.readIfSound({ layers }, pgno, into)) into.fill(0);
+  };
+  const unused = new Set(filtered(pgnos, (pgno) => pgno > pageCount));
+  for (const [, trunk] of trunksOf({ pageSize: first.length, pageCount, readPages }))
+    forEachLeaf(trunk, (leaf) => {
+      if (pgnos.has(leaf)) unused.add(leaf);
+    });
+  return unused;
+}
+
+/**
+ * Returns those of a base's pages that can go. Where a database has its own version of such a page on its freelist, that is deleted
+ * on the way. Yields the cost of each entry, in rows.
+ *
+ * The search may go on in a later transaction, because SQLite writes a page before it uses it again, and a new copy reads only what
+ * its original reads. It must not go on after a sweep has moved pages or entries.
+ */
+export function* unreadPages(
   rows: DatabaseRows,
   id: number,
   pgnos: ReadonlySet<number>,
-): { readonly unread: readonly number[]; readonly visits: number } {
+): Generator<number, readonly number[]> {
   let unread = pgnos;
-  let visits = 0;
   let isNarrowed = false;
   const waiting: Readers[] = [{ base: id, after: id, pgnos }];
   for (let readers = waiting.pop(); readers !== undefined && unread.size > 0; readers = waiting.pop()) {
@@ -39,19 +65,23 @@ export function unreadPages(
       isNamed: row.columnNumber(1) === 1,
     }));
     if (entry === null || wanted.size === 0) continue;
-    visits++;
     const own = storedBy(rows, entry.id, wanted);
     const passed = filtered(wanted, (pgno) => !own.has(pgno));
-    waiting.push({ ...readers, after: entry.id });
+    waiting.push({ base: readers.base, after: entry.id, pgnos: wanted });
     if (!entry.isNamed) {
       waiting.push({ base: entry.id, after: entry.id, pgnos: passed });
+      yield rowsPerVisit;
       continue;
     }
-    const pageCount = rows.pageCountOf(entry.id) ?? pgnoMax;
-    unread = filtered(unread, (pgno) => pgno > pageCount || !passed.has(pgno));
+    const unused = unusedBy(rows, entry.id, readers.base, wanted);
+    const stale = [...own].filter((pgno) => unused.has(pgno));
+    rows.remove(entry, stale);
+    if (stale.length > 0) requestErasure(rows, false);
+    unread = filtered(unread, (pgno) => unused.has(pgno) || !passed.has(pgno));
     // Looking for the base's rows reads them, so it waits until the first database has ruled most pages out.
     if (!isNarrowed) unread = storedBy(rows, id, unread);
     isNarrowed = true;
+    yield rowsPerVisit + stale.length;
   }
-  return { unread: [...unread], visits };
+  return [...unread];
 }

@@ -1,13 +1,15 @@
 /**
  * Overwrites the bytes of SQLite's pages that hold no data, but may hold what was deleted (sqlite.org/fileformat2.html §1.5 to §1.8).
- * `PRAGMA secure_delete` is not enough: it leaves copies of cells behind when it balances a B-tree, and files come from elsewhere.
+ * Named databases run without `PRAGMA secure_delete`, which would make a DROP TABLE write the whole table. The first database uses it
+ * for their rows, but SQLite still leaves copies of cells behind when it balances a B-tree.
  */
 import type { WritablePageStore } from "../../sql/sqlite/mod.ts";
-import type { FilePages } from "../files/mod.ts";
+import type { PageSource } from "../pages/mod.ts";
+import { PageType } from "./btree-pages.ts";
 import { fileHeaderBytes, uint16At, uint32At } from "./packed-page.ts";
 
-const interiorTypes = [0x02, 0x05];
-const leafTypes = [0x0a, 0x0d];
+const interiorTypes: readonly number[] = [PageType.indexInterior, PageType.tableInterior];
+const leafTypes: readonly number[] = [PageType.indexLeaf, PageType.tableLeaf];
 /** The highest type of an entry in a pointer map, and the length of an entry. */
 const mapTypeMax = 5;
 const mapEntryBytes = 5;
@@ -44,27 +46,40 @@ function mayBePointerMap(page: Uint8Array): boolean {
   return true;
 }
 
-/** Returns a function that clears any page of a file: also those on its freelist. The file must not change meanwhile. */
-export function pageCleaner(
-  pages: Pick<FilePages, "pageSize" | "pageCount" | "readPages">,
-): (pgno: number, page: Uint8Array) => void {
-  const { pageSize, pageCount } = pages;
-  const leaves = new Uint8Array((pageCount >> 3) + 1);
-  const trunks = new Set<number>();
-  const trunk = new Uint8Array(pageSize);
+/** Yields the trunk pages of a file's freelist, the newest first. Each one is valid until the next is asked for. */
+export function* trunksOf(pages: PageSource): Generator<readonly [pgno: number, trunk: Uint8Array], void> {
+  const seen = new Set<number>();
+  const trunk = new Uint8Array(pages.pageSize);
   pages.readPages(1, trunk);
-  const usedOf = (page: Uint8Array): number => Math.min(pageSize, trunkHeadBytes + 4 * uint32At(page, 4));
-  for (let pgno = uint32At(trunk, firstTrunkAt); pgno > 1 && pgno <= pageCount && !trunks.has(pgno); ) {
-    trunks.add(pgno);
+  for (let pgno = uint32At(trunk, firstTrunkAt); pgno > 1 && pgno <= pages.pageCount && !seen.has(pgno); ) {
+    seen.add(pgno);
     pages.readPages(pgno, trunk);
-    for (let at = usedOf(trunk) - 4; at >= trunkHeadBytes; at -= 4) {
-      const leaf = uint32At(trunk, at);
-      leaves[leaf >>> 3] = (leaves[leaf >>> 3] ?? 0) | (1 << (leaf & 7));
-    }
+    yield [pgno, trunk];
     pgno = uint32At(trunk, 0);
   }
+}
+
+/** Returns the offset at which a trunk's list of leaves ends. The page's former content follows. */
+export const trunkEnd = (trunk: Uint8Array): number => Math.min(trunk.length, trunkHeadBytes + 4 * uint32At(trunk, 4));
+
+/** Passes on the number of each free page that a trunk lists. SQLite never uses the content of such a page. */
+export function forEachLeaf(trunk: Uint8Array, take: (pgno: number) => void): void {
+  for (let at = trunkEnd(trunk) - 4; at >= trunkHeadBytes; at -= 4) take(uint32At(trunk, at));
+}
+
+/** Returns a function that clears any page of a file: also those on its freelist. The file must not change meanwhile. */
+export function pageCleaner(pages: PageSource): (pgno: number, page: Uint8Array) => void {
+  const { pageCount } = pages;
+  const leaves = new Uint8Array((pageCount >> 3) + 1);
+  const trunks = new Set<number>();
+  for (const [pgno, trunk] of trunksOf(pages)) {
+    trunks.add(pgno);
+    forEachLeaf(trunk, (leaf) => {
+      leaves[leaf >>> 3] = (leaves[leaf >>> 3] ?? 0) | (1 << (leaf & 7));
+    });
+  }
   return (pgno, page) => {
-    if (trunks.has(pgno)) page.fill(0, usedOf(page));
+    if (trunks.has(pgno)) page.fill(0, trunkEnd(page));
     else if (((leaves[pgno >>> 3] ?? 0) >> (pgno & 7)) & 1) page.fill(0);
     else clearSlack(pgno, page, pageCount);
   };

@@ -63,7 +63,6 @@ export class NamedSession {
 
   /** Takes the connection that was opened on `main`. `forgetSchema` makes the session read all schemas again. */
   connected(connection: Pick<SqlConnection, "attached" | "settings">, forgetSchema: () => void): void {
-    connection.settings.setSecureDelete(true);
     connection.settings.identity = this.main.identity;
     this.#connection = connection;
     this.#forgetSchema = forgetSchema;

@@ -90,6 +90,7 @@ function write(changes: DatabaseChanges, store: DatabasePages, files: Files): Ru
         return commitResult(fullError);
     }
     if (pgnos.includes(1) && pageCount < store.pageCount) store.truncate(pageCount);
+    store.clearTrunks();
     return null;
   } finally {
     others?.close();

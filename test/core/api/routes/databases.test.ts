@@ -180,12 +180,16 @@ test.for([20_000, 200_000])("an import of %i rows beyond bytes_max is refused fo
   await db.databases.drop(`small${rows}`);
 });
 
-test("a tenant's backup has nothing that was deleted from its template, even without overwriting", async () => {
+test("a tenant's backup has nothing that was deleted from its template", async () => {
   await db.databases.create("form");
   const rows = "SELECT replace(hex(zeroblob(value)), '00', 'SECRET') AS v FROM json_each('[1, 10, 9000]')";
-  const sql = ["PRAGMA secure_delete=OFF", `CREATE TABLE t AS ${rows}`, "DROP TABLE t", "CREATE TABLE u(v)"];
+  const sql = [`CREATE TABLE t AS ${rows}`, "CREATE TABLE u(v UNIQUE)", "DROP TABLE t"];
   await ask("POST", "/db/execute?db=form", sql);
+  // The row and its entry in the index end in the middle of overflow pages that the transaction has freed.
+  const reuse = [`CREATE TABLE t AS ${rows}`, "DROP TABLE t", "INSERT INTO u VALUES(printf('%.4100c', 'x') || 'END')"];
+  await ask("POST", "/db/execute?db=form&transaction", [...reuse, "INSERT INTO u VALUES(printf('%.1500c', 'y'))"]);
   await db.databases.create("filled-in", { from: "form" });
   expect(await ask("GET", "/db/backup")).toContain("SECRET");
-  expect(await ask("GET", "/db/backup?db=filled-in")).not.toContain("SECRET");
+  const backup = await ask("GET", "/db/backup?db=filled-in");
+  expect([backup.includes("SECRET"), backup.split("xEND").length - 1]).toEqual([false, 2]);
 });

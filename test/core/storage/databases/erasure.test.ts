@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from "vitest";
 import { Prng } from "../../../../src/core/base/mod.ts";
 import { clearSlack } from "../../../../src/core/storage/databases/unused-bytes.ts";
 import { type GroupEngine, sqlite } from "../writer/group-fixture.ts";
-import { DatabasesEngine, fill } from "./databases-fixture.ts";
+import { ask, DatabasesEngine, fill } from "./databases-fixture.ts";
 
 const instance = await sqlite();
 let engine: DatabasesEngine;
@@ -70,12 +70,43 @@ test("the drop of an earlier release's database scrubs what that release has lef
   expect([pagesWith("SECRET"), checks(undefined, "kept")]).toEqual([0, ["ok", "ok"]]);
 });
 
-test("a copy has nothing that its template has deleted", () => {
-  engine.create("template");
-  const dice = new Prng(2);
-  for (let round = 0; round < 40; round++)
-    engine.in("template", ...churn("SECRET", dice), "DELETE FROM t WHERE v LIKE 'S%'", ...churn("public", dice));
-  expect([pagesWith("SECRET"), pagesWith("public") > 2]).toEqual([0, true]);
+test("a named database drops a table without writing its pages", () => {
+  engine.create("a");
+  engine.in("a", "CREATE TABLE t(v)", fill(4000));
+  const before = pagesOf(engine);
+  engine.in("a", "DROP TABLE t");
+  expect(pagesOf(engine).filter((page, at) => !before[at]?.equals(page)).length).toBeLessThan(20);
+});
+
+test.for([
+  [["a"], "DROP TABLE t"],
+  [["a", "b"], "DROP TABLE t"],
+  [["a", "b"], "DELETE FROM t WHERE v LIKE 'S%'"],
+  [["a", "b"], "UPDATE t SET v = 'T' || substr(v, 2); DROP TABLE t"],
+] as const)("the free pages of the copies %j keep no row of a dropped original: %s", ([names, sql]) => {
+  engine.create("original");
+  engine.in("original", "CREATE TABLE t(v)", "CREATE TABLE kept AS SELECT 1", fill(5000, "S"));
+  for (const name of names) engine.order({ type: "create", name, from: "original" });
+  for (const name of names) engine.run(ask(name, sql), ask(name, "UPDATE kept SET rowid = 2"));
+  engine.order({ type: "drop", name: "original" });
+  engine.sweepAll();
+  expect(pagesWith("SSSSSSSS")).toBe(0);
+  engine.in("a", "CREATE TABLE IF NOT EXISTS t(v)", fill(3000));
+  expect(checks(undefined, ...names)).toEqual(["ok", ...names.map(() => "ok")]);
+});
+
+test("one sweep looks at only some of an original's copies, and the last one keeps its pages", () => {
+  engine.create("original");
+  engine.in("original", "CREATE TABLE t(v)", fill(1, "S"));
+  const names = Array.from({ length: 200 }, (_, at) => `copy${at}`);
+  engine.order(...names.map((name) => ({ type: "create", name, from: "original" }) as const));
+  engine.run(...names.slice(0, -1).map((name) => ask(name, "DELETE FROM t")));
+  engine.order({ type: "drop", name: "original" });
+  expect(engine.sweepAll()).toBeGreaterThan(10);
+  expect(engine.values("copy199", "SELECT count(*) FROM t")).toEqual([[1]]);
+  engine.order({ type: "drop", name: "copy199" });
+  engine.sweepAll();
+  expect(pagesWith("SSSSSSSS")).toBe(0);
 });
 
 test("the pages of a dropped original go once no copy reads them, through any number of layers", () => {

@@ -1,0 +1,72 @@
+/** Finds the pages of SQLite's B-trees and of their overflow chains (sqlite.org/fileformat2.html §1.6 and §1.7). */
+import type { PageSource } from "../pages/mod.ts";
+import { fileHeaderBytes, uint16At, uint32At } from "./packed-page.ts";
+
+export const PageType = { indexInterior: 0x02, tableInterior: 0x05, indexLeaf: 0x0a, tableLeaf: 0x0d } as const;
+const reservedBytesAt = 20;
+const pgnoBytes = 4;
+
+export interface TreePage {
+  readonly pgno: number;
+  /** Valid until the next page is asked for. */
+  readonly page: Uint8Array;
+  /** Only for the last page of an overflow chain that has room left: the offset at which its content ends. */
+  readonly end: number | null;
+}
+
+interface Link {
+  readonly pgno: number;
+  /** Bytes of the overflow chain from this page on, or 0 for a B-tree page. */
+  readonly overflowBytes: number;
+}
+
+/** Yields the pages of the trees with these roots. A damaged tree, such as one with a ring, ends with null. */
+export function* treePages(pages: PageSource, roots: readonly number[]): Generator<TreePage | null, void> {
+  const page = new Uint8Array(pages.pageSize);
+  pages.readPages(1, page);
+  const usableBytes = page.length - (page[reservedBytesAt] ?? 0);
+  const waiting = roots.map((pgno): Link => ({ pgno, overflowBytes: 0 }));
+  let count = 0;
+  for (let link = waiting.pop(); link !== undefined; link = waiting.pop()) {
+    const { pgno, overflowBytes } = link;
+    if (!(pgno >= 1 && pgno <= pages.pageCount) || ++count + waiting.length > pages.pageCount) return yield null;
+    pages.readPages(pgno, page);
+    const restBytes = overflowBytes - (usableBytes - pgnoBytes);
+    if (restBytes > 0) waiting.push({ pgno: uint32At(page, 0), overflowBytes: restBytes });
+    if (overflowBytes === 0 && !addLinks(pgno, page, usableBytes, waiting)) return yield null;
+    yield { pgno, page, end: overflowBytes > 0 && restBytes < 0 ? pgnoBytes + overflowBytes : null };
+  }
+}
+
+/** Adds the children and the overflow chains of a B-tree page. Returns false if it is no such page. */
+function addLinks(pgno: number, page: Uint8Array, usableBytes: number, links: Link[]): boolean {
+  const header = pgno === 1 ? fileHeaderBytes : 0;
+  const type = page[header];
+  const isInterior = type === PageType.indexInterior || type === PageType.tableInterior;
+  if (!isInterior && type !== PageType.indexLeaf && type !== PageType.tableLeaf) return false;
+  const share = (parts: number): number => Math.floor(((usableBytes - 12) * parts) / 255) - 23;
+  const [localMin, localMax] = [share(32), type === PageType.tableLeaf ? usableBytes - 35 : share(64)];
+  let at = 0;
+  const varint = (): number => {
+    let value = 0;
+    for (let length = 1; ; length++) {
+      const byte = page[at++] ?? 0;
+      value = value * 128 + (byte & 0x7f);
+      if (byte < 0x80 || length === 9) return value;
+    }
+  };
+  if (isInterior) links.push({ pgno: uint32At(page, header + 8), overflowBytes: 0 });
+  for (let cell = uint16At(page, header + 3) - 1; cell >= 0; cell--) {
+    at = uint16At(page, header + (isInterior ? 12 : 8) + 2 * cell);
+    if (isInterior) links.push({ pgno: uint32At(page, at), overflowBytes: 0 });
+    if (isInterior) at += pgnoBytes;
+    const payloadBytes = type === PageType.tableInterior ? 0 : varint();
+    if (payloadBytes <= localMax) continue;
+    // The row's ID.
+    if (type === PageType.tableLeaf) varint();
+    const fitting = localMin + ((payloadBytes - localMin) % (usableBytes - pgnoBytes));
+    const localBytes = fitting <= localMax ? fitting : localMin;
+    links.push({ pgno: uint32At(page, at + localBytes), overflowBytes: payloadBytes - localBytes });
+  }
+  return true;
+}
