@@ -57,6 +57,9 @@ const closing = {
   overloaded: 1013,
 } as const;
 
+/** The share of all clients that have not authenticated yet. No database can have this name. */
+const anonymous = "";
+
 const encoder = new TextEncoder();
 const [noJson, noIds] = [new Uint8Array(0), new Set<never>()];
 const noMemory = failed(errorText("UNAVAILABLE", "too many requests under way"));
@@ -120,8 +123,8 @@ class HranaWebSocket implements WebSocketListener {
   readonly #version: number;
   readonly #parameters: Parameters;
   readonly #budgets: SocketBudgets;
-  /** The database whose share of the budgets the client uses. A bound user's is known after `hello`. */
-  #database: string | null;
+  /** The database whose share of the budgets the client uses. It is known once `hello` has been accepted. */
+  #database: string | null = anonymous;
   #memory: Reservation;
   #textMemory: Reservation;
   readonly #texts = new SocketTexts(() => this.#textMemory);
@@ -155,7 +158,6 @@ class HranaWebSocket implements WebSocketListener {
     this.#version = Number(/\d/.exec(peer.subprotocol)?.[0] ?? 1);
     this.#parameters = parameters;
     this.#budgets = budgets;
-    this.#database = parameters.database;
     this.#memory = this.#reservation();
     this.#textMemory = this.#reservation();
   }

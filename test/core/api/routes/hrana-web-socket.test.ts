@@ -428,3 +428,12 @@ test("an incomplete message for which there is no memory ends the connection", (
   expect([client.listener.receiving?.(4_000_000), client.closedWith]).toEqual([true, null]);
   expect([client.listener.receiving?.(40_000_000), client.closedWith]).toEqual([false, 1013]);
 });
+
+test("a client that has not authenticated can't use up the share of the database in its URL", async () => {
+  const tenant = new Client([], {}, "hrana3", "/dev/acme/").say({ type: "hello" });
+  await tenant.hears(1);
+  const peer = { remoteAddress: "127.0.0.1", subprotocol: "hrana3", unsentBytes: 0, send: () => {}, close: () => {} };
+  const connect = () => tenant.node.app.webSockets.connected({ ...peer, url: "http://here:4001/dev/acme/" });
+  while (connect().receiving?.(100_000));
+  expect([tenant.listener.receiving?.(500_000), tenant.closedWith]).toEqual([true, null]);
+});
