@@ -32,7 +32,7 @@ export abstract class ReadTask extends Task implements ReadJob {
     this.#body = new StreamBody(
       first,
       { taken: () => pool.credit(this.id), cancelled: () => this.cancel() },
-      pool.memory,
+      pool.memory.heldFor(this.namedDatabase ?? null),
     );
     return this.#body.stream;
   }

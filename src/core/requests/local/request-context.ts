@@ -14,7 +14,7 @@ import type { WriterShares } from "./writer-shares.ts";
 export interface RequestContext {
   readonly cancelTokens: CancelTokenPool;
   readonly pool: Pick<ReaderPool, "add" | "stop" | "credit" | "openSession"> & {
-    readonly memory: HeldMemory;
+    readonly memory: { heldFor(database: string | null): HeldMemory };
   };
   readonly shortReads: Pick<ShortReads, "add" | "read">;
   /** False once the node stops or has failed. */

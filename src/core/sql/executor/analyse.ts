@@ -28,7 +28,7 @@ export function analyse(
 ): Uint8Array<ArrayBuffer> | null {
   const startedMs = options.timings ? clock.monotonicMs() : 0;
   const output = new JsonOutput();
-  output.sharedMemory = connection.memory;
+  output.owner = connection;
   beginEnvelope(output, options.pretty);
   connection.setInterrupt(() => limit.stopReason() !== null);
   for (const { sql } of body.statements) {

@@ -35,7 +35,7 @@ export class RunContext {
   constructor(connection: SqlConnection, clock: Clock, resultBytesMax?: number) {
     this.connection = connection;
     this.clock = clock;
-    this.output.sharedMemory = connection.memory;
+    this.output.owner = connection;
     if (resultBytesMax !== undefined) this.output.bytesMax = resultBytesMax;
     this.response = new ResponseWriter(this.output, connection, clock);
     this.rows = new RowsWriter(this.response);

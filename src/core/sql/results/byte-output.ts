@@ -1,5 +1,5 @@
 import { assert, freeBytes } from "../../base/mod.ts";
-import type { SharedMemory } from "../sqlite/mod.ts";
+import type { SqlConnection } from "../sqlite/mod.ts";
 
 const startBytes = 16 * 1024;
 /** Larger buffers are released once their bytes are taken. */
@@ -15,9 +15,11 @@ export class ByteOutput {
   length = 0;
   /** Size limit of a response that is not streamed, and of a row. `tryReserve` fails above it. */
   bytesMax = 1 << 29;
-  /** Memory for large buffers; null if only the runtime limits them. */
-  sharedMemory: SharedMemory | null = null;
+  /** The connection whose memory and database pay for large buffers; null if only the runtime limits them. */
+  owner: Pick<SqlConnection, "memory" | "tenant"> | null = null;
   #reservedBytes = 0;
+  /** The database that has reserved them. The connection may show another one by the time they are released. */
+  #database: string | null = null;
   /** True if `tryReserve` has failed for lack of memory since the buffer was last empty. */
   isOutOfMemory = false;
   /** Number of calls of `take`. Bytes from before the last one can't be replaced any more. */
@@ -52,8 +54,9 @@ export class ByteOutput {
     const { length } = this.bytes;
     if (needed <= length && length <= keptBytesMax) return true;
     const wantedBytes = (needed <= length ? length : this.#capacityFor(needed)) - keptBytesMax - this.#reservedBytes;
-    if (this.sharedMemory !== null && wantedBytes > 0) {
-      this.isOutOfMemory = !this.sharedMemory.reserve(wantedBytes);
+    if (this.owner?.memory && wantedBytes > 0) {
+      if (this.#reservedBytes === 0) this.#database = this.owner.tenant?.name ?? null;
+      this.isOutOfMemory = !this.owner.memory.reserve(wantedBytes, this.#database);
       if (this.isOutOfMemory) return false;
       this.#reservedBytes += wantedBytes;
     }
@@ -134,7 +137,7 @@ export class ByteOutput {
     if (this.bytes.length > keptBytesMax || this.bytes.length === 0) this.bytes = new Uint8Array(startBytes);
     this.isOutOfMemory = false;
     if (this.#reservedBytes === 0) return;
-    this.sharedMemory?.release(this.#reservedBytes);
+    this.owner?.memory?.release(this.#reservedBytes, this.#database);
     this.#reservedBytes = 0;
   }
 

@@ -199,6 +199,8 @@ export interface SqlConnection {
    * limited.
    */
   readonly memory: SharedMemory | null;
+  /** The named database whose share of `memory` it uses now. Null: the first database. */
+  readonly tenant: Tenant | null;
   counters(): ChangeCounters;
   /** Makes `counters()` and SQL's functions return these values until a statement changes them. */
   restoreCounters(counters: ChangeCounters): void;
@@ -330,7 +332,7 @@ export interface ConnectionOptions {
   readonly observer?: WriteObserver;
   /** Set for a named database. Returns the pages of the one that an ATTACH names, or the reason for a refusal. */
   readonly attach?: (name: string) => TransactionStore | string;
-  /** Set for a named database. Returns the one whose share of the temporary space a new temporary file uses. */
+  /** Set for a named database. Returns the one whose share of the memory and of the temporary space it uses. */
   readonly tenant?: () => Tenant;
   /** Set for a session's connection that serves one request after the other. It refuses temporary objects. */
   readonly isShared?: boolean;
@@ -392,11 +394,11 @@ export interface SharedMemory {
   /** Size up to which an instance is kept. An instance with a reservation is never kept. */
   readonly keptBytes: number;
   /**
-   * Reserves bytes before an instance grows. Returns false if there is no memory; SQLite then fails with "out of
-   * memory".
+   * Reserves bytes for a database (null: the first one) before an instance or a buffer grows. Returns false if its share is
+   * exhausted; SQLite then fails with "out of memory".
    */
-  reserve(bytes: number): boolean;
-  release(bytes: number): void;
+  reserve(bytes: number, database: string | null): boolean;
+  release(bytes: number, database: string | null): void;
 }
 
 /** The memory that SQLite has allocated. */

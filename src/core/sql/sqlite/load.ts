@@ -53,6 +53,7 @@ export async function loadSqlite(wasm: unknown, ports: SqlitePorts): Promise<Sql
   const { imports } = new CSystem(ports.clock, memory);
   const exports: object = (await WebAssembly.instantiate(module, imports)).exports;
   const heap = new Heap(exports as WasmExports, imports.env.memory);
+  memory.runningDatabase = () => heap.running?.tenant?.name ?? null;
   const abortIfOverdue = (): void => {
     if (heap.running?.mustAbort() === true) throw new StatementAborted();
   };

@@ -4,7 +4,11 @@ import type { SharedMemory } from "./api.ts";
 /** Limits the growth of one instance's WASM memory by reservations in the shared memory. */
 export class WasmMemory {
   readonly #shared: SharedMemory | null;
+  /** Returns the database whose statement is running, which pays for the growth. Null: the first one. */
+  runningDatabase: (() => string | null) | null = null;
   #reservedBytes = 0;
+  /** The same bytes by database. */
+  readonly #shares = new Map<string | null, number>();
   #sizeBytes = 0;
 
   /** `shared` is null if only the runtime limits the memory. */
@@ -23,8 +27,12 @@ export class WasmMemory {
     if (shared !== null) {
       const sizeBytes = memory.buffer.byteLength + pages * pageBytes;
       const wantedBytes = Math.max(0, sizeBytes - shared.unsharedBytes) - this.#reservedBytes;
-      if (wantedBytes > 0 && !shared.reserve(wantedBytes)) return false;
-      this.#reservedBytes += Math.max(0, wantedBytes);
+      if (wantedBytes > 0) {
+        const database = this.runningDatabase?.() ?? null;
+        if (!shared.reserve(wantedBytes, database)) return false;
+        this.#reservedBytes += wantedBytes;
+        this.#shares.set(database, (this.#shares.get(database) ?? 0) + wantedBytes);
+      }
       this.#sizeBytes = sizeBytes;
     }
     try {
@@ -37,13 +45,16 @@ export class WasmMemory {
 
   /** Releases all reservations, once their memory is collected. Call this when the instance is no longer used. */
   release(): void {
-    const bytes = this.#reservedBytes;
+    const shares = [...this.#shares];
     // The caller's stack still holds the instance. After texts of 2 MB an idle node of 128 MB keeps 52 MB instead of 68.
     if (this.isLarge)
       void Promise.resolve().then(() => {
         garbage.collect("all");
-        this.#shared?.release(bytes);
+        for (const [database, bytes] of shares) this.#shared?.release(bytes, database);
       });
+    this.#shares.clear();
+    // The function would keep the instance alive.
+    this.runningDatabase = null;
     this.#reservedBytes = 0;
     this.#sizeBytes = 0;
   }

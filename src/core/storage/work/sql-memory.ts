@@ -56,23 +56,41 @@ export function memorySizes(nodeBytes: number): MemorySizes {
   };
 }
 
+/** Bytes in use. The first counter has the total, and the others divide it among the databases (`slotOf`). */
+type Counters = BigInt64Array<SharedArrayBuffer>;
+
 /** One thread's share of the memory for SQL. The main thread creates one for each thread, with the same `taken`. */
 export interface MemoryShare {
   readonly bytesMax: number;
   /** Bytes in use by all threads. */
-  readonly taken: BigInt64Array<SharedArrayBuffer>;
+  readonly taken: Counters;
   /** Bytes in use by this thread. The main thread returns them if the thread ends. */
-  readonly own: BigInt64Array<SharedArrayBuffer>;
+  readonly own: Counters;
   readonly sizes: MemorySizes;
 }
 
-const counter = (): BigInt64Array<SharedArrayBuffer> => new BigInt64Array(new SharedArrayBuffer(8));
+const slotCount = 1024;
+const createCounters = (): Counters => new BigInt64Array(new SharedArrayBuffer(8 * slotCount));
+
+/** Threads can't share a map, so they hash the name. Two named databases with the same slot have one share together. */
+function slotOf(database: string | null): number {
+  if (database === null) return 1;
+  let hash = 0;
+  for (let at = 0; at < database.length; at++) hash = (31 * hash + database.charCodeAt(at)) % (slotCount - 3);
+  return 2 + hash;
+}
+
+/** Adds to the total and to one slot. Returns the new total. */
+function count(counters: Counters, slot: number, bytes: number): number {
+  Atomics.add(counters, slot, BigInt(bytes));
+  return Number(Atomics.add(counters, 0, BigInt(bytes))) + bytes;
+}
 
 /** Creates the shares on the main thread, and takes back those of ended threads. */
 export class SqlMemory {
   readonly #bytesMax: number;
   readonly sizes: MemorySizes;
-  readonly #taken = counter();
+  readonly #taken = createCounters();
 
   constructor(bytesMax: number, sizes: MemorySizes = memorySizes(Number.POSITIVE_INFINITY)) {
     this.#bytesMax = bytesMax;
@@ -88,26 +106,23 @@ export class SqlMemory {
     return this.takenBytes > this.#bytesMax / 2;
   }
 
-  /** Counts answers that wait for their clients. They exist already, so this never fails. */
-  hold(bytes: number): void {
-    Atomics.add(this.#taken, 0, BigInt(bytes));
-  }
-
-  release(bytes: number): void {
-    Atomics.sub(this.#taken, 0, BigInt(bytes));
+  /** Counts a database's answers that wait for their clients. They exist already, so this never fails. */
+  heldFor(database: string | null): { hold(bytes: number): void; release(bytes: number): void } {
+    const slot = slotOf(database);
+    return { hold: (bytes) => count(this.#taken, slot, bytes), release: (bytes) => count(this.#taken, slot, -bytes) };
   }
 
   share(): MemoryShare {
-    return { bytesMax: this.#bytesMax, taken: this.#taken, own: counter(), sizes: this.sizes };
+    return { bytesMax: this.#bytesMax, taken: this.#taken, own: createCounters(), sizes: this.sizes };
   }
 
   /** Takes back the share of an ended thread. */
   end({ own }: MemoryShare): void {
-    Atomics.sub(this.#taken, 0, Atomics.exchange(own, 0, 0n));
+    for (let slot = 0; slot < slotCount; slot++) Atomics.sub(this.#taken, slot, Atomics.exchange(own, slot, 0n));
   }
 }
 
-/** The thread's side of its share. */
+/** The thread's side of its share. Like a `Budget`, it has another quarter as headroom for databases that hold little. */
 export class ThreadMemory implements SharedMemory {
   readonly unsharedBytes: number;
   readonly keptBytes: number;
@@ -119,19 +134,26 @@ export class ThreadMemory implements SharedMemory {
     this.#share = share;
   }
 
-  reserve(bytes: number): boolean {
+  reserve(bytes: number, database: string | null): boolean {
     const { taken, own, bytesMax } = this.#share;
-    const wanted = BigInt(bytes);
-    if (Atomics.add(taken, 0, wanted) + wanted > bytesMax) {
-      Atomics.sub(taken, 0, wanted);
-      return false;
-    }
-    Atomics.add(own, 0, wanted);
-    return true;
+    const slot = slotOf(database);
+    const takenBytes = count(taken, slot, bytes);
+    const fits = takenBytes <= bytesMax || this.#fitsHeadroom(takenBytes, slot);
+    if (fits) count(own, slot, bytes);
+    else count(taken, slot, -bytes);
+    return fits;
   }
 
-  release(bytes: number): void {
-    Atomics.sub(this.#share.own, 0, BigInt(bytes));
-    Atomics.sub(this.#share.taken, 0, BigInt(bytes));
+  release(bytes: number, database: string | null): void {
+    const slot = slotOf(database);
+    count(this.#share.own, slot, -bytes);
+    count(this.#share.taken, slot, -bytes);
+  }
+
+  #fitsHeadroom(takenBytes: number, slot: number): boolean {
+    const { taken, bytesMax } = this.#share;
+    // Unread answers can take one database past the limit, which must not use up the headroom of the others.
+    const headroomFrom = taken.subarray(1).reduce((most, bytes) => Math.max(most, Number(bytes)), bytesMax);
+    return Number(Atomics.load(taken, slot)) <= bytesMax / 4 - (takenBytes - headroomFrom);
   }
 }

@@ -53,7 +53,7 @@ export class HostDouble implements RequestContext {
     stop: () => {},
     credit: () => {},
     openSession: () => null,
-    memory: { hold: () => {}, release: () => {} },
+    memory: { heldFor: () => ({ hold: () => {}, release: () => {} }) },
   };
 
   admit(task: Task): boolean {

@@ -205,18 +205,19 @@ describe("structure", () => {
 test("what a big text takes is borrowed, and all of it given back", () => {
   let lentBytes = 0;
   const output = new JsonOutput();
-  output.sharedMemory = {
+  const memory = {
     unsharedBytes: 0,
     keptBytes: 0,
-    reserve(bytes) {
+    reserve(bytes: number) {
       if (lentBytes + bytes > 5_000_000) return false;
       lentBytes += bytes;
       return true;
     },
-    release(bytes) {
+    release(bytes: number) {
       lentBytes -= bytes;
     },
   };
+  output.owner = { memory, tenant: null };
   const text = (length: number): Uint8Array => new Uint8Array(length).fill(0x78);
   expect(output.string(text(500_000))).toBe(true);
   expect(lentBytes).toBe(0);

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { garbage } from "../../../../src/core/base/mod.ts";
+import { RunContext } from "../../../../src/core/sql/executor/run-context.ts";
 import { outOfMemory, type Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { PendingRows } from "../../../../src/core/storage/files/mod.ts";
 import { memorySizes, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
@@ -62,6 +63,29 @@ test("threads share what their statements may take; one that is refused it has a
   // A thread that ends leaves nothing behind.
   all.end(other.share);
   expect(all.takenBytes).toBe(0);
+});
+
+test("a database that has exhausted the memory leaves headroom for the statements and results of others", async () => {
+  const all = new SqlMemory(64 * mib);
+  const share = all.share();
+  const sqlite = await startSqlite({ memory: new ThreadMemory(share, 20 * mib) });
+  const open = (name: string) => sqlite.openWriter(new MemoryStore(), { foreignKeys: false, tenant: () => ({ name }) });
+  const [ada, bob] = [open("ada"), open("bob")];
+  const blob = (bytes: number): string => `SELECT length(randomblob(${bytes}))`;
+  // Unread answers are counted even past the limit.
+  const unread = all.heldFor("ada");
+  unread.hold(90 * mib);
+  expect(refusal(ada, blob(5 * mib))).toEqual({ code: 7, message: outOfMemory });
+  expect(rows(bob, blob(5 * mib))).toEqual([[5 * mib]]);
+  expect(refusal(bob, blob(20 * mib))).toEqual({ code: 7, message: outOfMemory });
+
+  const outputs = [ada, open("cyd")].map((connection) => new RunContext(connection, clock).output);
+  expect(outputs.map((output) => output.tryReserve(3 * mib))).toEqual([false, true]);
+
+  for (const output of outputs) output.clear();
+  unread.release(90 * mib);
+  sqlite.abandon();
+  await expect.poll(() => share.taken.every((bytes) => bytes === 0n)).toBe(true);
 });
 
 test("on a small node an instance gives way that is larger than ordinary statements need", async () => {
