@@ -102,11 +102,15 @@ export class ReaderProgram {
     parts.post({ type: "ready" });
   }
 
+  readonly #isInstanceUnused = (): boolean =>
+    this.#view.pools.every(({ isUnused }) => isUnused) && !this.#sessions.uses(this.#view.sqlite);
+
   /** Handles a message. Returns a promise if the work goes on. */
   receive(message: ToReader): unknown {
     if ("frames" in message) this.#view.add(message.frames);
     const work = handleMessage(this.#handlers, message);
-    if (!this.#sessions.fillInstance) this.#recycler.check((sqlite) => this.#view.renew(sqlite));
+    if (!this.#sessions.fillInstance)
+      this.#recycler.check((sqlite) => this.#view.renew(sqlite), this.#isInstanceUnused);
     return work;
   }
 

@@ -1,6 +1,6 @@
 import { type LogIndex, Reservation } from "../../base/mod.ts";
 import { failedStep, HranaSession, type SessionStep } from "../../sql/executor/mod.ts";
-import { NoMemoryError, type SqlConnection } from "../../sql/sqlite/mod.ts";
+import { NoMemoryError, type SqlConnection, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { orUnusable, timeoutMsOf } from "../databases/mod.ts";
 import { PendingPages, PendingRows, SnapshotPages, TransactionPages } from "../files/mod.ts";
 import type { FromReader, ProgramPorts, ReaderData, SessionOrder } from "../work/mod.ts";
@@ -15,6 +15,7 @@ type SessionParts = ReaderData & ProgramPorts<FromReader>;
 
 interface OpenSession {
   readonly session: HranaSession;
+  readonly sqlite: Sqlite;
   readonly connection: SqlConnection;
   readonly pages: TransactionPages | NamedSession;
   readonly rows: PendingRows;
@@ -51,6 +52,11 @@ export class SessionProgram {
   /** True if replacing the thread's instance of SQLite would free nothing, because sessions use its memory. */
   get fillInstance(): boolean {
     return this.#memory.isInstanceFull;
+  }
+
+  /** Returns whether a session is open in this instance. */
+  uses(sqlite: Sqlite): boolean {
+    return [...this.#sessions.values()].some((open) => open.sqlite === sqlite);
   }
 
   /** Carries out an order. `at` is the snapshot for statements that begin no transaction before they read. */
@@ -218,6 +224,6 @@ export class SessionProgram {
         observer.restart();
       });
     }
-    return { connection, observer, rows, session, pages, catalog, limit: null, kept, hasCommitted: false };
+    return { sqlite, connection, observer, rows, session, pages, catalog, limit: null, kept, hasCommitted: false };
   }
 }

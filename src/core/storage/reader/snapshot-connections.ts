@@ -60,7 +60,7 @@ export class ReaderView {
   /** Opens new connections. */
   sqlite: Sqlite;
   versions: PageVersions;
-  readonly pools: Pick<SnapshotConnections, "beginEra">[] = [];
+  readonly pools: Pick<SnapshotConnections, "beginEra" | "isUnused">[] = [];
 
   constructor(sqlite: Sqlite, parts: FolderPorts & StatementSettings, base: BaseShape) {
     this.parts = parts;
@@ -93,6 +93,8 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
   readonly #options: Partial<ConnectionOptions>;
   readonly #idle: SnapshotConnection<Pages>[] = [];
   #taken = 0;
+  /** Those of them that belong to the current era. */
+  #takenOfEra = 0;
   #era = 0;
 
   /** `connectionsMax`: most connections at a time. Each has a page cache in WASM memory. */
@@ -109,17 +111,24 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     view.pools.push(this);
   }
 
+  /** True if no connection of the current era is in use. */
+  get isUnused(): boolean {
+    return this.#takenOfEra === 0;
+  }
+
   /** Returns a connection that shows the snapshot `at`. Null if all are in use or there is no memory. */
   take(at: LogIndex): SnapshotConnection<Pages> | null {
     const taken = this.#idle.pop() ?? this.#open(at);
     if (taken === null) return null;
     this.#taken++;
+    this.#takenOfEra++;
     taken.pages.target(at);
     return taken;
   }
 
   give(connection: SnapshotConnection<Pages>): void {
     this.#taken--;
+    if (connection.era === this.#era) this.#takenOfEra--;
     showDatabase(connection, {});
     if (connection.era === this.#era && !connection.connection.isAborted && this.#idle.length < idleMax)
       this.#idle.push(connection);
@@ -139,6 +148,7 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
    */
   beginEra(): void {
     this.#era++;
+    this.#takenOfEra = 0;
     for (const connection of this.#idle.splice(0)) close(connection);
   }
 

@@ -9,8 +9,8 @@ export class SqliteRecycler {
   /** Null from a crash until the next instance is loaded. */
   #sqlite: Sqlite | null;
   #isLoading = false;
-  /** True while connections keep a replaced instance alive. Each instance has memory of its own, so there are two at most. */
-  #hasRetired = false;
+  /** Replaced instances that connections keep alive. Each has memory of its own, so no further one is left behind meanwhile. */
+  #retired = 0;
   #crashes = 0;
 
   constructor(sqlite: Sqlite, load: () => Promise<Sqlite>) {
@@ -19,7 +19,7 @@ export class SqliteRecycler {
   }
 
   readonly #released = (): void => {
-    this.#hasRetired = false;
+    this.#retired--;
   };
 
   /** Replaces an instance that has crashed. Rejects if another one can't be loaded. */
@@ -34,10 +34,12 @@ export class SqliteRecycler {
 
   /**
    * Loads another instance if this one is large. Call it after each task. `take` gets the new instance between two messages, and
-   * must release the old one.
+   * must release the old one. `isUnused` tells whether that would free it at once. It then need not wait for the transactions
+   * on an earlier instance, while the memory of its aborted statements piles up.
    */
-  check(take: (sqlite: Sqlite) => void): void {
-    if (this.#isLoading || this.#hasRetired || this.#sqlite === null || !this.#sqlite.isLarge) return;
+  check(take: (sqlite: Sqlite) => void, isUnused?: () => boolean): void {
+    if (this.#isLoading || this.#sqlite === null || !this.#sqlite.isLarge) return;
+    if (this.#retired > 0 && isUnused?.() !== true) return;
     this.#isLoading = true;
     // No function here may refer to the old instance. It would keep the memory, which is collected as soon as it retires.
     const crashes = this.#crashes;
@@ -52,7 +54,7 @@ export class SqliteRecycler {
           const old = this.#sqlite;
           this.#sqlite = sqlite;
           take(sqlite);
-          this.#hasRetired = old !== null;
+          if (old !== null) this.#retired++;
           old?.retire(this.#released);
         },
         // There may be no memory for a new instance now. The old one still works.
