@@ -111,10 +111,11 @@ function answerOf(reply: Reply, format: HranaFormat): Answer {
 /** Returns the answer to a request that failed as a whole. On a stream of its own, the error may be that of its statement. */
 function failedAnswer(body: Bytes, format: HranaFormat): Answer {
   if (format !== "single") return { status: 400, headers: jsonHeaders, body };
-  const { code }: HranaError = JSON.parse(decoder.decode(body));
+  const { code, message }: HranaError = JSON.parse(decoder.decode(body));
   if (retryLater.has(code)) return { status: 503, headers: retryHeaders, body };
-  // A status of 500 would invite retries of a write that exceeds its database's quota.
-  return { status: code.startsWith("SQLITE_") && code !== "SQLITE_FULL" ? 500 : 400, headers: jsonHeaders, body };
+  // A status of 500 would invite retries of a write that exceeds its database's quota. A full disk has other messages.
+  const isOverQuota = code === "SQLITE_FULL" && message.includes("database or disk is full");
+  return { status: code.startsWith("SQLITE_") && !isOverQuota ? 500 : 400, headers: jsonHeaders, body };
 }
 
 const tokenCode = (fault: keyof typeof tokenFaults): string =>

@@ -72,9 +72,11 @@ test.each([
   ["SQL_INPUT_ERROR", 400],
   ["ARGS_INVALID", 400],
   ["TRANSACTION_TIMEOUT", 503],
-])("a statement on a stream of its own fails by %s with %i", async (code, status) => {
+  ["SQLITE_FULL", 400, "SQLite error: database or disk is full"],
+  ["SQLITE_FULL", 500, "no room for the log: the disk is full"],
+])("a statement on a stream of its own fails by %s with %i", async (code, status, message = "") => {
   const submit = () =>
-    ({ type: "json", body: bytesOf(JSON.stringify({ code })), failed: true, statements: 0 }) as const;
+    ({ type: "json", body: bytesOf(JSON.stringify({ code, message })), failed: true, statements: 0 }) as const;
   const node = new FakeNode({ submit });
   expect((await node.post("/v1/execute", json)).status).toBe(status);
   expect((await node.post("/v2/pipeline", json)).status).toBe(400);
