@@ -269,6 +269,8 @@ test("a whole backup brings all databases to a new cluster, whose webhook and re
   expect(booted.status, booted.text).toBe(200);
   expect(cluster.said).toContain("named databases are in use");
   expect((await ask(fresh, "/boot", { method: "POST", body: Buffer.from(fileOf(table)) })).status).toBe(409);
+  const deleted = ["CREATE TABLE gone AS SELECT replace(hex(zeroblob(9000)), '00', 'SECRET')", "DROP TABLE gone"];
+  for (const sql of deleted) await ask(fresh, "/db/execute?db=moved", postOf([sql]));
   await ask(fresh, "/db/execute?db=moved", postOf(["UPDATE t SET v = 101"]));
   await eventually(() =>
     expect(receiver.items.at(-1)?.events).toMatchObject([{ database: "moved", after: { v: 101 } }]),
@@ -282,6 +284,7 @@ test("a whole backup brings all databases to a new cluster, whose webhook and re
     expect(value()).toEqual([101, "ok"]);
     return /state (\w+)/.exec(stdout)?.[1] ?? "";
   });
+  expect(readFileSync(output).includes("SECRET")).toBe(false);
   await order("DELETE", "moved", undefined, fresh);
   await eventually(() => expect(restored("-d", "moved").stderr).toContain("there is no database moved in that state"));
   expect([restored("-d", "moved", "-txid", txid).status, ...value()]).toEqual([0, 101, "ok"]);

@@ -1,7 +1,7 @@
 import { createHasher, done, failed, messageOf, type Outcome } from "../../base/mod.ts";
 import type { FileHandle, RuntimePorts } from "../../ports/mod.ts";
 import { loadSqlite, type SnapshotStore, SqliteCrash } from "../../sql/sqlite/mod.ts";
-import { DatabaseRows, pagesOf } from "../databases/mod.ts";
+import { cleanedPages, DatabaseRows, pagesOf } from "../databases/mod.ts";
 import { findDamage, imageReader } from "./image-findings.ts";
 import { ImagePages } from "./image-pages.ts";
 
@@ -48,10 +48,13 @@ export async function extractDatabase(
     const pages = pagesOf(new DatabaseRows(connection), name);
     if (pages === null) return failed(`there is no database ${name} in that state`);
     const { pageSize, pageCount } = pages;
+    const cleaning = cleanedPages(pages, sqlite.openReader(pages, { foreignKeys: false }));
+    let step = cleaning.next();
+    while (step.done !== true) step = cleaning.next();
     const chunk = new Uint8Array(chunkBytes);
     for (let at = 0; at < pageCount * pageSize; at += chunkBytes) {
       const part = chunk.subarray(0, pageCount * pageSize - at);
-      pages.readPages(at / pageSize + 1, part);
+      step.value.readPages(at / pageSize + 1, part);
       output.writeAt(part, at);
     }
     return done({ file: output, pageSize, pageCount });

@@ -1,6 +1,7 @@
 /** storage/databases: named databases, whose pages are rows of the first database. */
-export { treePages } from "./btree-pages.ts";
+
 export { carryOut, finishLoad, hasNamedDatabases, loadEntry, vacatedBy, vacuumRefusal } from "./catalogue.ts";
+export { cleanedPages } from "./cleaned-pages.ts";
 export { DatabasePages, pagesOf } from "./database-pages.ts";
 export { DatabaseRows, orUnusable, pgnoMax, type StoredDatabase, UnusableDatabase } from "./database-rows.ts";
 export { attachedPages, NamedConnection, type ShownDatabase, timeoutMsOf } from "./named-connection.ts";

@@ -3,7 +3,7 @@ import type { Files } from "../../ports/mod.ts";
 import { SqlDump } from "../../sql/dump/mod.ts";
 import type { ReadStep, RunLimit } from "../../sql/results/mod.ts";
 import { type SnapshotStore, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
-import { pageCleaner, pagesOf, type ShownDatabase, treePages } from "../databases/mod.ts";
+import { cleanedPages, pagesOf, type ShownDatabase } from "../databases/mod.ts";
 import type { PageSource } from "../pages/mod.ts";
 import type { BackupOrder, RequestLimit } from "../work/mod.ts";
 import { pageStream } from "./page-stream.ts";
@@ -13,7 +13,6 @@ import { type SnapshotConnection, showDatabase } from "./snapshot-connections.ts
 
 /** Checks of the limit for which a dump's row may go on after its time. Time alone is no proof, because the process may have been paused. */
 const lateChecksMax = 30;
-const treeBytesPerChunk = 4 * 1024 * 1024;
 
 /** The tools for a vacuumed copy. */
 export interface VacuumTools {
@@ -40,39 +39,21 @@ export function openBackup(
   if (tools === null && format === "sql") return done(openDump(shown, tables, limit));
   pages.pin();
   if (tools !== null) return openVacuumed(tools, pages, limit);
-  const open = (source: PageSource): ChunkSource =>
-    pageStream(source, format === "binary" ? 2 : 1, () => pages.release());
-  return done(database === undefined ? open(pages) : openCleaned(shown, pages, open));
-}
-
-/**
- * Leaves out what a named database, or the one that it was copied from, has deleted. Only its B-trees tell where the content of an
- * overflow page ends, so they are read first. The chunks are empty meanwhile, which lets the thread serve other requests.
- */
-function openCleaned(shown: ShownDatabase, pages: PageSource, open: (source: PageSource) => ChunkSource): ChunkSource {
-  const { pageSize, pageCount } = pages;
-  const roots = shown.connection.firstColumn("SELECT rootpage FROM main.sqlite_schema WHERE rootpage > 1").map(Number);
-  const trees = treePages(pages, [1, ...roots]);
-  /** Offset at which the content ends, by page number. It is 0 except for overflow pages with room left. */
-  const ends = new Uint16Array(pageCount + 1);
-  const clean = pageCleaner(pages);
-  const readPages = (first: number, into: Uint8Array): void => {
-    pages.readPages(first, into);
-    for (let pgno = first, at = 0; at < into.length; pgno++, at += pageSize)
-      clean(pgno, into.subarray(at, at + pageSize).fill(0, ends[pgno] || pageSize));
-  };
-  const stream = open({ pageSize, pageCount, readPages });
+  const release = (): void => pages.release();
+  const open = (source: PageSource): ChunkSource => pageStream(source, format === "binary" ? 2 : 1, release);
+  if (database === undefined) return done(open(pages));
+  const cleaning = cleanedPages(pages, shown.connection);
+  let stream: ChunkSource | null = null;
   const next = (bytesMax: number): ReadStep => {
-    for (let readBytes = 0; readBytes < treeBytesPerChunk; readBytes += pageSize) {
-      const { done: isDone, value: found } = trees.next();
-      if (isDone) return stream.next(bytesMax);
-      // Keeps the overflow pages of a damaged database whole, because a repair may need them.
-      if (found === null) ends.fill(0);
-      else ends[found.pgno] = found.end ?? 0;
+    if (stream === null) {
+      const step = cleaning.next();
+      // An empty chunk lets the thread serve other requests.
+      if (step.done !== true) return { type: "chunk", bytes: new Uint8Array(0), state: "more" };
+      stream = open(step.value);
     }
-    return { type: "chunk", bytes: new Uint8Array(0), state: "more" };
+    return stream.next(bytesMax);
   };
-  return { next, close: stream.close };
+  return done({ next, close: release });
 }
 
 /** A dump may take any time, but a row of a virtual table only the database's `timeout_ms`, because its thread serves others, too. */
