@@ -106,7 +106,13 @@ export function parseCommandLine(commandLine: readonly string[], program: Progra
   const processBytesMax = Number(values["memory-max"]) || facts.memoryBytes;
   const memoryBytesMax = processBytesMax - facts.runtimeBytes;
   const fitted = { ...values, ...sharesOf(memoryBytesMax, parsed.value) };
-  const machine = { os: facts.os, cpus: facts.cpus, processBytesMax, memoryBytesMax };
+  const machine = {
+    os: facts.os,
+    cpus: facts.cpus,
+    systemBytesMax: facts.memoryBytes,
+    processBytesMax,
+    memoryBytesMax,
+  };
   return { type: "run", config: buildConfig(fitted, identity, timing, dataFolder, machine) };
 }
 
@@ -197,7 +203,7 @@ const toMs = (durationNs: bigint): number => Number(durationNs) / 1e6;
 const notNegative = (value: bigint): number => Math.max(0, Number(value));
 
 /** Share of the machine that a node may use. */
-type Machine = Pick<Facts, "os" | "cpus"> & Pick<Config, "processBytesMax" | "memoryBytesMax">;
+type Machine = Pick<Facts, "os" | "cpus"> & Pick<Config, "systemBytesMax" | "processBytesMax" | "memoryBytesMax">;
 
 function buildConfig(
   values: OptionValues,
@@ -206,7 +212,7 @@ function buildConfig(
   dataFolder: string,
   machine: Machine,
 ): Config {
-  const { cpus, processBytesMax, memoryBytesMax } = machine;
+  const { cpus, systemBytesMax, processBytesMax, memoryBytesMax } = machine;
   const logLevel = logLevels.find((level) => level === values["raft-log-level"].toUpperCase());
   return Object.freeze<Config>({
     dataFolder,
@@ -262,6 +268,7 @@ function buildConfig(
     replicate: replicate(values),
     restoreFrom:
       values["restore-from"] === "" ? null : { url: values["restore-from"], at: values["restore-at"] || null },
+    systemBytesMax,
     processBytesMax,
     memoryBytesMax,
     foreignKeys: values.fk,

@@ -180,7 +180,9 @@ export interface Config {
   /** Null: commits are not shipped. */
   readonly replicate: ReplicateConfig | null;
 
-  /** Memory that the whole process may use. The system kills it beyond that. */
+  /** Memory beyond which the system kills the process. */
+  readonly systemBytesMax: number;
+  /** Memory that the whole process may use: the same, unless `-memory-max` is set. */
   readonly processBytesMax: number;
   /** The process's memory without the runtime's own. It sets the sizes of caches, queues and limits. */
   readonly memoryBytesMax: number;

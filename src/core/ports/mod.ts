@@ -43,6 +43,7 @@ export type {
   PeerTls,
   ServerTls,
 } from "./peers.ts";
+export { privateBytes } from "./private-bytes.ts";
 export { folderInUse, goName, interfacesOf, type Process, type Program, programNamed } from "./process.ts";
 export { type Profiler, sampleCpu } from "./profiler.ts";
 export { randomHex, randomInteger } from "./random.ts";

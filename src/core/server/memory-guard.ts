@@ -1,12 +1,11 @@
 import { garbage } from "../base/mod.ts";
 import {
   type Clock,
-  FileError,
   type Files,
   type HttpAnswer,
   type HttpApp,
   type HttpRequest,
-  readText,
+  privateBytes,
   responseOf,
   type Timers,
   type WebSocketApp,
@@ -226,18 +225,7 @@ export class MemoryGuard {
   }
 
   #measure(): void {
-    this.#usedBytes = this.#privateBytes();
+    this.#usedBytes = privateBytes(this.#ports.files);
     this.#isFull = this.#usedBytes > this.#fullBytes;
-  }
-
-  /** Returns the memory that the system can't take back, or 0 if it doesn't tell. */
-  #privateBytes(): number {
-    try {
-      const status = readText(this.#ports.files, "/proc/self/status") ?? "";
-      return 1024 * Number(/^RssAnon:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0);
-    } catch (error) {
-      if (error instanceof FileError) return 0;
-      throw error;
-    }
   }
 }

@@ -373,6 +373,7 @@ describe("the settings", () => {
       webhook: null,
       replicate: null,
       restoreFrom: null,
+      systemBytesMax: 2 ** 33,
       processBytesMax: 2 ** 33,
       memoryBytesMax: 2 ** 33,
       foreignKeys: false,

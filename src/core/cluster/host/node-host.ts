@@ -185,7 +185,7 @@ export class NodeHost implements RequestContext {
     this.#threads = new StorageThreads(
       workers,
       { ...this.#threadData, segmentBytes: sizes.segmentBytes, keptBytesMax: sizes.keptBytesMax },
-      new SqlMemory(config.sqlMemoryBytesMax, memorySizes(config.memoryBytesMax)),
+      new SqlMemory(config.sqlMemoryBytesMax, memorySizes(config.memoryBytesMax), config.systemBytesMax),
       this.#watch,
       {
         fromEngine: this.#engineHandlers(),

@@ -387,8 +387,18 @@ export interface Sqlite {
   abandon(): void;
 }
 
+/** The last check before an instance grows beyond the size that ordinary statements need. */
+export interface GrowthCheck {
+  /** Returns false if the process has no room for `bytes` more. */
+  admit(bytes: number): boolean;
+  /** Reports that the memory of a large instance was freed. */
+  freed(): void;
+}
+
 /** Memory limit that several instances share. */
 export interface SharedMemory {
+  /** Default: no check. */
+  readonly growth?: GrowthCheck | undefined;
   /** Bytes that each instance may use without a reservation. */
   readonly unsharedBytes: number;
   /** Size up to which an instance is kept. An instance with a reservation is never kept. */

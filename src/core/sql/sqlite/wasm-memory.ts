@@ -1,6 +1,9 @@
 import { garbage } from "../../base/mod.ts";
 import type { SharedMemory } from "./api.ts";
 
+/** Size up to which an instance may always grow. Its stack alone has 16 MiB, and is mostly untouched. */
+const ordinaryBytes = 32 * 1024 * 1024;
+
 /** Limits the growth of one instance's WASM memory by reservations in the shared memory. */
 export class WasmMemory {
   readonly #shared: SharedMemory | null;
@@ -26,6 +29,7 @@ export class WasmMemory {
     const shared = this.#shared;
     if (shared !== null) {
       const sizeBytes = memory.buffer.byteLength + pages * pageBytes;
+      if (sizeBytes > ordinaryBytes && shared.growth?.admit(pages * pageBytes) === false) return false;
       const wantedBytes = Math.max(0, sizeBytes - shared.unsharedBytes) - this.#reservedBytes;
       if (wantedBytes > 0) {
         const database = this.runningDatabase?.() ?? null;
@@ -50,6 +54,7 @@ export class WasmMemory {
     if (this.isLarge)
       void Promise.resolve().then(() => {
         garbage.collect("all");
+        this.#shared?.growth?.freed();
         for (const [database, bytes] of shares) this.#shared?.release(bytes, database);
       });
     this.#shares.clear();

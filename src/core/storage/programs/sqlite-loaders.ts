@@ -1,7 +1,7 @@
 import type { RuntimePorts } from "../../ports/mod.ts";
 import type { Extensions, ScriptPlace } from "../../sql/extensions/mod.ts";
 import type { Sqlite, SqlitePorts } from "../../sql/sqlite/mod.ts";
-import { type SqliteData, ThreadMemory } from "../work/mod.ts";
+import { MeasuredMemory, type SqliteData, ThreadMemory } from "../work/mod.ts";
 import { scratchDisks } from "./scratch-disk.ts";
 
 /** The ports of the worker threads' programs. */
@@ -40,7 +40,7 @@ export function sqliteLoaders(
         ...ports,
         ...sizes,
         ...own,
-        memory: new ThreadMemory(memory, freeBytes),
+        memory: new ThreadMemory(memory, freeBytes, new MeasuredMemory(ports, memory)),
         scratchMemoryBytesMax: sizes.temporaryBytes,
         scratchBytesMax,
         openScratchDisk: scratchDisks(ports, folder),

@@ -33,6 +33,7 @@ export {
   uploadName,
 } from "./file-names.ts";
 export { KnownSlowStatements } from "./known-slow-statements.ts";
+export { MeasuredMemory } from "./measured-memory.ts";
 export { handleMessage, type MessageHandlers } from "./message-handlers.ts";
 export {
   type DatabaseChanges,

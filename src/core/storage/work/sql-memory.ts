@@ -1,4 +1,4 @@
-import type { SharedMemory } from "../../sql/sqlite/mod.ts";
+import type { GrowthCheck, SharedMemory } from "../../sql/sqlite/mod.ts";
 
 /** Sizes of caches and buffers in each thread that runs SQL. */
 export interface MemorySizes {
@@ -66,6 +66,10 @@ export interface MemoryShare {
   readonly taken: Counters;
   /** Bytes in use by this thread. The main thread returns them if the thread ends. */
   readonly own: Counters;
+  /** Memory beyond which the system kills the process. */
+  readonly systemBytesMax: number;
+  /** The size that the process will have after the latest growth of any thread, and the time of that growth (`MeasuredMemory`). */
+  readonly forecast: BigInt64Array<SharedArrayBuffer>;
   readonly sizes: MemorySizes;
 }
 
@@ -91,9 +95,15 @@ export class SqlMemory {
   readonly #bytesMax: number;
   readonly sizes: MemorySizes;
   readonly #taken = createCounters();
+  readonly #system: Pick<MemoryShare, "systemBytesMax" | "forecast">;
 
-  constructor(bytesMax: number, sizes: MemorySizes = memorySizes(Number.POSITIVE_INFINITY)) {
+  constructor(
+    bytesMax: number,
+    sizes: MemorySizes = memorySizes(Number.POSITIVE_INFINITY),
+    systemBytesMax = Number.POSITIVE_INFINITY,
+  ) {
     this.#bytesMax = bytesMax;
+    this.#system = { systemBytesMax, forecast: new BigInt64Array(new SharedArrayBuffer(16)) };
     this.sizes = sizes;
   }
 
@@ -113,7 +123,7 @@ export class SqlMemory {
   }
 
   share(): MemoryShare {
-    return { bytesMax: this.#bytesMax, taken: this.#taken, own: createCounters(), sizes: this.sizes };
+    return { bytesMax: this.#bytesMax, taken: this.#taken, own: createCounters(), sizes: this.sizes, ...this.#system };
   }
 
   /** Takes back the share of an ended thread. */
@@ -126,9 +136,11 @@ export class SqlMemory {
 export class ThreadMemory implements SharedMemory {
   readonly unsharedBytes: number;
   readonly keptBytes: number;
+  readonly growth: GrowthCheck | undefined;
   readonly #share: MemoryShare;
 
-  constructor(share: MemoryShare, freeBytes: number) {
+  constructor(share: MemoryShare, freeBytes: number, growth?: GrowthCheck) {
+    this.growth = growth;
     this.unsharedBytes = freeBytes;
     this.keptBytes = share.sizes.keptBytes;
     this.#share = share;

@@ -3,11 +3,12 @@ import { garbage } from "../../../../src/core/base/mod.ts";
 import { RunContext } from "../../../../src/core/sql/executor/run-context.ts";
 import { outOfMemory, type Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { PendingRows } from "../../../../src/core/storage/files/mod.ts";
-import { memorySizes, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
+import { MeasuredMemory, memorySizes, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
 import { ThreadMemory } from "../../../../src/core/storage/work/sql-memory.ts";
 import { SqliteRecycler } from "../../../../src/core/storage/work/sqlite-recycler.ts";
 import { RowCapture } from "../../../../src/core/storage/writer/row-capture.ts";
 import { Writer } from "../../../../src/core/storage/writer/writer.ts";
+import { FaultyFiles } from "../../../sim/faulty-files.ts";
 import { watchCollections } from "../../collected.ts";
 import { MemoryStore } from "../../sql/sqlite/memory-store.ts";
 import { refusal, rows, startSqlite } from "../../sql/sqlite/sqlite-fixture.ts";
@@ -86,6 +87,32 @@ test("a database that has exhausted the memory leaves headroom for the statement
   unread.release(90 * mib);
   sqlite.abandon();
   await expect.poll(() => share.taken.every((bytes) => bytes === 0n)).toBe(true);
+});
+
+test("statements that fit their budget still fail if the system would kill the process for them", async () => {
+  const all = new SqlMemory(512 * mib, memorySizes(512 * mib), 512 * mib);
+  const files = new FaultyFiles();
+  const use = (mebibytes: number): void =>
+    files.put("/proc/self/status", Buffer.from(`RssAnon: ${mebibytes * 1024} kB`));
+  const start = async () => {
+    const share = all.share();
+    const memory = new ThreadMemory(share, 40 * mib, new MeasuredMemory({ clock, files }, share));
+    const sqlite = await startSqlite({ memory });
+    return { sqlite, connection: sqlite.openWriter(new MemoryStore(), { foreignKeys: false }) };
+  };
+  const large = "SELECT length(randomblob(50000000))";
+  use(500);
+  const [one, other] = [await start(), await start()];
+  expect(refusal(one.connection, large)).toEqual({ code: 7, message: outOfMemory });
+  expect(rows(one.connection, "SELECT length(randomblob(1000000))")).toEqual([[1_000_000]]);
+
+  // The system does not show the first statement's memory yet.
+  use(360);
+  expect(rows(one.connection, large)).toEqual([[50_000_000]]);
+  expect(refusal(other.connection, large)).toEqual({ code: 7, message: outOfMemory });
+  one.sqlite.abandon();
+  await expect.poll(() => all.takenBytes).toBe(0);
+  expect(rows(other.connection, large)).toEqual([[50_000_000]]);
 });
 
 test("on a small node an instance gives way that is larger than ordinary statements need", async () => {
