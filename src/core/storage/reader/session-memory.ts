@@ -24,7 +24,7 @@ export class SessionMemory {
 
   constructor({ sizes, bytesMax }: MemoryShare) {
     this.changes = new Budget(sizes.transactionBytes);
-    this.#state = new Budget(sizes.sessionBytes + bytesMax / 4);
+    this.#state = new Budget(sizes.sessionBytes + sizes.sessionShare * bytesMax);
   }
 
   /** Returns the reservation for a new session, or null if its database has used up its share. */

@@ -12,8 +12,10 @@ export interface MemorySizes {
   readonly softHeapBytes: number | null;
   /** The same for a reader, which always has one: each of its sessions has page caches of its own. */
   readonly readerSoftHeapBytes: number;
-  /** Memory that the sessions of a reader may keep, besides their changes. A quarter of the common limit comes on top. */
+  /** Memory that the sessions of a reader may keep, besides their changes. */
   readonly sessionBytes: number;
+  /** Share of the common limit that they may keep on top of that. */
+  readonly sessionShare: number;
   /** Changed rows that an open transaction may hand to the engine. */
   readonly sessionRowBytesMax: number;
   /** Changed pages in memory: of the writer's transaction, and of all sessions of a reader together. The rest is in files. */
@@ -45,6 +47,7 @@ export function memorySizes(nodeBytes: number): MemorySizes {
     softHeapBytes: nodeBytes >= 1024 * mebibyte ? null : part(12, 10, 128),
     readerSoftHeapBytes: part(12, 10, 64),
     sessionBytes: part(10, 13, 96),
+    sessionShare: nodeBytes > 3072 * mebibyte ? 0.9 : 0.25,
     sessionRowBytesMax: Math.min(64, Math.max(12, Math.floor(nodeBytes / mebibyte / 5) - 13)) * mebibyte,
     transactionBytes: part(32, 4, 64),
     transactionPagesMax: Math.floor(Math.max(nodeBytes - 68 * mebibyte, 60 * mebibyte) / 520),

@@ -178,8 +178,12 @@ test("small nodes have small caches, and those with 2 GiB and more the same ones
     4 * mib,
     mib,
   ]);
-  // Only the limit on pages keeps growing, and that is no cache.
-  expect(memorySizes(2048 * mib)).toEqual({ ...memorySizes(Number.POSITIVE_INFINITY), transactionPagesMax: 3_992_654 });
+  // Only two limits keep growing, and neither is a cache.
+  expect(memorySizes(2048 * mib)).toEqual({
+    ...memorySizes(Number.POSITIVE_INFINITY),
+    transactionPagesMax: 3_992_654,
+    sessionShare: 0.25,
+  });
 });
 
 test("temporary tables of a small node don't have SQLite's own caches", async () => {
