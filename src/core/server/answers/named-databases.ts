@@ -18,6 +18,8 @@ const retryMs = 5_000;
  * gets their last changes.
  */
 const erasureDelayMs = 10_000;
+/** Interval of erasures while sweeps go on, which they may do for ever if copies are dropped all the time. */
+const interimErasureMs = 20_000;
 const erasureRetryMs = 1_000;
 const erasurePollMs = 100;
 /** Longest pause of the sweeps for the leader's own erasure. */
@@ -201,6 +203,7 @@ export class NamedDatabases {
     // A sweep may have failed for lack of room. Dropped databases then go first.
     let onlyFrees = false;
     let isAnnounced = false;
+    let interimMs = clock.monotonicMs() + interimErasureMs;
     await delay(timers, restMsMin, closing);
     while (this.#needsSweep && host.cluster.role === "leader" && !closing.aborted) {
       this.#needsSweep = false;
@@ -211,10 +214,13 @@ export class NamedDatabases {
       const work = { endpoint: "execute", format: "databases", body, terms: ownTerms("weak") } as const;
       const answer = answerIn(await local.statements(work, ownCaller));
       const hasMore = answer?.needsSweep ?? null;
-      isAnnounced = answer?.needsErasure === true && (await this.#announceErasure());
+      const needsErasure = answer?.needsErasure === true;
+      isAnnounced = needsErasure && hasMore === false && (await this.#announceErasure());
       this.#needsSweep ||= onlyFrees || isAnnounced || hasMore !== false;
       onlyFrees = hasMore === null || (onlyFrees && hasMore);
       const restMs = Math.max(restMsMin, restFactor * (clock.monotonicMs() - startedMs));
+      if (needsErasure && hasMore && startedMs >= interimMs && (await this.#tellNodes()))
+        interimMs = clock.monotonicMs() + interimErasureMs;
       await delay(timers, hasMore === null ? retryMs : Math.min(restMs, retryMs), closing);
     }
     this.#isSweeping = false;
@@ -222,13 +228,11 @@ export class NamedDatabases {
 
   /** Tells all nodes to erase their files if that is due, and plans it otherwise. Returns whether they were told. */
   async #announceErasure(): Promise<boolean> {
-    const { host, settings, erasure, closing } = this.#context;
+    const { erasure, closing } = this.#context;
     const isDue = this.#erasure === "due";
     if (isDue) {
       this.#erasure = "none";
-      // A node that is getting a snapshot needs the entries after it, or it would have to begin again.
-      const isCatchingUp = host.node.raftStatus.peers.some(({ state, isSilent }) => state === "snapshot" && !isSilent);
-      if (!isCatchingUp && (await settings.announceErasure())) {
+      if (await this.#tellNodes()) {
         // Usually this node's own files are clean by the time that `sqlite_sweeps` is empty.
         for (let waitedMs = 0; waitedMs < ownErasureMsMax && !erasure.isDone; waitedMs += erasurePollMs)
           await delay(this.#ports.timers, erasurePollMs, closing);
@@ -243,6 +247,14 @@ export class NamedDatabases {
       this.sweep();
     });
     return false;
+  }
+
+  /** Returns false if the nodes can't be told to erase now. */
+  async #tellNodes(): Promise<boolean> {
+    const { host, settings } = this.#context;
+    // A node that is getting a snapshot needs the entries after it, or it would have to begin again.
+    const isCatchingUp = host.node.raftStatus.peers.some(({ state, isSilent }) => state === "snapshot" && !isSilent);
+    return !isCatchingUp && settings.announceErasure();
   }
 
   /** A former leader may have left work. */

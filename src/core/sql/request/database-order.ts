@@ -36,7 +36,7 @@ export type DatabaseOrder =
 export interface DatabaseOrderAnswer {
   /** True while another `sweep` has work to do. */
   readonly needsSweep: boolean;
-  /** Present once only the files of the nodes still hold bytes of a dropped database. */
+  /** Present once the dropped databases' own pages are overwritten. With `needsSweep`, pages that they shared may follow. */
   readonly needsErasure?: true;
   /** Present if a client waits for the erasure. */
   readonly isUrgent?: true;

@@ -73,19 +73,22 @@ export function carryOut(rows: DatabaseRows, order: DatabaseOrder, first: FirstP
     return answered(left.needsSweep || left.needsErasure ? { ...left, isUrgent: true } : left);
   }
   const { loads = [], onlyFrees = false, isAnnounced = false } = order;
-  if (!onlyFrees && nextMarked(rows, false) === null) scrub(rows, first);
+  // Dropped databases go first, because the work on a base begins anew with each drop of a copy, and may never end.
+  const isFreeing = onlyFrees || (erasureState(rows) !== null && nextMarked(rows, true) !== null);
+  if (!isFreeing) scrub(rows, first);
   if (isAnnounced) endAnnouncement(rows);
   abandonLoads(rows, loads);
-  sweep(rows, onlyFrees);
+  sweep(rows, isFreeing);
   const left = workLeft(rows, onlyFrees);
-  if (left.needsErasure) beginAnnouncement(rows);
+  if (left.needsErasure && !left.needsSweep) beginAnnouncement(rows);
   return answered(left);
 }
 
 function workLeft(rows: DatabaseRows, onlyFrees: boolean): DatabaseOrderAnswer {
   const erasure = onlyFrees ? null : erasureState(rows);
   const needsSweep = nextMarked(rows, onlyFrees) !== null || (erasure ?? 0) > 0;
-  return needsSweep || erasure === null ? { needsSweep } : { needsSweep, needsErasure: true };
+  const isOverwritten = erasure !== null && erasure <= 0 && nextMarked(rows, true) === null;
+  return isOverwritten ? { needsSweep, needsErasure: true } : { needsSweep };
 }
 
 /** Returns the refusal, or null. */

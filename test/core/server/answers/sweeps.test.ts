@@ -56,6 +56,18 @@ test("a leader tells the nodes to erase 10 s after the sweeps, but not while one
   expect([await announcementsAfter(2_000), await announcementsAfter(60_000)]).toEqual([2, 2]);
 });
 
+test("a leader whose sweeps never end tells the nodes to erase every 20 s", async () => {
+  let announcements = 0;
+  const { time, cluster, databases } = setUp(
+    () => answer(true, true),
+    async () => ++announcements > 0,
+  );
+  const announcementsAfter = (ms: number): Promise<number> => time.pass(ms).then(() => announcements);
+  cluster.setRole({ type: "tell-role", role: "leader", term: term(2), leader: self, ticking: true });
+  databases.sweep();
+  expect([await announcementsAfter(19_000), await announcementsAfter(22_000)]).toEqual([0, 2]);
+});
+
 test("a leader sweeps until nothing is left: when it is elected, after an order, and again after a failure", async () => {
   const replies: LocalReply[] = [
     answer(true),

@@ -140,6 +140,21 @@ test("the pages of a dropped original go once no copy reads them, through any nu
   expect(engine.values("d", "SELECT count(*) FROM t")).toEqual([[304]]);
 });
 
+test("a dropped database is erased although copies of a large template come and go all the time", () => {
+  engine.create("gone", "template");
+  engine.in("gone", "CREATE TABLE t(v)", fill(2000, "S"));
+  engine.in("template", "CREATE TABLE t AS SELECT zeroblob(25000000)");
+  const copy = { type: "create", name: "copy", from: "template" } as const;
+  engine.order({ ...copy, name: "kept" }, { type: "drop", name: "gone" });
+  const answers = Array.from({ length: 5 }, () => {
+    engine.order(copy, { type: "drop", name: "copy" });
+    return engine.order({ type: "sweep", isAnnounced: true });
+  });
+  expect([answers.at(-1), pagesWith("SSSSSSSS")]).toEqual([`{"needsSweep":true,"needsErasure":true}`, 0]);
+  // The template's pages that only the copies have read need another erasure at the end.
+  expect(engine.count("sqlite_sweeps WHERE id = 0 AND pgno = 0")).toBe(1);
+});
+
 test("an erasure stays due until it was announced after the last drop", () => {
   engine.create("a", "b");
   const isDue = (isAnnounced: boolean): boolean =>
