@@ -9,7 +9,7 @@ import type { Service } from "../service/mod.ts";
 import { openNameless } from "../storage/work/mod.ts";
 import { boundAddress, isLoopback } from "./bound-address.ts";
 import { connectionsMax } from "./connections-max.ts";
-import { MemoryGuard } from "./memory-guard.ts";
+import { memoryGuardFor } from "./memory-guard.ts";
 import type { Monitoring } from "./monitoring/mod.ts";
 import { portOf } from "./network.ts";
 import { requestLine } from "./request-line.ts";
@@ -138,7 +138,7 @@ function serveOnMain(
   settings: PortSettings,
   https: HttpsOptions | null,
 ): Promise<HttpServer> {
-  const guard = settings.hasLittleMemory ? new MemoryGuard(ports, config.processBytesMax) : null;
+  const guard = memoryGuardFor(ports, config, settings.hasLittleMemory);
   const { process: system } = ports;
   const guarded = guard?.around(app) ?? app;
   // On a single core, polling would take the time of the threads that do the work.

@@ -1,4 +1,5 @@
 import { garbage } from "../base/mod.ts";
+import type { Config } from "../config/mod.ts";
 import {
   type Clock,
   type Files,
@@ -48,6 +49,16 @@ interface WaitingRequest {
   readonly endMs: number;
   take(): Response | Promise<Response>;
   answer(response: Response | Promise<Response>): void;
+}
+
+/** Returns the guard that a node needs, or null. A container with less than 1 GiB has one, because several exhausted budgets can fill it. */
+export function memoryGuardFor(
+  ports: MemoryGuardPorts,
+  { processBytesMax, systemBytesMax }: Pick<Config, "processBytesMax" | "systemBytesMax">,
+  hasLittleMemory: boolean,
+): MemoryGuard | null {
+  if (hasLittleMemory) return new MemoryGuard(ports, processBytesMax);
+  return systemBytesMax < 2 ** 30 ? new MemoryGuard(ports, systemBytesMax) : null;
 }
 
 /**

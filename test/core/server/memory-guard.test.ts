@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import type { ConnectionInfo, HttpAnswer, HttpApp, HttpRequest } from "../../../src/core/ports/mod.ts";
-import { MemoryGuard } from "../../../src/core/server/memory-guard.ts";
+import { MemoryGuard, memoryGuardFor } from "../../../src/core/server/memory-guard.ts";
 import { FaultyFiles } from "../../sim/faulty-files.ts";
 import { VirtualTime } from "../cdc/virtual-time.ts";
 import { watchCollections } from "../collected.ts";
@@ -183,4 +183,15 @@ test("a WebSocket that piles up data is dropped only when the memory is critical
     return guard.aroundSockets(sockets).connected(peer).receiving?.(bytes);
   };
   expect([mayReceive(700, 500_000), mayReceive(900, 1_000), mayReceive(900, 500_000)]).toEqual([true, true, false]);
+});
+
+test("a container with 512 MiB is guarded, unlike a large machine with -memory-max at that value", () => {
+  const guardWith = (systemBytesMax: number) =>
+    memoryGuardFor({ clock: time, timers: time, files }, { processBytesMax: 2 ** 29, systemBytesMax }, false);
+  expect(guardWith(2 ** 33)).toBeNull();
+  const guarded = guardWith(2 ** 29)?.around({ fetch: () => new Response(), shortcut: () => new Promise(() => {}) });
+  watchCollections().mockImplementation(() => use(450_000));
+  use(450_000);
+  expect(guarded?.shortcut(request, connection)).toBeInstanceOf(Promise);
+  expect(guarded?.shortcut(request, connection)).toEqual(refused);
 });
