@@ -50,7 +50,7 @@ export class SessionProgram {
   }
 
   /** True if replacing the thread's instance of SQLite would free nothing, because sessions use its memory. */
-  get fillInstance(): boolean {
+  get isInstanceFull(): boolean {
     return this.#memory.isInstanceFull;
   }
 
