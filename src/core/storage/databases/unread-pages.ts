@@ -4,8 +4,8 @@ import { requestErasure } from "./erasure.ts";
 import { pageCountIn } from "./packed-page.ts";
 import { forEachLeaf, trunksOf } from "./unused-bytes.ts";
 
-/** Looking at an entry costs about as much as changing this many rows. */
-const rowsPerVisit = 16;
+/** Looking for this many pages costs about as much as changing one row. */
+const lookupsPerRow = 32;
 const storedSql = `SELECT json_group_array(value) FROM json_each(?2)
   WHERE EXISTS(SELECT 1 FROM sqlite_pages WHERE id = ${rowOf("?1", "value")})`;
 const nextSql = "SELECT id, name IS NOT NULL FROM sqlite_databases WHERE base = ?1 AND id > ?2 ORDER BY id LIMIT 1";
@@ -65,12 +65,13 @@ export function* unreadPages(
       isNamed: row.columnNumber(1) === 1,
     }));
     if (entry === null || wanted.size === 0) continue;
+    const cost = Math.ceil(wanted.size / lookupsPerRow);
     const own = storedBy(rows, entry.id, wanted);
     const passed = filtered(wanted, (pgno) => !own.has(pgno));
     waiting.push({ base: readers.base, after: entry.id, pgnos: wanted });
     if (!entry.isNamed) {
       waiting.push({ base: entry.id, after: entry.id, pgnos: passed });
-      yield rowsPerVisit;
+      yield cost;
       continue;
     }
     const unused = unusedBy(rows, entry.id, readers.base, wanted);
@@ -81,7 +82,7 @@ export function* unreadPages(
     // Looking for the base's rows reads them, so it waits until the first database has ruled most pages out.
     if (!isNarrowed) unread = storedBy(rows, id, unread);
     isNarrowed = true;
-    yield rowsPerVisit + stale.length;
+    yield cost + stale.length;
   }
   return [...unread];
 }

@@ -102,7 +102,7 @@ test("one sweep looks at only some of an original's copies, and the last one kee
   engine.order(...names.map((name) => ({ type: "create", name, from: "original" }) as const));
   engine.run(...names.slice(0, -1).map((name) => ask(name, "DELETE FROM t")));
   engine.order({ type: "drop", name: "original" });
-  expect(engine.sweepAll()).toBeGreaterThan(10);
+  expect(engine.sweepAll()).toBeGreaterThan(5);
   expect(engine.values("copy199", "SELECT count(*) FROM t")).toEqual([[1]]);
   engine.order({ type: "drop", name: "copy199" });
   engine.sweepAll();
