@@ -38,7 +38,7 @@ test("a leader with room stops the growth before the smaller disks of its follow
   const leader = await cluster.leader();
   expect(leader).toBe(cluster.nodes[0]);
   await write(leader, "CREATE TABLE t(id INTEGER PRIMARY KEY, data BLOB)");
-  expect(await fill(leader)).toContain('"error":"the disk is full: most voters have no room');
+  expect(await fill(leader)).toContain("(most voters have no room)");
   expect(await write(leader, "DELETE FROM t WHERE id % 2 = 0")).toContain('"rows_affected"');
   for (let row = 0; row < 100; row++) expect(await write(leader, insert)).toMatch(done);
 });

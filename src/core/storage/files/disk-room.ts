@@ -8,6 +8,7 @@ import type { Spares } from "./spare-segments.ts";
 
 /** With fewer segments than this beyond the kept room, each new segment of the log asks for a checkpoint, which frees older ones. */
 const scarceSegments = 8;
+const noGrowth = "the disk is full: the database can't grow, but rows can be deleted and replaced";
 
 /** The parts of the data folder that decide about room. */
 export interface RoomUsers {
@@ -81,10 +82,8 @@ export class DiskRoom {
     this.#isTight = leftBytes < keptRoomBytes(segmentBytes, totalBytes);
     if (this.#isTight && this.#users.spares.trim()) return this.#check(newSegmentBytes, isGrowing);
     if (leftBytes < keptRoomBytes(segmentBytes) + scarceSegments * segmentBytes) this.#askForCheckpoint();
-    if (isGrowing && this.#isTight)
-      return failed("the disk is full: the database can't grow, but rows can be deleted and replaced");
-    if (isGrowing && this.#exceedsMajority)
-      return failed("the disk is full: most voters have no room for growth, but rows can be deleted and replaced");
+    if (isGrowing && this.#isTight) return failed(noGrowth);
+    if (isGrowing && this.#exceedsMajority) return failed(`${noGrowth} (most voters have no room)`);
     if (newSegmentBytes > 0 && leftBytes < 0)
       return failed("no room for the log: the disk is full, so change fewer rows at once");
     return done(null);

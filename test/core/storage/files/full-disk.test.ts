@@ -179,7 +179,7 @@ test("the database grows no further than a majority of the voters can hold", () 
   disk.storage.room.majorityBytesMax = 2 * pageSize;
   expect([disk.write(1, 2), disk.write(3)]).toEqual([
     null,
-    expect.stringMatching(/^the disk is full: most voters have no room/),
+    expect.stringMatching(/can't grow.*most voters have no room/),
   ]);
   disk.storage.room.majorityBytesMax = pageSize;
   expect([disk.write(2), disk.storage.grantLease(null)]).toEqual([null, null]);
