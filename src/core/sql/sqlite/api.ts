@@ -387,7 +387,7 @@ export interface Sqlite {
   abandon(): void;
 }
 
-/** The last check before an instance grows beyond the size that ordinary statements need. */
+/** The last check before an instance grows for a large value. */
 export interface GrowthCheck {
   /** Returns false if the process has no room for `bytes` more. */
   admit(bytes: number): boolean;

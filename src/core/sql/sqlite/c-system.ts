@@ -58,7 +58,7 @@ export class CSystem {
     return reserves.some((reserve) => {
       const withReserve = Math.max(bytes, Math.min(byteLength * (1 + reserve), bytes + reserveBytesMax));
       const pages = Math.ceil((Math.min(withReserve, heapBytesMax) - byteLength) / pageBytes);
-      return bytes <= heapBytesMax && this.#limits.grow(memory, pages);
+      return bytes <= heapBytesMax && this.#limits.grow(memory, pages, bytes - byteLength);
     });
   }
 

@@ -3,6 +3,8 @@ import type { SharedMemory } from "./api.ts";
 
 /** Size up to which an instance may always grow. Its stack alone has 16 MiB, and is mostly untouched. */
 const ordinaryBytes = 32 * 1024 * 1024;
+/** Only the budgets limit allocations of up to this size, because every database needs them for its connections and pages. */
+const smallAllocationBytes = 1024 * 1024;
 
 /** Limits the growth of one instance's WASM memory by reservations in the shared memory. */
 export class WasmMemory {
@@ -24,12 +26,13 @@ export class WasmMemory {
     return this.#shared !== null && (this.#reservedBytes > 0 || this.#sizeBytes > this.#shared.keptBytes);
   }
 
-  /** Lets `memory` grow by `pages` of 64 KiB. Returns whether there is room. */
-  grow(memory: WebAssembly.Memory, pages: number): boolean {
+  /** Lets `memory` grow by `pages` of 64 KiB. C has asked for `askedBytes` of them. Returns whether there is room. */
+  grow(memory: WebAssembly.Memory, pages: number, askedBytes: number): boolean {
     const shared = this.#shared;
     if (shared !== null) {
       const sizeBytes = memory.buffer.byteLength + pages * pageBytes;
-      if (sizeBytes > ordinaryBytes && shared.growth?.admit(pages * pageBytes) === false) return false;
+      const isOrdinary = sizeBytes <= ordinaryBytes || askedBytes <= smallAllocationBytes;
+      if (!isOrdinary && shared.growth?.admit(pages * pageBytes) === false) return false;
       const wantedBytes = Math.max(0, sizeBytes - shared.unsharedBytes) - this.#reservedBytes;
       if (wantedBytes > 0) {
         const database = this.runningDatabase?.() ?? null;

@@ -104,7 +104,9 @@ test("statements that fit their budget still fail if the system would kill the p
   use(500);
   const [one, other] = [await start(), await start()];
   expect(refusal(one.connection, large)).toEqual({ code: 7, message: outOfMemory });
-  expect(rows(one.connection, "SELECT length(randomblob(1000000))")).toEqual([[1_000_000]]);
+  // Small allocations are left to the budgets, so that a neighbour can still open a connection.
+  const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)";
+  rows(one.connection, `CREATE TABLE t AS ${numbers} SELECT zeroblob(3900) FROM n`);
 
   // The system does not show the first statement's memory yet.
   use(360);
