@@ -150,7 +150,7 @@ export class QueuedWrites {
     void lookup?.then((identity) => {
       write.isHeld = false;
       if (identity !== undefined) write.identity = identity;
-      if (lane.items[0]?.write === write) this.#continue(lane);
+      if (lane.items.length > 0) this.#continue(lane);
     });
     if (lane.waiting.size === 0 && this.#hasRoomFor(lane, write)) return this.#admit(lane, write);
     const reply = this.#waitForRoom(lane, write);
@@ -279,9 +279,14 @@ export class QueuedWrites {
     if (oldest === undefined) {
       if (lane.waiting.size === 0) this.#lanes.delete(lane.database);
       if (this.#lanes.size === 0 && this.#state === "closed") this.#stop.abort();
-    } else if (this.#writer === null || oldest.write.isHeld) return;
+    } else if (this.#writer === null || this.#awaitsLookup(lane)) return;
     else if (this.#isReady(lane)) this.#writeBatch(lane, this.#writer);
     else if (this.#config.writeQueueTimeoutMs > 0) lane.cancelTimer ??= this.#setTimer(lane, oldest);
+  }
+
+  /** Returns whether the next batch would be cut short by a lookup. Its rest might then never become a full batch. */
+  #awaitsLookup({ database, items }: Lane): boolean {
+    return database !== undefined && items.slice(0, this.#batchRequestsMax).some(({ write }) => write.isHeld);
   }
 
   #isReady({ items, bytes, isDue }: Lane): boolean {
@@ -322,7 +327,7 @@ export class QueuedWrites {
       // The leader checks one user's permissions for a whole batch.
       const isSameUser =
         write.caller.authorization === first?.caller.authorization && write.isConfined === first.isConfined;
-      if (count === this.#batchRequestsMax || !isSameUser || write.isHeld || write.identity !== first.identity) break;
+      if (count === this.#batchRequestsMax || !isSameUser || write.identity !== first.identity) break;
       if (count > 0 && bytes + write.body.length > batchBytesMax) break;
       count++;
       bytes += this.#bytesOf(write);

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { databaseIdentity } from "../../../../src/core/base/mod.ts";
 import { createMetrics } from "../../../../src/core/metrics/mod.ts";
 import type { Batch, BatchEnd } from "../../../../src/core/requests/queue/batch-writer.ts";
 import { QueuedWrites } from "../../../../src/core/requests/queue/queued-writes.ts";
@@ -282,4 +283,23 @@ describe("at the end", () => {
     expect(world.log.join("\n")).toContain("2 queued writes are lost");
     expect(world.batches).toEqual([["a"]]);
   });
+});
+
+test("a full batch stays whole while the database of its last write is looked up", async () => {
+  const world = new World("-write-queue-timeout=0", "-write-queue-batch-size=2");
+  const caller = { isClosed: () => false, remoteAddress: "", authorization: null };
+  const lookups = ["a", "b"].map((name) => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const write = { body: bytesOf(name), statements: 1, wait: false, timeoutMs: 30_000, caller, database: "acme" };
+    void world.queue.add(
+      write,
+      promise.then(() => databaseIdentity(7)),
+    );
+    return resolve;
+  });
+  for (const resolve of lookups) {
+    resolve();
+    await world.run(10);
+  }
+  expect(world.batches).toEqual([["a", "b"]]);
 });
