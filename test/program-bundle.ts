@@ -1,8 +1,10 @@
-import { copyFileSync, existsSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
+import { sqliteWasm } from "../scripts/sqlite-wasm.ts";
 
-const wasm = join(import.meta.dirname, "../node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm");
+const root = join(import.meta.dirname, "..");
+const wasm = join(root, "node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm");
 
 /** Bundles a checkout's program for a runtime into a folder. Returns its path. It starts in a fraction of the source's time. */
 export async function bundleProgram(checkout: string, runtime: "node" | "deno", folder: string): Promise<string> {
@@ -23,6 +25,7 @@ export async function bundleProgram(checkout: string, runtime: "node" | "deno", 
     banner: { js: `import { createRequire } from "node:module"; const require = createRequire(import.meta.url);` },
     logLevel: "warning",
   });
-  copyFileSync(wasm, join(folder, "quolite.wasm"));
+  // The package of this checkout has SQLite with the watchdog's checks, which earlier releases don't know.
+  writeFileSync(join(folder, "quolite.wasm"), checkout === root ? sqliteWasm() : readFileSync(wasm));
   return join(outdir, "main.js");
 }
