@@ -9,6 +9,8 @@ type Bytes = Uint8Array<ArrayBuffer>;
 
 /** Shorter chunks may lie in a buffer that others share, and are left to the garbage collector. */
 const freedBytesMin = 16 * 1024;
+/** A long head is passed in pieces, so that what follows the library's limit is never copied into a string. */
+const headPieceBytes = 4096;
 const emptyLine = "\r\n\r\n";
 
 /**
@@ -121,8 +123,10 @@ export class LibraryFeed {
   /** Passes the bytes up to the next place where a head or a body could end. */
   #passPiece(chunk: Bytes): void {
     const rest = chunk.subarray(this.#passedBytes);
-    const piece = this.isUpgraded ? rest : rest.subarray(0, this.#bodyBytesLeft || this.#afterEmptyLine(chunk));
     const isHead = !this.#isInBody && !this.isUpgraded;
+    const length = this.isUpgraded ? rest.length : this.#bodyBytesLeft || this.#afterEmptyLine(chunk);
+    // The cut stays far from the head's empty line, which must not be split.
+    const piece = rest.subarray(0, isHead && length > 2 * headPieceBytes ? headPieceBytes : length);
     this.#hasBegunHead ||= isHead;
     this.#bodyBytesLeft = Math.max(0, this.#bodyBytesLeft - piece.length);
     this.#passedBytes += piece.length;
