@@ -55,7 +55,12 @@ export async function loadSqlite(wasm: unknown, ports: SqlitePorts): Promise<Sql
   const heap = new Heap(exports as WasmExports, imports.env.memory);
   memory.runningDatabase = () => heap.running?.tenant?.name ?? null;
   const abortIfOverdue = (): void => {
-    if (heap.running?.mustAbort() === true) throw new StatementAborted();
+    try {
+      if (heap.running?.mustAbort() === true) throw new StatementAborted();
+    } catch (error) {
+      // Only the abort may unwind SQLite.
+      heap.keepError(error, 0);
+    }
   };
   connectChecks(exports, heap.install("v()", abortIfOverdue));
   heap.exports.__wasm_call_ctors();

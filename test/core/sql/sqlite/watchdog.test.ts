@@ -90,6 +90,16 @@ test("by default an abort costs the instance, which writes nothing more", async 
   expect(() => writer.run("INSERT INTO t VALUES(1)")).toThrow(StatementAborted);
 });
 
+test("an error of the limit itself comes out as thrown, and leaves the instance intact", async () => {
+  const { writer } = database(await startSqlite(), "CREATE TABLE t(a)");
+  writer.setInterrupt(() => {
+    throw new Error("no clock");
+  });
+  expect(() => run(writer, "SELECT length(randomblob(1000000))")).toThrow("no clock");
+  writer.setInterrupt(null);
+  expect(rows(writer, "SELECT 1")).toEqual([[1]]);
+});
+
 test("an abort comes after the grace period, which is longer while SQLite rolls back", () => {
   let nowMs = 0;
   const watchdog = new Watchdog({ nowMs: () => 0, monotonicMs: () => nowMs });
