@@ -80,12 +80,15 @@ test("unfinished requests of a thousand clients don't end a small node on Deno",
   expect((await fetch(`${server.url}/readyz`)).status).toBe(200);
 });
 
-test("a tenant that fills a node with 128 MiB with open transactions leaves room for its neighbour", async () => {
-  const [node = "", ...script] = commandFor("node", "scripts/greedy-clients.ts");
-  const { stdout } = await promisify(execFile)(node, [...script, "--runtime=bun", "--only=named-transactions"]);
-  if (stdout.includes("nothing was tried")) return;
-  expect(stdout).toMatch(/^named-transactions .*x 200, .*not enough memory.*; neighbour: 200\nit lived$/m);
-});
+test.each(["named-transactions", "temp-views"])(
+  "a tenant that fills a node with 128 MiB with %s leaves room for its neighbour",
+  async (trial) => {
+    const [node = "", ...script] = commandFor("node", "scripts/greedy-clients.ts");
+    const { stdout } = await promisify(execFile)(node, [...script, "--runtime=bun", `--only=${trial}`]);
+    if (stdout.includes("nothing was tried")) return;
+    expect(stdout).toMatch(/^\S+ .*x 200, .*not enough memory.*; neighbour: 200\nit lived$/m);
+  },
+);
 
 test("bulk requests within the limits don't get a node with 128 MiB killed", async () => {
   const [node = "", ...script] = commandFor("node", "scripts/greedy-clients.ts");

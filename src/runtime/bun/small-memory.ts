@@ -10,12 +10,16 @@ const tinyBytes = 128 * 1024 * 1024;
  * collect after so many bytes, because its heap would otherwise grow by a share of SQLite's memory.
  */
 const settings = { BUN_JSC_criticalGCMemoryThreshold: "1", BUN_JSC_gcMaxHeapSize: String(6 * 1024 * 1024) };
-/** Less compiled code and earlier collections save 8 MB during a large import. */
+/**
+ * Less compiled code and earlier collections save 8 MB during a large import. Optimizing SQLite's largest functions would take
+ * 25 MB for a moment, at a time that nobody can foresee.
+ */
 const leanSettings = {
   ...settings,
   BUN_JSC_gcMaxHeapSize: String(4 * 1024 * 1024),
   BUN_JSC_useFTLJIT: "0",
   BUN_JSC_maximumInliningDepth: "1",
+  BUN_JSC_maximumOMGCandidateCost: "8000",
 };
 /** The optimizing compiler for JavaScript takes 5 to 10 MB. SQLite's code, which is WASM, has one of its own. */
 const tinySettings = { ...leanSettings, BUN_JSC_useDFGJIT: "0" };
