@@ -6,6 +6,7 @@ import type { Ability } from "../../peers/wire/mod.ts";
 import { type Clock, delay, type Logger, type Timers } from "../../ports/mod.ts";
 import type { LocalOperations } from "../../requests/local/mod.ts";
 import type { NodeHost } from "../host/mod.ts";
+import { hasAbility } from "./has-ability.ts";
 
 /** Interval at which a leader with a full disk asks the other voters for their room. */
 const askIntervalMs = 1_000;
@@ -108,8 +109,7 @@ export class FullLeader {
   async #roomOf({ address }: Member): Promise<number> {
     const { network } = this.#node.host;
     const options = { timeoutMs: askMsMax, signal: this.#ports.signal };
-    const known = await network.call(address, "abilities", {}, options);
-    if (known.type !== "answered" || !known.value.names.includes(needed)) return 0;
+    if (!(await hasAbility(network, address, needed, options))) return 0;
     const room = await network.call(address, "disk-room", {}, options);
     return room.type === "answered" ? room.value.roomBytes : 0;
   }

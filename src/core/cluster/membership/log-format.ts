@@ -3,6 +3,7 @@ import type { Member } from "../../consensus/raft/mod.ts";
 import type { PeerNetwork } from "../../peers/transport/mod.ts";
 import type { Ability } from "../../peers/wire/mod.ts";
 import { delay, type Logger, type Timers } from "../../ports/mod.ts";
+import { hasAbility } from "./has-ability.ts";
 
 /** Interval at which members are asked again, until all have the ability. */
 const askIntervalMs = 5_000;
@@ -75,7 +76,6 @@ export class LogFormat {
 
   async #ask(member: Member): Promise<void> {
     const options = { timeoutMs: askMsMax, signal: this.#ports.signal };
-    const result = await this.#node.network.call(member.address, "abilities", {}, options);
-    if (result.type === "answered" && result.value.names.includes(needed)) this.#able.add(keyOf(member));
+    if (await hasAbility(this.#node.network, member.address, needed, options)) this.#able.add(keyOf(member));
   }
 }

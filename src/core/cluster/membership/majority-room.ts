@@ -4,6 +4,7 @@ import type { Member } from "../../consensus/raft/mod.ts";
 import type { PeerNetwork } from "../../peers/transport/mod.ts";
 import type { Ability } from "../../peers/wire/mod.ts";
 import { delay, type Timers } from "../../ports/mod.ts";
+import { hasAbility } from "./has-ability.ts";
 
 const askIntervalMs = 1_000;
 const askMsMax = 2_000;
@@ -71,8 +72,7 @@ export class MajorityRoom {
   async #roomOf({ address }: Member): Promise<number> {
     const { network } = this.#host;
     const options = { timeoutMs: askMsMax, signal: this.#signal };
-    const known = await network.call(address, "abilities", {}, options);
-    if (known.type !== "answered" || !known.value.names.includes(needed)) return noLimit;
+    if (!(await hasAbility(network, address, needed, options))) return noLimit;
     const room = await network.call(address, "database-room", {}, options);
     return room.type === "answered" ? room.value.bytesMax : noLimit;
   }

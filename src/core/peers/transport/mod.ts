@@ -1,5 +1,5 @@
 /** peers/transport: connections, handshakes and calls between nodes. */
-export type { CallBody, CallHandlers, CallResult, IncomingCall, OutgoingAnswer } from "./call-types.ts";
+export type { CallBody, CallHandlers, CallOptions, CallResult, IncomingCall, OutgoingAnswer } from "./call-types.ts";
 export { otherFolderText } from "./handshake.ts";
 export { isForMembers, provesMembership } from "./membership-proof.ts";
 export { NoNetwork } from "./no-network.ts";

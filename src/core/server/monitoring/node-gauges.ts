@@ -133,15 +133,7 @@ export function addNodeGauges(
 
   function addStorage(): void {
     const { store } = metrics;
-    gauge(
-      "quolite_database_bytes",
-      "Size of the database as readers see it",
-      ({
-        store: {
-          history: { shape },
-        },
-      }) => shape.pageSize * shape.pageCount,
-    );
+    gauge("quolite_database_bytes", "Size of the database as readers see it", ({ databaseBytes }) => databaseBytes);
     gauge(
       "quolite_log_bytes",
       "Log behind the newest checkpoint. A difference of a page counts as the whole page",
