@@ -1,9 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { decodeFaults, joinBatch, listedDatabase, listQuery } from "../../../../src/core/sql/request/mod.ts";
-import { loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { vacuumRefusal } from "../../../../src/core/storage/databases/mod.ts";
-import { entropy, wasm } from "../programs/worker-double.ts";
-import { clock, sqlite } from "../writer/group-fixture.ts";
+import { ownSqlite, sqlite } from "../writer/group-fixture.ts";
 import { ask, DatabasesEngine, fill } from "./databases-fixture.ts";
 
 const instance = await sqlite();
@@ -236,8 +234,8 @@ test.for([
 /** Makes an engine whose SQLite may crash so often. */
 async function mayCrash(times: number): Promise<void> {
   engine.close();
-  engine = new DatabasesEngine(await loadSqlite(wasm, { clock, entropy }));
-  while (engine.spares.length < times) engine.spares.push(await loadSqlite(wasm, { clock, entropy }));
+  engine = new DatabasesEngine(await ownSqlite());
+  while (engine.spares.length < times) engine.spares.push(await ownSqlite());
 }
 
 const damageFirstPage = (name: string): void => {

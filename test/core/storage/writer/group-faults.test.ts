@@ -6,7 +6,7 @@ import type {
   Sqlite,
   WritablePageStore,
 } from "../../../../src/core/sql/sqlite/mod.ts";
-import { type Ask, GroupEngine, sqlite } from "./group-fixture.ts";
+import { type Ask, GroupEngine, ownSqlite, sqlite } from "./group-fixture.ts";
 
 /** Returns an SQLite whose writers begin with these settings, which clients' SQL can't make. */
 async function limited(...pragmas: string[]): Promise<Sqlite> {
@@ -94,8 +94,7 @@ describe("a database that is full", () => {
 });
 
 test("a statement for which memory runs out leaves its neighbours alone", async () => {
-  const instance = await sqlite();
-  const engine = new GroupEngine(instance);
+  const engine = new GroupEngine(await ownSqlite());
   engine.run({ sql: schema });
   // 12 MB, plus the stack that is allocated when SQLite is loaded.
   engine.connection.run("PRAGMA hard_heap_limit=28800000");
@@ -106,7 +105,6 @@ test("a statement for which memory runs out leaves its neighbours alone", async 
     { sql: [`${greedy}, t`, greedy, "INSERT INTO u VALUES(2)"] },
     { sql: ["INSERT INTO u VALUES(3)"] },
   );
-  engine.connection.run("PRAGMA hard_heap_limit=0");
   expect(answers[1]).toContain("out of memory");
   expect([answers[0], answers[2]]).toEqual([
     '{"results":[{"last_insert_id":1,"rows_affected":1}]}',

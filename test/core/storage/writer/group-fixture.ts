@@ -44,10 +44,13 @@ export const writerParts = {
   post: () => undefined,
 };
 
+/** Loads an instance for a test that changes it for good, for example by a heap limit, which SQL can only lower. */
+export const ownSqlite = (): Promise<Sqlite> => loadSqlite(wasm, { clock, entropy });
+
 let loading: Promise<Sqlite> | null = null;
-/** Returns one instance for a whole test file. Each engine has its own connection. */
+/** Returns the instance that all test files of a worker share. Each engine has its own connection. */
 export function sqlite(): Promise<Sqlite> {
-  loading ??= loadSqlite(wasm, { clock, entropy });
+  loading ??= ownSqlite();
   return loading;
 }
 
