@@ -44,11 +44,6 @@ interface Group {
   resultBytes: number;
 }
 
-/** Length of results after which a group's remaining requests wait for a later one. */
-const groupResultBytes = 2 * 1024 * 1024;
-/** Requests with short results, whose order may matter. */
-const unpostponed: ReadonlySet<StatementRequest["format"]> = new Set(["commit", "databases", "batch"]);
-
 const noStatements: ParsedBody = { statements: [], disallowedPragma: false };
 
 /** Returns whether a request has the pages of an open transaction in the first database. */
@@ -328,9 +323,8 @@ export class GroupRunner {
 
   /** Begins a request and returns its limit. Returns null if it is postponed, or if the main thread has cancelled it or taken it back. */
   #begin(job: Job, { resultBytes }: Group): RequestLimit | null {
-    const { cancelToken, options, format } = job.request;
-    const isFull = resultBytes > groupResultBytes && job.limit === null && !unpostponed.has(format);
-    job.isPostponed = isFull || this.#jobs.mustWait(job);
+    const { cancelToken, options } = job.request;
+    job.isPostponed = this.#jobs.mustWait(job, resultBytes);
     if (job.limit === null && !job.isPostponed && beginCancelToken(this.#parts.cells, cancelToken))
       job.limit = new RequestLimit(this.#parts, cancelToken, options.dbTimeoutMs);
     if (!job.isPostponed && job.limit !== null && job.limit.stopReason() !== "stopped") return job.limit;

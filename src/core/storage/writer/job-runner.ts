@@ -9,6 +9,8 @@ import type { Writer } from "./writer.ts";
 
 /** Time in one group after which a named database begins no further request. */
 const groupShareMs = 100;
+/** Length of a group's results after which it begins no further request that could add much to them. */
+const groupResultBytes = 2 * 1024 * 1024;
 
 /** Runs one request of a group in its database, and measures the time that named databases take. */
 export class JobRunner {
@@ -48,12 +50,15 @@ export class JobRunner {
   }
 
   /**
-   * Returns whether a request has to wait for a later group, because its database has had its time in this one. The main thread
-   * can only estimate the time of a request, and a database with cheap writes may send hundreds of slow ones at once.
+   * Returns whether a request has to wait for a later group, because this one has long results already, or because the request's
+   * database has had its time in it. The main thread can only estimate both when it forms a group.
    */
-  mustWait({ request: { options, format }, limit, body }: Job): boolean {
+  mustWait({ request: { options, format }, limit, body }: Job, resultBytes: number): boolean {
     // A COMMIT holds the lock, and costs no more than its pages.
-    if (options.database === undefined || format === "commit") return false;
+    if (format === "commit") return false;
+    // Queued writes and changes of the list of databases have short results, and their order matters.
+    if (resultBytes > groupResultBytes && limit === null && format !== "batch" && format !== "databases") return true;
+    if (options.database === undefined) return false;
     if (limit === null) return (this.#uses.get(options.database)?.ms ?? 0) >= groupShareMs;
     // A request that was undone waits only behind one that has its answer, so that each group makes progress.
     return body.parts === undefined && (this.#settledMs.get(options.database) ?? 0) >= groupShareMs;
