@@ -41,6 +41,8 @@ with typed.cursor() as cursor:
     assert values == (today, now, b"\x00\xff", 1.5, None), values
     assert [row[0] for row in cursor.execute("SELECT x'ff' UNION ALL SELECT 'Shop'").fetchall()] == ["/w==", "Shop"]
     assert cursor.execute("SELECT max(b) FROM py_types").fetchone()[0] == b"\x00\xff"
+    images = cursor.execute("SELECT unhex(printf('%.2000000c', 'f')) FROM json_each('[1, 2, 3]')").fetchall()
+    assert [row[0] for row in images] == [b"\xff" * 1_000_000] * 3
 typed.close()
 
 print("half", flush=True)

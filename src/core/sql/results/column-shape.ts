@@ -43,7 +43,8 @@ export class ColumnShape {
   /** True if the shape is the same for each run of the statement, whatever rows it returns. */
   get isCacheable(): boolean {
     return (
-      !this.types.includes(untyped) && this.names.reduce((sum, { length }) => sum + length, 0) <= cacheableBytesMax
+      this.types.every(({ encoding }) => encoding !== Encoding.untyped) &&
+      this.names.reduce((sum, { length }) => sum + length, 0) <= cacheableBytesMax
     );
   }
 

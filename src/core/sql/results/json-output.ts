@@ -65,13 +65,21 @@ export class JsonOutput extends ByteOutput {
     this.close("]");
   }
 
-  /** Writes a member's name. The name must not need escapes. */
-  member(name: string): void {
+  /** Writes a member's name. The name must not need escapes. Returns its offset, for `cut`. */
+  member(name: string): number {
     this.item();
+    const offset = this.length;
     this.byte(0x22);
     this.ascii(name);
     this.byte(0x22);
     this.#colon();
+    return offset;
+  }
+
+  /** Removes the members from the one at the offset `from` up to, but not including, its sibling at `to`. */
+  cut(from: number, to: number): void {
+    this.bytes.copyWithin(from, to, this.length);
+    this.length -= to - from;
   }
 
   /** Writes a member's name that is already a JSON string. */

@@ -18,7 +18,7 @@ const noMemory = statementFault(outOfMemory);
 const infinite = (value: number): HranaError => statementFault(`json: unsupported value: ${value > 0 ? "+" : "-"}Inf`);
 /** Initial size of the buffer for names and types. Most fit. */
 const headBytes = 256;
-/** Most output that is held back to find out whether a column has only binary data. */
+/** Most output that is held back while a column's type is undecided. A longer entry gets its types after its rows. */
 const heldBytesMax = 1024 * 1024;
 const nothing = new Uint8Array(0);
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -45,6 +45,11 @@ export class RowsWriter implements ResultSink {
    * decode every string in a `blob` column as base64, so the type becomes `blob` only after the last row.
    */
   readonly #binaryColumns = new Map<number, number>();
+  /** Offsets of the member `types` and of the member with the rows. */
+  #typesOffset = 0;
+  #rowsOffset = 0;
+  /** True if `types` has been cut from the output, and has to follow the rows. */
+  #areTypesDeferred = false;
 
   constructor(response: ResponseWriter) {
     this.#response = response;
@@ -60,9 +65,10 @@ export class RowsWriter implements ResultSink {
     this.#options = options;
     this.#types = shape.types;
     this.count = 0;
+    this.#areTypesDeferred = false;
     if (this.#binaryColumns.size > 0) this.#binaryColumns.clear();
     if (hasRow) shape.inferTypes(statement, options.exact);
-    if (options.associative) this.#writeTypesByName(shape);
+    if (options.associative) this.#writeAssociativeHead(shape);
     else if (shape.count > 0) this.#writeHead(shape, statement);
     if (hasRow) this.#openList();
   }
@@ -88,32 +94,36 @@ export class RowsWriter implements ResultSink {
   }
 
   get holdsOutput(): boolean {
-    return this.#binaryColumns.size > 0;
+    return this.#binaryColumns.size > 0 && !this.#areTypesDeferred;
   }
 
   #checkBinaryColumns(statement: SqlStatement): void {
-    if (this.count > 1 && this.#output.length > heldBytesMax) this.#binaryColumns.clear();
     for (const column of this.#binaryColumns.keys()) {
       const storage = statement.columnType(column);
       if (storage === StorageClass.text || (storage === StorageClass.blob && isUtf8(statement.columnBytes(column))))
         this.#binaryColumns.delete(column);
     }
+    if (!this.isStreamed || !this.holdsOutput || this.#output.length - this.#rowsOffset <= heldBytesMax) return;
+    this.#output.cut(this.#typesOffset, this.#rowsOffset);
+    this.#areTypesDeferred = true;
   }
 
   /** Writes an entry whose text has no statement. */
   emptyEntry(): void {
     this.#options = this.#response.options;
     this.count = 0;
+    this.#areTypesDeferred = false;
     this.#binaryColumns.clear();
     this.end();
   }
 
   end(): void {
     const { associative, rowsMax } = this.#options;
-    if (this.#binaryColumns.size > 0)
-      for (const offset of this.#binaryColumns.values()) this.#output.bytes.set(blobType.json, offset);
     if (associative && this.count === 0) this.#openList();
     if (associative || this.count > 0) this.#output.close("]");
+    if (this.#areTypesDeferred) this.#writeTypes(this.#output);
+    if (this.#binaryColumns.size > 0)
+      for (const offset of this.#binaryColumns.values()) this.#output.bytes.set(blobType.json, offset);
     if (rowsMax > 0 && this.count > rowsMax) {
       this.#output.member("more");
       this.#output.ascii("true");
@@ -132,26 +142,33 @@ export class RowsWriter implements ResultSink {
     }
   }
 
-  #writeNamesAndTypes(output: JsonOutput, { names, types }: ColumnShape): JsonOutput {
+  #writeNamesAndTypes(output: JsonOutput, { names }: ColumnShape): JsonOutput {
     output.member("columns");
     output.list(names, (name) => output.string(name));
-    output.member("types");
-    output.list(types.keys(), (column) => this.#writeType(output, column));
+    this.#writeTypes(output);
     return output;
+  }
+
+  #writeAssociativeHead(shape: ColumnShape): void {
+    this.#order = shape.byName();
+    this.#keys = this.#order.map((column) => jsonString(shape.names[column] ?? nothing));
+    if (shape.count > 0) this.#writeTypes(this.#output);
+  }
+
+  #writeTypes(output: JsonOutput): void {
+    this.#typesOffset = output.member("types");
+    if (this.#options.associative) this.#writeTypesByName(output);
+    else output.list(this.#types.keys(), (column) => this.#writeType(output, column));
   }
 
   #writeType(output: JsonOutput, column: number): void {
     const type = this.#types[column];
-    if (type === textOrBlob) this.#binaryColumns.set(column, output.length);
+    const isBinary = this.#areTypesDeferred ? this.#binaryColumns.has(column) : type === textOrBlob;
+    if (isBinary) this.#binaryColumns.set(column, output.length);
     output.raw(type?.json ?? nothing);
   }
 
-  #writeTypesByName(shape: ColumnShape): void {
-    this.#order = shape.byName();
-    this.#keys = this.#order.map((column) => jsonString(shape.names[column] ?? nothing));
-    if (shape.count === 0) return;
-    const output = this.#output;
-    output.member("types");
+  #writeTypesByName(output: JsonOutput): void {
     output.open("{");
     for (const [i, column] of this.#order.entries()) {
       output.memberQuoted(this.#keys[i] ?? nothing);
@@ -161,7 +178,7 @@ export class RowsWriter implements ResultSink {
   }
 
   #openList(): void {
-    this.#output.member(this.#options.associative ? "rows" : "values");
+    this.#rowsOffset = this.#output.member(this.#options.associative ? "rows" : "values");
     this.#output.open("[");
   }
 

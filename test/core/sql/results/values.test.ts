@@ -279,13 +279,49 @@ describe("in chunks", () => {
   });
 });
 
-test("an untyped column is called blob only if all its strings are base64, however the answer is split", () => {
+describe("an untyped column that begins with binary data", () => {
   const rows = (count: number, last: string): string =>
-    `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count}) SELECT iif(i < ${count}, unhex(printf('%.1000c', 'f')), ${last}) AS v FROM n`;
-  const typesOf = (sql: string, options: Options = {}): unknown =>
-    JSON.parse(database.read("query", bodyOf([sql]), options, 1)).results[0].types;
-  expect(typesOf(rows(1000, "x'ff'"))).toEqual(["blob"]);
-  expect(typesOf(rows(3, "x'ff'"), { associative: true, pretty: true })).toEqual({ v: "blob" });
-  expect(typesOf("SELECT unhex(printf('%.4000000c', 'f'))")).toEqual(["blob"]);
-  for (const count of [1000, 3000]) expect(typesOf(rows(count, "'Shop'"))).toEqual(["text"]);
+    `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count})
+     SELECT i, iif(i < ${count}, unhex(printf('%.1000c', 'f')), ${last}) AS v, x'fe' AS b FROM n`;
+
+  describe.each<Options>([{}, { pretty: true }, { associative: true }, { associative: true, pretty: true }])(
+    "with %j",
+    (options) => {
+      test.each([
+        [3, "x'ff'", "blob"],
+        [1000, "'Shop'", "text"],
+        [3000, "x'ff'", "blob"],
+        [3000, "'Shop'", "text"],
+      ])("of %i rows that end with %s is %s", (count, last, type) => {
+        const body = bodyOf(["SELECT 1", rows(count, last), "SELECT x'ff' AS b"]);
+        const answer = database.read("query", body, options, 1);
+        const [, result, next] = JSON.parse(answer).results;
+        expect(result.types).toEqual(
+          options.associative ? { b: "blob", i: "integer", v: type } : ["integer", type, "blob"],
+        );
+        expect(result.rows ?? result.values).toHaveLength(count);
+        expect(Object.values(next.types)).toEqual(["blob"]);
+        expect(answer === database.read("query", body, options)).toBe(true);
+      });
+    },
+  );
+
+  test("holds back little of a long answer", () => {
+    const run = database.startRead("query", bodyOf([rows(30_000, "x'ff'")]), {});
+    if (run === "not-read-only") throw new Error(run);
+    const first = run.next(1);
+    run.close();
+    expect(first.type === "stream" ? first.body.length : first.type).toBeLessThan(1_100_000);
+  });
+
+  test("is blob each time that its statement is repeated", () => {
+    const entry = `{"columns":["b"],"types":["blob"],"values":[["/w=="]]}`;
+    for (let run = 0; run < 4; run++)
+      expect(database.read("query", bodyOf(["SELECT x'ff' AS b"]))).toBe(`{"results":[${entry}]}`);
+  });
+
+  test("is blob if its only value is long", () => {
+    const answer = database.read("query", bodyOf(["SELECT unhex(printf('%.4000000c', 'f'))"]), {}, 1);
+    expect(JSON.parse(answer).results[0].types).toEqual(["blob"]);
+  });
 });
