@@ -172,14 +172,12 @@ test("PRAGMA foreign_keys=OFF holds for a DROP TABLE through another node, and a
     leader,
     `${parent}; CREATE TABLE child(id REFERENCES parent ON DELETE CASCADE); INSERT INTO child VALUES(1)`,
   );
-  await send(first, "PRAGMA foreign_keys=OFF");
+  await new StreamClient((path, init) => fetch(first.url + path, init)).send(execute("PRAGMA foreign_keys=OFF"), close);
   await send(second, `DROP TABLE parent; ${parent}`);
   await handOver(cluster, second);
-  // The new leader has not seen the PRAGMA, so it can only refuse what looks like a rebuild.
-  const client = new StreamClient((path, init) => fetch(second.url + path, init));
-  expect(await client.send(script("CREATE TABLE copy AS SELECT * FROM parent; DROP TABLE parent"), close)).toEqual([
-    expect.stringContaining("send PRAGMA foreign_keys=OFF"),
-  ]);
-  await send(first, "DROP TABLE parent");
+  await send(second, `DROP TABLE parent; ${parent}`);
   expect(await numberOf(second, "SELECT count(*) FROM child")).toBe(1);
+  for (const sql of ["DROP TABLE IF EXISTS absent", "PRAGMA foreign_keys=ON", "DROP TABLE parent"])
+    await send(first, sql);
+  expect(await numberOf(second, "SELECT count(*) FROM child")).toBe(0);
 });

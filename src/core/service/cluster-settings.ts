@@ -1,7 +1,7 @@
 import type { LogIndex, Term } from "../base/mod.ts";
-import type { ClusterSettings, WebhookPosition } from "../storage/log/mod.ts";
+import type { ClusterSettings, KeysOff, WebhookPosition } from "../storage/log/mod.ts";
 
-export type { ClusterSettings, WebhookPosition };
+export type { ClusterSettings, KeysOff, WebhookPosition };
 
 /** This node's view of the cluster's settings, and the way to change them. */
 export interface SettingsService {

@@ -3,7 +3,7 @@
 export type { WatchedResult, WatchedResults } from "../storage/work/mod.ts";
 export type { DirectWrite } from "../storage/writer/mod.ts";
 export type { ClusterReports } from "./cluster-reports.ts";
-export type { ClusterSettings, SettingsService, WebhookPosition } from "./cluster-settings.ts";
+export type { ClusterSettings, KeysOff, SettingsService, WebhookPosition } from "./cluster-settings.ts";
 export type {
   CommittedEntry,
   CommittedLog,

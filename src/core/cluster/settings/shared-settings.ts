@@ -3,7 +3,7 @@ import type { ClusterState } from "../../consensus/node/mod.ts";
 import { type Clock, delay, type Logger, type Timers } from "../../ports/mod.ts";
 import type { CaptureReply, Forwarder } from "../../requests/forwarding/mod.ts";
 import type { LocalOperations, NotLeader } from "../../requests/local/mod.ts";
-import type { ClusterSettings, Refusal, SettingsService, WebhookPosition } from "../../service/mod.ts";
+import type { ClusterSettings, KeysOff, Refusal, SettingsService, WebhookPosition } from "../../service/mod.ts";
 import type { SettingsHistory } from "../../storage/threads/mod.ts";
 import type { NodeSizes } from "../host/mod.ts";
 import type { JoinGuard } from "../membership/mod.ts";
@@ -115,6 +115,23 @@ export class SharedSettings implements SettingsService {
   async announceErasure(): Promise<boolean> {
     const { term } = this.#context.host.cluster;
     return (await this.#inTurn(() => this.#change({ erasure: true }, term))) === null;
+  }
+
+  /** According to the newest settings in the log. */
+  get keysOff(): KeysOff | null {
+    return this.#context.host.store.settings.newest.keysOff ?? null;
+  }
+
+  /** Commits the leader's `KeysOff`, unless the log has the same. If that fails, they hold only while this node leads. */
+  async shareKeysOff(current: () => KeysOff | null): Promise<void> {
+    const { term } = this.#context.host.cluster;
+    const fault = await this.#inTurn(async () => {
+      const keysOff = current();
+      const { untilMs, databases } = this.keysOff ?? {};
+      const isSame = keysOff?.untilMs === untilMs && String(keysOff?.databases) === String(databases);
+      return isSame ? null : this.#change({ keysOff }, term);
+    });
+    if (fault !== null) this.#ports.log.log("store", `a client's PRAGMA foreign_keys is not replicated: ${fault}`);
   }
 
   async #change(change: Parameters<LocalOperations["changeSettings"]>[0], term: Term): Promise<string | null> {

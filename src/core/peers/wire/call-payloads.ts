@@ -342,8 +342,8 @@ const limitCount = resultLimitMax + 1;
  */
 function packOptions({ exact, rowsMax, valueBytesMax, earlierKeys }: StatementOptions): number {
   const whole = (valueBytesMax * limitCount + rowsMax) * 2 + (exact ? 1 : 0);
-  // Larger doubles have no halves.
-  return 0 - (whole + (earlierKeys === "off" && whole < 2 ** 52 ? 0.5 : 0));
+  // The half says that this node forwards each lone `PRAGMA foreign_keys`. Larger doubles have no halves.
+  return 0 - (whole + (earlierKeys !== "unknown" && whole < 2 ** 52 ? 0.5 : 0));
 }
 
 /**
@@ -397,7 +397,7 @@ function readTerms(reader: HeadReader): ForwardedTerms {
       raftIndex: reader.flag(),
       dbTimeoutMs: reader.number(),
       ...(hasIdentity && { identity: databaseIdentity(freshnessMs - identityOrigin) }),
-      ...(withHalf > packed && { earlierKeys: "off" as const }),
+      ...(withHalf === packed && packed < 2 ** 52 && { earlierKeys: "unknown" as const }),
     },
   };
 }

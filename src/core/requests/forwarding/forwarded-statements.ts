@@ -62,7 +62,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     if (write === null || write === "baton")
       return this.#judged(localAttempt(await local.statements(this.#call, this.#caller)));
     // The engine thread takes the body, and a later attempt may need it.
-    const work = { ...this.#call, body: this.#call.body.slice() };
+    const work = await local.lonePragmas.follow({ ...this.#call, body: this.#call.body.slice() }, this.#caller);
     return write.localAttempt(await idempotentWrites.run(work, write.token(client.host.cluster.term), this.#caller));
   }
 

@@ -71,13 +71,18 @@ export class LocalOperations {
   }
 
   statements(asked: StatementWork, caller: Caller): LocalReply | Promise<LocalReply> {
-    const host = this.#host;
-    const work = this.lonePragmas.applyTo(asked, caller);
-    const outline = outlineOfWork(work);
-    const refusal =
-      this.lonePragmas.check(work, outline, caller) ??
-      (host.cluster.role === "leader" ? null : leaderOnly(work, outline));
+    const outline = outlineOfWork(asked);
+    const refusal = this.lonePragmas.check(asked, outline);
     if (refusal !== null) return refusal;
+    const elsewhere = this.#host.cluster.role === "leader" ? null : leaderOnly(asked, outline);
+    // A follower could answer a lone `PRAGMA foreign_keys` as a read, but the leader must see it.
+    if (elsewhere !== null) return outline.loneKeys === null ? elsewhere : { ...elsewhere, isRead: false };
+    const work = this.lonePragmas.follow(asked, caller, outline);
+    if (!(work instanceof Promise)) return this.#route(work, outline, caller);
+    return work.then((followed) => this.#route(followed, outline, caller));
+  }
+
+  #route(work: StatementWork, outline: RequestOutline, caller: Caller): LocalReply | Promise<LocalReply> {
     if (needsSession(work, outline)) return this.transactions.run(work, outline, caller);
     if (!isOfStream(work)) return this.#run(work, outline, caller);
     return andThen(this.#run(work, outline, caller), (reply) =>

@@ -329,12 +329,7 @@ function run(services: NodeServices, call: StatementCall, caller: Caller): Reply
   return andThen(services.local.statements(call, caller), (reply) => {
     if (reply.type !== "not-leader") return reply;
     if (call.terms.redirect) return services.forwarder.leaderUrl(call.terms);
-    // A new leader has not seen the client's PRAGMAs.
-    return services.statementForwarder.statements(
-      services.local.lonePragmas.applyTo(call, caller),
-      caller,
-      reply.isRead,
-    );
+    return services.statementForwarder.statements(call, caller, reply.isRead);
   });
 }
 

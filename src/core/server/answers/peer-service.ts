@@ -1,5 +1,5 @@
 import type { Authorizer, Decision } from "../../auth/mod.ts";
-import { nodeId } from "../../base/mod.ts";
+import { andThen, nodeId } from "../../base/mod.ts";
 import type { Founder, NodeHost } from "../../cluster/host/mod.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
@@ -179,7 +179,7 @@ export class PeerService {
     const run = () =>
       write === null
         ? local.statements(work, caller)
-        : idempotentWrites.run(local.lonePragmas.forwarded(work, caller), write, caller);
+        : andThen(local.lonePragmas.follow(work, caller), (followed) => idempotentWrites.run(followed, write, caller));
     const reply = refusal ?? (await run());
     if (isOrder && reply.type === "json") databases.ordered(reply);
     switch (reply.type) {

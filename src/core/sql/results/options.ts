@@ -32,7 +32,7 @@ export interface StatementOptions {
 
 /**
  * The effect of a client's earlier requests on its DROP TABLE (`LonePragmas`). `off`: it runs without foreign keys. `unknown`:
- * the client may have turned them off, so it is refused if it looks like a rebuild that would lose rows.
+ * the client may have turned them off, so it is refused if it would delete or change rows of other tables.
  */
 export type EarlierKeys = "off" | "unknown";
 

@@ -45,6 +45,7 @@ export {
   encodeSettings,
   firstSettings,
   hasSettings,
+  type KeysOff,
   type SettingsChange,
   type SettingsEntry,
   settingsBytesMax,

@@ -27,6 +27,16 @@ export interface ClusterSettings {
   readonly databases?: true;
   /** Each node erases from its files what was dropped before this entry. Nodes of earlier releases ignore it. */
   readonly erasure?: LogIndex;
+  /** Nodes of earlier releases ignore it. */
+  readonly keysOff?: KeysOff;
+}
+
+/** The databases in which `PRAGMA foreign_keys=OFF` was sent as a request of its own, and no `ON` since. */
+export interface KeysOff {
+  /** Hashes of their names. Null: there are too many for an entry. */
+  readonly databases: readonly string[] | null;
+  /** Unix time at which the last of these PRAGMAs expires. */
+  readonly untilMs: number;
 }
 
 /** The newest entry whose changes the webhook's receiver has confirmed. */
@@ -44,6 +54,7 @@ export interface SettingsChange {
   readonly databases?: true;
   /** Makes this entry the `erasure`. */
   readonly erasure?: true;
+  readonly keysOff?: KeysOff | null;
 }
 
 /** Size limit of the body. The checkpoint's record must have room for the last one that was removed from the log. */
@@ -60,11 +71,13 @@ const versionWithDatabases = 2;
 export function encodeSettings(former: ClusterSettings, change: SettingsChange): Uint8Array<ArrayBuffer> {
   const { capture = former.capture !== null, webhook = former.webhook, databases = former.databases } = change;
   const since = former.capture?.since ?? null;
+  const { keysOff = former.keysOff } = change;
   const value = {
     version: databases ? versionWithDatabases : firstVersion,
     capture: capture ? { since } : null,
     webhook: webhook && { through: webhook.through, time: webhook.timeMs },
     erasure: change.erasure ?? former.erasure,
+    keysOff: keysOff ? [Math.ceil(keysOff.untilMs), keysOff.databases] : undefined,
   };
   return new TextEncoder().encode(JSON.stringify(value));
 }
@@ -78,8 +91,8 @@ export function settingsOf({ index, body }: Pick<SettingsEntry, "index" | "body"
 
 /** Returns whether the entry differs from a new cluster's settings. If not, older nodes can take part again. */
 export function hasSettings(entry: SettingsEntry): boolean {
-  const { capture, webhook, databases = false } = settingsOf(entry);
-  return capture !== null || webhook !== null || databases;
+  const { capture, webhook, databases = false, keysOff } = settingsOf(entry);
+  return capture !== null || webhook !== null || databases || keysOff !== undefined;
 }
 
 /** Decodes the body of the settings entry at `index`. The error is the reason why this version can't read it. */
@@ -92,9 +105,10 @@ export function decodeSettings(index: LogIndex, body: Uint8Array): Outcome<Clust
   const capture = parseCapture(parsed.value.capture, index);
   const webhook = parseWebhook(parsed.value.webhook);
   if (capture === undefined || webhook === undefined) return failed("a settings entry with a broken setting");
-  if (version === firstVersion) return done({ capture, webhook });
+  const common = { capture, webhook, ...parseKeysOff(parsed.value.keysOff) };
+  if (version === firstVersion) return done(common);
   const erasure = parsed.value.erasure === true ? index : parsed.value.erasure;
-  return done({ capture, webhook, databases: true, ...(isNatural(erasure) && { erasure: logIndex(erasure) }) });
+  return done({ ...common, databases: true, ...(isNatural(erasure) && { erasure: logIndex(erasure) }) });
 }
 
 /** Returns undefined if the value is broken. Without a number, the changes begin after the entry at `index` itself. */
@@ -109,6 +123,11 @@ function parseWebhook(value: unknown): WebhookPosition | null | undefined {
   if (value === null) return null;
   if (!isJsonObject(value) || !isNatural(value.through) || !isNatural(value.time)) return undefined;
   return { through: logIndex(value.through), timeMs: value.time };
+}
+
+function parseKeysOff(value: unknown): Pick<ClusterSettings, "keysOff"> {
+  const [untilMs, keys] = Array.isArray(value) ? value : [];
+  return isNatural(untilMs) ? { keysOff: { untilMs, databases: Array.isArray(keys) ? keys.map(String) : null } } : {};
 }
 
 const isNatural = (value: unknown): value is number => Number.isSafeInteger(value) && Number(value) >= 0;

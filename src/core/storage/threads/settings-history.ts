@@ -21,6 +21,12 @@ export class SettingsHistory {
     return this.#current;
   }
 
+  /** The newest settings in the log. A new leader is going to commit them. */
+  get newest(): ClusterSettings {
+    const entry = this.#ahead.at(-1);
+    return entry === undefined ? this.#current : settingsOf(entry);
+  }
+
   /** Whether nodes that receive this log must know settings entries. Uncommitted ones count. */
   get isUsed(): boolean {
     return this.#committed !== null || this.#ahead.length > 0;

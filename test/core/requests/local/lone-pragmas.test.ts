@@ -31,5 +31,7 @@ test("a setting that would change results is refused if it ends at once, and har
     await db.execute(`PRAGMA ${pragma}`);
   // Programs send this one through libSQL's client when they start.
   expect(await new StreamClient(db.fetch).send(execute("PRAGMA recursive_triggers = ON"), close)).toEqual([]);
+  // Without this one, a later statement fails instead of giving other data.
+  expect(await new StreamClient(db.fetch).send(execute("PRAGMA ignore_check_constraints=ON"), close)).toEqual([]);
   await db.exec("PRAGMA recursive_triggers=ON; CREATE TABLE t(x)");
 });

@@ -62,17 +62,45 @@ test("any other DROP TABLE deletes the children, whatever the tables are called"
 
 const refusal = "send PRAGMA foreign_keys=OFF";
 
-test("a rebuild is refused instead of losing rows if a restart has made the node forget the OFF", async () => {
+/** Runs `before` on a new node with the schema, and returns the node after a restart. */
+async function restartedAfter(before: (db: Awaited<ReturnType<typeof open>>) => Promise<unknown>) {
   const dir = mkdtempSync(join(tmpdir(), "quolite-"));
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
-  const [create = "", copy = "", drop = ""] = rebuild("parents_v2");
   const first = await open({ dir });
   await first.batch(schema);
-  for (const sql of [off, create, copy]) await first.execute(sql);
+  await before(first);
   await first.close();
-
   const db = await open({ dir });
   onTestFinished(() => db.close());
+  return db;
+}
+
+test("the OFF outlasts a restart, in its database only, and whatever the copy looks like", async () => {
+  const db = await restartedAfter(async (first) => {
+    await (await first.databases.create("other")).batch(schema);
+    await first.execute(off);
+  });
+  for (const sql of [on, "CREATE TABLE people AS SELECT id AS a, name AS b FROM parents", "DROP TABLE parents"])
+    await db.execute(sql);
+  expect(await db.query("SELECT * FROM kids")).toHaveLength(1);
+  await db.database("other").exec("CREATE TABLE copy AS SELECT * FROM parents; DROP TABLE parents");
+  expect(await db.database("other").query("SELECT * FROM kids")).toEqual([]);
+});
+
+test("so does the ON", async () => {
+  const db = await restartedAfter(async (first) => {
+    for (const sql of [off, ...rebuild("copy"), on]) await first.execute(sql);
+  });
+  for (const sql of rebuild("copy").slice(0, 3)) await db.execute(sql);
+  expect(await db.query("SELECT * FROM kids")).toEqual([]);
+});
+
+test("after a restart amid more migrations than the log can name, a DROP that would lose rows is refused", async () => {
+  const db = await restartedAfter(async (first) => {
+    for (const name of "abcdefgh") await (await first.databases.create(name)).execute(off);
+    await first.execute(off);
+  });
+  const drop = "DROP TABLE IF EXISTS main.Parents";
   await expect(db.execute(drop)).rejects.toThrow(refusal);
   await expect(db.batch([drop])).rejects.toThrow(refusal);
   await expect(db.transaction((tx) => tx.execute(drop))).rejects.toThrow(refusal);
@@ -80,24 +108,18 @@ test("a rebuild is refused instead of losing rows if a restart has made the node
   expect(await db.query("SELECT * FROM kids")).toHaveLength(1);
 });
 
-test.each([
-  ["all rows, with other values", "(id, name, extra); INSERT INTO copy SELECT id, 'b', 0 FROM parents"],
-  ["some of the rows", " AS SELECT * FROM parents LIMIT 1"],
-])("after another program's ON, a table is not dropped with its children if a copy has %s", async (_, copy) => {
+test("an ON right after the OFF may be another program's, so a DROP after a CREATE loses no rows", async () => {
   const { db, send, kids } = await start();
-  await db.execute("INSERT INTO parents(id) VALUES(2)");
-  for (const sql of [off, on, `CREATE TABLE copy${copy}`]) await db.exec(sql);
-  expect(await send(execute("DROP TABLE IF EXISTS main.Parents"))).toEqual([expect.stringContaining(refusal)]);
+  for (const sql of [off, on, "CREATE TABLE copy(other)"]) await db.exec(sql);
+  for (let times = 0; times < 2; times++)
+    expect(await send(execute("DROP TABLE parents"))).toEqual([expect.stringContaining(refusal)]);
   expect(await kids()).toBe(1);
   await db.exec(`${on} DROP TABLE parents`);
   expect(await kids()).toBe(0);
 });
 
-test("after such an ON, tables that are merely similar don't keep a table from being dropped", async () => {
+test("without that CREATE, the ON counts", async () => {
   const { db, kids } = await start();
-  await db.exec(`CREATE TABLE tags(id, name); INSERT INTO tags VALUES(1, 'x'), (2, 'y');
-    CREATE TABLE notes(id, text); INSERT INTO notes VALUES(1, 'a');
-    CREATE TABLE pets(id, name, parent REFERENCES parents); INSERT INTO pets VALUES(1, 'a', NULL)`);
   for (const sql of [off, on, "DROP TABLE parents"]) await db.execute(sql);
   expect(await kids()).toBe(0);
 });
