@@ -110,3 +110,20 @@ const restarting = () => migrateSlowly().then((result) => (result.error === unde
 const ends = await Promise.all([restarting(), restarting()]);
 assert.deepEqual(ends.map(({ error, results }) => error ?? results?.length).sort(), [0, 1]);
 await strict.close();
+
+// A migration that only changes rows outlasts -tx-lock-max, although a write waits.
+const busy = await open({ memory: true, txLockMax: "1500ms" });
+await busy.exec("CREATE TABLE filled(x)");
+let waiting = Promise.resolve();
+const fill = {
+  async up(orm) {
+    waiting = busy.exec("INSERT INTO filled VALUES(0)");
+    for (let step = 0; step < 20; step++)
+      await sql`INSERT INTO filled VALUES(1)`.execute(orm).then(() => setTimeout(100));
+  },
+};
+const filling = { getMigrations: async () => ({ fill }) };
+const filled = await new Migrator({ db: new Kysely({ dialect: dialect(busy) }), provider: filling }).migrateToLatest();
+assert.ifError(filled.error);
+await waiting;
+await busy.close();

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 import { open } from "quolite";
+import { open as connect } from "quolite/client";
 import { adapter } from "quolite/prisma";
 import { checkConnection, family, withEach } from "./databases.mjs";
 import { Prisma, PrismaClient } from "./generated/client.ts";
@@ -98,3 +99,17 @@ const impatient = await open({ memory: true, txIdleMax: "50ms" });
 const expiring = new PrismaClient({ adapter: adapter(impatient) }).$transaction(() => setTimeout(300));
 await assert.rejects(expiring, { code: "P2034" });
 await impatient.close();
+
+// A list that does not fit into one request of a small node is split.
+const httpAddr = `127.0.0.1:${process.argv[2]}`;
+const small = await open({ memory: true, httpBodyMax: 200_000, httpAddr });
+await small.exec(
+  "CREATE TABLE Owner(id INTEGER PRIMARY KEY, name TEXT, age INTEGER); INSERT INTO Owner VALUES(9000, 'a', 1)",
+);
+const remote = await connect({ url: `http://${httpAddr}` });
+const splitting = new PrismaClient({ adapter: adapter(remote) });
+const ids = Array.from({ length: 10_000 }, (_, id) => id);
+assert.equal((await splitting.owner.findMany({ where: { id: { in: ids } } })).length, 1);
+await splitting.$disconnect();
+await remote.close();
+await small.close();

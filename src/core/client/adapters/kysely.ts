@@ -62,11 +62,17 @@ class KyselyConnection {
     }
   }
 
-  /** A migrator waits for the migration of another program, however long that takes. */
   async begin({ accessMode }: { readonly accessMode?: string }): Promise<void> {
+    await this.#begin(accessMode === "read only" ? "readonly" : "immediate");
+    // This changes nothing, but lets a migration that only changes rows outlast `-tx-lock-max`, too.
+    if (this.isMigrating) await this.own.run(encodeExecution('DROP INDEX IF EXISTS "quolite migration"', [], false));
+  }
+
+  /** A migrator waits for the migration of another program, however long that takes. */
+  async #begin(mode: "readonly" | "immediate"): Promise<void> {
     for (let attempts = 1; ; attempts++) {
       try {
-        return await this.own.begin(accessMode === "read only" ? "readonly" : "immediate");
+        return await this.own.begin(mode);
       } catch (error) {
         if (!this.isMigrating || !hasCode(error, "SQLITE_BUSY") || attempts === migrationAttemptsMax) throw error;
       }

@@ -21,8 +21,10 @@ interface Query {
 
 const about = { provider: "sqlite", adapterName: "quolite" } as const;
 
-/** SQLite's limit for the values of one statement. Prisma would assume that of old versions, 999. */
-const connectionInfo = { maxBindValues: 32_766, supportsRelationJoins: false };
+/** Limits for the values of one statement: Prisma's own default, and SQLite's. */
+const [bindValuesMin, bindValuesMax] = [999, 32_766];
+/** The share of a request's body that each value gets if there are more than `bindValuesMin`. */
+const valueBytes = 8_192;
 /** Prisma makes no code of an error at the COMMIT, so the error brings its own. */
 const commitCodes: Readonly<Record<string, string>> = {
   TransactionWriteConflict: "P2034",
@@ -42,10 +44,21 @@ export function adapter(
     ...queryable(run, timestampFormat),
     executeScript: async (script: string) => void (await run(encodeScript(script)).catch(rethrow)),
     startTransaction: () => startTransaction(pool, timestampFormat),
-    getConnectionInfo: () => connectionInfo,
     dispose: () => pool.close(),
   };
-  return { ...about, connect: async () => connection };
+  const connect = async (): Promise<object> => {
+    const info = { maxBindValues: await bindValuesOf(database), supportsRelationJoins: false };
+    return { ...connection, getConnectionInfo: () => info };
+  };
+  return { ...about, connect };
+}
+
+/** Returns the number of values at which Prisma splits a statement, so that it fits into the node's `-http-body-max`. */
+async function bindValuesOf(database: Database): Promise<number> {
+  // Older nodes don't tell their limit, and not every user may ask.
+  const answer = database.fetch("/status?key=http.body_max").then((response) => response.text());
+  const bodyBytesMax = Number(await answer.catch(() => 0)) || 0;
+  return Math.min(Math.max(Math.floor(bodyBytesMax / valueBytes), bindValuesMin), bindValuesMax);
 }
 
 function queryable(run: (request: StreamRequest) => Promise<HranaResult>, format: TimestampFormat): object {

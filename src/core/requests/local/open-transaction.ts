@@ -93,6 +93,10 @@ export class OpenTransaction {
   readonly #locks: Locks[] = [];
   /** Monotonic time since which it has the lock, or null. */
   #lockedMs: number | null = null;
+  /** True once it has sent a CREATE, ALTER or DROP. */
+  #isMigration = false;
+  /** Monotonic time at which its last request ended. */
+  #idleSinceMs = 0;
   /** True from the end of its client's node until the next request. */
   #isClientNodeLost = false;
   /** Ends a wait for the lock. */
@@ -136,6 +140,7 @@ export class OpenTransaction {
   }
 
   #watchIdle(): void {
+    this.#idleSinceMs = this.#parts.host.nowMs();
     this.#cancelIdle = this.#parts.timers.after(this.#parts.limits.idleMsMax, () => this.abort(expired));
   }
 
@@ -227,6 +232,7 @@ export class OpenTransaction {
     const task = new EventTask(impatient(caller), (event) => this.#gone(event));
     if (!host.admit(task)) return this.#fail(failure("too many requests under way", "TRANSACTION_BUSY"));
     this.#task = task;
+    this.#isMigration ||= outlineOf(format, body).changesSchema;
     this.#cancelIdle();
     if (this.#isClientNodeLost) {
       this.#isClientNodeLost = false;
@@ -294,6 +300,7 @@ export class OpenTransaction {
   /** Ends the transaction but not its stream, which has begun the next one in this mode, or rests. */
   #leave(next: TransactionMode | null): void {
     this.#cancelAge();
+    this.#isMigration = false;
     this.isResting = next === null;
     if (this.isResting) {
       this.#release();
@@ -365,12 +372,20 @@ export class OpenTransaction {
     return Math.max(0, (this.#lockedMs ?? 0) + limits.lockMsMax - host.nowMs());
   }
 
+  /** Whether it may keep the lock beyond `lockMsMax`. Otherwise a long migration could never finish while others write. */
+  get #isMigrating(): boolean {
+    const { host, limits } = this.#parts;
+    return this.#isMigration && (this.isBusy || host.nowMs() - this.#idleSinceMs < limits.lockMsMax);
+  }
+
   #watchLock(ms: number): void {
     this.#cancelLock();
     this.#cancelLock = this.#parts.timers.after(ms, () => {
       const { writeLock, writerShares } = this.#parts.host;
       const names = this.#lockedNames;
-      const mustYield = this.#isClientNodeLost ? writeLock.isWantedIn(names) : writeLock.preempts(names, writerShares);
+      const mustYield = this.#isClientNodeLost
+        ? writeLock.isWantedIn(names)
+        : !this.#isMigrating && writeLock.preempts(names, writerShares);
       if (mustYield) this.abort(tookTooLong);
       else this.#watchLock(lockCheckMs);
     });

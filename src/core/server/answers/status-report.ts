@@ -107,6 +107,7 @@ function vacuumReport(vacuums: VacuumTimes | null): PlainObject {
 function httpReport({ config, boundAddress, httpThreads, queue }: StatusFacts): PlainObject {
   return {
     ...(config.httpAllowOrigin === null ? {} : { allow_origin: config.httpAllowOrigin }),
+    body_max: config.httpBodyBytesMax,
     auth: config.authFile === null ? "disabled" : "enabled",
     bind_addr: boundAddress(),
     cluster: { local_node_addr: config.raftAdvertised.text, timeout: "30s" },

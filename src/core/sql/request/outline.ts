@@ -32,6 +32,8 @@ export interface RequestOutline {
   readonly loneKeys: "on" | "off" | null;
   /** The last CREATE TABLE or DROP TABLE that was seen, or null. */
   readonly tableChange: TableChange | null;
+  /** True if a CREATE, ALTER or DROP was seen. */
+  readonly changesSchema: boolean;
   /** True if it has no other statements, and no stream keeps its settings. */
   readonly isOnlyPragmas: boolean;
 }
@@ -48,6 +50,7 @@ const unread: RequestOutline = {
   pragmas: [],
   loneKeys: null,
   tableChange: null,
+  changesSchema: false,
   isOnlyPragmas: false,
 };
 
@@ -68,6 +71,7 @@ export class OutlineBuilder {
   isClosed = false;
   #pragmas = unread.pragmas;
   #tableChange = unread.tableChange;
+  #changesSchema = false;
   #hasOthers = false;
   #writes = false;
   #isTemporary = false;
@@ -87,6 +91,7 @@ export class OutlineBuilder {
   addStored(words: StatementWords): void {
     const { type } = words;
     if (type === "write") this.#tableChange = words.table ?? this.#tableChange;
+    this.#changesSchema ||= type === "write" && words.changesSchema === true;
     this.#writes ||= type === "write";
     this.#isTemporary ||= type === "temporary";
   }
@@ -176,6 +181,7 @@ export class OutlineBuilder {
       pragmas: this.#pragmas,
       loneKeys: this.#hasOthers || isPartial ? null : this.#loneKeys(),
       tableChange: this.#tableChange,
+      changesSchema: this.#changesSchema,
       isOnlyPragmas: this.isClosed && !this.#hasOthers && !isPartial,
     };
   }

@@ -39,8 +39,11 @@ export function outlineOf(format: BodyFormat, body: Uint8Array<ArrayBuffer>): Re
     case "commit":
     case "databases":
       return plainWrite;
-    case "transaction":
-      return { ...plainWrite, baton: decodeContinuation(body)?.baton ?? null };
+    case "transaction": {
+      const inner = decodeContinuation(body);
+      if (inner === null) return plainWrite;
+      return { ...plainWrite, baton: inner.baton, changesSchema: outlineOf(inner.format, inner.body).changesSchema };
+    }
     case "single":
       return walkRequests(head).takeClosed(isPartial);
     case "pipeline":

@@ -4,7 +4,11 @@ import { WordReader } from "./word-reader.ts";
 /** The meaning of a statement by its keywords. It tells where the statement runs best, and SQLite has the last word. */
 export type StatementWords =
   /** `temporary`: creates something that lasts as long as its connection. `other`: only SQLite can tell. */
-  | { readonly type: "read" | "write" | "temporary" | "other" | "nothing"; readonly table?: TableChange }
+  | {
+      readonly type: "read" | "write" | "temporary" | "other" | "nothing";
+      readonly table?: TableChange;
+      readonly changesSchema?: true;
+    }
   | TransactionVerb
   /** Names are in lower case. */
   | { readonly type: "savepoint" | "release"; readonly name: string }
@@ -19,6 +23,7 @@ const temporaryWords = ["temp", "temporary"] as const;
 const objectWords = ["table", "view", "trigger", "index"] as const;
 const read: StatementWords = { type: "read" };
 const write: StatementWords = { type: "write" };
+const definition = { type: "write", changesSchema: true } as const;
 const other: StatementWords = { type: "other" };
 
 /** Reads the first statement at or after `from`. It looks at no more of the text than it needs. */
@@ -28,8 +33,8 @@ export function readStatement(sql: Uint8Array, from = 0): StatementWords {
   const verb = rowVerb(words);
   if (verb !== null) return verb === "select" || verb === "values" ? read : write;
   if (words.take("create")) return readCreate(words);
-  if (words.take("drop")) return words.take("table") ? { type: "write", table: "drop" } : write;
-  if (words.take("alter")) return write;
+  if (words.take("drop")) return words.take("table") ? { ...definition, table: "drop" } : definition;
+  if (words.take("alter")) return definition;
   if (words.take("savepoint")) return named("savepoint", words.name());
   if (words.take("release")) {
     words.take("savepoint");
@@ -54,7 +59,7 @@ function readCreate(words: WordReader): StatementWords {
   const object = words.takeOneOf(objectWords);
   const mayExist = words.take("if") && words.take("not") && words.take("exists");
   if (words.take("temp") && words.takeSign(".")) return { type: "temporary" };
-  return object === "table" ? { type: "write", table: mayExist ? "ensure" : "create" } : write;
+  return object === "table" ? { ...definition, table: mayExist ? "ensure" : "create" } : definition;
 }
 
 const named = (type: "savepoint" | "release", name: string | null): StatementWords =>
