@@ -337,14 +337,11 @@ const readToken = (reader: HeadReader): IdempotencyToken | null =>
 const limitCount = resultLimitMax + 1;
 
 /**
- * Returns four options as one number, 0 or negative. Older nodes refuse another field, but ignore this one: it held the
+ * Returns three options as one number, 0 or negative. Older nodes refuse another field, but ignore this one: it held the
  * number of retries. Give each option a field with the next protocol version.
  */
-function packOptions({ exact, rowsMax, valueBytesMax, earlierKeys }: StatementOptions): number {
-  const whole = (valueBytesMax * limitCount + rowsMax) * 2 + (exact ? 1 : 0);
-  // The half says that this node forwards each lone `PRAGMA foreign_keys`. Larger doubles have no halves.
-  return 0 - (whole + (earlierKeys !== "unknown" && whole < 2 ** 52 ? 0.5 : 0));
-}
+const packResultForm = ({ exact, rowsMax, valueBytesMax }: StatementOptions): number =>
+  0 - ((valueBytesMax * limitCount + rowsMax) * 2 + (exact ? 1 : 0));
 
 /**
  * Freshness means nothing to the leader, so older nodes ignore that field. It carries a database's identity instead, as its distance
@@ -355,7 +352,7 @@ const identityOrigin = -(2 ** 50);
 function writeTerms({ options, ...terms }: ForwardedTerms): readonly HeadValue[] {
   return [
     terms.timeoutMs,
-    packOptions(options),
+    packResultForm(options),
     terms.level,
     options.identity === undefined ? terms.freshnessMs : identityOrigin + options.identity,
     terms.freshnessStrict,
@@ -373,8 +370,7 @@ function writeTerms({ options, ...terms }: ForwardedTerms): readonly HeadValue[]
 
 function readTerms(reader: HeadReader): ForwardedTerms {
   const timeoutMs = reader.number();
-  const withHalf = Math.max(0, -reader.number());
-  const packed = Math.floor(withHalf);
+  const packed = Math.max(0, Math.floor(-reader.number()));
   const level = reader.oneOf(["none", "weak", "strong", "auto", "linearizable"]);
   const freshnessMs = reader.number();
   const hasIdentity = freshnessMs < identityOrigin / 2;
@@ -397,7 +393,6 @@ function readTerms(reader: HeadReader): ForwardedTerms {
       raftIndex: reader.flag(),
       dbTimeoutMs: reader.number(),
       ...(hasIdentity && { identity: databaseIdentity(freshnessMs - identityOrigin) }),
-      ...(withHalf === packed && packed < 2 ** 52 && { earlierKeys: "unknown" as const }),
     },
   };
 }

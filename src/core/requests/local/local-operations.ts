@@ -72,11 +72,10 @@ export class LocalOperations {
 
   statements(asked: StatementWork, caller: Caller): LocalReply | Promise<LocalReply> {
     const outline = outlineOfWork(asked);
-    const refusal = this.lonePragmas.check(asked, outline);
+    const refusal =
+      this.lonePragmas.check(asked, outline) ??
+      (this.#host.cluster.role === "leader" ? null : leaderOnly(asked, outline));
     if (refusal !== null) return refusal;
-    const elsewhere = this.#host.cluster.role === "leader" ? null : leaderOnly(asked, outline);
-    // A follower could answer a lone `PRAGMA foreign_keys` as a read, but the leader must see it.
-    if (elsewhere !== null) return outline.loneKeys === null ? elsewhere : { ...elsewhere, isRead: false };
     const work = this.lonePragmas.follow(asked, caller, outline);
     if (!(work instanceof Promise)) return this.#route(work, outline, caller);
     return work.then((followed) => this.#route(followed, outline, caller));

@@ -111,17 +111,16 @@ export class LonePragmas {
       else Object.assign(pending, { phase: "contested", untilMs: this.#clock.nowMs() + contestedMs });
       return this.settings?.shareKeysOff(() => this.#shared()).then(() => work) ?? work;
     }
-    const earlierKeys = this.#earlierKeys(work, caller, pending);
+    const earlierKeys = this.#earlierKeys(caller, pending);
     if (pending !== null && outline !== null) this.#advance(pending, outline, earlierKeys);
-    if (earlierKeys === (work.terms.options.earlierKeys ?? null)) return work;
-    const { earlierKeys: _, ...options } = work.terms.options;
-    return { ...work, terms: { ...work.terms, options: earlierKeys === null ? options : { ...options, earlierKeys } } };
+    if (earlierKeys === null) return work;
+    return { ...work, terms: { ...work.terms, options: { ...work.terms.options, earlierKeys } } };
   }
 
-  #earlierKeys({ format, terms }: StatementWork, caller: Caller, pending: Migration | null): EarlierKeys | null {
+  #earlierKeys(caller: Caller, pending: Migration | null): EarlierKeys | null {
     if (pending !== null && pending.phase !== "contested" && isSender(pending, caller)) return "off";
-    // Other credentials may be the sender's renewed token. A node of an earlier release keeps libSQL's PRAGMAs to itself.
-    if (pending?.isCopying === true || (terms.options.earlierKeys === "unknown" && isHrana(format))) return "unknown";
+    // Other credentials may be the sender's renewed token.
+    if (pending?.isCopying === true) return "unknown";
     return this.#doubtUntilMs > 0 && this.#clock.nowMs() < this.#doubtUntilMs ? "unknown" : null;
   }
 
