@@ -32,7 +32,9 @@ export function readClaims(
   audience: string | null,
 ): Claims | "invalid" | "unsupported" | "audience" {
   const claims = withoutUnrelated(payload);
-  const { sub: subject = null, exp: until = Number.POSITIVE_INFINITY, nbf: from = 0, db: database } = claims;
+  const { sub: subject = null, exp, nbf: from = 0, db: database } = claims;
+  // libSQL writes null for a token that never expires.
+  const until = exp ?? Number.POSITIVE_INFINITY;
   if (subject !== null && (typeof subject !== "string" || subject === "")) return "invalid";
   if (database !== undefined && (typeof database !== "string" || databaseNameFault(database) !== null))
     return "invalid";

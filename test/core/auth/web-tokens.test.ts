@@ -49,6 +49,7 @@ test.each([
   ["those of a reader, if it says so", { sub: "ada", a: "ro" }, ["query"]],
   ["no", { sub: "bob", a: "ro" }, []],
   ["those of a writer", { a: "rw", exp: nowSeconds, nbf: nowSeconds }, ["query", "execute"]],
+  ["those of a writer", { id: null, a: null, p: null, exp: null }, ["query", "execute"]],
   ["those of a writer", {}, ["query", "execute"]],
 ])("a token has %s permissions: %o", async (_, claims, allowed) => {
   const header = issuer.header(claims);
