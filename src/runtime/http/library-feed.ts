@@ -12,6 +12,7 @@ const freedBytesMin = 16 * 1024;
 /** A long head is passed in pieces, so that what follows the library's limit is never copied into a string. */
 const headPieceBytes = 4096;
 const emptyLine = "\r\n\r\n";
+const [lineFeed, carriageReturn] = [0x0a, 0x0d];
 
 /**
  * Passes the bytes of a connection to `node:http`, no faster than they are read. The library would run all pipelined requests at once, and
@@ -117,7 +118,7 @@ export class LibraryFeed {
 
   /** Returns whether the next byte belongs to an empty line between requests, which some clients send after a body. */
   #isGap(byte: number | undefined): boolean {
-    return (byte === 0x0d || byte === 0x0a) && !this.#hasBegunHead && !this.#isInBody && !this.isUpgraded;
+    return (byte === carriageReturn || byte === lineFeed) && !this.#hasBegunHead && !this.#isInBody && !this.isUpgraded;
   }
 
   /** Passes the bytes up to the next place where a head or a body could end. */
@@ -147,8 +148,9 @@ export class LibraryFeed {
     const from = this.#passedBytes;
     const overlap = emptyLine.length - 1;
     // The line may have begun in the previous chunk.
-    const early = from < overlap ? chunk.subarray(from, overlap).indexOf(0x0a) : -1;
+    const early = from < overlap ? chunk.subarray(from, overlap).indexOf(lineFeed) : -1;
     if (early >= 0) return early + 1;
+    if (!this.#isInBody) return endOfHead(chunk, from) - from;
     const start = from <= overlap ? 0 : from;
     const at = this.#http.Buffer.from(chunk.buffer, chunk.byteOffset + start, chunk.length - start).indexOf(emptyLine);
     return (at < 0 ? chunk.length : start + at + emptyLine.length) - from;
@@ -165,4 +167,11 @@ export class LibraryFeed {
   #free(chunk: Bytes): void {
     if (chunk.length >= freedBytesMin && !this.isUpgraded) freeBytes(chunk);
   }
+}
+
+/** Returns the first end of an empty line after `from`, or the chunk's length. Unlike in a body, its carriage return is optional. */
+function endOfHead(chunk: Bytes, from: number): number {
+  for (let at = chunk.indexOf(lineFeed, from); at >= 0; at = chunk.indexOf(lineFeed, at + 1))
+    if (chunk[chunk[at - 1] === carriageReturn ? at - 2 : at - 1] === lineFeed) return at + 1;
+  return chunk.length;
 }
