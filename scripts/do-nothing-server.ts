@@ -31,6 +31,5 @@ await adapter.serveHttp(
     connectionsMax: 16_384,
     headMsMax: 60_000,
     idleMsMax: 0,
-    hasLittleMemory: false,
   },
 );

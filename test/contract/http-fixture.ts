@@ -1,6 +1,6 @@
 /**
  * Serves an app that shows the behaviour of an adapter. Prints its port, then events.
- * `node|bun|deno http-fixture.ts RUNTIME HOST [http|https|limited [IDLE_MS [HEAD_MS]]]`. `limited`: as with little memory.
+ * `node|bun|deno http-fixture.ts RUNTIME HOST [http|https|old [IDLE_MS [HEAD_MS]]]`. `old`: HTTP as on Deno before 2.8.
  */
 import { writeSync } from "node:fs";
 import process from "node:process";
@@ -21,6 +21,7 @@ import { linkPair, timers } from "../core/server/serving/link-pair.ts";
 import { pem } from "./pem.ts";
 
 const [runtime = "", host = "", scheme = "http", idleMs = "0", headMs = idleMs] = process.argv.slice(2);
+if (scheme === "old") Reflect.deleteProperty(process.getBuiltinModule("node:http"), "setMaxIdleHTTPParsers");
 const { serveHttp }: { serveHttp: ServeHttp } = await import(`../../src/runtime/${runtime}/http-server.ts`);
 
 export interface Seen {
@@ -242,7 +243,6 @@ const options = {
   webSockets,
   headMsMax: Number(headMs) || 60_000,
   idleMsMax: Number(idleMs),
-  hasLittleMemory: scheme === "limited",
   https: scheme === "https" ? { tls: shownBy("node"), refused: (_: string, reason: string) => say(reason) } : null,
 };
 const app: HttpApp = {

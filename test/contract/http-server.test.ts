@@ -55,17 +55,15 @@ function upload(port: number, path: string, pieces: Iterable<Uint8Array>): Promi
 }
 
 const isRelayed = Number(process.env["QUOLITE_HTTP_THREADS"]) > 0;
-/** A server's name, its runtime and the fixture's scheme. Deno has another server for nodes with little memory, and for threads. */
+/** A server's name, its runtime and the fixture's scheme. Deno before 2.8 has another server, and no serving threads. */
 const servers: readonly (readonly [name: string, runtime: Runtime, scheme: string])[] = [
-  ...runtimes
-    .filter((runtime) => !isRelayed || runtime !== "deno")
-    .map((runtime) => [runtime, runtime, "http"] as const),
-  ["deno with little memory", "deno", "limited"],
+  ...runtimes.map((runtime) => [runtime, runtime, "http"] as const),
+  ...(isRelayed ? [] : [["an old deno", "deno", "old"] as const]),
 ];
 
-describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
+describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
   /** Whether it is the server that all runtimes share. */
-  const isShared = name !== "deno";
+  const isShared = scheme !== "old";
   let child: Child;
   let port = 0;
   beforeAll(async () => {
@@ -237,7 +235,7 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     connection.send(`POST /whole ${head}Content-Length: 2\r\n\r\n[]`);
     await connection.until(() => readResponses(connection.received).length === 2);
     // Deno's server refuses such a request if it has a body.
-    expect(readResponses(connection.received).map(({ status }) => status)).toEqual([200, name === "deno" ? 400 : 200]);
+    expect(readResponses(connection.received).map(({ status }) => status)).toEqual([200, isShared ? 200 : 400]);
     connection.leave("fin");
   });
 
@@ -337,7 +335,7 @@ describe.each(servers)("the HTTP server on %s", (name, runtime, scheme) => {
     expect((await ask(port, `/long?q=${"a".repeat(40_000)}`)).status).toBe(200);
     const beyond = await ask(port, `/long?q=${"a".repeat(90_000)}`);
     // Deno closes the connection, which may overtake its response.
-    expect(name === "deno" ? [0, 400, 431] : [431]).toContain(beyond.status);
+    expect(isShared ? [431] : [0, 400, 431]).toContain(beyond.status);
     expect((await ask(port, "/x", "GET", `X-Long: ${"b".repeat(90_000)}\r\n`)).status).not.toBe(200);
     expect((await ask(port, "/x")).status).toBe(200);
   });
@@ -548,7 +546,7 @@ describe.each(servers)("closing the HTTP server on %s", (_, runtime, scheme) => 
     silent.leave("reset");
   });
 
-  test.runIf(runtime === "deno" && scheme === "http")("connections that are not accepted yet are seen", async () => {
+  test.runIf(scheme === "old")("connections that are not accepted yet are seen", async () => {
     const child = new Child(runtime, "arrivals.ts", [runtime]);
     expect(await child.ended, child.error).toBe(0);
     expect(child.out).toBe("true false\n");

@@ -7,8 +7,8 @@ describe.each([
   ["node", "node", "http"],
   ["bun", "bun", "http"],
   ["deno", "deno", "http"],
-  ["deno with little memory", "deno", "limited"],
-] as const)("unusual requests on %s", (name, runtime, scheme) => {
+  ["an old deno", "deno", "old"],
+] as const)("unusual requests on %s", (_, runtime, scheme) => {
   let port = 0;
   beforeAll(async () => {
     const server = new Child(runtime, "http-fixture.ts", [runtime, "localhost", scheme]);
@@ -38,7 +38,20 @@ describe.each([
     expect(readResponses(dripping.received)[0]?.body.toString()).toBe(answer);
   });
 
-  test.runIf(name !== "deno").each([
+  test("the lines of a head may end without a carriage return, and a body keeps its own", async () => {
+    const body = "a\n\nb\n";
+    const length = `Content-Length: ${body.length}`;
+    const answer = (await ask(port, "/whole", "POST", `${length}\r\n`, body)).body.toString();
+    const post = (last: string): string => `POST /whole HTTP/1.1\nHost: x\r\n${length}\n${last}${body}`;
+    const text = post("\n") + post("\r\n") + post("Connection: close\r\n\n");
+    const dripping = new RawConnection(port);
+    for (const byte of text) await later(1).then(() => dripping.send(byte));
+    await dripping.closed;
+    for (const responses of [await exchange(port, text), readResponses(dripping.received)])
+      expect(responses.map((response) => response.body.toString())).toEqual(Array(3).fill(answer));
+  });
+
+  test.runIf(scheme !== "old").each([
     [requestText("/a b"), 400, "%20"],
     [requestText("*"), 400, "URL"],
     [requestText("/x", "POST", "Content-Length: 1\r\nContent-Length: 2\r\n"), 400, "Content-Length"],

@@ -426,6 +426,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       code: "OPEN_FAILED",
       message: /for joinInterval: parse error/,
     });
+    const nativeResponse = Response;
     const first = await member(firstRaft, { httpAddr: `127.0.0.1:${http}` });
     await assert.rejects(open({ memory: true, httpAddr: `127.0.0.1:${http}` }), {
       code: "OPEN_FAILED",
@@ -442,7 +443,8 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
     for (const db of [first, second]) await assert.rejects(db.execute("INSERT INTO foo VALUES('fiona')"), unique);
     const served = await fetch(`http://127.0.0.1:${http}/db/query?q=SELECT+name+FROM+foo`);
     assert.match(await served.text(), /"values":\[\["fiona"\]\]/);
-    // The program's own server may offer it beside the port.
+    // The program's own server may offer it beside the port. Those of Bun and Deno accept only their own `Response`.
+    if ("Bun" in globalThis || "Deno" in globalThis) assert.equal(Response, nativeResponse);
     const [path, body] = ["/db/query?q=SELECT+1", '["SELECT 1"]'];
     for (const asked of [path, `http://localhost${path}`, new URL(path, "http://a"), new Request(`http://a${path}`)])
       assert.equal((await first.fetch(asked)).status, 200);

@@ -69,11 +69,11 @@ const key = "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
 const hi = "\x81\x82\0\0\0\0hi";
 const flood = "\x81\x85\0\0\0\0flood";
 
-/** The fixture's schemes. Deno has another server, `limited`, for nodes with little memory. */
+/** The fixture's schemes. Deno before 2.8 has another server, `old`. */
 const schemes = ["http", "https"];
 
 describe.each(runtimes)("WebSockets on %s", (runtime) => {
-  describe.each(runtime === "deno" ? [...schemes, "limited"] : schemes)("over %s", (scheme) => {
+  describe.each(runtime === "deno" ? [...schemes, "old"] : schemes)("over %s", (scheme) => {
     let child: Child;
     let port = 0;
     const portOf = async (server: Child): Promise<number> => {
@@ -151,8 +151,8 @@ describe.each(runtimes)("WebSockets on %s", (runtime) => {
       slow.leave("fin");
     });
 
-    // Deno closes no idle connections.
-    test.skipIf(runtime === "deno" && scheme === "http")("a silent WebSocket outlives an idle connection", async () => {
+    // `Deno.serve` closes no idle connections.
+    test.skipIf(scheme === "old")("a silent WebSocket outlives an idle connection", async () => {
       const impatient = new Child(runtime, "http-fixture.ts", [runtime, "localhost", scheme, "1500", "60000"]);
       onTestFinished(() => impatient.end());
       const its = await portOf(impatient);

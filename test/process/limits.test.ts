@@ -22,9 +22,7 @@ describe.each(runtimes)("the limits of a node on %s", (runtime) => {
     const { port, url } = await startNode(runtime, undefined, limits);
     const tooLong = await ask(port, "/db/query", "POST", "Content-Length: 20001\r\n", `["${"x".repeat(19_997)}"]`);
     expect([tooLong.status, tooLong.body.toString()]).toEqual([400, "request body is larger than 20000 bytes\n"]);
-    // Deno has a limit of its own, and may close the connection before its answer has left.
-    const head = await ask(port, `/readyz?x=${"x".repeat(runtime === "deno" ? 90_000 : 5000)}`);
-    expect(runtime === "deno" ? [0, 400, 431] : [431]).toContain(head.status);
+    expect((await ask(port, `/readyz?x=${"x".repeat(5000)}`)).status).toBe(431);
 
     await post(url, "/db/execute", ["CREATE TABLE t(a)"]);
     const long = `INSERT INTO t VALUES('${"x".repeat(5000)}')`;
@@ -67,8 +65,7 @@ describe.each(runtimes)("the limits of a node on %s", (runtime) => {
     }
   });
 
-  // Deno keeps idle connections.
-  test.skipIf(runtime === "deno")("an idle connection ends", async () => {
+  test("an idle connection ends", async () => {
     const { port } = await startNode(runtime, undefined, ["-http-idle-timeout=2s"]);
     const idle = new RawConnection(port).send("GET /readyz HTTP/1.1\r\nHost: x\r\n\r\n");
     await idle.closed;
@@ -105,16 +102,9 @@ describe.each(runtimes)("the limits of a node on %s", (runtime) => {
   });
 });
 
-/** Deno has the same server if there is little memory. */
-const sharedServers: readonly { readonly runtime: RuntimeName; readonly flags: readonly string[] }[] = [
-  { runtime: "node", flags: [] },
-  { runtime: "bun", flags: [] },
-  { runtime: "deno", flags: ["-memory-max=201326592"] },
-];
-
-describe.each(sharedServers)("connections on $runtime", ({ runtime, flags }) => {
+describe.each(runtimes)("connections on %s", (runtime) => {
   test("at the limit what is idle gives way; where all are busy a new one hears 503, and when to come again", async () => {
-    const server = await startNode(runtime, undefined, [...flags, "-http-conns-max=8"]);
+    const server = await startNode(runtime, undefined, ["-http-conns-max=8"]);
     const idle = new RawConnection(server.port).send("GET /readyz HTTP/1.1\r\nHost: x\r\n\r\n");
     await idle.until((text) => text.includes("ok"));
     const busy: RawConnection[] = [];
@@ -138,7 +128,7 @@ describe.each(sharedServers)("connections on $runtime", ({ runtime, flags }) => 
   });
 
   test("pipelined writes are stored in order, and garbage behind them doesn't take the place of an answer", async () => {
-    const server = await startNode(runtime, undefined, flags);
+    const server = await startNode(runtime);
     const inserts = [70_000, 1, 20_000, 1].map((padding, i) => `INSERT INTO t VALUES(${i}) -- ${"x".repeat(padding)}`);
     const bodies = ["CREATE TABLE t(a)", ...inserts].map((sql) => JSON.stringify([sql]));
     const requests = bodies.map((body) => headOf("/db/execute", body.length) + body);

@@ -11,6 +11,7 @@ import { freePort } from "../../scripts/free-port.ts";
 import { commandFor, ServerProcess } from "../../scripts/server-process.ts";
 import { eventually } from "../cluster/cluster-fixture.ts";
 import { pem } from "../contract/pem.ts";
+import { RawConnection } from "../contract/raw-http.ts";
 import { post, workspace } from "./node-fixture.ts";
 
 const pemPath = (name: string): string => join(import.meta.dirname, `../fixtures/tls/${name}.pem`);
@@ -33,6 +34,16 @@ test("an old Deno serves with little memory", async () => {
   const server = await launch([`-memory-max=${300 << 20}`]);
   await server.ready("/readyz");
   expect(await post(server.url, "/db/query", ["SELECT 7"])).toContain("[[7]]");
+});
+
+test("an old Deno stops although a client has connected and sends nothing", async () => {
+  const server = await launch([]);
+  await server.ready("/readyz");
+  const silent = new RawConnection(server.port);
+  expect(await post(server.url, "/db/query", ["SELECT 7"])).toContain("[[7]]");
+  await server.end("SIGTERM");
+  expect(await server.ended).toBe(0);
+  await silent.closed;
 });
 
 test("an old Deno serves HTTPS with a P-256 key", async () => {

@@ -51,13 +51,13 @@ const http = {
   "http-header-max": uint(
     65_536n,
     "BYTES",
-    "Largest request line and headers; 16 KiB by default below 256 MiB of memory. Deno's own server: 64 KiB.",
+    "Largest request line and headers; 16 KiB by default below 256 MiB of memory. Deno before 2.8: 64 KiB.",
     { ours: true },
   ),
   "http-conns-max": uint(
     16_384n,
     "N",
-    "Most client connections at a time; fewer by default below 2 GiB of memory. Deno's own server: no limit.",
+    "Most client connections at a time; fewer by default below 2 GiB of memory. Deno before 2.8: no limit.",
     {
       ours: true,
     },
@@ -70,10 +70,10 @@ const http = {
   ),
   "http-request-timeout": duration(
     60n * second,
-    "Longest silence of a client before its request is complete; 0 = no limit. Deno's own server: only in bodies.",
+    "Longest silence of a client before its request is complete; 0 = no limit. Deno before 2.8: only in bodies.",
     { ours: true },
   ),
-  "http-idle-timeout": duration(0n, "How long an idle connection is kept; 0 = no limit. Deno's own server: no limit.", {
+  "http-idle-timeout": duration(0n, "How long an idle connection is kept; 0 = no limit. Deno before 2.8: no limit.", {
     ours: true,
   }),
 };

@@ -14,15 +14,15 @@ export interface NodeOptions {
   readonly httpAllowOrigin?: string | undefined;
   /** `-http-body-max`: Largest request body held in memory; SQLite files are streamed. Lower by default with less than 2 GiB of memory. */
   readonly httpBodyMax?: number | undefined;
-  /** `-http-header-max`: Largest request line and headers; 16 KiB by default below 256 MiB of memory. Deno's own server: 64 KiB. */
+  /** `-http-header-max`: Largest request line and headers; 16 KiB by default below 256 MiB of memory. Deno before 2.8: 64 KiB. */
   readonly httpHeaderMax?: number | undefined;
-  /** `-http-conns-max`: Most client connections at a time; fewer by default below 2 GiB of memory. Deno's own server: no limit. */
+  /** `-http-conns-max`: Most client connections at a time; fewer by default below 2 GiB of memory. Deno before 2.8: no limit. */
   readonly httpConnsMax?: number | undefined;
   /** `-http-threads`: Threads that serve clients, on Linux; 0 = the main thread does; -1 = cores minus 2, from 4 cores and 1 GiB on. */
   readonly httpThreads?: number | undefined;
-  /** `-http-request-timeout`: Longest silence of a client before its request is complete; 0 = no limit. Deno's own server: only in bodies. */
+  /** `-http-request-timeout`: Longest silence of a client before its request is complete; 0 = no limit. Deno before 2.8: only in bodies. */
   readonly httpRequestTimeout?: string | undefined;
-  /** `-http-idle-timeout`: How long an idle connection is kept; 0 = no limit. Deno's own server: no limit. */
+  /** `-http-idle-timeout`: How long an idle connection is kept; 0 = no limit. Deno before 2.8: no limit. */
   readonly httpIdleTimeout?: string | undefined;
   /** `-fk`: Enforce foreign keys. Must be the same on all nodes. */
   readonly fk?: boolean | undefined;

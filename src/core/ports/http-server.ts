@@ -86,8 +86,6 @@ export interface HttpServerOptions extends ClientLimits {
   /** Null: plain HTTP. */
   readonly https: HttpsOptions | null;
   readonly webSockets: WebSocketApp;
-  /** Whether clients could use up the node's memory. Then the limits matter more than speed. */
-  readonly hasLittleMemory: boolean;
 }
 
 export interface HttpsOptions {

@@ -4,8 +4,13 @@ declare class Request {
 }
 declare class Response {
   private readonly opaque: never;
+  readonly status: number;
   readonly headers: { set(name: string, value: string): void };
-  constructor(body: unknown, head: { readonly status: number; readonly headers: Readonly<Record<string, string>> });
+  readonly body: ReadableStream<Uint8Array> | null;
+  constructor(
+    body: unknown,
+    head: Response | { readonly status: number; readonly headers: Readonly<Record<string, string>> },
+  );
 }
 interface ReadableStreamDefaultController<Chunk> {
   enqueue(chunk: Chunk): void;

@@ -115,7 +115,6 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
       headMsMax: config.httpRequestTimeoutMs,
       idleMsMax: config.httpIdleTimeoutMs,
       unsentBytesMax: Math.max(unsentBytesLeast, (config.memoryBytesMax - 80 * 1024 * 1024) / 4),
-      hasLittleMemory: config.processBytesMax < smallNodeBytes,
     };
     const started = config.httpThreads === 0 ? null : await serveInThreads(options, app, settings, https);
     const threads = started?.ok === true ? started.value : null;
@@ -138,7 +137,7 @@ function serveOnMain(
   settings: PortSettings,
   https: HttpsOptions | null,
 ): Promise<HttpServer> {
-  const guard = memoryGuardFor(ports, config, settings.hasLittleMemory);
+  const guard = memoryGuardFor(ports, config, config.processBytesMax < smallNodeBytes);
   const { process: system } = ports;
   const guarded = guard?.around(app) ?? app;
   // On a single core, polling would take the time of the threads that do the work.
@@ -159,7 +158,7 @@ async function serveInThreads(
   const { ports, config, monitoring } = options;
   const { process: system } = ports;
   if (system.os !== "linux") return failed("only Linux lets threads share a port");
-  if (settings.hasLittleMemory) return failed("they need a node with 512 MiB of memory");
+  if (config.processBytesMax < smallNodeBytes) return failed("they need a node with 512 MiB of memory");
   try {
     const serving = await importServingThreads();
     const threads = await serving.ServingThreads.start({

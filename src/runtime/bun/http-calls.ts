@@ -3,7 +3,7 @@ import http2 from "node:http2";
 import { Duplex } from "node:stream";
 import { getRequestListener } from "@hono/node-server";
 import { gather } from "../../core/base/streams/mod.ts";
-import type { HttpCalls } from "../http/mod.ts";
+import { type HttpCalls, withNativeResponses } from "../http/mod.ts";
 import { clock, timers } from "./clock.ts";
 
 export const httpCalls: HttpCalls = {
@@ -20,27 +20,13 @@ export const httpCalls: HttpCalls = {
     },
   },
   http2,
-  // `Bun.serve` in the user's own program takes only Bun's own `Response`.
-  requestListener: (fetch, options) =>
-    getRequestListener(async (request, bindings) => withLength(await fetch(request, bindings), request.method), {
-      ...options,
-      overrideGlobalObjects: false,
-    }),
+  requestListener: withNativeResponses(getRequestListener, (body) => gather(body, timers)),
   loadWebSockets: () => import("web-socket-library"),
   closeWhenStill: (session: http2.ServerHttp2Session, idleMs) => session.setTimeout(idleMs, () => session.close()),
   clock,
   Duplex,
   Buffer,
 };
-
-/** Gives a response its length if that is known. The adapter sees it only in its own `Response`, and would send chunks. */
-async function withLength(response: Response, method: string): Promise<Response> {
-  if (method === "HEAD" || response.status === 204 || response.status === 304) return response;
-  const body = response.body === null ? null : await gather(response.body, timers);
-  const measured = new Response(body, response);
-  if (!(body instanceof ReadableStream)) measured.headers.set("Content-Length", String(body?.length ?? 0));
-  return measured;
-}
 
 /** Pauses a connection while its request's body waits to be read. Bun continues it, but would receive a whole upload into memory. */
 function holdBackBody(incoming: http.IncomingMessage): void {

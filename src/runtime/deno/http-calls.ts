@@ -2,8 +2,9 @@ import http from "node:http";
 import http2 from "node:http2";
 import { Duplex } from "node:stream";
 import { getRequestListener } from "@hono/node-server";
-import type { HttpCalls } from "../http/mod.ts";
-import { clock } from "./clock.ts";
+import { gather } from "../../core/base/streams/mod.ts";
+import { type HttpCalls, withNativeResponses } from "../http/mod.ts";
+import { clock, timers } from "./clock.ts";
 
 export const httpCalls: HttpCalls = {
   http: {
@@ -18,7 +19,7 @@ export const httpCalls: HttpCalls = {
     },
   },
   http2,
-  requestListener: getRequestListener,
+  requestListener: withNativeResponses(getRequestListener, (body) => gather(body, timers)),
   loadWebSockets: () => import("web-socket-library"),
   closeWhenStill: (session: http2.ServerHttp2Session, idleMs) => session.setTimeout(idleMs, () => session.close()),
   clock,

@@ -42,7 +42,7 @@ const addressBytes = 28;
 /** The domain `AF_INET` and the type `SOCK_STREAM`. */
 const [ipv4, stream] = [2, 1];
 
-/** The socket of a server of `Deno.serve`, which does not show it. */
+/** The listening socket of a server on an old Deno, which does not expose it. */
 export class ListeningSocket {
   readonly #calls: SocketCalls;
   readonly #options: SocketOptions;

@@ -1,5 +1,6 @@
 /** runtime/http: the servers for clients that several runtimes share. */
 export { HttpsServer } from "./https-server.ts";
+export { withNativeResponses } from "./native-responses.ts";
 export { type HttpCalls, type HttpListener, shouldUpgradeCallback } from "./node-http.ts";
 export { PartingApp, type PartingServer, untilParted } from "./parting.ts";
 export { type PlainHttpCalls, servePlainHttp } from "./plain-http-server.ts";

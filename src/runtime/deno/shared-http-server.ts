@@ -1,10 +1,14 @@
 import { setMaxIdleHTTPParsers } from "node:http";
 import { garbage } from "../../core/base/mod.ts";
 import type { ServeHttp } from "../../core/ports/mod.ts";
-import { type HttpCalls, servePlainHttp } from "../http/mod.ts";
+import { type HttpCalls, HttpsServer, servePlainHttp } from "../http/mod.ts";
 import { httpCalls } from "./http-calls.ts";
+import { ListeningSocket } from "./listening-socket.ts";
 import { peerCalls } from "./peers.ts";
+import { openSocketCalls } from "./system-calls.ts";
 
+/** In these versions `setKeepAlive` of `node:net` does nothing. */
+const lacksKeepAlive = /^2\.8\.[0-2]$/.test(Deno.version.deno);
 /** Deno's parsers keep the memory of the longest head that they have refused, and it would keep a thousand of them. */
 const idleParsersMax = 16;
 /**
@@ -14,7 +18,7 @@ const idleParsersMax = 16;
 const refusedBytesMax = 4 * 1024 * 1024;
 let refusedBytes = 0;
 
-const limitedCalls: HttpCalls = {
+const calls: HttpCalls = {
   ...httpCalls,
   refused({ rawPacket }) {
     refusedBytes += rawPacket?.length ?? 0;
@@ -24,8 +28,12 @@ const limitedCalls: HttpCalls = {
   },
 };
 
-/** Serves HTTP with all limits for clients. `Deno.serve` has hardly any, and is no faster. */
-export const serveLimited: ServeHttp = (app, options) => {
+/** Serves HTTP with the server that all runtimes share. */
+export const serveHttp: ServeHttp = async (app, options) => {
   setMaxIdleHTTPParsers(idleParsersMax);
-  return servePlainHttp(peerCalls, limitedCalls, app, options);
+  const server = await (options.https === null
+    ? servePlainHttp(peerCalls, calls, app, options)
+    : HttpsServer.open(peerCalls, calls, app, options, options.https));
+  if (lacksKeepAlive) ListeningSocket.probing(openSocketCalls(), Deno.build.os, server.port);
+  return server;
 };
