@@ -1,8 +1,8 @@
 import { globSync } from "node:fs";
 import { defineConfig } from "vitest/config";
 import { draw, drawnSteps } from "./test/drawn.ts";
-import { LongestFirst } from "./test/longest-first.ts";
-import { roomyHeap } from "./test/roomy-heap.ts";
+import { LongestFirst } from "./test/support/longest-first.ts";
+import { roomyHeap } from "./test/support/roomy-heap.ts";
 
 /** Nodes that a test starts without credentials for a store must not search them outside of this machine. */
 const env = {
@@ -42,8 +42,12 @@ const leftOut = (mode: string): string[] => long.filter((file) => mode === "shor
 const slow = (mode: string) => ({
   ...common,
   provide: { drawnWhole },
-  globalSetup: "test/node-program.ts",
-  setupFiles: ["test/failure-logs.ts", "test/own-environment.ts", ...(mode === "short" ? ["test/short-run.ts"] : [])],
+  globalSetup: "test/support/node-program.ts",
+  setupFiles: [
+    "test/support/failure-logs.ts",
+    "test/support/own-environment.ts",
+    ...(mode === "short" ? ["test/short-run.ts"] : []),
+  ],
   testTimeout: 300_000,
   hookTimeout: 300_000,
   expect: { poll: { timeout: 60_000 } },
@@ -63,8 +67,8 @@ export default defineConfig(({ mode }) => ({
           ...common,
           name: "quick",
           include: ["test/{core,console,fuzz,house,scenarios,sim,nemesis}/**/*.test.ts", `!${simulator}`],
-          globalSetup: "scripts/console-bundle.ts",
-          setupFiles: "test/property-seed.ts",
+          globalSetup: "scripts/build/console-bundle.ts",
+          setupFiles: "test/support/property-seed.ts",
           testTimeout: 120_000,
           expect: { poll: { timeout: 60_000 } },
           maxWorkers: "100%",

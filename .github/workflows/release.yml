@@ -20,8 +20,8 @@ jobs:
         with:
           node-version: 24
       - run: npm ci
-      - run: node scripts/release-stamp.ts "$GITHUB_REF_NAME"
-      - run: node scripts/release-files.ts
+      - run: node scripts/build/release-stamp.ts "$GITHUB_REF_NAME"
+      - run: node scripts/build/release-files.ts
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.machine }}
@@ -44,12 +44,12 @@ jobs:
           node-version: 24
           registry-url: https://registry.npmjs.org
       - run: npm ci
-      - run: node scripts/release-stamp.ts "$GITHUB_REF_NAME"
+      - run: node scripts/build/release-stamp.ts "$GITHUB_REF_NAME"
       - uses: actions/download-artifact@v5
         with:
           path: dist/release
           merge-multiple: true
-      - run: node scripts/release-papers.ts
+      - run: node scripts/build/release-papers.ts
 
       - uses: docker/setup-qemu-action@v3
       - uses: docker/setup-buildx-action@v3

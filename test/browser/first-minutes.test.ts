@@ -1,7 +1,7 @@
 /** The first five minutes of a user: the example, an edit, a live chart, a file, a link, and the death of the leader. */
 import { describe, expect, test } from "vitest";
-import type { ClusterProcess } from "../../scripts/cluster-process.ts";
 import { startCluster } from "../cluster/cluster-fixture.ts";
+import type { ClusterProcess } from "../support/cluster-process.ts";
 import { hasChromium } from "./chromium.ts";
 import { music, rowsOf } from "./database.ts";
 import { connectionLost, isLong, sharedBrowser, type Tab } from "./tab.ts";

@@ -3,9 +3,9 @@ import { spawnSync } from "node:child_process";
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../scripts/free-port.ts";
 import { messageOf } from "../../src/core/base/mod.ts";
 import { drawn } from "../drawn.ts";
+import { freePort } from "../support/free-port.ts";
 import { application } from "./application.ts";
 
 const modules = join(import.meta.dirname, "../../node_modules");

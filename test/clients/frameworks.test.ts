@@ -5,9 +5,9 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../scripts/free-port.ts";
 import { open } from "../../src/runtime/node/library.ts";
 import { launchChromium } from "../browser/chromium.ts";
+import { freePort } from "../support/free-port.ts";
 import { application } from "./application.ts";
 
 const packages = [

@@ -1,8 +1,8 @@
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { addBig, catchUp, fillBig } from "../../scripts/catch-up-run.ts";
-import type { ClusterProcess, MemberProcess } from "../../scripts/cluster-process.ts";
+import { addBig, catchUp, fillBig } from "../support/catch-up-run.ts";
+import type { ClusterProcess, MemberProcess } from "../support/cluster-process.ts";
 import { ask, eventually, expectSame, numberOf, query, sharedCluster, startCluster, write } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 

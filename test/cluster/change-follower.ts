@@ -1,4 +1,4 @@
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
 
 interface RowEvent {
   readonly op: string;

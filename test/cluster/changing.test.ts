@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
-import { freePort } from "../../scripts/free-port.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
+import { freePort } from "../support/free-port.ts";
 import {
   type Answer,
   ask,

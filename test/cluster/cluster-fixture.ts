@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
-import { ClusterProcess, type MemberProcess } from "../../scripts/cluster-process.ts";
-import type { RuntimeName } from "../../scripts/server-process.ts";
 import { postOf } from "../process/node-fixture.ts";
+import { ClusterProcess, type MemberProcess } from "../support/cluster-process.ts";
+import type { RuntimeName } from "../support/server-process.ts";
 
 /** Two runtimes, so that each leads the other at times. */
 export const threeNodes: readonly RuntimeName[] = ["node", "bun", "bun"];

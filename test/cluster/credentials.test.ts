@@ -1,14 +1,14 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
-import type { RuntimeName } from "../../scripts/server-process.ts";
 import { parseParameters } from "../../src/core/api/http/parameters.ts";
 import { createHasher, logIndex, nodeId, term } from "../../src/core/base/mod.ts";
 import { PeerNetwork } from "../../src/core/peers/transport/peer-network.ts";
 import type { CallArguments, CallName } from "../../src/core/peers/wire/mod.ts";
 import { clock, timers } from "../../src/runtime/node/clock.ts";
 import { peers } from "../../src/runtime/node/peers.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
+import type { RuntimeName } from "../support/server-process.ts";
 import { ask, expectMembers, later, refusedStart, sharedCluster } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 

@@ -2,9 +2,9 @@ import { spawnSync } from "node:child_process";
 import { closeSync, openSync, readdirSync, readFileSync, readSync, statSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
-import { commandFor } from "../../scripts/server-process.ts";
 import { SmallDisk } from "../nemesis/small-disk.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
+import { commandFor } from "../support/server-process.ts";
 import {
   ask,
   eventually,

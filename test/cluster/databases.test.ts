@@ -1,10 +1,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
-import { commandFor } from "../../scripts/server-process.ts";
 import { workspace } from "../process/node-fixture.ts";
 import { commandsOf, PageShell } from "../process/page-shell.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
+import { commandFor } from "../support/server-process.ts";
 import { ask, eventually, startCluster } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 

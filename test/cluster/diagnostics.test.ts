@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
 import { ask, eventually, idleCluster, write } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
 import { ask, eventually, startCluster } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 

@@ -1,8 +1,8 @@
 import { connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
-import { freePort } from "../../scripts/free-port.ts";
 import { postOf } from "../process/node-fixture.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
+import { freePort } from "../support/free-port.ts";
 import {
   eventually,
   execute,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { failoverGap, type Gap, type LeaderEnd, prepareFailover } from "../../scripts/failover-gap.ts";
+import { failoverGap, type Gap, type LeaderEnd, prepareFailover } from "../support/failover-gap.ts";
 import { eventually, numberOf, sharedCluster, threeNodes } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 

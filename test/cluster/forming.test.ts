@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { MemberProcess } from "../../scripts/cluster-process.ts";
-import { freePort } from "../../scripts/free-port.ts";
+import { MemberProcess } from "../support/cluster-process.ts";
+import { freePort } from "../support/free-port.ts";
 import {
   ask,
   eventually,

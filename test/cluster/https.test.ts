@@ -3,9 +3,9 @@ import { Agent, request } from "node:https";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { describe, expect, test } from "vitest";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
 import { drawnRuntimes } from "../drawn.ts";
 import { workspace } from "../process/node-fixture.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
 import { eventually, idleCluster, refusedStart } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 

@@ -1,6 +1,5 @@
 import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
 import { createHasher, nodeId } from "../../src/core/base/mod.ts";
 import { wireVersion } from "../../src/core/peers/wire/hello.ts";
 import {
@@ -13,6 +12,7 @@ import {
   preamble,
   unpackHead,
 } from "../../src/core/peers/wire/mod.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
 import { eventually, later, numberOf, sharedCluster, threeNodes, write } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 

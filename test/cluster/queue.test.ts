@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
 import { postOf } from "../process/node-fixture.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
 import { ask, later, query, startCluster, threeNodes, write } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 

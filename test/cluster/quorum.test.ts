@@ -1,8 +1,8 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
-import { freePort } from "../../scripts/free-port.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
+import { freePort } from "../support/free-port.ts";
 import {
   ask,
   eventually,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { ClusterProcess } from "../../scripts/cluster-process.ts";
+import type { ClusterProcess } from "../support/cluster-process.ts";
 import {
   ask,
   eventually,

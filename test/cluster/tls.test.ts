@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
 import { drawnRuntimes } from "../drawn.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
 import {
   ask,
   eventually,

@@ -1,8 +1,8 @@
 /** Tests open transactions of rqlite's API, whose requests go through any node. */
 import { expect, onTestFinished, test } from "vitest";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
 import { close, execute, StreamClient, script } from "../core/requests/local/stream-client.ts";
 import { postOf } from "../process/node-fixture.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
 import { ChangeFollower } from "./change-follower.ts";
 import {
   type Answer,

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { commandFor } from "../../scripts/server-process.ts";
+import { commandFor } from "../support/server-process.ts";
 
 export const runtimes = ["node", "bun", "deno"] as const;
 export type Runtime = (typeof runtimes)[number];

@@ -7,9 +7,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { Hono } from "hono";
 import { mount } from "hono/mount";
-import { freePort } from "../../scripts/free-port.ts";
 import { createOpen, type Database, type Open, type OpenOptions, type SqlInput } from "../../src/core/library/mod.ts";
 import type { RuntimePorts } from "../../src/core/ports/mod.ts";
+import { freePort } from "../support/free-port.ts";
 import { remainingFiles } from "./open-files.ts";
 import type { Cases } from "./verdicts.ts";
 

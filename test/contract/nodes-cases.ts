@@ -3,14 +3,14 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
-import { freePort } from "../../scripts/free-port.ts";
-import { threadFlags } from "../../scripts/server-process.ts";
 import type { RuntimePorts, WorkerHandle, Workers } from "../../src/core/ports/mod.ts";
 import { type NodeOutcome, NodeServer } from "../../src/core/server/mod.ts";
 import type { Caller, ReadLevel, Service, StatementCall } from "../../src/core/service/mod.ts";
 import { plainOptions, type StatementEndpoint } from "../../src/core/sql/results/mod.ts";
 import { raftTimeouts } from "../cluster/raft-timeouts.ts";
 import { configOf } from "../core/cluster/host/config-fixture.ts";
+import { freePort } from "../support/free-port.ts";
+import { threadFlags } from "../support/server-process.ts";
 import { remainingFiles } from "./open-files.ts";
 import type { Cases } from "./verdicts.ts";
 

@@ -5,9 +5,9 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
-import { freePort } from "../../scripts/free-port.ts";
 import { sql } from "../../src/core/client/mod.ts";
 import type { Database, Open, OpenOptions } from "../../src/core/library/mod.ts";
+import { freePort } from "../support/free-port.ts";
 import type { Cases } from "./verdicts.ts";
 
 /** Cases about the folders, threads and log of a node in the program. */

@@ -3,11 +3,11 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { createServer, type Server } from "node:http";
 import { join } from "node:path";
-import { freePort } from "../../scripts/free-port.ts";
 import type { AwsKeys } from "../../src/core/backup/objects/mod.ts";
 import { messageOf } from "../../src/core/base/mod.ts";
 import { cachedFolder, run } from "../clients/package-cache.ts";
 import { isRelease } from "../drawn.ts";
+import { freePort } from "../support/free-port.ts";
 import { type SshAccount, SshServers } from "./ssh-servers.ts";
 
 /** Addresses and keys. Both stores have the bucket. Null: the server can't be had here. */

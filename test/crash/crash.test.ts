@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { execute, query } from "../../scripts/bench-api.ts";
-import { ServerProcess } from "../../scripts/server-process.ts";
 import { drawnRuntimes } from "../drawn.ts";
+import { execute, query } from "../support/http-calls.ts";
+import { ServerProcess } from "../support/server-process.ts";
 import { WritingClient } from "./writing-client.ts";
 
 const rounds = Number(process.env.QUOLITE_CRASH_ROUNDS ?? "5");

@@ -2,9 +2,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../../scripts/free-port.ts";
-import { type RuntimeName, type ServerPorts, ServerProcess } from "../../scripts/server-process.ts";
 import { schema } from "../process/generated-sql.ts";
+import { freePort } from "../support/free-port.ts";
+import { type RuntimeName, type ServerPorts, ServerProcess } from "../support/server-process.ts";
 
 /** Limit for a normal request. The test machine may be busy. */
 const waitMsMax = 100_000;

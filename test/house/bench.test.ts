@@ -2,9 +2,9 @@ import { spawn, spawnSync } from "node:child_process";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { drive, hasWrk, type Load, randomMark, requestText } from "../../scripts/bench-load.ts";
-import { judge, table } from "../../scripts/bench-report.ts";
-import { longestGapMs, longestWriteMs, type Write } from "../../scripts/bench-writer.ts";
+import { drive, hasWrk, type Load, randomMark, requestText } from "../../scripts/bench/load.ts";
+import { judge, table } from "../../scripts/bench/report.ts";
+import { longestGapMs, longestWriteMs, type Write } from "../support/steady-writer.ts";
 
 describe("load", () => {
   const load: Load = {
@@ -66,7 +66,7 @@ describe("load", () => {
 
   test("so does the client that stands in for it", async () => {
     const asked = await withServer(async (url) => {
-      const client = join(import.meta.dirname, "../../scripts/bench-client.ts");
+      const client = join(import.meta.dirname, "../../scripts/bench/client.ts");
       const child = spawn("node", [client, url, JSON.stringify(load)], { stdio: ["ignore", "pipe", "inherit"] });
       let text = "";
       for await (const bytes of child.stdout) text += String(bytes);
@@ -143,6 +143,8 @@ test.each([
   { flags: ["--nodes", "0"], says: "--nodes must be" },
   { flags: ["--beside", "rqlited", "--threads", "1"], says: "--beside starts both servers" },
 ])("the bench refuses $flags", ({ flags, says }) => {
-  const run = spawnSync("node", [join(import.meta.dirname, "../../scripts/bench.ts"), ...flags], { encoding: "utf8" });
+  const run = spawnSync("node", [join(import.meta.dirname, "../../scripts/bench/bench.ts"), ...flags], {
+    encoding: "utf8",
+  });
   expect(run.stderr).toContain(says);
 });

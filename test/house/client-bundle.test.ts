@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
-import { bundleClient } from "../../scripts/package-bundle.ts";
+import { bundleClient } from "../../scripts/build/package-bundle.ts";
 
 test("quolite/client is one file of under 20 kB with gzip, which needs nothing of a runtime", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quolite-client-"));

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { flagsPage } from "../../scripts/flags-table.ts";
+import { flagsPage } from "../../scripts/build/flags-table.ts";
 import { optionNames, optionTable } from "../../src/core/config/option-table.ts";
 
 test("docs/flags.md is what the table of options says", () => {

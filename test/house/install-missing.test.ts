@@ -11,8 +11,8 @@ test("npm installs before a start only while something is missing or outdated", 
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), text, { mode: 0o755 });
   };
-  const script = join(root, "scripts/install-missing.mjs");
-  cpSync(join(import.meta.dirname, "../../scripts/install-missing.mjs"), script);
+  const script = join(root, "scripts/build/install-missing.mjs");
+  cpSync(join(import.meta.dirname, "../../scripts/build/install-missing.mjs"), script);
   write("bin/npm", '#!/bin/sh\necho "npm $1"\nexit 3\n');
   const packages = { "node_modules/a": { version: "2.0.0" }, "node_modules/b": { version: "1.0.0", optional: true } };
   write("package-lock.json", JSON.stringify({ packages }));
@@ -29,5 +29,5 @@ test("npm installs before a start only while something is missing or outdated", 
 
 test.each(["pack", "compile", "build", "start", "test"])("npm installs what %s needs in a fresh clone", (command) => {
   const { scripts } = JSON.parse(readFileSync(join(import.meta.dirname, "../../package.json"), "utf8"));
-  expect(scripts[`pre${command}`]).toBe("node scripts/install-missing.mjs");
+  expect(scripts[`pre${command}`]).toBe("node scripts/build/install-missing.mjs");
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { checkRooms, drawRooms, tableCycles } from "../../scripts/rooms.ts";
+import { checkRooms, drawRooms, tableCycles } from "../../scripts/check/rooms.ts";
 
 const door = (room: string): { path: string; text: string } => ({
   path: `src/core/${room}/mod.ts`,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { codeOnly, importsOf } from "../../scripts/source-text.ts";
+import { codeOnly, importsOf } from "../../scripts/check/source-text.ts";
 
 describe("codeOnly", () => {
   const cases: readonly (readonly [string, string])[] = [

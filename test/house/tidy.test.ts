@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { checkTidy, longFiles } from "../../scripts/tidy.ts";
+import { checkTidy, longFiles } from "../../scripts/check/tidy.ts";
 
 const messages = (path: string, text: string): string =>
   checkTidy([{ path, text }])

@@ -1,7 +1,7 @@
 import { join } from "node:path";
-import type { RuntimeName } from "../../scripts/server-process.ts";
 import type { Hasher } from "../../src/core/base/mod.ts";
 import type { Dice } from "../sim/world/dice.ts";
+import type { RuntimeName } from "../support/server-process.ts";
 import type { HistoryFile } from "./history.ts";
 import { Member } from "./member.ts";
 import { openRoad, PeerProxies, type Road } from "./peer-proxy.ts";

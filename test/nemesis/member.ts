@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { freePort } from "../../scripts/free-port.ts";
-import { commandFor, type RuntimeName, threadFlags } from "../../scripts/server-process.ts";
+import { freePort } from "../support/free-port.ts";
+import { commandFor, type RuntimeName, threadFlags } from "../support/server-process.ts";
 import type { HistoryFile } from "./history.ts";
 
 /** The reason why a process may end, or null. */

@@ -1,9 +1,9 @@
 import { connect, createServer, type Socket } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../scripts/free-port.ts";
 import { createHasher, nodeId } from "../../src/core/base/mod.ts";
 import { encodeHello, FrameWriter, preamble } from "../../src/core/peers/wire/mod.ts";
 import { Dice } from "../sim/world/dice.ts";
+import { freePort } from "../support/free-port.ts";
 import { openRoad, PeerProxies } from "./peer-proxy.ts";
 
 const hasher = await createHasher();

@@ -1,8 +1,8 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import type { RuntimeName } from "../../scripts/server-process.ts";
 import { createHasher } from "../../src/core/base/mod.ts";
 import { Dice } from "../sim/world/dice.ts";
+import type { RuntimeName } from "../support/server-process.ts";
 import { Client, Laboratory } from "./client.ts";
 import { Cluster } from "./cluster.ts";
 import { comeToRest, compare } from "./ending.ts";

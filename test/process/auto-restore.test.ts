@@ -3,10 +3,10 @@ import { createServer, type ServerResponse } from "node:http";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../scripts/free-port.ts";
-import { ServerProcess } from "../../scripts/server-process.ts";
 import { eventually, idleCluster, numberOf, threeNodes, write } from "../cluster/cluster-fixture.ts";
 import { drawnRuntimes } from "../drawn.ts";
+import { freePort } from "../support/free-port.ts";
+import { ServerProcess } from "../support/server-process.ts";
 import { fileOf } from "./application-files.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 

@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { commandFor } from "../../scripts/server-process.ts";
 import { drawnRuntimes } from "../drawn.ts";
+import { commandFor } from "../support/server-process.ts";
 import { postOf, startNode } from "./node-fixture.ts";
 
 test("quolite bench on all runtimes", async () => {

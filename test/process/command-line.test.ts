@@ -2,9 +2,9 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { freePort } from "../../scripts/free-port.ts";
-import { commandFor } from "../../scripts/server-process.ts";
 import { drawnRuntimes } from "../drawn.ts";
+import { freePort } from "../support/free-port.ts";
+import { commandFor } from "../support/server-process.ts";
 import { postOf, startNode, workspace } from "./node-fixture.ts";
 
 interface Said {

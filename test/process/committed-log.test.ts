@@ -1,12 +1,12 @@
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../scripts/free-port.ts";
 import { type LogIndex, logIndex } from "../../src/core/base/mod.ts";
 import { NodeServer } from "../../src/core/server/mod.ts";
 import type { CommittedEntry, Snapshot } from "../../src/core/service/mod.ts";
 import { markBackup, setJournalVersion } from "../../src/core/storage/work/database-header.ts";
 import { ports } from "../../src/runtime/node/ports.ts";
 import { configOf } from "../core/cluster/host/config-fixture.ts";
+import { freePort } from "../support/free-port.ts";
 import { post, workspace } from "./node-fixture.ts";
 
 /** A copy of a node's database, made as a backup would: one snapshot, then changed pages from newer ones. */

@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { commandFor } from "../../scripts/server-process.ts";
+import { commandFor } from "../support/server-process.ts";
 
 const root = join(import.meta.dirname, "../..");
 
@@ -20,7 +20,7 @@ export function isFresh(built: string): boolean {
 /** Builds the executable if it is missing or older than the source. */
 export function compileIfOld(): void {
   if (isFresh(compiledProgram)) return;
-  const [program = "", ...args] = commandFor("node", "scripts/compile.ts");
+  const [program = "", ...args] = commandFor("node", "scripts/build/compile.ts");
   const { status, stderr } = spawnSync(program, args, { encoding: "utf8" });
-  if (status !== 0) throw new Error(`scripts/compile.ts ended with ${status}: ${stderr}`);
+  if (status !== 0) throw new Error(`scripts/build/compile.ts ended with ${status}: ${stderr}`);
 }

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { commandFor } from "../../scripts/server-process.ts";
+import { commandFor } from "../support/server-process.ts";
 import { workspace } from "./node-fixture.ts";
 
 /** Runs a program of the system. Returns null if it is not installed. */

@@ -1,7 +1,7 @@
 /** Runs the files of `deploy` in containers. `containers-program.ts SCENARIO`, in namespaces of its own. */
 import { strict as assert } from "node:assert";
 import { z } from "zod";
-import { execute, queryNumber } from "../../scripts/bench-api.ts";
+import { execute, queryNumber } from "../support/http-calls.ts";
 import { documentsOf, type Pod, PodNetwork } from "./pod-network.ts";
 
 const count = "SELECT count(*) FROM foo";

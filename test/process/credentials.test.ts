@@ -2,10 +2,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import bcrypt from "bcryptjs";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { ServerProcess } from "../../scripts/server-process.ts";
 import { ask } from "../contract/raw-http.ts";
 import { TokenIssuer } from "../core/auth/token-issuer.ts";
 import { drawnRuntimes } from "../drawn.ts";
+import { ServerProcess } from "../support/server-process.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 
 /**

@@ -4,10 +4,10 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
-import { execute, query } from "../../scripts/bench-api.ts";
-import { hasSqlite3 } from "../../scripts/bench-disk.ts";
-import type { ServerProcess } from "../../scripts/server-process.ts";
 import { drawnRuntimes } from "../drawn.ts";
+import { hasSqlite3 } from "../support/disk-use.ts";
+import { execute, query } from "../support/http-calls.ts";
+import type { ServerProcess } from "../support/server-process.ts";
 import { fileOf, fileWithNull, plants } from "./application-files.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 

@@ -5,8 +5,8 @@ import { basename, delimiter, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { z } from "zod";
-import { freePort } from "../../scripts/free-port.ts";
-import { commandFor, ServerProcess } from "../../scripts/server-process.ts";
+import { freePort } from "../support/free-port.ts";
+import { commandFor, ServerProcess } from "../support/server-process.ts";
 import { installed, packageFolder } from "./installed-package.ts";
 import { postOf } from "./node-fixture.ts";
 

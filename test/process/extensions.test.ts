@@ -1,8 +1,8 @@
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { ServerProcess } from "../../scripts/server-process.ts";
 import { drawnRuntimes } from "../drawn.ts";
+import { ServerProcess } from "../support/server-process.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 
 test.each(drawnRuntimes(import.meta.url))(

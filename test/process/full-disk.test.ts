@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import type { ServerProcess } from "../../scripts/server-process.ts";
 import { idleCluster } from "../cluster/cluster-fixture.ts";
 import { patient } from "../cluster/raft-timeouts.ts";
 import { SmallDisk } from "../nemesis/small-disk.ts";
+import type { ServerProcess } from "../support/server-process.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 
 const insert = "INSERT INTO t(data) VALUES(randomblob(100000))";

@@ -3,9 +3,9 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { commandFor, type RuntimeName } from "../../scripts/server-process.ts";
 import { drawnRuntimes } from "../drawn.ts";
 import { savedFolders, unpack } from "../releases/saved-folders.ts";
+import { commandFor, type RuntimeName } from "../support/server-process.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 
 const [release = ""] = readdirSync(savedFolders);

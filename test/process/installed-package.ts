@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 
-/** Folder with the npm package of this checkout. `test/node-program.ts` builds it before all tests. */
+/** Folder with the npm package of this checkout. `test/support/node-program.ts` builds it before all tests. */
 export const packageFolder = dirname(process.env.QUOLITE_NODE_PROGRAM ?? "");
 
 /** Packs a folder as npm does, and installs the archive into a new one. Returns the new folder, which the caller deletes. */

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../scripts/free-port.ts";
-import { commandFor, type RuntimeName, ServerProcess } from "../../scripts/server-process.ts";
 import { ask, RawConnection, readResponses } from "../contract/raw-http.ts";
+import { freePort } from "../support/free-port.ts";
+import { commandFor, type RuntimeName, ServerProcess } from "../support/server-process.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 
 const pause = (delayMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delayMs));

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { type RuntimeName, ServerProcess } from "../../scripts/server-process.ts";
+import { type RuntimeName, ServerProcess } from "../support/server-process.ts";
 
 /** Creates an empty folder that is deleted after the test. */
 export function workspace(): string {

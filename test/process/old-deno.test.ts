@@ -7,11 +7,11 @@ import { writeFileSync } from "node:fs";
 import { get } from "node:https";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../scripts/free-port.ts";
-import { commandFor, ServerProcess } from "../../scripts/server-process.ts";
 import { eventually } from "../cluster/cluster-fixture.ts";
 import { pem } from "../contract/pem.ts";
 import { RawConnection } from "../contract/raw-http.ts";
+import { freePort } from "../support/free-port.ts";
+import { commandFor, ServerProcess } from "../support/server-process.ts";
 import { post, workspace } from "./node-fixture.ts";
 
 const pemPath = (name: string): string => join(import.meta.dirname, `../fixtures/tls/${name}.pem`);

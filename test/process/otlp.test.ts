@@ -2,9 +2,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ServerCredentials } from "@grpc/grpc-js";
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { ServerProcess } from "../../scripts/server-process.ts";
 import { eventually } from "../cluster/cluster-fixture.ts";
 import { drawnRuntimes } from "../drawn.ts";
+import { ServerProcess } from "../support/server-process.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 import { attributesOf, type Export, startCollector } from "./otlp-collector.ts";
 

@@ -2,8 +2,8 @@ import { spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../scripts/free-port.ts";
-import { commandFor, ServerProcess } from "../../scripts/server-process.ts";
+import { freePort } from "../support/free-port.ts";
+import { commandFor, ServerProcess } from "../support/server-process.ts";
 import { installed, packageFolder } from "./installed-package.ts";
 import { post, workspace } from "./node-fixture.ts";
 

@@ -3,8 +3,8 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { freePort } from "../../scripts/free-port.ts";
-import { commandFor } from "../../scripts/server-process.ts";
+import { freePort } from "../support/free-port.ts";
+import { commandFor } from "../support/server-process.ts";
 
 const root = join(import.meta.dirname, "../..");
 

@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { ServerProcess } from "../../scripts/server-process.ts";
 import { drawnRuntimes } from "../drawn.ts";
+import { ServerProcess } from "../support/server-process.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 
 /** The parts that Chrome and VS Code need. */

@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { describe, expect, test } from "vitest";
-import { execute, postFile, query } from "../../scripts/bench-api.ts";
-import { hasSqlite3 } from "../../scripts/bench-disk.ts";
-import type { ServerProcess } from "../../scripts/server-process.ts";
+import { hasSqlite3 } from "../support/disk-use.ts";
+import { execute, postFile, query } from "../support/http-calls.ts";
+import type { ServerProcess } from "../support/server-process.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 import { fingerprintSql, makeRichDatabase, sqlite3 } from "./rich-database.ts";
 

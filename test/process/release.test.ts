@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { commandFor } from "../../scripts/server-process.ts";
+import { commandFor } from "../support/server-process.ts";
 
 const root = join(import.meta.dirname, "../..");
 const read = (path: string): string => readFileSync(join(root, path), "utf8");
@@ -11,7 +11,7 @@ test("a release", () => {
   const workflow = read(".github/workflows/release.yml");
   for (const [path] of workflow.matchAll(/\b(?:scripts|deploy)\/[\w-]+\.\w+/g))
     expect(existsSync(join(root, path)), path).toBe(true);
-  execFileSync(commandFor("node", "scripts/release-papers.ts").join(" "), { shell: true, stdio: "pipe" });
+  execFileSync(commandFor("node", "scripts/build/release-papers.ts").join(" "), { shell: true, stdio: "pipe" });
   const bill: { components: { name: string }[] } = JSON.parse(read("dist/release/bill-of-materials.cdx.json"));
   const names = bill.components.map(({ name }) => name);
   expect(names).toEqual(expect.arrayContaining(["bun", "hono", "@sqlite.org/sqlite-wasm"]));

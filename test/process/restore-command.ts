@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { commandFor } from "../../scripts/server-process.ts";
+import { commandFor } from "../support/server-process.ts";
 
 interface Ended {
   readonly status: number | null;

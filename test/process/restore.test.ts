@@ -3,11 +3,11 @@ import { mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from 
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, test } from "vitest";
-import { ServerProcess } from "../../scripts/server-process.ts";
 import { eventually, idleCluster, numberOf, threeNodes } from "../cluster/cluster-fixture.ts";
 import { expectedStates } from "../core/backup/log/replica-world.ts";
 import { ltxFiles, replicas } from "../core/storage/ltx/ltx-fixtures.ts";
 import { drawnRuntimes } from "../drawn.ts";
+import { ServerProcess } from "../support/server-process.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 import { restore } from "./restore-command.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { drawnRuntimes } from "../drawn.ts";
-import { stuckQueries } from "../stuck-statements.ts";
+import { stuckQueries } from "../support/stuck-statements.ts";
 import { fallenSilent, post, postOf, startNode } from "./node-fixture.ts";
 
 const endless = "WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r) SELECT count(*) FROM r";

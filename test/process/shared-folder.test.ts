@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { ServerProcess } from "../../scripts/server-process.ts";
+import { ServerProcess } from "../support/server-process.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 
 /** The second node's runtime. The runtimes must respect each other's locks, too. */

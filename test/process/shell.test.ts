@@ -5,9 +5,9 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
-import { freePort } from "../../scripts/free-port.ts";
-import { commandFor } from "../../scripts/server-process.ts";
 import { drawnRuntimes } from "../drawn.ts";
+import { freePort } from "../support/free-port.ts";
+import { commandFor } from "../support/server-process.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 
 const script = `CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT, big INTEGER)

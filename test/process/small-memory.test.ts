@@ -3,9 +3,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Crowd } from "../../scripts/crowd-clients.ts";
-import { MemoryGroup } from "../../scripts/memory-group.ts";
-import { commandFor, type RuntimeName, ServerProcess } from "../../scripts/server-process.ts";
+import { Crowd } from "../support/crowd-clients.ts";
+import { MemoryGroup } from "../support/memory-group.ts";
+import { commandFor, type RuntimeName, ServerProcess } from "../support/server-process.ts";
 import { workspace } from "./node-fixture.ts";
 
 interface Started {
@@ -83,7 +83,7 @@ test("unfinished requests of a thousand clients don't end a small node on Deno",
 test.each(["named-transactions", "temp-views"])(
   "a tenant that fills a node with 128 MiB with %s leaves room for its neighbour",
   async (trial) => {
-    const [node = "", ...script] = commandFor("node", "scripts/greedy-clients.ts");
+    const [node = "", ...script] = commandFor("node", "scripts/stress/greedy-clients.ts");
     const { stdout } = await promisify(execFile)(node, [...script, "--runtime=bun", `--only=${trial}`]);
     if (stdout.includes("nothing was tried")) return;
     expect(stdout).toMatch(/^\S+ .*x 200, .*not enough memory.*; neighbour: 200\nit lived$/m);
@@ -91,7 +91,7 @@ test.each(["named-transactions", "temp-views"])(
 );
 
 test("bulk requests within the limits don't get a node with 128 MiB killed", async () => {
-  const [node = "", ...script] = commandFor("node", "scripts/greedy-clients.ts");
+  const [node = "", ...script] = commandFor("node", "scripts/stress/greedy-clients.ts");
   const flags = ["--runtime=bun", "--body=1990000", "--only=bulk,empty,parameters"];
   const { stdout } = await promisify(execFile)(node, [...script, ...flags]);
   if (stdout.includes("nothing was tried")) return;

@@ -6,10 +6,10 @@ import { readdirSync, utimesSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../scripts/free-port.ts";
-import { commandFor, type RuntimeName } from "../../scripts/server-process.ts";
 import { drawnRuntimes } from "../drawn.ts";
 import { savedFolders, unpack } from "../releases/saved-folders.ts";
+import { freePort } from "../support/free-port.ts";
+import { commandFor, type RuntimeName } from "../support/server-process.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 
 const runtimes = drawnRuntimes(import.meta.url);

@@ -3,8 +3,8 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { commandFor } from "../../scripts/server-process.ts";
 import { drawnRuntimes } from "../drawn.ts";
+import { commandFor } from "../support/server-process.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 
 const hasTmux = spawnSync("tmux", ["-V"]).error === undefined;

@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../scripts/free-port.ts";
-import { ServerProcess } from "../../scripts/server-process.ts";
+import { freePort } from "../support/free-port.ts";
+import { ServerProcess } from "../support/server-process.ts";
 import { workspace } from "./node-fixture.ts";
 
 const under = ["python3", join(import.meta.dirname, "../fixtures/without-ipv6.py")];

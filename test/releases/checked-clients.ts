@@ -1,8 +1,8 @@
 /** Clients that write through all nodes of a cluster, and check that nothing acknowledged is lost. */
 import { expect } from "vitest";
-import type { ClusterProcess, MemberProcess } from "../../scripts/cluster-process.ts";
 import { ask, eventually, later, numberOf, query } from "../cluster/cluster-fixture.ts";
 import { postOf } from "../process/node-fixture.ts";
+import type { ClusterProcess, MemberProcess } from "../support/cluster-process.ts";
 
 const clientCount = 4;
 /** Pause of a client after each write: the test needs load, not the machine's whole time. */

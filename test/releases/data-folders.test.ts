@@ -1,14 +1,14 @@
-/** Data folders that earlier releases wrote open whole in this one. `scripts/save-data-folders.ts` made them. */
+/** Data folders that earlier releases wrote open whole in this one. `scripts/check/save-data-folders.ts` made them. */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
-import { MemberProcess } from "../../scripts/cluster-process.ts";
-import type { RuntimeName } from "../../scripts/server-process.ts";
 import { eventually, numberOf, query, write } from "../cluster/cluster-fixture.ts";
 import { drawnRuntimes } from "../drawn.ts";
 import { workspace } from "../process/node-fixture.ts";
+import { MemberProcess } from "../support/cluster-process.ts";
+import type { RuntimeName } from "../support/server-process.ts";
 import { savedFolders, unpack } from "./saved-folders.ts";
 
 const Content = z.object({ contentSql: z.string(), content: z.record(z.string(), z.string()) });

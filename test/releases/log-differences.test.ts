@@ -1,8 +1,8 @@
 /** The last release can't read differences of pages in a log, so nodes keep none while the cluster has such nodes. */
 import { expect, test } from "vitest";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
 import { eventually, idleCluster, numberOf, refusedStart, write } from "../cluster/cluster-fixture.ts";
 import { patient } from "../cluster/raft-timeouts.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
 import { releaseCheckout } from "./release-checkout.ts";
 
 /** Limit for a machine that is busy with other things. */

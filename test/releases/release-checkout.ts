@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, type TestContext } from "vitest";
-import { bundleProgram } from "../program-bundle.ts";
+import { bundleProgram } from "../support/program-bundle.ts";
 
 /** Commits of releases. Their nodes and those of this checkout form one cluster. The first has no row changes and no Hrana. */
 const releases = { first: "9da362d", last: "8fa2261" };

@@ -1,8 +1,6 @@
 /** Nodes of earlier releases and of this checkout form one cluster. */
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { fillBig } from "../../scripts/catch-up-run.ts";
-import type { MemberProcess } from "../../scripts/cluster-process.ts";
 import {
   type Answer,
   ask,
@@ -15,6 +13,8 @@ import {
 } from "../cluster/cluster-fixture.ts";
 import { patient } from "../cluster/raft-timeouts.ts";
 import { fileOf, fileWithNull, plants } from "../process/application-files.ts";
+import { fillBig } from "../support/catch-up-run.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
 import { CheckedClients } from "./checked-clients.ts";
 import { releaseCheckout } from "./release-checkout.ts";
 

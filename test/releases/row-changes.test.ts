@@ -1,6 +1,5 @@
 /** Nodes of the last release can't read row changes, so a cluster records none while it has such nodes. */
 import { expect, onTestFinished, test } from "vitest";
-import { MemberProcess } from "../../scripts/cluster-process.ts";
 import { nodeSizes } from "../../src/core/cluster/host/mod.ts";
 import { NodeServer } from "../../src/core/server/mod.ts";
 import { ports } from "../../src/runtime/node/ports.ts";
@@ -8,6 +7,7 @@ import { eventually, handOver, idleCluster, numberOf, refusedStart, write } from
 import { patient } from "../cluster/raft-timeouts.ts";
 import { configOf } from "../core/cluster/host/config-fixture.ts";
 import { workspace } from "../process/node-fixture.ts";
+import { MemberProcess } from "../support/cluster-process.ts";
 import { releaseCheckout } from "./release-checkout.ts";
 
 /** Limit for a machine that is busy with other things. */

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 
-/** Data folders of earlier releases, which `scripts/save-data-folders.ts` made. */
+/** Data folders of earlier releases, which `scripts/check/save-data-folders.ts` made. */
 export const savedFolders = join(import.meta.dirname, "../fixtures/data-folders");
 
 /** Writes the files of a saved folder to `home`, as they were. Returns the folder's path. */

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import { roomyHeap } from "../roomy-heap.ts";
+import { roomyHeap } from "../support/roomy-heap.ts";
 import type { SeedRange, SeedResult } from "./seed-runner.ts";
 
 /** Runs seeds in a separate process. Resolves when it has ended. Other output of the process is printed. */

@@ -1,4 +1,4 @@
-// Written by scripts/flags-table.ts. The published package has a copy, so nothing is imported here.
+// Written by scripts/build/flags-table.ts. The published package has a copy, so nothing is imported here.
 
 /** The flags of a node as options. Durations are texts such as `10s`. */
 export interface NodeOptions {

@@ -1,5 +1,5 @@
 /**
- * Files of the published package within its own code, which bundlers can follow. `scripts/package-bundle.ts` writes this module
+ * Files of the published package within its own code, which bundlers can follow. `scripts/build/package-bundle.ts` writes this module
  * of the package. A checkout has the files themselves.
  */
 const missing = (): never => {

@@ -1,4 +1,4 @@
-import { sqliteWasm } from "../../../scripts/sqlite-wasm.ts";
+import { sqliteWasm } from "../../../scripts/build/sqlite-wasm.ts";
 import { SqlitePool } from "./sqlite-pool.ts";
 
 let compiled: WebAssembly.Module | null = null;

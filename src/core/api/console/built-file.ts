@@ -1,4 +1,4 @@
-/** One file of the console, as `scripts/console-bundle.ts` builds it. */
+/** One file of the console, as `scripts/build/console-bundle.ts` builds it. */
 export interface BuiltFile {
   readonly type: string;
   /** Hash of the content. */

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { vectorWasm, vectorWasmPath } from "../../../../scripts/vector-wasm.ts";
+import { vectorWasm, vectorWasmPath } from "../../../../scripts/build/vector-wasm.ts";
 import { extensionFunctions } from "../../../../src/core/sql/extensions/mod.ts";
 import { database, refusal, rows, startSqlite, type Value } from "../sqlite/sqlite-fixture.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type ScratchDisk, type Sqlite, StatementAborted } from "../../../../src/core/sql/sqlite/mod.ts";
 import { Watchdog } from "../../../../src/core/sql/sqlite/watchdog.ts";
-import { stuckQueries } from "../../../stuck-statements.ts";
+import { stuckQueries } from "../../../support/stuck-statements.ts";
 import { database, refusal, rows, run, startSqlite } from "./sqlite-fixture.ts";
 
 const interrupted = { code: 9, message: "interrupted" };

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { decodeFaults, joinBatch, notBegun } from "../../../../src/core/sql/request/mod.ts";
 import { loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { unpackResults } from "../../../../src/core/storage/work/mod.ts";
-import { stuckQueries } from "../../../stuck-statements.ts";
+import { stuckQueries } from "../../../support/stuck-statements.ts";
 import { ask, DatabasesEngine } from "../databases/databases-fixture.ts";
 import { entropy, wasm } from "../programs/worker-double.ts";
 import { resultText } from "./group-fixture.ts";

@@ -1,0 +1,108 @@
+/** Sends load to one URL from a separate process: `wrk` if it is installed, else `client.ts`. */
+import { spawn, spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
+import { join } from "node:path";
+
+export interface Load {
+  /** Includes the query string. */
+  readonly path: string;
+  /** Body of the POST. Each request replaces `#######` by a random number of seven digits in [1, `randomMax`]. */
+  readonly body: string;
+  readonly randomMax?: number;
+  readonly clients: number;
+  readonly seconds: number;
+  /** Prefix of the command that makes the load. */
+  readonly under?: readonly string[];
+}
+
+export interface LoadResult {
+  readonly requests: number;
+  readonly seconds: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+  /** Answers other than 2xx, and broken connections. */
+  readonly errors: number;
+}
+
+export const randomMark = "#######";
+
+/** One thread makes about 70,000 requests a second, less than a node with many cores answers. */
+const wrkThreads = Math.ceil(availableParallelism() / 4);
+
+export const hasWrk: boolean = spawnSync("wrk", ["--version"], { stdio: "ignore" }).error === undefined;
+
+/** Returns the whole request as text. Numbers of fixed width keep its length constant. */
+export function requestText(host: string, load: Load): string {
+  const length = Buffer.byteLength(load.body);
+  return `POST ${load.path} HTTP/1.1\r\nHost: ${host}\r\nContent-Type: application/json\r\nContent-Length: ${length}\r\n\r\n${load.body}`;
+}
+
+const lua = (text: string): string =>
+  `"${text.replace(/[\\"\r\n]/g, (c) => `\\${c.charCodeAt(0).toString().padStart(3, "0")}`)}"`;
+
+/** Returns a script for `wrk` that only joins strings and reads no responses. `wrk` counts their statuses itself. */
+function wrkScript(host: string, load: Load): string {
+  const [before = "", after] = requestText(host, load).split(randomMark);
+  const request =
+    after === undefined
+      ? `local whole = ${lua(before)}\nfunction request() return whole end`
+      : `local before, after = ${lua(before)}, ${lua(after)}
+math.randomseed(os.time())
+function request() return before .. string.format("%07d", math.random(${load.randomMax ?? 1})) .. after end`;
+  return `${request}
+function done(summary, latency)
+  local e = summary.errors
+  io.write(string.format('LOAD {"requests":%d,"seconds":%f,"p50Ms":%f,"p99Ms":%f,"errors":%d}\\n', summary.requests,
+    summary.duration / 1e6, latency:percentile(50) / 1e3, latency:percentile(99) / 1e3,
+    e.connect + e.read + e.write + e.status + e.timeout))
+end
+`;
+}
+
+function output([program = "", ...args]: readonly string[]): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const child = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] });
+    let text = "";
+    child.stdout.on("data", (bytes: Buffer) => {
+      text += bytes.toString();
+    });
+    child.once("error", reject);
+    child.once("close", (code) =>
+      code === 0 ? resolve(text) : reject(new Error(`${program} ended with ${code}: ${text}`)),
+    );
+  });
+}
+
+function readResult(text: string): LoadResult {
+  const line = text.match(/^LOAD (\{.*\})$/m)?.[1];
+  if (line === undefined) throw new Error(`no result in: ${text}`);
+  const result: LoadResult = JSON.parse(line);
+  return result;
+}
+
+/** Sends load for `load.seconds`. Throws if the load could not be made at all. */
+export async function drive(url: string, load: Load): Promise<LoadResult> {
+  const { host } = new URL(url);
+  const { under = [] } = load;
+  if (!hasWrk) {
+    const client = join(import.meta.dirname, "client.ts");
+    return readResult(await output([...under, process.execPath, client, url, JSON.stringify(load)]));
+  }
+  const folder = mkdtempSync(join(tmpdir(), "quolite-load-"));
+  try {
+    const script = join(folder, "load.lua");
+    writeFileSync(script, wrkScript(host, load));
+    const counts = [
+      "--threads",
+      `${Math.min(wrkThreads, load.clients)}`,
+      "--connections",
+      String(load.clients),
+      "--duration",
+      `${load.seconds}s`,
+    ];
+    return readResult(await output([...under, "wrk", ...counts, "--timeout", "30s", "--script", script, url]));
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Builds the npm package in `dist/npm`: a bundle for Node with everything inside, the library for each runtime,
+ * and the commands of `package.json`. Builds the console, too, which a node from source needs.
+ * `node scripts/build/build.ts` npm runs it after `npm ci`, and when it installs quolite from a git repository.
+ */
+import { chmodSync, copyFileSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { z } from "zod";
+import { bundleClient, bundlePackage } from "./package-bundle.ts";
+import { packageTypes } from "./package-types.ts";
+import { licenceTexts, thirdParties } from "./third-party.ts";
+import { vectorWasm, vectorWasmPath } from "./vector-wasm.ts";
+import { type Engines, findFault, versionCheck } from "./version-check.ts";
+
+const root = join(import.meta.dirname, "../..");
+const oldest = z.string().regex(/^>=\d+\.\d+$/);
+const Manifest = z.looseObject({
+  engines: z.object({ node: oldest, bun: oldest, deno: oldest }),
+  bin: z.record(z.string(), z.string()),
+});
+
+/** Returns the program that all commands start with. */
+function startProgram(engines: Engines): string {
+  return `${findFault("node", engines)}if (fault === null) import("./main.js");
+else {
+  console.error(fault);
+  process.exitCode = 1;
+}
+// npx sends SIGTERM only to the shell between it and this process.
+const shell = process.ppid;
+if (/^\\W?(quolite|rqlited)\\b/.test(process.env.npm_lifecycle_script)) {
+  const watch = setInterval(() => {
+    if (process.ppid === shell) return;
+    clearInterval(watch);
+    process.kill(process.pid, "SIGTERM");
+  }, 250);
+  watch.unref();
+}
+`;
+}
+
+/** Builds the package in a new folder. */
+export async function buildPackage(out: string): Promise<void> {
+  // The package's root is `dist/npm`.
+  const manifest = readFileSync(join(root, "package.json"), "utf8").replaceAll('"./dist/npm/', '"./');
+  const {
+    private: _,
+    files,
+    scripts,
+    devDependencies,
+    allowScripts,
+    ...published
+  } = Manifest.parse(JSON.parse(manifest));
+  rmSync(out, { recursive: true, force: true });
+  mkdirSync(out, { recursive: true });
+  const bundles = await bundlePackage(out);
+  await bundleClient(out);
+  for (const [name, text] of Object.entries(packageTypes())) writeFileSync(join(out, `${name}.d.ts`), text);
+  copyFileSync(join(root, "LICENSE"), join(out, "LICENSE"));
+  copyFileSync(join(root, "scripts/build/package-readme.md"), join(out, "README.md"));
+  writeFileSync(join(out, "third-party-licenses.txt"), licenceTexts(thirdParties(root, bundles)));
+  writeFileSync(join(out, "package.json"), `${JSON.stringify(published, null, 2)}\n`);
+  for (const [runtime, folder] of [
+    ["node", out],
+    ["bun", join(out, "bun")],
+    ["deno", join(out, "deno")],
+  ] as const)
+    writeFileSync(join(folder, "version.js"), versionCheck(runtime, published.engines));
+  writeFileSync(join(out, "start.js"), startProgram(published.engines));
+  for (const file of Object.values(published.bin)) {
+    writeFileSync(join(out, file), `#!/usr/bin/env node\nimport "./start.js";\n`);
+    chmodSync(join(out, file), 0o755);
+  }
+  const bytes = Object.keys(bundles[0].outputs).reduce((sum, path) => sum + statSync(join(root, path)).size, 0);
+  console.log(`${out}: ${(bytes / 1e6).toFixed(1)} MB of JavaScript`);
+}
+
+if (import.meta.main) {
+  writeFileSync(vectorWasmPath, await vectorWasm());
+  await buildPackage(join(root, "dist/npm"));
+}

@@ -1,0 +1,119 @@
+/**
+ * Builds one executable with Bun, which contains SQLite's WASM file, the program of the worker threads and the console.
+ * `node scripts/build/compile.ts` builds `dist/quolite` for this machine and tests it from another folder.
+ * `node scripts/build/compile.ts --target linux-arm64` builds `dist/quolite-linux-arm64`. `scripts/check/smoke-arm64.ts` tests it.
+ */
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { ServerProcess } from "../../test/support/server-process.ts";
+import { bundleConsole } from "./console-bundle.ts";
+import { sqliteWasm } from "./sqlite-wasm.ts";
+
+const root = join(import.meta.dirname, "../..");
+const bun = join(root, "node_modules/.bin/bun");
+
+/** Packages with Bun's binary for other machines. */
+const targets = {
+  "linux-arm64": "@oven/bun-linux-aarch64",
+  "linux-arm64-musl": "@oven/bun-linux-aarch64-musl",
+  "linux-x64": "@oven/bun-linux-x64",
+  "linux-x64-musl": "@oven/bun-linux-x64-musl",
+} as const;
+type TargetName = keyof typeof targets;
+
+const options = [
+  // Bytecode saves the parsing, which takes half of the start time.
+  "--bytecode",
+  "--format=esm",
+  // Native code that ssh2 does without.
+  "--external=cpu-features",
+  // A server must not load the `bunfig.toml` or `.env` of its working folder.
+  "--no-compile-autoload-dotenv",
+  "--no-compile-autoload-bunfig",
+];
+
+const { values } = parseArgs({ options: { target: { type: "string" } } });
+const target = values.target === undefined ? null : targetNamed(values.target);
+const out = join(root, "dist", target === null ? "quolite" : `quolite-${values.target}`);
+
+function targetNamed(name: string): (typeof targets)[TargetName] {
+  if (name in targets) return targets[name as TargetName];
+  throw new Error(`no target "${name}"; there are ${Object.keys(targets).join(", ")}`);
+}
+
+function run(command: string, args: readonly string[], cwd: string): string {
+  const ran = spawnSync(command, args, { cwd, encoding: "utf8" });
+  if (ran.error !== undefined || ran.status !== 0)
+    throw new Error(`${command} ${args.join(" ")}: ${ran.error ?? `${ran.stdout}${ran.stderr}`}`);
+  return ran.stdout;
+}
+
+/** Installs the target's Bun, in the version of this project's, into `folder`. Returns the path of its binary. */
+function fetchBun(packageName: string, folder: string): string {
+  const version = run(bun, ["--version"], root).trim();
+  run("npm", ["pack", `${packageName}@${version}`, "--pack-destination", folder], folder);
+  const [archive] = readdirSync(folder).filter((name) => name.endsWith(".tgz"));
+  if (archive === undefined) throw new Error(`npm pack left no archive of ${packageName}`);
+  run("tar", ["-xzf", archive], folder);
+  return join(folder, "package/bin/bun");
+}
+
+/** Returns the option with which Bun embeds `sqliteWasm` in place of the package's file. */
+function embedWasm(folder: string): string {
+  const [wasm, config] = [join(folder, "sqlite3.wasm"), join(folder, "tsconfig.json")];
+  const paths = { "@sqlite.org/sqlite-wasm/sqlite3.wasm": [wasm] };
+  writeFileSync(wasm, sqliteWasm());
+  writeFileSync(config, JSON.stringify({ extends: join(root, "tsconfig.json"), compilerOptions: { paths } }));
+  return `--tsconfig-override=${config}`;
+}
+
+/**
+ * Starts the executable in a folder that contains only a trap, and stops it. Returns the median of three start times in
+ * ms.
+ */
+async function tryOut(): Promise<number> {
+  const home = mkdtempSync(join(tmpdir(), "quolite-compiled-"));
+  // A program that reads this file fails to start.
+  writeFileSync(join(home, "bunfig.toml"), `preload = ["./missing.ts"]\n`);
+  try {
+    const tookMs: number[] = [];
+    for (let round = 0; round < 3; round++) {
+      const folder = join(home, `data-${round}`);
+      const server = await ServerProcess.start({
+        runtime: "compiled",
+        folder,
+        workingFolder: home,
+        binary: out,
+      });
+      tookMs.push(server.readyMs);
+      const code = await server.end("SIGTERM");
+      if (code !== 0) throw new Error(`${out} ended with ${code}:\n${server.said}`);
+    }
+    return tookMs.sort((a, b) => a - b)[1] ?? Number.NaN;
+  } finally {
+    rmSync(home, { recursive: true, force: true });
+  }
+}
+
+const scratch = mkdtempSync(join(tmpdir(), "quolite-compile-"));
+try {
+  await bundleConsole();
+  const foreign =
+    target === null ? [] : [`--target=bun-${values.target}`, `--compile-executable-path=${fetchBun(target, scratch)}`];
+  const entries = ["main", "worker", "serving"].map((name) => `src/runtime/bun/${name}.ts`);
+  run(bun, ["build", "--compile", ...options, ...foreign, embedWasm(scratch), ...entries, "--outfile", out], root);
+  if (process.platform === "darwin") {
+    // macOS kills a program whose signature is wrong, and Bun leaves an old one in programs for Intel.
+    run("codesign", ["--remove-signature", out], root);
+    run("codesign", ["--force", "--sign", "-", out], root);
+  }
+  const size = `${(statSync(out).size / 1e6).toFixed(1)} MB`;
+  const name = out.slice(root.length + 1);
+  const tried = target === null ? `, ready ${Math.round(await tryOut())} ms after its start in a folder elsewhere` : "";
+  console.log(`${name}: ${size}${tried}`);
+} finally {
+  rmSync(scratch, { recursive: true, force: true });
+}

@@ -1,0 +1,130 @@
+/**
+ * Saves the data folders that this release writes. Later releases must open them (`test/releases`).
+ * `node scripts/check/save-data-folders.ts test/fixtures/data-folders/NAME`
+ *
+ * Run it for each release that changes a format on disk. Each file is compressed separately.
+ */
+import { createHash } from "node:crypto";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { parseArgs } from "node:util";
+import { gzipSync } from "node:zlib";
+import { MemberProcess } from "../../test/support/cluster-process.ts";
+
+/** The members of a cluster find each other only on the ports that they had. Outgoing connections get even ones. */
+const clusterPorts = [
+  { http: 19_411, raft: 19_413 },
+  { http: 19_415, raft: 19_417 },
+  { http: 19_419, raft: 19_421 },
+];
+
+/** Types, indexes, triggers and virtual tables, each of which leaves its own traces in a file. */
+const schema = [
+  "CREATE TABLE item(id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL, price REAL, data BLOB)",
+  "CREATE INDEX item_name ON item(name)",
+  "CREATE TABLE audit(item INTEGER, at TEXT DEFAULT CURRENT_TIMESTAMP)",
+  "CREATE TRIGGER item_insert AFTER INSERT ON item BEGIN INSERT INTO audit(item) VALUES(new.id); END",
+  "CREATE VIRTUAL TABLE note USING fts5(body)",
+  "CREATE TABLE unanswered(id INTEGER PRIMARY KEY, data BLOB)",
+  "INSERT INTO note VALUES('the quick brown fox'), ('jumps over the lazy dog')",
+];
+
+const insertItems =
+  "INSERT INTO item(name, price, data) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 200) SELECT 'item ' || i, i / 4.0, randomblob(i) FROM n";
+const insertItem = "INSERT INTO item(name, price, data) VALUES('one more', 9007199254740993, x'00ff')";
+
+async function post(node: MemberProcess, path: string, body: unknown): Promise<string> {
+  const headers = { "content-type": "application/json" };
+  const response = await fetch(node.url + path, { method: "POST", headers, body: JSON.stringify(body) });
+  const text = await response.text();
+  if (!response.ok || text.includes(`"error"`)) throw new Error(`${node.id} ${path}: ${response.status} ${text}`);
+  return text;
+}
+
+/** Writes a checkpoint and then more entries. */
+async function fill(node: MemberProcess): Promise<void> {
+  await post(node, "/db/execute?transaction", schema);
+  await post(node, "/db/execute", [insertItems]);
+  await post(node, "/snapshot", []);
+  for (let count = 0; count < 20; count++) await post(node, "/db/execute", [insertItem]);
+}
+
+/** Returns the whole database as one text, except for writes without an answer. */
+const contentSql = `SELECT (SELECT count(*) || ' ' || sum(id) || ' ' || sum(price) || ' ' || group_concat(hex(data), '') FROM item)
+  || ' ' || (SELECT group_concat(item || at) FROM audit) || ' ' || (SELECT count(*) FROM note WHERE note MATCH 'fox')`;
+
+/** Returns the SHA-256 of that text. */
+async function contentOf(node: MemberProcess): Promise<string> {
+  const { results } = JSON.parse(await post(node, "/db/query?level=strong", [contentSql]));
+  return createHash("sha256").update(results[0].values[0][0]).digest("hex");
+}
+
+/** Kills a node while it writes. */
+async function killBusy(node: MemberProcess): Promise<void> {
+  const write = "INSERT INTO unanswered(data) VALUES(randomblob(5000))";
+  const writes = Array.from({ length: 200 }, () => post(node, "/db/execute", [write]));
+  await Promise.any(writes);
+  await node.kill();
+  await Promise.allSettled(writes);
+}
+
+function save(folder: string, target: string): void {
+  for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
+    // The reserve is 16 MiB of noise, which a node makes anew.
+    if (!entry.isFile() || entry.name === "reserve") continue;
+    const path = join(entry.parentPath, entry.name);
+    const saved = `${join(target, path.slice(folder.length))}.gz`;
+    mkdirSync(dirname(saved), { recursive: true });
+    writeFileSync(saved, gzipSync(readFileSync(path), { level: 9 }));
+  }
+}
+
+async function main(target: string): Promise<void> {
+  const home = mkdtempSync(join(tmpdir(), "quolite-folders-"));
+  const nodes: MemberProcess[] = [];
+  const create = async (id: string, ports = clusterPorts[0]): Promise<MemberProcess> => {
+    const node = await MemberProcess.create({ id, runtime: "node", home, ...(ports === undefined ? {} : { ports }) });
+    nodes.push(node);
+    return node;
+  };
+  const content: Record<string, string> = {};
+  try {
+    const stopped = await create("stopped");
+    await stopped.start();
+    await fill(stopped);
+    content[stopped.id] = await contentOf(stopped);
+    await stopped.stop();
+
+    const killed = await create("killed");
+    await killed.start();
+    await fill(killed);
+    content[killed.id] = await contentOf(killed);
+    await killBusy(killed);
+
+    const members = [await create("n1"), await create("n2", clusterPorts[1]), await create("n3", clusterPorts[2])];
+    const [first, ...others] = members;
+    if (first === undefined) throw new Error("a cluster has a first member");
+    await first.start();
+    for (const node of others) await node.start(["-join", first.raftAddress]);
+    await fill(first);
+    content.cluster = await contentOf(first);
+    // One follower stops before the leader is killed, one after it.
+    await others[0]?.stop();
+    await post(first, "/db/query?level=strong", ["SELECT 1"]);
+    await first.kill();
+    await others[1]?.stop();
+
+    rmSync(target, { recursive: true, force: true });
+    for (const node of nodes) save(node.folder, join(target, node.id));
+    writeFileSync(join(target, "content.json"), `${JSON.stringify({ contentSql, content }, null, 2)}\n`);
+  } finally {
+    await Promise.all(nodes.map((node) => node.kill()));
+    rmSync(home, { recursive: true, force: true });
+  }
+}
+
+const { positionals } = parseArgs({ allowPositionals: true });
+const [target] = positionals;
+if (target === undefined) throw new Error("usage: node scripts/check/save-data-folders.ts FOLDER");
+await main(target);

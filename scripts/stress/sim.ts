@@ -1,0 +1,141 @@
+/**
+ * The simulator: whole clusters in one process, generated from seeds (docs/contributing/testing.md).
+ * `npm run sim -- --seed 42 --trace`
+ *
+ *   --seed S               one seed
+ *   --seeds N [--from S]   N seeds (100), beginning with S (1)
+ *   --minutes M            as many seeds as fit into the time
+ *   --voters V             number of voters in each cluster; --replicas R: number of read replicas
+ *   --replace-often        replaces a member every few seconds, often with an empty disk
+ *   --open-often           lets all clients keep most of their transactions open
+ *   --http-threads N       number of serving threads of every node
+ *   --jobs J               number of processes (1)
+ *   --trace, --trace-all   prints the timeline; `all` includes every message and every disk access
+ *   --check-determinism    runs each seed twice and compares digests of all events
+ *   --mutants [a,b,…]      builds the simulator with each known bug, or those named. It must find each within the bug's
+ *                          number of seeds, or within --seeds
+ */
+import { parseArgs } from "node:util";
+import { buildSimulator } from "../../test/sim/mutants/build-simulator.ts";
+import { catchMutant } from "../../test/sim/mutants/catch-mutant.ts";
+import { mutants } from "../../test/sim/mutants/mutants.ts";
+import type { SeedRange, SeedResult } from "../../test/sim/seed-runner.ts";
+import { runInProcess } from "../../test/sim/sim-process.ts";
+import { sometimes } from "../../test/sim/sometimes.ts";
+import { Coverage } from "../../test/sim/world/coverage.ts";
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    seed: { type: "string" },
+    seeds: { type: "string" },
+    from: { type: "string" },
+    minutes: { type: "string" },
+    jobs: { type: "string" },
+    voters: { type: "string" },
+    replicas: { type: "string" },
+    "replace-often": { type: "boolean", default: false },
+    "http-threads": { type: "string" },
+    "open-often": { type: "boolean", default: false },
+    trace: { type: "boolean", default: false },
+    "trace-all": { type: "boolean", default: false },
+    "check-determinism": { type: "boolean", default: false },
+    mutants: { type: "boolean", default: false },
+  },
+});
+const jobs = Number(values.jobs ?? 1);
+const numberOrNull = (text: string | undefined): number | null => (text === undefined ? null : Number(text));
+const wishes = {
+  voters: numberOrNull(values.voters),
+  replicas: numberOrNull(values.replicas),
+  replacesOften: values["replace-often"],
+  httpThreads: values["http-threads"] === undefined ? null : Number(values["http-threads"]),
+  opensOften: values["open-often"],
+};
+
+process.exitCode = (values.mutants ? await huntMutants() : await runRange()) ? 0 : 1;
+
+async function runRange(): Promise<boolean> {
+  const minutes = values.minutes === undefined ? Number.POSITIVE_INFINITY : Number(values.minutes);
+  const countDefault = values.minutes === undefined ? 100 : Number.MAX_SAFE_INTEGER;
+  const first = Number(values.seed ?? values.from ?? 1);
+  const count = values.seed === undefined ? Number(values.seeds ?? countDefault) : 1;
+  const coverage = new Coverage();
+  const startedMs = performance.now();
+  let seeds = 0;
+  let simulatedMs = 0;
+  let cpuMs = 0;
+  let operations = 0;
+  let entries = 0;
+  const failed: number[] = [];
+  const hear = (result: SeedResult): "go on" => {
+    seeds++;
+    simulatedMs += result.simulatedMs;
+    cpuMs += result.cpuMs;
+    operations += result.operations;
+    entries += result.entries;
+    coverage.add(result.coverage);
+    if (result.violation !== null) failed.push(result.seed);
+    if (result.violation !== null || count <= 20) tell(result);
+    return "go on";
+  };
+  const range = (job: number): SeedRange => ({
+    first: first + job,
+    count: Math.ceil((count - job) / jobs),
+    stride: jobs,
+    // JSON has no infinity.
+    msMax: Math.min(minutes * 60_000, Number.MAX_SAFE_INTEGER),
+    shows: values["trace-all"] ? "all" : values.trace ? "lines" : "nothing",
+    checksDeterminism: values["check-determinism"],
+    wishes,
+  });
+  // Nodes start faster from a single file.
+  const program = await buildSimulator(null);
+  await Promise.all(Array.from({ length: Math.min(jobs, count) }, (_, job) => runInProcess(program, range(job), hear)));
+  const seconds = (performance.now() - startedMs) / 1000;
+  const simulated = simulatedMs / 1000;
+  console.log(
+    coverage
+      .entries()
+      .map(([name, hits]) => `${String(hits).padStart(9)}  ${name}`)
+      .join("\n"),
+  );
+  const missed = sometimes.filter((name) => coverage.count(name) === 0);
+  if (missed.length > 0) console.log(`never reached: ${missed.join(", ")}`);
+  console.log(
+    `${seeds} seeds, ${operations} operations, ${entries} entries, ${simulated.toFixed(0)} simulated seconds in ${seconds.toFixed(0)} s ` +
+      `(${(cpuMs / 1000).toFixed(0)} s of one core: ${(simulatedMs / cpuMs).toFixed(0)} times real time), ${failed.length} failed`,
+  );
+  if (failed.length > 0)
+    console.log(`failed: ${failed.slice(0, 20).join(" ")}; npm run sim -- --seed ${failed[0]} --trace`);
+  return failed.length === 0;
+}
+
+function tell({ seed, violation, operations, simulatedMs, digest, timeline }: SeedResult): void {
+  for (const line of timeline) console.log(line);
+  const verdict = violation === null ? "ok" : `FAILED: ${violation.property}\n${violation.message}\n`;
+  console.log(
+    `seed ${seed}: ${operations} operations, ${(simulatedMs / 1000).toFixed(1)} simulated s, digest ${digest}: ${verdict}`,
+  );
+}
+
+/** Checks that each mutant breaks a property within its number of seeds. */
+async function huntMutants(): Promise<boolean> {
+  const names = new Set(positionals.flatMap((text) => text.split(",")));
+  const chosen = mutants.filter(({ name }) => names.size === 0 || names.has(name));
+  const waiting = [...chosen];
+  let escaped = 0;
+  const hunt = async (): Promise<void> => {
+    for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
+      const seedsMax = numberOrNull(values.seeds) ?? mutant.seedsMax;
+      const caught = await catchMutant(mutant, seedsMax);
+      if (caught === null) escaped++;
+      const verdict =
+        caught === null ? `ESCAPED ${seedsMax} seeds` : `seed ${caught.seed}: ${caught.violation?.property}`;
+      console.log(`${mutant.name.padEnd(32)} ${verdict}`);
+    }
+  };
+  await Promise.all(Array.from({ length: jobs }, hunt));
+  console.log(`${chosen.length} mutants, ${escaped} escaped`);
+  return escaped === 0 && chosen.length > 0;
+}

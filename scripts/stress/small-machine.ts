@@ -1,0 +1,97 @@
+/**
+ * Runs a node in little memory: 300,000 rows, 32 clients that insert, 32 that read, a GROUP BY without an index, a backup.
+ * `npm run small-machine [-- --runtime compiled] [--memory 128] [--seconds 3] [--program dist/quolite]`
+ * Exits with 1 if the system kills the node, or an answer is wrong. Needs Linux with cgroup v1, and root.
+ */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { countBytes, execute, queryNumber } from "../../test/support/http-calls.ts";
+import { MemoryGroup } from "../../test/support/memory-group.ts";
+import { runtimeNamed, ServerProcess } from "../../test/support/server-process.ts";
+import { drive } from "../bench/load.ts";
+
+const { values } = parseArgs({
+  options: {
+    runtime: { type: "string", default: "compiled" },
+    memory: { type: "string", default: "128" },
+    seconds: { type: "string", default: "3" },
+    program: { type: "string", default: "dist/quolite" },
+  },
+});
+const runtime = runtimeNamed(values.runtime);
+const seconds = Number(values.seconds);
+const rows = 300_000;
+const insertRows = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${rows}) INSERT INTO small(id, text) SELECT i, printf('%0100d', i) FROM n`;
+
+const group = MemoryGroup.create(Number(values.memory) * 1024 * 1024);
+if (group === null) {
+  console.log("this machine can't limit a group's memory, so nothing was tried");
+  process.exit(0);
+}
+const home = mkdtempSync(join(tmpdir(), "quolite-small-"));
+const server = await ServerProcess.start({
+  runtime,
+  folder: join(home, "data"),
+  binary: values.program,
+  under: group.under,
+});
+const { url } = server;
+
+async function phase(name: string, run: () => Promise<string>): Promise<void> {
+  let mostBytes = 0;
+  const watch = setInterval(() => {
+    mostBytes = Math.max(mostBytes, group?.privateBytes ?? 0);
+  }, 20);
+  try {
+    const result = await run();
+    console.log(`${name.padEnd(10)}${(mostBytes / 2 ** 20).toFixed(0).padStart(4)} MB  ${result}`);
+  } finally {
+    clearInterval(watch);
+  }
+}
+
+const load = async (path: string, body: string): Promise<string> => {
+  // The first requests take several times as long, because the runtime compiles the program meanwhile.
+  const warmUp = await drive(url, { path, body, clients: 32, seconds });
+  const cpuMsBefore = server.usage().cpuMs;
+  const result = await drive(url, { path, body, clients: 32, seconds });
+  const cpuMs = server.usage().cpuMs - cpuMsBefore;
+  const errors = warmUp.errors + result.errors;
+  if (errors > 0) throw new Error(`${errors} requests failed`);
+  // On a busy machine only the processor time can be compared.
+  const eachUs = Math.round((cpuMs * 1000) / result.requests);
+  return `${Math.round(result.requests / result.seconds)} per second, ${eachUs} µs of processor each`;
+};
+
+try {
+  console.log(`${runtime} with ${values.memory} MB`);
+  await phase("start", async () => {
+    await new Promise((resolve) => setTimeout(resolve, 1_000));
+    return `ready after ${Math.round(server.readyMs)} ms`;
+  });
+  await phase("rows", async () => {
+    await execute(url, ["CREATE TABLE small(id INTEGER PRIMARY KEY, text TEXT)", insertRows]);
+    return `${rows} rows`;
+  });
+  await phase("inserts", () => load("/db/execute", `["INSERT INTO small(text) VALUES('0123456789')"]`));
+  await phase("reads", () => load("/db/query", `["SELECT text FROM small WHERE id = 1234"]`));
+  await phase("sort", async () => {
+    const groups = await queryNumber(url, "SELECT count(*) FROM (SELECT text, count(*) FROM small GROUP BY text)");
+    if (groups <= rows) throw new Error(`${groups} groups of ${rows} different rows and more`);
+    return `${groups} groups`;
+  });
+  await phase("backup", async () => `${Math.round((await countBytes(`${url}/db/backup`)) / 1e6)} MB`);
+  console.log("it lived");
+} catch (error) {
+  console.log(`failed: ${error instanceof Error ? error.message : error}`);
+  // The system may still be ending it.
+  await new Promise((resolve) => setTimeout(resolve, 500));
+  console.log(server.isOver ? `the node has ended:\n${server.said}` : "the node lives");
+  process.exitCode = 1;
+} finally {
+  await server.end("SIGKILL");
+  rmSync(home, { recursive: true, force: true });
+  group.remove();
+}

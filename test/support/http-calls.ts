@@ -1,0 +1,61 @@
+/** Plain requests to a node, for tests, benchmarks and stress tests. */
+import { openAsBlob } from "node:fs";
+import { type HttpClientResponse, readResponse, type StreamedBody } from "../../src/core/ports/mod.ts";
+import { httpClient } from "../../src/runtime/node/http-client.ts";
+
+const answerBytesMax = 1024 * 1024;
+
+/** Posts statements. Throws if the answer has any error. */
+export async function execute(url: string, statements: readonly string[], parameters = ""): Promise<void> {
+  const response = await fetch(`${url}/db/execute${parameters}`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(statements),
+  });
+  const text = await response.text();
+  if (!response.ok || text.includes(`"error"`))
+    throw new Error(`${statements[0]?.slice(0, 80)}: ${response.status} ${text.slice(0, 300)}`);
+}
+
+/** Returns the answer to one query as text. Throws if it has any error. */
+export async function query(url: string, sql: string, parameters = ""): Promise<string> {
+  const response = await fetch(`${url}/db/query${parameters}`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify([sql]),
+  });
+  const text = await response.text();
+  if (!response.ok || text.includes(`"error"`)) throw new Error(`${sql}: ${response.status} ${text.slice(0, 300)}`);
+  return text;
+}
+
+/** Returns the single integer that a query yields. */
+export async function queryNumber(url: string, sql: string, parameters = ""): Promise<number> {
+  const text = await query(url, sql, parameters);
+  const value = text.match(/"values":\[\[(\d+)\]\]/)?.[1];
+  if (value === undefined) throw new Error(`${sql}: no number in ${text}`);
+  return Number(value);
+}
+
+/** Streams a file into a POST. */
+export async function postFile(url: string, path: string): Promise<void> {
+  const file = await openAsBlob(path);
+  const response = await request("POST", url, { stream: file.stream(), sizeBytes: file.size });
+  const text = Buffer.from(await readResponse(response, answerBytesMax)).toString();
+  if (response.status !== 200) throw new Error(`${response.status} ${text}`);
+}
+
+/** Reads an answer to its end and returns its length in bytes. */
+export async function countBytes(url: string): Promise<number> {
+  const { status, body } = await request("GET", url, null);
+  let bytes = 0;
+  for await (const chunk of body) bytes += chunk.length;
+  if (status !== 200) throw new Error(`${url}: ${status}`);
+  return bytes;
+}
+
+/** Sends a request that may take any time. */
+function request(method: string, url: string, body: StreamedBody | null): Promise<HttpClientResponse> {
+  const headers = body === null ? {} : { "content-type": "application/octet-stream" };
+  return httpClient.request({ method, url, headers, body, tls: null, usesProxy: false }, new AbortController().signal);
+}

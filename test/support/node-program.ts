@@ -1,0 +1,28 @@
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { buildPackage } from "../../scripts/build/build.ts";
+import { compiledProgram, compileIfOld, isFresh } from "../process/compiled-program.ts";
+import { bundleProgram } from "./program-bundle.ts";
+
+/**
+ * Builds the program of a node once for all slow tests: the npm package for Node, the executable for Bun, and a bundle for Deno.
+ * They start with half the processor time of the source or less. Compiled code that Node keeps for later starts saves another
+ * sixth.
+ */
+export async function setup(): Promise<() => void> {
+  // Two groups of tests need it.
+  if (process.env.QUOLITE_NODE_PROGRAM !== undefined) return () => undefined;
+  const folder = mkdtempSync(join(tmpdir(), "quolite-program-"));
+  // Tests also pack this folder, so nothing else may be in it.
+  const packageFolder = join(folder, "package");
+  // The build writes this file near its end.
+  if (isFresh("dist/npm/start.js")) cpSync("dist/npm", packageFolder, { recursive: true });
+  else await buildPackage(packageFolder);
+  process.env.QUOLITE_NODE_PROGRAM = join(packageFolder, "main.js");
+  process.env.NODE_COMPILE_CACHE = join(folder, "compiled");
+  compileIfOld();
+  process.env.QUOLITE_BUN_PROGRAM = compiledProgram;
+  process.env.QUOLITE_DENO_PROGRAM = await bundleProgram(join(import.meta.dirname, "../.."), "deno", folder);
+  return () => rmSync(folder, { recursive: true, force: true });
+}
