@@ -1,4 +1,5 @@
 /** The console on nodes with users, behind a path, and with little memory. */
+
 import { writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { join } from "node:path";
@@ -8,9 +9,10 @@ import { TokenIssuer } from "../core/auth/token-issuer.ts";
 import { postOf, startNode, workspace } from "../process/node-fixture.ts";
 import { freePort } from "../support/free-port.ts";
 import { MemoryGroup } from "../support/memory-group.ts";
+import { isFullTier } from "../support/tier.ts";
 import { hasChromium } from "./chromium.ts";
 import { music, rowsOf } from "./database.ts";
-import { connectionLost, isLong, sharedBrowser } from "./tab.ts";
+import { connectionLost, sharedBrowser } from "./tab.ts";
 
 const users = [
   { username: "ada", password: "ä:1", perms: ["all"] },
@@ -21,7 +23,9 @@ const users = [
 describe.skipIf(!hasChromium)("the console", () => {
   const open = sharedBrowser();
 
-  test("logs in by password or token, shows a reader no editing, and offers another member", async () => {
+  test("logs in by password or token, shows a reader no editing, and offers another member", {
+    tags: "gate",
+  }, async () => {
     const [home, issuer] = [workspace(), new TokenIssuer()];
     writeFileSync(join(home, "users"), JSON.stringify(users));
     writeFileSync(join(home, "key"), issuer.publicKey);
@@ -99,7 +103,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.shows(tab.cell(1, 2), "live");
   });
 
-  test.runIf(isLong)(
+  test.runIf(isFullTier)(
     "shows the example and imports 5 MB from the executable with 128 MB of memory",
     async ({ skip }) => {
       const group = MemoryGroup.create(128 * 1024 * 1024);

@@ -1,8 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { post } from "../process/node-fixture.ts";
+import { isFullTier } from "../support/tier.ts";
 import { hasChromium } from "./chromium.ts";
 import { music, numbers, sharedDatabase } from "./database.ts";
-import { isLong, sharedBrowser, telephone } from "./tab.ts";
+import { sharedBrowser, telephone } from "./tab.ts";
 
 const png =
   "89504e470d0a1a0a0000000d4948445200000001000000010806000000 1f15c4890000000d49444154789c63e04e3eff1f000418023ded9fe7a50000000049454e44ae426082".replace(
@@ -14,7 +15,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
   const open = sharedBrowser();
   const { at, sql } = sharedDatabase();
 
-  test("opens with a table, shows values as they are stored, and follows them", async () => {
+  test("opens with a table, shows values as they are stored, and follows them", { tags: "gate" }, async () => {
     await sql(...music);
     const tab = await open(at());
     await expect.poll(() => tab.row(1)).toEqual(["1", "Sinnerman", "Nina Simone1", "1.5", "1965-10-01"]);
@@ -326,7 +327,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     expect(Math.max(...(await Promise.all(sizes)))).toBeLessThan(10_000);
   });
 
-  test.runIf(isLong)("reaches, finds and changes the last of ten million rows", { timeout: 900_000 }, async () => {
+  test.runIf(isFullTier)("reaches, finds and changes the last of ten million rows", { timeout: 900_000 }, async () => {
     await sql(
       "CREATE TABLE huge (id INTEGER PRIMARY KEY, note)",
       `${numbers(10_000_000)} INSERT INTO huge SELECT i, i % 1000 FROM n`,

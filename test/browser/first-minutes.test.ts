@@ -1,10 +1,12 @@
 /** The first five minutes of a user: the example, an edit, a live chart, a file, a link, and the death of the leader. */
+
 import { describe, expect, test } from "vitest";
 import { startCluster } from "../cluster/cluster-fixture.ts";
 import type { ClusterProcess } from "../support/cluster-process.ts";
+import { isFullTier } from "../support/tier.ts";
 import { hasChromium } from "./chromium.ts";
 import { music, rowsOf } from "./database.ts";
-import { connectionLost, isLong, sharedBrowser, type Tab } from "./tab.ts";
+import { connectionLost, sharedBrowser, type Tab } from "./tab.ts";
 
 const byCountry = "SELECT country, count(*) AS purchases FROM purchase GROUP BY country ORDER BY 2 DESC";
 const suppliers = "name;zip;price\r\nMüller & Söhne;01234;1.234,50\r\nTea House;80331;7,2\r\n";
@@ -67,7 +69,7 @@ describe.skipIf(!hasChromium)("the console", () => {
   test.each([
     ["the mouse", mouse, ["node", "deno", "bun"]],
     ["keys only", keys, ["deno", "bun", "bun"]],
-  ] as const)("leads through the first five minutes with %s", async (_, hands, runtimes) => {
+  ] as const)("leads through the first five minutes with %s", { tags: "gate" }, async (_, hands, runtimes) => {
     const cluster = await startCluster(runtimes);
     const home = await cluster.leader();
     const tab = await open(home.url);
@@ -186,7 +188,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     expect(await rowsOf(node.url, "SELECT * FROM done")).toEqual([[7.5], ["Blue"]]);
   });
 
-  test.runIf(isLong)("leaves a node that hangs, and saves edits through another one", async () => {
+  test.runIf(isFullTier)("leaves a node that hangs, and saves edits through another one", async () => {
     const cluster = await startCluster(["bun", "bun", "bun"]);
     const leader = await cluster.leader();
     const tab = await edit(cluster, leader.url);

@@ -2,12 +2,14 @@
  * Each view for screen readers, and as pictures. `npm run test:console` writes the pictures to `dist/pictures` and compares their
  * hashes with the known ones. Look at a changed picture, then accept it with `npm run test:console -- --update`.
  */
+
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { isFullTier } from "../support/tier.ts";
 import { hasChromium } from "./chromium.ts";
 import { type Database, music, sharedDatabase } from "./database.ts";
-import { isLong, sharedBrowser, type Tab, telephone } from "./tab.ts";
+import { sharedBrowser, type Tab, telephone } from "./tab.ts";
 
 const time = 1_767_600_000_000;
 const member = (id: number, role: string) => ({
@@ -103,7 +105,7 @@ describe.skipIf(!hasChromium)("all views", () => {
     { name: "390-dark", options: { ...telephone, colorScheme: "dark" } },
   ] as const;
 
-  test.each(isLong ? screens : [screens[0], screens[3]])(
+  test.each(isFullTier ? screens : [screens[0], screens[3]])(
     "satisfy axe and fit the screen: $name",
     async ({ name, options }) => {
       const tab = await open("about:blank", { ...options, reducedMotion: "reduce" });
@@ -113,7 +115,7 @@ describe.skipIf(!hasChromium)("all views", () => {
         expect
           .soft(await tab.page.evaluate("document.documentElement.scrollWidth - document.body.clientWidth"), view)
           .toBe(0);
-        if (!isLong) return;
+        if (!isFullTier) return;
         await expect.poll(() => tab.page.locator(".changed, .now").count()).toBe(0);
         await tab.page.mouse.move(0, 0);
         await tab.page.evaluate(stopClock);
@@ -121,7 +123,7 @@ describe.skipIf(!hasChromium)("all views", () => {
         const picture = await tab.page.screenshot({ path });
         hashes.push(`${createHash("sha256").update(picture).digest("hex").slice(0, 16)} ${view}\n`);
       });
-      if (isLong) await expect(hashes.join("")).toMatchFileSnapshot(`../fixtures/console-pictures/${name}.txt`);
+      if (isFullTier) await expect(hashes.join("")).toMatchFileSnapshot(`../fixtures/console-pictures/${name}.txt`);
     },
   );
 });

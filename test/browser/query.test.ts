@@ -11,7 +11,7 @@ describe.skipIf(!hasChromium)("the console", () => {
   const { at, sql } = sharedDatabase();
 
   describe("in Query", () => {
-    test("shows that a query runs, stops it, and lets no slow answer cover a newer one", async () => {
+    test("shows that a query runs, stops it, and lets no slow answer cover a newer one", { tags: "gate" }, async () => {
       const tab = await open(at("query"));
       await tab.run(endless);
       await tab.shows(".count", "Running…");

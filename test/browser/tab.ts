@@ -10,9 +10,6 @@ export const telephone = { viewport: { width: 390, height: 844 }, hasTouch: true
 /** The browser's own message about a node that is gone. */
 export const connectionLost = /^Failed to load resource: net::ERR_|status of (?:409|503)/;
 
-/** Whether the long tests run, too: `npm run test:console`. */
-export const isLong = process.env.QUOLITE_LONG_CONSOLE === "1";
-
 /** Limit that only ends what hangs. */
 const timeoutMs = Number(process.env.QUOLITE_BROWSER_TIMEOUT_MS ?? 60_000);
 

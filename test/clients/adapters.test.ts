@@ -4,8 +4,8 @@ import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { messageOf } from "../../src/core/base/mod.ts";
-import { drawn } from "../drawn.ts";
 import { freePort } from "../support/free-port.ts";
+import { isFullTier } from "../support/tier.ts";
 import { application } from "./application.ts";
 
 const modules = join(import.meta.dirname, "../../node_modules");
@@ -13,13 +13,12 @@ const orms = [
   { name: "drizzle", packages: ["drizzle-orm@0.45.4"] },
   { name: "kysely", packages: ["kysely@0.29.10"] },
   // It takes minutes to install.
-  ...(process.env.QUOLITE_BIG_CLIENTS === undefined
-    ? []
-    : [{ name: "prisma", packages: ["@prisma/client@7.10.1", "prisma@7.10.1"] }]),
+  ...(isFullTier ? [{ name: "prisma", packages: ["@prisma/client@7.10.1", "prisma@7.10.1"] }] : []),
 ];
 
-test.for(drawn(orms, import.meta.url))(
+test.for(orms)(
   "$name runs over its adapter, and has its types",
+  { tags: "gate" },
   async ({ name, packages }, { skip }) => {
     const home = await application(packages, "links").catch((error) =>
       skip(`${name} can't be had here: ${messageOf(error)}`),

@@ -5,10 +5,11 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { messageOf } from "../../src/core/base/mod.ts";
 import { sharedCluster, threeNodes } from "../cluster/cluster-fixture.ts";
 import { patient } from "../cluster/raft-timeouts.ts";
-import { drawn } from "../drawn.ts";
+import { isFullTier } from "../support/tier.ts";
 import { broughtPackage, clientPackages } from "./packages.ts";
 
-const clients = drawn(clientPackages, import.meta.url, 3);
+/** The gate has one client of rqlite, and libSQL's own over HTTP and over a WebSocket. */
+const clients = clientPackages.filter(({ name }) => isFullTier || /^(?:rqlite-js|@libsql\/client)@/.test(name));
 const limitMs = 120_000;
 
 interface Ending {
@@ -41,7 +42,7 @@ async function runProgram(command: readonly string[], onLine: (line: string) => 
 describe("published clients, on three nodes of which one dies", () => {
   const shared = sharedCluster(threeNodes, patient);
 
-  test.for(clients)("$name over $scheme", { timeout: 3 * limitMs }, async (client, { skip }) => {
+  test.for(clients)("$name over $scheme", { tags: "gate", timeout: 3 * limitMs }, async (client, { skip }) => {
     let folder = "";
     try {
       folder = await broughtPackage(client);

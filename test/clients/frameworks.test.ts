@@ -1,4 +1,5 @@
 /** Runs the recipes of `docs/frameworks.md` with hot reloading and as production builds. `npm run test:frameworks` */
+
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -8,6 +9,7 @@ import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { open } from "../../src/runtime/node/library.ts";
 import { launchChromium } from "../browser/chromium.ts";
 import { freePort } from "../support/free-port.ts";
+import { isFullTier } from "../support/tier.ts";
 import { application } from "./application.ts";
 
 const packages = [
@@ -130,7 +132,7 @@ export default { plugins: [sveltekit({ adapter: adapter() })] };`,
   { heading: "Express", commands: ["node --watch server.js", `${bundle} --packages=external`, "node out.mjs"] },
 ];
 
-describe.runIf(process.env.QUOLITE_FRAMEWORKS !== undefined)("recipes", { timeout: 900_000 }, () => {
+describe.runIf(isFullTier)("recipes", { timeout: 900_000 }, () => {
   let home = "";
   beforeAll(async () => {
     home = await application(packages, "copies");

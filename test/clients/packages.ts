@@ -85,7 +85,7 @@ const bigPackages: readonly ClientPackage[] = [
 ];
 
 export const clientPackages: readonly ClientPackage[] = [
-  ...(process.env.QUOLITE_BIG_CLIENTS === undefined ? [] : bigPackages),
+  ...bigPackages,
   fromNpm("rqlite-js@2.5.7", "rqlite-js.mjs", "@babel/runtime@7.28.4"),
   fromNpm("@qualithm/rqlite-client@0.3.8", "rqlite-client.mjs"),
   fromNpm("@libsql/client@0.18.0", "libsql-client.mjs"),

@@ -24,7 +24,7 @@ async function insertRows(cluster: ClusterProcess, from: number, count: number):
   return ids;
 }
 
-test("a stream and a webhook miss no change, whoever dies or does not answer", async () => {
+test("a stream and a webhook miss no change, whoever dies or does not answer", { tags: "gate" }, async () => {
   const receiver = await WebhookReceiver.start();
   const config = JSON.stringify({
     endpoint: receiver.url,

@@ -32,7 +32,9 @@ const remove = (node: MemberProcess, id: string): Promise<Answer> =>
 describe("read replicas", () => {
   const shared = sharedCluster(["node", "bun"], rather);
 
-  test("adding a read replica: it has no vote, serves reads and takes writes to the leader", async () => {
+  test("adding a read replica: it has no vote, serves reads and takes writes to the leader", {
+    tags: "gate",
+  }, async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     await write(leader, table, insert);

@@ -3,7 +3,9 @@ import { open } from "../../src/runtime/web/client.ts";
 import { startCluster, threeNodes } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 
-test("a client that was given only the leader survives its death: no write twice, no change missed", async () => {
+test("a client that was given only the leader survives its death: no write twice, no change missed", {
+  tags: "gate",
+}, async () => {
   const cluster = await startCluster(threeNodes, patient);
   const leader = await cluster.leader();
   const db = await open({ url: leader.url, schema: "CREATE TABLE foo(n)" });

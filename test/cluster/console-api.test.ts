@@ -32,7 +32,7 @@ async function follow(url: string): Promise<Event[]> {
 describe("a cluster", () => {
   const shared = sharedCluster(["node", "bun", "deno"]);
 
-  test("lists its tables, and estimates what it can't count in time", async () => {
+  test("lists its tables, and estimates what it can't count in time", { tags: "gate" }, async () => {
     const node = await shared.cluster.follower();
     await write(
       node,

@@ -43,7 +43,7 @@ describe("a cluster with credentials", () => {
     await shared.cluster.formUp();
   });
 
-  test("takes in who has the permission, as what he has it for", async () => {
+  test("takes in who has the permission, as what he has it for", { tags: "gate" }, async () => {
     const first = nodeOf(1);
     const through = ["-join", first.raftAddress, "-join-attempts", "1"];
     const nobody = await refusedStart(await add("node", ""), through);

@@ -103,7 +103,9 @@ function fileOf(sql: string): Buffer {
   return readFileSync(path);
 }
 
-test("a transaction holds up only its own database, and outlives copies and the writes of neighbours", async () => {
+test("a transaction holds up only its own database, and outlives copies and the writes of neighbours", {
+  tags: "gate",
+}, async () => {
   await create("ada", "bob");
   expect(await run("", table, "INSERT INTO t VALUES(1, 100)")).toEqual([]);
   const [ada, first] = [await begin("ada"), await begin("", "deferred")];

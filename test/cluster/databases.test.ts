@@ -21,7 +21,7 @@ async function as(user: string, node: MemberProcess, request: string, body?: unk
   return `${status} ${text.trim()}`;
 }
 
-test("named databases work through followers, hold a bound user, and outlast SIGKILL", async () => {
+test("named databases work through followers, hold a bound user, and outlast SIGKILL", { tags: "gate" }, async () => {
   const file = join(workspace(), "users");
   writeFileSync(file, JSON.stringify(users));
   const cluster = await startCluster(["bun", "bun", "bun"], ["-auth", file, ...patient]);

@@ -14,7 +14,9 @@ async function samplesOf(node: MemberProcess, start: string): Promise<Readonly<R
   return Object.fromEntries(lines.map((line) => [line.slice(0, line.lastIndexOf(" ")), Number(line.split(" ").pop())]));
 }
 
-test("/status, /nodes, /readyz and /metrics on a leader, a follower, a replica, and without a leader", async () => {
+test("/status, /nodes, /readyz and /metrics on a leader, a follower, a replica, and without a leader", {
+  tags: "gate",
+}, async () => {
   const cluster = await idleCluster(["node", "bun", "deno"], patient);
   const [leader, follower, replica] = cluster.nodes;
   if (leader === undefined || follower === undefined || replica === undefined) throw new Error("three nodes");

@@ -20,7 +20,9 @@ const loadMs = 6_000;
 const lagMsMax = 1_200;
 const lostMsMax = 2_000;
 
-test("all nodes die under load, with their disks: a new cluster has all but the last two seconds", async () => {
+test("all nodes die under load, with their disks: a new cluster has all but the last two seconds", {
+  tags: "gate",
+}, async () => {
   const url = `file://${join(workspace(), "replica")}`;
   const old = await startCluster(threeNodes, ["-replicate", url, ...patient]);
   const leader = await old.leader();

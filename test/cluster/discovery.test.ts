@@ -74,6 +74,7 @@ describe("nodes that find each other by themselves, through a registered leader"
   ] as const;
   test.each(registries.filter(([mode]) => hasEtcd || mode !== "etcd-kv"))(
     "%s: three nodes started together form one cluster",
+    { tags: "gate" },
     async (mode, start) => {
       vi.stubEnv("DISCO_TOKEN", "secret");
       const settings = JSON.stringify(await start());

@@ -28,7 +28,9 @@ async function changesUntil(node: MemberProcess, search: string, text: string): 
   return read;
 }
 
-test("a dropped database leaves the files of all nodes, also of one that was down, and others keep their history", async () => {
+test("a dropped database leaves the files of all nodes, also of one that was down, and others keep their history", {
+  tags: "gate",
+}, async () => {
   const cluster = await startCluster(["bun", "node", "deno"], patient);
   const [leader, absent] = [await cluster.leader(), await cluster.follower()];
   const write = (name: string, word: string, bytes = 10): Promise<string> =>

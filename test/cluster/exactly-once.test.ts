@@ -76,7 +76,7 @@ async function expectOnce(node: MemberProcess, { answers }: Writers): Promise<vo
     if (isDone(answer)) expect(answer, name).toContain(`"values":[[${rows.get(name)},"${name}"]]`);
 }
 
-test("clients of others don't notice that the leader is killed, again and again", async () => {
+test("clients of others don't notice that the leader is killed, again and again", { tags: "gate" }, async () => {
   const cluster = await startCluster(threeNodes, patient);
   await write(await cluster.leader(), table);
   for (let round = 0; round < 3; round++) {

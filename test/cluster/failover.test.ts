@@ -24,7 +24,7 @@ describe("when the leader goes, under load on the others", () => {
     return found;
   }
 
-  test("the leader dies: writes go on before any timeout", async () => {
+  test("the leader dies: writes go on before any timeout", { tags: "gate" }, async () => {
     const { cluster } = shared;
     const found = await gaps("kill");
     // The best run counts, because another job on the machine may take the processor for a second.

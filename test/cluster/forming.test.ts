@@ -21,7 +21,7 @@ const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
 
 describe("forming a cluster", () => {
-  test("three commands: one founds it, two join, any node answers", async () => {
+  test("three commands: one founds it, two join, any node answers", { tags: "gate" }, async () => {
     const cluster = await startCluster();
     const { nodes } = cluster;
     await write(cluster.node(1), table);

@@ -23,7 +23,7 @@ const count = "SELECT count(*) FROM foo";
 describe("what only the leader can do", () => {
   const shared = sharedCluster(threeNodes, patient);
 
-  test("is taken there from any node, and the answer says who served it", async () => {
+  test("is taken there from any node, and the answer says who served it", { tags: "gate" }, async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     const follower = await cluster.follower();

@@ -3,9 +3,9 @@ import { Agent, request } from "node:https";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { describe, expect, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
 import { workspace } from "../process/node-fixture.ts";
 import type { MemberProcess } from "../support/cluster-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { eventually, idleCluster, refusedStart } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 
@@ -50,8 +50,10 @@ function shownBy({ ports }: MemberProcess): Promise<readonly [commonName: string
   });
 }
 
-describe.each(drawnRuntimes(import.meta.url))("HTTPS for clients on %s", (runtime) => {
-  test("with certificates on both sides, renewed without a pause, and told to others as https", async () => {
+describe.each(runtimesFor("bun"))("HTTPS for clients on %s", (runtime) => {
+  test("with certificates on both sides, renewed without a pause, and told to others as https", {
+    tags: "gate",
+  }, async () => {
     const folder = workspace();
     const [cert, key] = [join(folder, "cert.pem"), join(folder, "key.pem")];
     const install = (name: string): void => {

@@ -88,7 +88,7 @@ const dice = (count: number): Uint8Array => {
 describe("the port among nodes", () => {
   const shared = sharedCluster(threeNodes, patient);
 
-  test("says nothing to strangers, closes their connections, and the cluster goes on", async () => {
+  test("says nothing to strangers, closes their connections, and the cluster goes on", { tags: "gate" }, async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     await write(leader, "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)");

@@ -54,7 +54,9 @@ async function expectInOrder(reader: MemberProcess, { label, rows, others }: Que
   expect(written.map(([name]) => name)).toEqual(rows);
 }
 
-test("what is queued at any node is written once and in order, though the leader is killed, and stopped", async () => {
+test("what is queued at any node is written once and in order, though the leader is killed, and stopped", {
+  tags: "gate",
+}, async () => {
   const cluster = await startCluster(threeNodes, patient);
   const leader = await cluster.leader();
   await write(leader, "CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT)");

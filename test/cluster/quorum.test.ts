@@ -38,7 +38,7 @@ async function fill(node: MemberProcess): Promise<void> {
 }
 
 describe("losing nodes", () => {
-  test("losing a minority: the rest goes on, and who comes back catches up", async () => {
+  test("losing a minority: the rest goes on, and who comes back catches up", { tags: "gate" }, async () => {
     const cluster = await startCluster(threeNodes, rather);
     await fill(await cluster.leader());
     const follower = await cluster.follower();
@@ -55,7 +55,9 @@ describe("losing nodes", () => {
     expect(await numberOf(leader, count, "?level=linearizable")).toBe(22);
   });
 
-  test("losing the quorum: no write, old data for those who ask for it; it is back when a majority is", async () => {
+  test("losing the quorum: no write, old data for those who ask for it; it is back when a majority is", {
+    tags: "gate",
+  }, async () => {
     const cluster = await startCluster(threeNodes, rather);
     const leader = await cluster.leader();
     await fill(leader);
@@ -87,7 +89,7 @@ describe("losing nodes", () => {
     expect([status, text]).toEqual([200, `{"results":[],"error":"${reason}"}`]);
   });
 
-  test("all of them at once: acknowledged writes are there when they are back", async () => {
+  test("all of them at once: acknowledged writes are there when they are back", { tags: "gate" }, async () => {
     const cluster = await startCluster(threeNodes, rather);
     await fill(await cluster.leader());
     const views = async () => (await Promise.all(cluster.up.map((node) => node.view()))).map((view) => view?.term);

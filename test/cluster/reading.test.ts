@@ -9,7 +9,7 @@ const count = "SELECT count(*) FROM foo";
 describe("reading through any node", () => {
   const shared = sharedCluster(threeNodes, patient);
 
-  test("each level is served where the contract says", async () => {
+  test("each level is served where the contract says", { tags: "gate" }, async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     await write(leader, table, insert);

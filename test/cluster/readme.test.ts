@@ -1,3 +1,4 @@
+// @module-tag gate
 import { expect, test } from "vitest";
 import { workspace } from "../process/node-fixture.ts";
 import { commandsOf, PageShell } from "../process/page-shell.ts";

@@ -12,7 +12,9 @@ const users = [
   { username: "ada", password: "1", perms: ["all"], db: "acme" },
 ];
 
-test("streams, transactions, batons and queued writes end with their database, after a drop or a rename", async () => {
+test("streams, transactions, batons and queued writes end with their database, after a drop or a rename", {
+  tags: "gate",
+}, async () => {
   const file = join(workspace(), "users");
   writeFileSync(file, JSON.stringify(users));
   // Queued writes wait until their batch is full.

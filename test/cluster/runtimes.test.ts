@@ -57,5 +57,5 @@ async function exercise(cluster: ClusterProcess): Promise<void> {
   for (const node of [...cluster.nodes].reverse()) expect(await node.stop()).toBe(0);
 }
 
-/** Each runtime meets each other one and itself: here, in the clusters of other tests, or in the nemesis of `npm run check`. */
+/** Each runtime meets each other one and itself: here, in the clusters of other tests, or in the nemesis of the gate. */
 test("clusters on Node, Deno and Deno", async () => exercise(await startCluster(["node", "deno", "deno"], flags)));

@@ -1,3 +1,4 @@
+// @module-tag gate
 import { get } from "node:https";
 import { expect, test } from "vitest";
 import { workspace } from "../process/node-fixture.ts";

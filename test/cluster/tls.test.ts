@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
 import type { MemberProcess } from "../support/cluster-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import {
   ask,
   eventually,
@@ -41,8 +41,10 @@ function shownBy({ ports }: MemberProcess): Promise<string> {
   });
 }
 
-describe.each(drawnRuntimes(import.meta.url))("TLS between nodes on %s", (runtime) => {
-  test("securing the nodes' connections: both sides are verified, certificates are renewed without a pause", async () => {
+describe.each(runtimesFor("deno"))("TLS between nodes on %s", (runtime) => {
+  test("securing the nodes' connections: both sides are verified, certificates are renewed without a pause", {
+    tags: "gate",
+  }, async () => {
     const folder = mkdtempSync(join(tmpdir(), "quolite-tls-"));
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
     const [cert, key] = [join(folder, "cert.pem"), join(folder, "key.pem")];

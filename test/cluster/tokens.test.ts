@@ -6,7 +6,9 @@ import { workspace } from "../process/node-fixture.ts";
 import { ask, eventually, idleCluster } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 
-test("a libSQL token reaches only its namespaces, also through a follower's serving thread", async () => {
+test("a libSQL token reaches only its namespaces, also through a follower's serving thread", {
+  tags: "gate",
+}, async () => {
   const [old, current, home] = [new TokenIssuer(), new TokenIssuer(), workspace()];
   const users = [
     { username: "admin", password: "pw", perms: ["all"] },

@@ -51,7 +51,7 @@ class Transaction {
 const balance = "SELECT balance FROM account WHERE id = 1";
 const paid = "UPDATE account SET balance = balance - 10 WHERE id = 1";
 
-test("a transaction goes through any node, and its COMMIT happens once", async () => {
+test("a transaction goes through any node, and its COMMIT happens once", { tags: "gate" }, async () => {
   const cluster = await startCluster(threeNodes, [...patient, "-tx-idle-max=100s"]);
   const leader = await cluster.leader();
   const nodes = [...(await cluster.followers()), leader];

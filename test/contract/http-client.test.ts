@@ -1,3 +1,4 @@
+// @module-tag gate
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { proxyWarning } from "../../src/runtime/node/proxy-warning.ts";
 import { Child, runtimes } from "./child.ts";

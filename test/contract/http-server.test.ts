@@ -1,3 +1,4 @@
+// @module-tag gate
 import { request } from "node:http";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { BusyClients } from "./busy-clients.ts";

@@ -1,3 +1,4 @@
+// @module-tag gate
 import { setTimeout as later } from "node:timers/promises";
 import { beforeAll, describe, expect, test } from "vitest";
 import { Child } from "./child.ts";

@@ -1,3 +1,4 @@
+// @module-tag gate
 import { type ClientHttp2Session, connect as connectH2 } from "node:http2";
 import { Agent, request } from "node:https";
 import { connect } from "node:tls";

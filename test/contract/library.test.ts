@@ -1,5 +1,6 @@
+// @module-tag gate
 import { test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { Child, runtimes } from "./child.ts";
 import { readVerdicts } from "./verdicts.ts";
 
@@ -9,7 +10,7 @@ const watched = ["env", "WATCH_REPORT_DEPENDENCIES=1"];
 // The bodies are `library-cases.ts`, `live-cases.ts` and `remote-cases.ts`; they run inside each runtime.
 test.concurrent.for([
   ...runtimes.map((runtime) => ({ runtime, place: "embedded", count: 28 })),
-  ...drawnRuntimes(import.meta.url).map((runtime) => ({ runtime, place: "remote", count: 25 })),
+  ...runtimesFor("node").map((runtime) => ({ runtime, place: "remote", count: 25 })),
 ])(
   "a program on $runtime whose database is $place, which ends by itself",
   async ({ runtime, place, count }, { expect }) => {

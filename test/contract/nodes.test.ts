@@ -1,3 +1,4 @@
+// @module-tag gate
 import { test } from "vitest";
 import { Child, runtimes } from "./child.ts";
 import { readVerdicts } from "./verdicts.ts";

@@ -1,3 +1,4 @@
+// @module-tag gate
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Child, runtimes } from "./child.ts";
 import { type StoreServers, StoreServices } from "./store-servers.ts";

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import type { AwsKeys } from "../../src/core/backup/objects/mod.ts";
 import { messageOf } from "../../src/core/base/mod.ts";
 import { cachedFolder, run } from "../clients/package-cache.ts";
-import { isRelease } from "../drawn.ts";
 import { freePort } from "../support/free-port.ts";
+import { isFullTier } from "../support/tier.ts";
 import { type SshAccount, SshServers } from "./ssh-servers.ts";
 
 /** Addresses and keys. Both stores have the bucket. Null: the server can't be had here. */
@@ -86,10 +86,10 @@ const installedMoto = (): Promise<string> =>
     await run(command, {}, folder, installMsMax);
   });
 
-/** The build takes a minute, so only runs that ask for it make one. Later runs find it in the cache. */
+/** The build takes a minute, so only the full tier makes one. Later runs find it in the cache. */
 const installedFakeGcs = (): Promise<string> =>
   cachedFolder("fake-gcs-server-1.52.3", async (folder) => {
-    if (process.env.QUOLITE_BUILD_GCS === undefined && !isRelease) throw new Error("QUOLITE_BUILD_GCS=1 builds it");
+    if (!isFullTier) throw new Error("only the full tier builds it");
     // Without optimizations, and without the parts of gRPC that only Google's network needs.
     const options = ["-gcflags=all=-N -l", "-ldflags=-s -w", "-tags=disable_grpc_modules"];
     const command = ["go", "install", ...options, "github.com/fsouza/fake-gcs-server@v1.52.3"];

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
 import { execute, query } from "../support/http-calls.ts";
 import { ServerProcess } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { WritingClient } from "./writing-client.ts";
 
 const rounds = Number(process.env.QUOLITE_CRASH_ROUNDS ?? "5");
@@ -26,8 +26,8 @@ async function checkpoint(url: string): Promise<void> {
   }
 }
 
-describe.each(drawnRuntimes(import.meta.url))("plugs pulled on %s", (runtime) => {
-  test(`${rounds} times under ${clientCount} writing clients`, { timeout: 300_000 }, async () => {
+describe.each(runtimesFor("bun"))("plugs pulled on %s", (runtime) => {
+  test(`${rounds} times under ${clientCount} writing clients`, { tags: "gate", timeout: 300_000 }, async () => {
     const home = mkdtempSync(join(tmpdir(), "quolite-crash-"));
     const folder = join(home, "data");
     let server = await ServerProcess.start({ runtime, folder });

@@ -5,8 +5,8 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { eventually, startCluster, threeNodes } from "../cluster/cluster-fixture.ts";
 import { patient } from "../cluster/raft-timeouts.ts";
 import { type StoreServers, StoreServices } from "../contract/store-servers.ts";
-import { drawnRuntimes } from "../drawn.ts";
 import { ServerProcess } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 
 /** Writes a configuration file for backups into a folder, and returns both. */
@@ -25,8 +25,9 @@ async function varsOf(url: string): Promise<Readonly<Record<string, number>>> {
   return uploader;
 }
 
-test.each(drawnRuntimes(import.meta.url))(
+test.each(runtimesFor("deno"))(
   "back up at intervals: a changed database, into a folder, on %s",
+  { tags: "gate" },
   async (runtime) => {
     const { file, folder } = folderPlan();
     const server = await startNode(runtime, undefined, ["-auto-backup", file]);

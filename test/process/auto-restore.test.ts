@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { eventually, idleCluster, numberOf, threeNodes, write } from "../cluster/cluster-fixture.ts";
-import { drawnRuntimes } from "../drawn.ts";
 import { freePort } from "../support/free-port.ts";
 import { ServerProcess } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { fileOf } from "./application-files.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 
@@ -40,7 +40,7 @@ async function refusedStart(folder: string, flags: readonly string[]): Promise<s
   return server.said;
 }
 
-test.each(drawnRuntimes(import.meta.url))("begin with a backup: a new node on %s", async (runtime) => {
+test.each(runtimesFor("node"))("begin with a backup: a new node on %s", { tags: "gate" }, async (runtime) => {
   const folder = join(workspace(), "data");
   const flags = restoring({ db: gzipSync(backup) });
   const server = await startNode(runtime, folder, flags);

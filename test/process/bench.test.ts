@@ -1,12 +1,12 @@
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
 import { commandFor } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { postOf, startNode } from "./node-fixture.ts";
 
-test("quolite bench on all runtimes", async () => {
+test("quolite bench on all runtimes", { tags: "gate" }, async () => {
   const { port, url } = await startNode("node");
-  for (const runtime of drawnRuntimes(import.meta.url)) await measure(runtime, port, url);
+  for (const runtime of runtimesFor("bun")) await measure(runtime, port, url);
 });
 
 async function measure(runtime: "node" | "bun" | "deno", port: number, url: string): Promise<void> {

@@ -2,9 +2,9 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
 import { freePort } from "../support/free-port.ts";
 import { commandFor } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { postOf, startNode, workspace } from "./node-fixture.ts";
 
 interface Said {
@@ -52,14 +52,14 @@ const cases: readonly LineCase[] = [
   { line: ["-extensions-path", "nowhere", "data"], code: 1, error: /^fatal: extension path does not exist: / },
 ];
 
-describe.each(drawnRuntimes(import.meta.url))("the command line on %s", (runtime) => {
+describe.each(runtimesFor("deno"))("the command line on %s", (runtime) => {
   const [program = "", ...args] = commandFor(runtime, `src/runtime/${runtime}/main.ts`);
   const say = (line: readonly string[], cwd: string): Said => {
     const run = spawnSync(program, [...args, ...line], { cwd, encoding: "utf8", timeout: 120_000 });
     return { code: run.status, out: run.stdout, error: run.stderr };
   };
 
-  test("says what is wrong and exits as the contract says", () => {
+  test("says what is wrong and exits as the contract says", { tags: "gate" }, () => {
     const home = workspace();
     for (const { line, code, error } of cases) {
       const said = say(line, home);

@@ -80,7 +80,7 @@ class DatabaseFile {
   }
 }
 
-test("a snapshot and the changed pages after it are the database, byte by byte", async () => {
+test("a snapshot and the changed pages after it are the database, byte by byte", { tags: "gate" }, async () => {
   const [httpPort, raftPort] = [await freePort(), await freePort()];
   const address = `127.0.0.1:${httpPort}`;
   const flags = [`-http-addr=${address}`, `-raft-addr=127.0.0.1:${raftPort}`, "-raft-snap=20", "-raft-snap-int=50ms"];

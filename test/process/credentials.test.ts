@@ -4,8 +4,8 @@ import bcrypt from "bcryptjs";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { ask } from "../contract/raw-http.ts";
 import { TokenIssuer } from "../core/auth/token-issuer.ts";
-import { drawnRuntimes } from "../drawn.ts";
 import { ServerProcess } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 
 /**
@@ -53,8 +53,8 @@ const issuer = new TokenIssuer();
 const basic = (text: string): string => `Authorization: Basic ${Buffer.from(text).toString("base64")}\r\n`;
 const headerOf = (name: string): string => basic(`${name}:of ${name}`);
 
-describe.each(drawnRuntimes(import.meta.url))("credentials on %s", (runtime) => {
-  test("every route asks for its permissions, and the file counts as it is now", async () => {
+describe.each(runtimesFor("node"))("credentials on %s", (runtime) => {
+  test("every route asks for its permissions, and the file counts as it is now", { tags: "gate" }, async () => {
     const file = join(workspace(), "users.json");
     const write = (entries: readonly Entry[]): void => writeFileSync(file, JSON.stringify(entries));
     write([...users, { username: "*", perms: ["ready"] }]);

@@ -4,10 +4,10 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
 import { hasSqlite3 } from "../support/disk-use.ts";
 import { execute, query } from "../support/http-calls.ts";
 import type { ServerProcess } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { fileOf, fileWithNull, plants } from "./application-files.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 
@@ -30,7 +30,7 @@ async function send(server: ServerProcess, route: string, body: Bytes): Promise<
   };
 }
 
-test("sound files are loaded, with a warning about what will not work", async () => {
+test("sound files are loaded, with a warning about what will not work", { tags: "gate" }, async () => {
   const server = await startNode("bun");
   const plain = fileOf(plants);
   const collated = plants.replace("name TEXT", "name TEXT COLLATE NOCASE");
@@ -100,7 +100,7 @@ test("a file that can't be loaded gets a 400 with the reason, and changes nothin
   }
 });
 
-test.each(drawnRuntimes(import.meta.url))("own backups come back without a warning, on %s", async (runtime) => {
+test.each(runtimesFor("bun"))("own backups come back without a warning, on %s", async (runtime) => {
   const server = await startNode(runtime);
   await execute(server.url, ["CREATE TABLE letter(body)", "INSERT INTO letter VALUES(randomblob(300000))"]);
   const content = await query(server.url, "SELECT hex(body) FROM letter");

@@ -11,7 +11,7 @@ import { commandsOf, PageShell } from "./page-shell.ts";
 const root = join(import.meta.dirname, "../..");
 const read = (path: string): string => readFileSync(join(root, path), "utf8");
 
-test("one file", async () => {
+test("one file", { tags: "gate" }, async () => {
   const { blocks, port } = await commandsOf("docs/deploying.md");
   const [compile, start = ""] = blocks[0]?.trim().split("\n") ?? [];
   expect(compile).toBe("npm run compile");

@@ -1,13 +1,15 @@
 import { expect, onTestFinished, test } from "vitest";
+import { firstSeed as seed } from "../support/tier.ts";
 import { Dice, generateStatement, schema } from "./generated-sql.ts";
 import { post, startNode } from "./node-fixture.ts";
 import { PlainSqlite } from "./plain-sqlite.ts";
 
-const seed = Number(process.env.QUOLITE_SEED ?? "1");
 const statementsPerRequest = 25;
 const requests = Number(process.env.QUOLITE_REQUESTS ?? "200");
 
-test(`${requests * statementsPerRequest} generated statements (seed ${seed}) answer as plain SQLite does, to the byte`, async () => {
+test(`${requests * statementsPerRequest} generated statements (seed ${seed}) answer as plain SQLite does, to the byte`, {
+  tags: "gate",
+}, async () => {
   const server = await startNode("node");
   const plain = await PlainSqlite.create();
   onTestFinished(() => plain.close());

@@ -1,3 +1,4 @@
+// @module-tag gate
 import { describe, expect, test } from "vitest";
 import { ask } from "../contract/raw-http.ts";
 import { endpointCases } from "./endpoint-cases.ts";

@@ -1,12 +1,13 @@
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
 import { ServerProcess } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 
-test.each(drawnRuntimes(import.meta.url))(
+test.each(runtimesFor("deno"))(
   "packs of functions work in every kind of request, on %s",
+  { tags: "gate" },
   async (runtime) => {
     const folder = join(workspace(), "data");
     const first = await startNode(runtime, folder, ["-extensions", "builtin"]);
@@ -44,7 +45,7 @@ test.each(drawnRuntimes(import.meta.url))(
   },
 );
 
-test.each(drawnRuntimes(import.meta.url))("extensions in files are loaded, on %s", async (runtime) => {
+test.each(runtimesFor("node"))("extensions in files are loaded, on %s", async (runtime) => {
   const home = workspace();
   // URLs have other rules for some of these characters.
   const folder = join(home, "my #1 100% ext");
@@ -93,16 +94,13 @@ test.each(drawnRuntimes(import.meta.url))("extensions in files are loaded, on %s
   expect(await post(url, "/db/query", ["SELECT b FROM t LIMIT 1"])).toContain('"values":[["Uryyb lbh"]]');
 });
 
-test.each(drawnRuntimes(import.meta.url))(
-  "a node stops at once while a module of its start loops, on %s",
-  async (runtime) => {
-    const home = workspace();
-    const path = join(home, "endless.mjs");
-    writeFileSync(path, 'import { writeSync } from "node:fs"; writeSync(2, "the loop begins"); for (;;);');
-    const folder = join(home, "data");
-    const node = await ServerProcess.launch({ runtime, folder, flags: ["-extensions-path", path] });
-    await expect.poll(() => node.said, { interval: 10 }).toContain("the loop begins");
-    expect(await node.end("SIGTERM")).toBe(0);
-    expect(node.said).toContain("server stopped");
-  },
-);
+test.each(runtimesFor("bun"))("a node stops at once while a module of its start loops, on %s", async (runtime) => {
+  const home = workspace();
+  const path = join(home, "endless.mjs");
+  writeFileSync(path, 'import { writeSync } from "node:fs"; writeSync(2, "the loop begins"); for (;;);');
+  const folder = join(home, "data");
+  const node = await ServerProcess.launch({ runtime, folder, flags: ["-extensions-path", path] });
+  await expect.poll(() => node.said, { interval: 10 }).toContain("the loop begins");
+  expect(await node.end("SIGTERM")).toBe(0);
+  expect(node.said).toContain("server stopped");
+});

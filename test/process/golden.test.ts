@@ -1,5 +1,6 @@
+// @module-tag gate
 import { describe, expect, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { type GoldenCase, goldenCases, staleCounterCases } from "./golden-cases.ts";
 import { startNode } from "./node-fixture.ts";
 
@@ -9,7 +10,7 @@ function send(url: string, { path, body }: GoldenCase): Promise<Response> {
   return fetch(url + path, { method: "POST", headers: { "content-type": type }, body: text });
 }
 
-describe.each(drawnRuntimes(import.meta.url))("golden cases on %s", (runtime) => {
+describe.each(runtimesFor("deno"))("golden cases on %s", (runtime) => {
   test.each([
     ["in order", goldenCases],
     ["stale counters", staleCounterCases],

@@ -3,9 +3,9 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
 import { savedFolders, unpack } from "../releases/saved-folders.ts";
 import { commandFor, type RuntimeName } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 
 const [release = ""] = readdirSync(savedFolders);
@@ -35,7 +35,7 @@ function flip(path: string, position: number): void {
   writeFileSync(path, bytes);
 }
 
-test.each(drawnRuntimes(import.meta.url))("quolite check on %s: a sound folder is left as it was", (runtime) => {
+test.each(runtimesFor("node"))("quolite check on %s: a sound folder is left as it was", { tags: "gate" }, (runtime) => {
   const folder = unpack(release, "killed", workspace());
   const before = stateOf(folder);
   const { status, said } = run(runtime, "check", folder);

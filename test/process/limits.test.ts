@@ -18,7 +18,7 @@ const limits = [
 ];
 
 describe.each(runtimes)("the limits of a node on %s", (runtime) => {
-  test("bodies, heads, statements, answers, and clients that fall silent", async () => {
+  test("bodies, heads, statements, answers, and clients that fall silent", { tags: "gate" }, async () => {
     const { port, url } = await startNode(runtime, undefined, limits);
     const tooLong = await ask(port, "/db/query", "POST", "Content-Length: 20001\r\n", `["${"x".repeat(19_997)}"]`);
     expect([tooLong.status, tooLong.body.toString()]).toEqual([400, "request body is larger than 20000 bytes\n"]);
@@ -127,7 +127,9 @@ describe.each(runtimes)("connections on %s", (runtime) => {
     expect((await ask(server.port, "/readyz")).status).toBe(200);
   });
 
-  test("pipelined writes are stored in order, and garbage behind them doesn't take the place of an answer", async () => {
+  test("pipelined writes are stored in order, and garbage behind them doesn't take the place of an answer", {
+    tags: "gate",
+  }, async () => {
     const server = await startNode(runtime);
     const inserts = [70_000, 1, 20_000, 1].map((padding, i) => `INSERT INTO t VALUES(${i}) -- ${"x".repeat(padding)}`);
     const bodies = ["CREATE TABLE t(a)", ...inserts].map((sql) => JSON.stringify([sql]));

@@ -2,7 +2,9 @@ import { expect, test } from "vitest";
 import { eventually } from "../cluster/cluster-fixture.ts";
 import { post, startNode } from "./node-fixture.ts";
 
-test("/snapshot and /reap bring the checkpoint up to date, and say whether there was anything to do", async () => {
+test("/snapshot and /reap bring the checkpoint up to date, and say whether there was anything to do", {
+  tags: "gate",
+}, async () => {
   const { url } = await startNode("node", undefined, ["-raft-snap-int=1h"]);
   const ask = async (path: string): Promise<readonly [number, string]> => {
     const response = await fetch(url + path, { method: "POST" });

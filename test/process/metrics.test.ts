@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { post, startNode } from "./node-fixture.ts";
 
 /** Returns the values of `/metrics` by series. */
@@ -14,7 +14,7 @@ async function metricsOf(url: string): Promise<ReadonlyMap<string, number>> {
   );
 }
 
-test.each(drawnRuntimes(import.meta.url))("/metrics on %s tells what the node has done", async (runtime) => {
+test.each(runtimesFor("bun"))("/metrics on %s tells what the node has done", { tags: "gate" }, async (runtime) => {
   const { url } = await startNode(runtime);
   const before = await metricsOf(url);
   await post(url, "/db/execute", ["CREATE TABLE t (a)"]);

@@ -30,7 +30,7 @@ async function launch(flags: readonly string[]): Promise<ServerProcess> {
   return server;
 }
 
-test("an old Deno serves with little memory", async () => {
+test("an old Deno serves with little memory", { tags: "gate" }, async () => {
   const server = await launch([`-memory-max=${300 << 20}`]);
   await server.ready("/readyz");
   expect(await post(server.url, "/db/query", ["SELECT 7"])).toContain("[[7]]");

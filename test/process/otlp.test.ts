@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { ServerCredentials } from "@grpc/grpc-js";
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import { eventually } from "../cluster/cluster-fixture.ts";
-import { drawnRuntimes } from "../drawn.ts";
 import { ServerProcess } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 import { attributesOf, type Export, startCollector } from "./otlp-collector.ts";
 
@@ -29,8 +29,10 @@ const sendsTo = (endpoint: string, ...flags: readonly string[]): readonly string
 const metricsIn = ({ scopeMetrics }: Export) =>
   new Map(scopeMetrics.flatMap(({ metrics }) => metrics.map((metric) => [metric.name, metric])));
 
-describe.each(drawnRuntimes(import.meta.url))("metrics are pushed from %s", (runtime) => {
-  test("plainly: counters under rqlite's names, measures under ours, the last at the end", async () => {
+describe.each(runtimesFor("deno"))("metrics are pushed from %s", (runtime) => {
+  test("plainly: counters under rqlite's names, measures under ours, the last at the end", {
+    tags: "gate",
+  }, async () => {
     const collector = await startCollector();
     const server = await startNode(runtime, undefined, [
       ...sendsTo(collector.endpoint, "-otlp-insecure"),

@@ -23,7 +23,9 @@ function say(home: string, command: string, args: readonly string[], input = "")
   return said.stdout + said.stderr;
 }
 
-test("with npm: the commands are a node and a shell, no other package comes along, and the end of npx ends the node", async () => {
+test("with npm: the commands are a node and a shell, no other package comes along, and the end of npx ends the node", {
+  tags: "gate",
+}, async () => {
   const home = installedOnce(packageFolder);
   expect(readdirSync(join(home, "node_modules")).filter((name) => !name.startsWith("."))).toEqual(["quolite"]);
   const raft = await freePort();

@@ -1,15 +1,15 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
 import { ServerProcess } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 
 /** The parts that Chrome and VS Code need. */
 const cpuProfile = { nodes: expect.any(Array), samples: expect.any(Array), timeDeltas: expect.any(Array) };
 const heapSnapshot = /^\{"snapshot":\{"meta":\{"node_fields":.*\}\s*$/s;
 
-test.each(drawnRuntimes(import.meta.url))("%s profiles itself", async (runtime) => {
+test.each(runtimesFor("node"))("%s profiles itself", { tags: "gate" }, async (runtime) => {
   const home = workspace();
   const [cpuFile, heapFile] = [join(home, "run.cpuprofile"), join(home, "run.heapsnapshot")];
   const quick = await startNode(runtime);

@@ -6,8 +6,8 @@ import { markBackup, setJournalVersion } from "../../src/core/storage/work/datab
 import { eventually } from "../cluster/cluster-fixture.ts";
 import { SshServers } from "../contract/ssh-servers.ts";
 import { type StoreServers, StoreServices } from "../contract/store-servers.ts";
-import { drawnRuntimes } from "../drawn.ts";
 import { ServerProcess } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 import { filesOf, restoreFolder } from "./replica-folder.ts";
 import { restore } from "./restore-command.ts";
@@ -27,8 +27,9 @@ function asBackup(database: Buffer): Buffer {
 
 const statusOf = async (url: string) => (await fetch(`${url}/status?key=replication`)).json();
 
-test.each(drawnRuntimes(import.meta.url))(
+test.each(runtimesFor("bun"))(
   "ship every commit: every change is in the folder soon, on %s",
+  { tags: "gate" },
   async (runtime) => {
     const folder = join(workspace(), "replica");
     const server = await startNode(runtime, undefined, ["-replicate", `file://${folder}`, ...fast]);
@@ -123,7 +124,7 @@ describe("in S3", () => {
   });
 });
 
-test.each(drawnRuntimes(import.meta.url))("a folder that does not answer holds up nothing, on %s", async (runtime) => {
+test.each(runtimesFor("deno"))("a folder that does not answer holds up nothing, on %s", async (runtime) => {
   const folder = join(workspace(), "replica");
   mkdirSync(join(folder, "ltx/0"), { recursive: true });
   // Opening it blocks until there is a writer.

@@ -5,7 +5,7 @@ import { post, startNode } from "./node-fixture.ts";
 /** Counts far enough to take a while on any machine. */
 const counting = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 300000)";
 
-test("slow requests are logged without their values", async () => {
+test("slow requests are logged without their values", { tags: "gate" }, async () => {
   const server = await startNode("bun", undefined, ["-slow-query", "10ms"]);
   await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);
   const outline = "WITH RECURSIVE n(i) AS (VALUES (?) UNION ALL SELECT i + ? FROM n WHERE i < ?)";

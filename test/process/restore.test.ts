@@ -6,8 +6,8 @@ import { expect, test } from "vitest";
 import { eventually, idleCluster, numberOf, threeNodes } from "../cluster/cluster-fixture.ts";
 import { expectedStates } from "../core/backup/log/replica-world.ts";
 import { ltxFiles, replicas } from "../core/storage/ltx/ltx-fixtures.ts";
-import { drawnRuntimes } from "../drawn.ts";
 import { ServerProcess } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 import { restore } from "./restore-command.ts";
 
@@ -18,8 +18,9 @@ const [newest = "", newestState] = states.at(-1) ?? [];
 
 const sha256 = (path: string): string => createHash("sha256").update(readFileSync(path)).digest("hex");
 
-test.each(drawnRuntimes(import.meta.url))(
+test.each(runtimesFor("node"))(
   "restore a replica into a file: the same as litestream restore writes, on %s",
+  { tags: "gate" },
   (runtime) => {
     const output = join(workspace(), "out.db");
     expect(restore(runtime, "-o", output, url)).toMatchObject({

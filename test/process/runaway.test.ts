@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
 import { stuckQueries } from "../support/stuck-statements.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { fallenSilent, post, postOf, startNode } from "./node-fixture.ts";
 
 const endless = "WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r) SELECT count(*) FROM r";
@@ -17,8 +17,10 @@ async function slowest(tries: number, request: () => Promise<unknown>): Promise<
   return longestMs;
 }
 
-describe.each(drawnRuntimes(import.meta.url))("runaway statements on %s", (runtime) => {
-  test("end inside a function, and other databases lose neither writes nor transactions", async () => {
+describe.each(runtimesFor("bun"))("runaway statements on %s", (runtime) => {
+  test("end inside a function, and other databases lose neither writes nor transactions", {
+    tags: "gate",
+  }, async () => {
     const { url } = await startNode(runtime, undefined, ["-readers", "1"]);
     const stuck = stuckQueries.instr;
     await fetch(`${url}/databases/slow`, { method: "POST", body: `{"limits": {"timeout_ms": 100}}` });
@@ -101,7 +103,7 @@ describe.each(drawnRuntimes(import.meta.url))("runaway statements on %s", (runti
 });
 
 test("a write without a limit shows in the log, a metric and /readyz until its client leaves", async () => {
-  const [runtime = "node"] = drawnRuntimes(import.meta.url);
+  const [runtime = "node"] = runtimesFor("deno");
   const server = await startNode(runtime);
   const { url } = server;
   const textOf = async (path: string) => {
@@ -124,7 +126,7 @@ test("a write without a limit shows in the log, a metric and /readyz until its c
 });
 
 test("a named database's dump and the check of its file end in time, although their client waits", async () => {
-  const [runtime = "node"] = drawnRuntimes(import.meta.url);
+  const [runtime = "node"] = runtimesFor("node");
   const { url } = await startNode(runtime);
   await fetch(`${url}/databases/slow`, { method: "POST", body: `{"limits": {"timeout_ms": 100}}` });
   const view = `CREATE VIEW v(a) AS ${stuckQueries.instr}`;
@@ -143,7 +145,7 @@ test("a named database's dump and the check of its file end in time, although th
 });
 
 test("a node stops with code 0 while a statement is inside one call of a function", async () => {
-  const runs = drawnRuntimes(import.meta.url).map(async (runtime) => {
+  const runs = runtimesFor("bun").map(async (runtime) => {
     const server = await startNode(runtime);
     const { url } = server;
     await post(url, "/db/execute", ["CREATE TABLE t(a)"]);

@@ -12,7 +12,7 @@ const pairs = [
 ] as const;
 
 describe.each(pairs)("a data folder that a node on %s uses", (first, second) => {
-  test(`is refused to one on ${second}, until the first has gone, however it went`, async () => {
+  test(`is refused to one on ${second}, until the first has gone, however it went`, { tags: "gate" }, async () => {
     const folder = join(workspace(), "data");
     const owner = await startNode(first, folder);
     const { url } = owner;

@@ -5,9 +5,9 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
-import { drawnRuntimes } from "../drawn.ts";
 import { freePort } from "../support/free-port.ts";
 import { commandFor } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 
 const script = `CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT, big INTEGER)
@@ -45,8 +45,8 @@ function rqliteIn(home: string, runtime: "node" | "bun" | "deno"): readonly stri
   return [...command.slice(0, -1), link];
 }
 
-describe.each(drawnRuntimes(import.meta.url))("the shell on %s", (runtime) => {
-  test("answers a script as rqlite's does", async () => {
+describe.each(runtimesFor("node"))("the shell on %s", (runtime) => {
+  test("answers a script as rqlite's does", { tags: "gate" }, async () => {
     const { port } = await startNode("node");
     const home = workspace();
     writeFileSync(join(home, "more.sql"), "-- a comment\n\nSELECT 1 AS one\nDELETE FROM foo\nWHERE id = 1;\n");
@@ -97,27 +97,24 @@ describe.each(drawnRuntimes(import.meta.url))("the shell on %s", (runtime) => {
   });
 });
 
-test.each(drawnRuntimes(import.meta.url))(
-  "on %s, a pipe gets all, and ends the shell when it closes",
-  async (runtime) => {
-    const { port } = await startNode("node");
-    const shell = `${commandFor(runtime, `src/runtime/${runtime}/main.ts`).join(" ")} sql -p ${port}`;
-    const pipe = (line: string) => spawnSync("sh", ["-c", line], { encoding: "utf8", timeout: 60_000 });
-    // A person may read for longer than a node waits for a reader of its log.
-    const slow = pipe(`echo "SELECT hex(zeroblob(200000))" | ${shell} | { read -r line; sleep 2; tr -dc 0 | wc -c; }`);
-    expect(slow.stdout).toMatch(/^ *4\d{5}\n$/);
-    expect(pipe(`yes "SELECT 1" | ${shell} | head -n 1`)).toMatchObject({
-      status: 0,
-      stdout: "+---+\n",
-    });
-    const file = join(workspace(), "pets.csv");
-    writeFileSync(file, "name;weight\nRex;12,5\n");
-    // The input stays for the next command.
-    expect(
-      pipe(`echo rest | { ${shell} ".import ${file}" "SELECT * FROM pets" "SELECT no"; echo $?; cat; }`).stdout,
-    ).toBe("1|Rex|12.5\n1\nrest\n");
-  },
-);
+test.each(runtimesFor("bun"))("on %s, a pipe gets all, and ends the shell when it closes", async (runtime) => {
+  const { port } = await startNode("node");
+  const shell = `${commandFor(runtime, `src/runtime/${runtime}/main.ts`).join(" ")} sql -p ${port}`;
+  const pipe = (line: string) => spawnSync("sh", ["-c", line], { encoding: "utf8", timeout: 60_000 });
+  // A person may read for longer than a node waits for a reader of its log.
+  const slow = pipe(`echo "SELECT hex(zeroblob(200000))" | ${shell} | { read -r line; sleep 2; tr -dc 0 | wc -c; }`);
+  expect(slow.stdout).toMatch(/^ *4\d{5}\n$/);
+  expect(pipe(`yes "SELECT 1" | ${shell} | head -n 1`)).toMatchObject({
+    status: 0,
+    stdout: "+---+\n",
+  });
+  const file = join(workspace(), "pets.csv");
+  writeFileSync(file, "name;weight\nRex;12,5\n");
+  // The input stays for the next command.
+  expect(
+    pipe(`echo rest | { ${shell} ".import ${file}" "SELECT * FROM pets" "SELECT no"; echo $?; cat; }`).stdout,
+  ).toBe("1|Rex|12.5\n1\nrest\n");
+});
 
 test("without a node it says so, and ends with 0 as rqlite's does", async () => {
   const [program = "", ...args] = commandFor("node", "src/runtime/node/main.ts");

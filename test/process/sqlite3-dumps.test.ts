@@ -18,7 +18,7 @@ async function contentOf(url: string): Promise<Record<string, unknown>> {
   return Object.fromEntries(queries.map((sql, at) => [sql, results[at]?.error ?? results[at]?.values?.[0]?.[0]]));
 }
 
-test("dumps by sqlite3 load with the content that they have in SQLite", async () => {
+test("dumps by sqlite3 load with the content that they have in SQLite", { tags: "gate" }, async () => {
   expect(dumps.length).toBeGreaterThan(3);
   for (const name of dumps) {
     const { url } = await startNode("node");

@@ -6,13 +6,13 @@ import { readdirSync, utimesSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
 import { savedFolders, unpack } from "../releases/saved-folders.ts";
 import { freePort } from "../support/free-port.ts";
 import { commandFor, type RuntimeName } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 
-const runtimes = drawnRuntimes(import.meta.url);
+const runtimes = runtimesFor("deno");
 
 /** A node whose stdout is read, too. */
 class Speaker {
@@ -46,7 +46,7 @@ class Speaker {
 }
 
 describe.each(runtimes)("on %s", (runtime) => {
-  test("what it says, and where, from the start to the end", async () => {
+  test("what it says, and where, from the start to the end", { tags: "gate" }, async () => {
     const [http, raft] = [await freePort(), await freePort()];
     const folder = join(workspace(), "data");
     const flags = ["-http-addr", `localhost:${http}`, "-raft-addr", `localhost:${raft}`, folder];

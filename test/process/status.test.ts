@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { post, startNode } from "./node-fixture.ts";
 
-test("/status tells the size of the database as it is, not as its last checkpoint was", async () => {
+test("/status tells the size of the database as it is, not as its last checkpoint was", { tags: "gate" }, async () => {
   const { url } = await startNode("node");
   await post(url, "/db/execute", ["CREATE TABLE t (a)", "INSERT INTO t VALUES (zeroblob(100000))"]);
   const report: unknown = await (await fetch(`${url}/status?key=store.sqlite3`)).json();

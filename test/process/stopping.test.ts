@@ -6,7 +6,7 @@ import { post, startNode } from "./node-fixture.ts";
 // A client that pauses for longer than the node waits may lose a write. On a busy machine all of them pause now and then.
 test.each(["node", "bun", "deno"] as const)(
   "busy clients notice the stop and lose no write, on %s",
-  { retry: 2 },
+  { tags: "gate", retry: 2 },
   async (runtime) => {
     const server = await startNode(runtime);
     await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);

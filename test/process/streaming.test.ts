@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { fallenSilent, post, postOf, startNode } from "./node-fixture.ts";
 
 const rowsMin = Number(process.env.QUOLITE_STREAM_ROWS ?? "150000");
@@ -28,7 +28,7 @@ async function drain(response: Response, onChunk: () => void): Promise<{ bytes: 
   return { bytes, tail };
 }
 
-describe.each(drawnRuntimes(import.meta.url))("streams on %s", (runtime) => {
+describe.each(runtimesFor("node"))("streams on %s", (runtime) => {
   const rows = rowsOf[runtime];
   const numbers = `WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < ${rows})`;
 

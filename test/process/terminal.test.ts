@@ -3,8 +3,8 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
 import { commandFor } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 
 const hasTmux = spawnSync("tmux", ["-V"]).error === undefined;
@@ -44,9 +44,9 @@ class Pane {
   }
 }
 
-test.runIf(hasTmux)("a person at the shell on all runtimes", async () => {
+test.runIf(hasTmux)("a person at the shell on all runtimes", { tags: "gate" }, async () => {
   const { port } = await startNode("node");
-  for (const runtime of drawnRuntimes(import.meta.url)) await converse(runtime, port);
+  for (const runtime of runtimesFor("bun")) await converse(runtime, port);
 });
 
 async function converse(runtime: "node" | "bun" | "deno", port: number): Promise<void> {

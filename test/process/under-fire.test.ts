@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
 import { nodeTargets } from "../fuzz/node-targets.ts";
 import { NodeUnderFire } from "../fuzz/node-under-fire.ts";
 import { fuzz } from "../fuzz/run.ts";
+import { runtimesFor } from "../support/tier.ts";
 
-test.each(drawnRuntimes(import.meta.url))("hostile clients and peers leave a node on %s as it was", async (runtime) => {
+test.each(runtimesFor("deno"))("hostile clients and peers leave a node on %s as it was", async (runtime) => {
   const node = await NodeUnderFire.start(runtime);
   try {
     for (const make of nodeTargets) {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { drawnRuntimes } from "../drawn.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { post, startNode } from "./node-fixture.ts";
 
 /** Reads a stream of events until the text is there. */
@@ -26,8 +26,8 @@ class EventText {
   }
 }
 
-describe.each(drawnRuntimes(import.meta.url))("on %s", (runtime) => {
-  test("a client sees a query's result change, and the node's stop", async () => {
+describe.each(runtimesFor("node"))("on %s", (runtime) => {
+  test("a client sees a query's result change, and the node's stop", { tags: "gate" }, async () => {
     const node = await startNode(runtime);
     await post(node.url, "/db/execute", ["CREATE TABLE foo(name TEXT)"]);
     const response = await fetch(`${node.url}/db/watch?q=SELECT+name+FROM+foo`);

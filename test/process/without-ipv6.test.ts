@@ -8,15 +8,19 @@ import { workspace } from "./node-fixture.ts";
 const under = ["python3", join(import.meta.dirname, "../fixtures/without-ipv6.py")];
 const canFilter = process.arch === "x64" && spawnSync("python3", [...under.slice(1), "/bin/true"]).status === 0;
 
-test.skipIf(!canFilter).each(["node", "bun", "deno"] as const)("all addresses are IPv4's, on %s", async (runtime) => {
-  const ports = { http: await freePort(), raft: await freePort() };
-  const flags = [
-    ...["-http-addr", `0.0.0.0:${ports.http}`, "-http-adv-addr", `127.0.0.1:${ports.http}`],
-    ...["-raft-addr", `0.0.0.0:${ports.raft}`, "-raft-adv-addr", `127.0.0.1:${ports.raft}`],
-  ];
-  const server = await ServerProcess.start({ runtime, folder: join(workspace(), "data"), flags, ports, under });
-  onTestFinished(async () => {
-    await server.end("SIGKILL");
-  });
-  expect(await server.end("SIGTERM")).toBe(0);
-});
+test.skipIf(!canFilter).each(["node", "bun", "deno"] as const)(
+  "all addresses are IPv4's, on %s",
+  { tags: "gate" },
+  async (runtime) => {
+    const ports = { http: await freePort(), raft: await freePort() };
+    const flags = [
+      ...["-http-addr", `0.0.0.0:${ports.http}`, "-http-adv-addr", `127.0.0.1:${ports.http}`],
+      ...["-raft-addr", `0.0.0.0:${ports.raft}`, "-raft-adv-addr", `127.0.0.1:${ports.raft}`],
+    ];
+    const server = await ServerProcess.start({ runtime, folder: join(workspace(), "data"), flags, ports, under });
+    onTestFinished(async () => {
+      await server.end("SIGKILL");
+    });
+    expect(await server.end("SIGTERM")).toBe(0);
+  },
+);

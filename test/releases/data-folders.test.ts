@@ -1,3 +1,4 @@
+// @module-tag gate
 /** Data folders that earlier releases wrote open whole in this one. `scripts/check/save-data-folders.ts` made them. */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
@@ -5,10 +6,10 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { eventually, numberOf, query, write } from "../cluster/cluster-fixture.ts";
-import { drawnRuntimes } from "../drawn.ts";
 import { workspace } from "../process/node-fixture.ts";
 import { MemberProcess } from "../support/cluster-process.ts";
 import type { RuntimeName } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { savedFolders, unpack } from "./saved-folders.ts";
 
 const Content = z.object({ contentSql: z.string(), content: z.record(z.string(), z.string()) });
@@ -34,18 +35,19 @@ async function member(id: string, runtime: RuntimeName, home: string, http?: num
 }
 
 describe.each(readdirSync(savedFolders))("data folders of %s", (release) => {
-  test.each(
-    ["stopped", "killed"].flatMap((id) => drawnRuntimes(import.meta.url).map((runtime) => [id, runtime] as const)),
-  )("a lone node that was %s, on %s", async (id, runtime) => {
-    const home = workspace();
-    unpack(release, id, home);
-    const node = await member(id, runtime, home);
-    await node.start();
-    await expectWhole(node, release, id);
-    await node.stop();
-    await node.start();
-    expect(await numberOf(node, "SELECT count(*) FROM item")).toBe(221);
-  });
+  test.each(["stopped", "killed"].flatMap((id) => runtimesFor("bun").map((runtime) => [id, runtime] as const)))(
+    "a lone node that was %s, on %s",
+    async (id, runtime) => {
+      const home = workspace();
+      unpack(release, id, home);
+      const node = await member(id, runtime, home);
+      await node.start();
+      await expectWhole(node, release, id);
+      await node.stop();
+      await node.start();
+      expect(await numberOf(node, "SELECT count(*) FROM item")).toBe(221);
+    },
+  );
 
   test("three members, of which the leader was killed", async () => {
     const home = workspace();

@@ -38,7 +38,7 @@ async function join(node: MemberProcess, through: MemberProcess): Promise<void> 
   await eventually(() => expect(node.server.said).toMatch(/snapshot at index \d+ fetched/));
 }
 
-test("a cluster is upgraded node by node under load", { timeout: 400_000 }, async (context) => {
+test("a cluster is upgraded node by node under load", { tags: "gate", timeout: 400_000 }, async (context) => {
   const checkout = checkoutFor(context);
   const cluster = await idleCluster(["node", "node", "node"]);
   const [n1, n2, n3] = [cluster.node(1), cluster.node(2), cluster.node(3)];

@@ -1,5 +1,6 @@
+// @module-tag gate
 import { expect, test } from "vitest";
-import { drawn, isRelease } from "../drawn.ts";
+import { isFullTier } from "../support/tier.ts";
 import { buildSimulator } from "./mutants/build-simulator.ts";
 import { catchMutant } from "./mutants/catch-mutant.ts";
 import { mutants } from "./mutants/mutants.ts";
@@ -10,21 +11,13 @@ import type { Wishes } from "./swarm.ts";
 import { Coverage } from "./world/coverage.ts";
 
 /** Number of seeds that draw everything. */
-const freeSeeds = isRelease ? 8 : 3;
-/** Before a release, later seeds run until every state of `sometimes.ts` was reached, but no more than these. */
+const freeSeeds = isFullTier ? 8 : 3;
+/** In the full tier, later seeds run until every state of `sometimes.ts` was reached, but no more than these. */
 const seedsMax = 80;
 /** Wishes for the later seeds, one for each process. Nodes that move and members that lose their disks are rare otherwise. */
 const rareClusters: readonly Wishes[] = [2, 3].map((voters) => ({ voters, replicas: 0, replacesOften: true }));
-/** Bugs that are found within seconds. */
-const sample = [
-  "log-never-synced",
-  "checkpoint-not-synced",
-  "vote-not-persisted",
-  "old-term-counted",
-  "shorter-log-elected",
-  "results-before-commit",
-];
-const sought = drawn(sample, import.meta.url);
+/** Bugs that are found within seconds. The full tier hunts all mutants in steps of its own. */
+const sought = ["log-never-synced", "vote-not-persisted"];
 
 const quietly = {
   msMax: Number.MAX_SAFE_INTEGER,
@@ -49,16 +42,16 @@ test("clusters keep their promises through disasters, seed by seed", { timeout: 
   await runSeeds({ first: 1, count: freeSeeds, stride: 1 }, null);
   const stride = rareClusters.length;
   const count = (seedsMax - freeSeeds) / stride;
-  if (isRelease)
+  if (isFullTier)
     await Promise.all(
       rareClusters.map((wishes, job) => runSeeds({ first: freeSeeds + 1 + job, count, stride }, wishes)),
     );
   expect(failed).toEqual([]);
-  expect(missed().length, missed().join(", ")).toBeLessThanOrEqual(isRelease ? 0 : sometimes.length / 2);
+  expect(missed().length, missed().join(", ")).toBeLessThanOrEqual(isFullTier ? 0 : sometimes.length / 2);
 });
 
 test("a seed decides everything that happens", { timeout: 300_000 }, async () => {
-  const range: SeedRange = { ...quietly, first: 101, count: isRelease ? 2 : 1, stride: 1, checksDeterminism: true };
+  const range: SeedRange = { ...quietly, first: 101, count: isFullTier ? 2 : 1, stride: 1, checksDeterminism: true };
   const violations: SeedResult["violation"][] = [];
   await runInProcess(await buildSimulator(null), range, ({ violation }) => {
     violations.push(violation);

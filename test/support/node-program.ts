@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildPackage } from "../../scripts/build/build.ts";
 import { compiledProgram, compileIfOld, isFresh } from "../process/compiled-program.ts";
+import { installOldestRuntimes } from "./oldest-runtimes.ts";
 import { bundleProgram } from "./program-bundle.ts";
 
 /**
@@ -22,7 +23,9 @@ export async function setup(): Promise<() => void> {
   process.env.QUOLITE_NODE_PROGRAM = join(packageFolder, "main.js");
   process.env.NODE_COMPILE_CACHE = join(folder, "compiled");
   compileIfOld();
-  process.env.QUOLITE_BUN_PROGRAM = compiledProgram;
+  // The executable contains the current Bun, so an older one runs the source.
+  if (process.env.QUOLITE_RUNTIMES === "oldest") process.env.QUOLITE_RUNTIMES_FOLDER = await installOldestRuntimes();
+  else process.env.QUOLITE_BUN_PROGRAM = compiledProgram;
   process.env.QUOLITE_DENO_PROGRAM = await bundleProgram(join(import.meta.dirname, "../.."), "deno", folder);
   return () => rmSync(folder, { recursive: true, force: true });
 }

@@ -1,5 +1,5 @@
-/** Gives property tests the same cases in each run. `QUOLITE_PROPERTY_SEED=random` searches on. */
+/** Seeds the property tests, which otherwise would have other cases in each run. */
 import fc from "fast-check";
+import { firstSeed } from "./tier.ts";
 
-const seed = process.env.QUOLITE_PROPERTY_SEED ?? "1";
-if (seed !== "random") fc.configureGlobal({ seed: Number(seed) });
+fc.configureGlobal({ seed: firstSeed });

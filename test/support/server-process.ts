@@ -20,7 +20,8 @@ export function runtimeNamed(name: string): RuntimeName {
 /**
  * Returns the command that runs a TypeScript file. It starts the runtime's binary itself, so that signals reach it. `checkout`:
  * folder of the repository that has the file. Tests build this checkout's program for each runtime, and name it in
- * `QUOLITE_NODE_PROGRAM`, `QUOLITE_BUN_PROGRAM` (an executable) and `QUOLITE_DENO_PROGRAM`.
+ * `QUOLITE_NODE_PROGRAM`, `QUOLITE_BUN_PROGRAM` (an executable) and `QUOLITE_DENO_PROGRAM`. `QUOLITE_RUNTIMES_FOLDER` has other
+ * versions of the runtimes.
  */
 export function commandFor(
   runtime: Exclude<RuntimeName, "compiled">,
@@ -30,10 +31,11 @@ export function commandFor(
   const isNode = file === `src/runtime/${runtime}/main.ts` && checkout === root;
   const built = isNode ? process.env[`QUOLITE_${runtime.toUpperCase()}_PROGRAM`] : undefined;
   const path = built ?? join(checkout, file);
-  if (runtime === "node") return [join(root, "node_modules/.bin/node"), path];
-  if (runtime === "bun") return built === undefined ? [join(root, "node_modules/.bin/bun"), path] : [built];
-  const binary = join(root, "node_modules/deno/deno");
-  return [existsSync(binary) ? binary : join(root, "node_modules/.bin/deno"), "run", "--allow-all", path];
+  const modules = join(process.env.QUOLITE_RUNTIMES_FOLDER ?? root, "node_modules");
+  if (runtime === "node") return [join(modules, ".bin/node"), path];
+  if (runtime === "bun") return built === undefined ? [join(modules, ".bin/bun"), path] : [built];
+  const binary = join(modules, "deno/deno");
+  return [existsSync(binary) ? binary : join(modules, ".bin/deno"), "run", "--allow-all", path];
 }
 
 function serverCommand({

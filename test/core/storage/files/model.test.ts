@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { drawnSteps } from "../../../drawn.ts";
+import { strideFor } from "../../../support/tier.ts";
 import { StorageSchedule } from "./storage-schedule.ts";
 
 test("any schedule of transactions, checkpoints and crashes leaves what a plain list of versions says", () => {
   const total: Record<string, number> = {};
-  const { first, step } = drawnSteps(3, import.meta.url);
+  const step = strideFor(3);
   const isEnough = (): boolean => Object.values(total).every((count) => count > 20 / step);
   // A part of the seeds may have too few of the rare events. Later seeds make up for them.
-  for (let seed = 1 + first; seed <= (isEnough() ? 100 : 200); seed += step) {
+  for (let seed = 1; seed <= (isEnough() ? 100 : 200); seed += step) {
     const schedule = new StorageSchedule(seed);
     try {
       schedule.run(120);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
-import { drawnSteps } from "../../../drawn.ts";
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
+import { strideFor } from "../../../support/tier.ts";
 import { differenceAtEnd, firstTerm, folder, mustDo, mustOpen, openStorage } from "./storage-fixture.ts";
 import { goOn, recordRun, segmentBytes, versionAt } from "./storage-recording.ts";
 
@@ -12,7 +12,7 @@ const segments = run.files
   .map((name) => `${folder}/log/${name}`);
 const lastGroup = run.groups.at(-1);
 /** Odd, so that every run meets all bytes of a word. */
-const { first, step } = drawnSteps(7, import.meta.url);
+const step = strideFor(7);
 
 /**
  * Opens a damaged copy. Returns what was recovered or why it was refused. Throws unless the result is a committed
@@ -52,7 +52,7 @@ test("cut at any byte: exactly the entries before it, or a refusal where the che
   for (const [number, path] of segments.entries()) {
     const bytes = run.files.bytes(path);
     const used = bytes.findLastIndex((byte) => byte !== 0) + 1;
-    for (let at = first; at <= used; at += step) {
+    for (let at = 0; at <= used; at += step) {
       const files = run.files.clone();
       for (const later of segments.slice(number + 1)) files.remove(later);
       files.put(path, bytes.slice().fill(0, at));
@@ -73,7 +73,7 @@ test("a byte wrong anywhere in the log: all entries, or all but those of the las
   let losses = 0;
   for (const path of segments) {
     const bytes = run.files.bytes(path);
-    for (let at = first; at < bytes.length; at += step) {
+    for (let at = 0; at < bytes.length; at += step) {
       const files = run.files.clone();
       const wrong = bytes.slice();
       wrong[at] = (wrong[at] ?? 0) ^ (at % 3 === 0 ? 0xff : 1 << (at % 8));

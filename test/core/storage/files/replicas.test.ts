@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { drawnSteps } from "../../../drawn.ts";
+import { strideFor } from "../../../support/tier.ts";
 import { ReplicaSchedule } from "./replica-schedule.ts";
 
 test("two nodes that change places, crash, cut and catch up hold the same bytes at the same index", () => {
   const total: Record<string, number> = {};
-  const { first, step } = drawnSteps(3, import.meta.url);
-  for (let seed = 1 + first; seed <= 80; seed += step) {
+  const step = strideFor(3);
+  for (let seed = 1; seed <= 80; seed += step) {
     const schedule = new ReplicaSchedule(seed);
     try {
       schedule.run(150);

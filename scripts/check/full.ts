@@ -1,0 +1,127 @@
+/**
+ * The full tier: every test in every variant, with fresh seeds (docs/contributing/testing.md). `npm run test:full`
+ *
+ *   --shard I/N    the Ith of N parts of the steps, for N machines
+ *   --resume       skips the steps that have passed, and repeats only the failed files of the others
+ *   --only a,b,…   these steps
+ *   --seed S       repeats the seed of an earlier run
+ *   --list         prints the steps, and runs nothing
+ */
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { parseArgs } from "node:util";
+import { z } from "zod";
+import { mutants } from "../../test/sim/mutants/mutants.ts";
+import {
+  builds,
+  chosenNames,
+  lint,
+  perform,
+  Result,
+  root,
+  type Step,
+  script,
+  smokeTests,
+  sourceChecks,
+  summarize,
+  tests,
+  vitest,
+} from "./steps.ts";
+
+const { values } = parseArgs({
+  options: {
+    shard: { type: "string", default: "1/1" },
+    resume: { type: "boolean", default: false },
+    only: { type: "string" },
+    seed: { type: "string" },
+    list: { type: "boolean", default: false },
+  },
+});
+
+const Progress = z.object({ seed: z.string(), steps: z.record(z.string(), Result.extend({ commit: z.string() })) });
+const progressFile = join(root, `reports/full-tier-${values.shard.replace("/", "-of-")}.json`);
+const progress: z.infer<typeof Progress> =
+  values.resume && existsSync(progressFile)
+    ? Progress.parse(JSON.parse(readFileSync(progressFile, "utf8")))
+    : { seed: values.seed ?? String(1_000 + Math.floor(Math.random() * 2 ** 30)), steps: {} };
+const { seed } = progress;
+Object.assign(process.env, { QUOLITE_TIER: "full", QUOLITE_SEED: seed });
+
+/** Returns a step that runs the test files that match `filters`, or only those of them that failed in the resumed run. */
+function files(name: string, words: readonly string[], ...filters: string[]): Step {
+  const failed = progress.steps[name]?.failures.map(({ file }) => file) ?? [];
+  const isPartial = failed.length > 0 && failed.every((file) => file !== undefined);
+  return tests(name, ...words, ...(isPartial ? new Set(failed) : filters));
+}
+
+const slow = ["node", ...vitest, "--project=slow", "--project=alone"];
+const quick = [...vitest, "--project=quick"];
+
+/** Tests of what the package promises on every supported version. The others run the source, which needs a current runtime. */
+const onOldest = [
+  ...["golden", "command-line", "starting", "stopping", "shell", "credentials", "watch", "extensions", "old-deno"].map(
+    (name) => `test/process/${name}.test.ts`,
+  ),
+  ...["test/crash/", "test/cluster/https.test.ts", "test/cluster/runtimes.test.ts", "test/process/package.test.ts"],
+];
+
+const mutantParts = 6;
+const mutantSteps = Array.from({ length: mutantParts }, (_, part) => {
+  const names = mutants.filter((_, place) => place % mutantParts === part).map(({ name }) => name);
+  return script(`mutants ${part + 1}`, "stress/sim", "--jobs=2", "--mutants", names.join(","));
+});
+
+const steps: readonly Step[] = [
+  ...sourceChecks,
+  lint,
+  files("quick tests", ["node", ...quick, "--coverage"]),
+  ...["contract", "process", "crash", "cluster", "releases", "browser", "clients", "sim"].map((folder) =>
+    files(`${folder} tests`, slow, `test/${folder}/`),
+  ),
+  files("core tests on bun", ["bun", "--bun", ...quick], "test/core/"),
+  files("core tests on deno", ["deno", "run", "--allow-all", ...quick], "test/core/"),
+  files("oldest runtimes", ["env", "QUOLITE_RUNTIMES=oldest", ...slow], ...onOldest),
+  files(
+    "serving threads",
+    ["env", "QUOLITE_HTTP_THREADS=3", ...slow],
+    "test/contract/http-server",
+    "test/process/golden",
+  ),
+  ...smokeTests,
+  script("smoke on arm64", "check/smoke-arm64"),
+  script("128 MB of memory", "stress/small-machine"),
+  script("greedy clients", "stress/greedy-clients"),
+  script("nemesis", "stress/nemesis", "--runtime=mixed", "--minutes=2", `--seed=${seed}`),
+  script("fuzzing", "stress/fuzz", "--minutes=1", `--seed=${seed}`),
+  script("fresh seeds", "stress/sim", "--jobs=2", "--minutes=3", `--from=${seed}`),
+  ...mutantSteps,
+];
+
+const [shard = 0, shards = 0] = /^\d+\/\d+$/.test(values.shard) ? values.shard.split("/").map(Number) : [];
+if (shard < 1 || shard > shards) throw new Error(`--shard: expected a part such as 2/4, found "${values.shard}"`);
+const chosen = chosenNames(steps, values.only);
+const own = steps.filter(({ name }, place) => chosen.has(name) && place % shards === shard - 1);
+
+if (values.list) for (const { name } of own) console.log(name);
+else await runAll();
+
+async function runAll(): Promise<void> {
+  const commit = execFileSync("git", ["describe", "--always", "--dirty"], { cwd: root, encoding: "utf8" }).trim();
+  const results = new Map<string, Result>();
+  console.log(`the full tier on ${commit}, with seed ${seed}`);
+  // Every shard needs the builds, and a resumed run may have another source.
+  for (const step of builds) results.set(step.name, await perform(step, "live"));
+  mkdirSync(dirname(progressFile), { recursive: true });
+  for (const step of own) {
+    const earlier = progress.steps[step.name];
+    const result = earlier?.failed === 0 ? earlier : { ...(await perform(step, "live")), commit };
+    progress.steps[step.name] = result;
+    writeFileSync(progressFile, JSON.stringify(progress, null, 2));
+    results.set(step.name, result);
+  }
+  const rows = Object.entries(progress.steps).map(([name, { failures, ...counts }]) => [name, counts]);
+  console.table(Object.fromEntries(rows));
+  console.log(`--resume continues this run, and --seed ${seed} repeats it`);
+  summarize(results);
+}

@@ -1,0 +1,166 @@
+/** The steps that both tiers of checks are made of, and the summary of their results. */
+import { spawn } from "node:child_process";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, join, relative } from "node:path";
+import { z } from "zod";
+
+export const root: string = join(import.meta.dirname, "../..");
+
+export const Result = z.object({
+  /** Numbers of tests. A step without tests counts as one failure if it fails. */
+  passed: z.number(),
+  failed: z.number(),
+  skipped: z.number(),
+  /** The failed tests or programs, with their messages. */
+  failures: z.array(z.object({ file: z.string().optional(), message: z.string() })),
+});
+export type Result = z.infer<typeof Result>;
+
+/** Steps that run side by side buffer their output, so that it is not interleaved. */
+export type Output = "live" | "buffered";
+
+export interface Step {
+  readonly name: string;
+  run(output: Output): Promise<Result>;
+}
+
+/** Runs a program from the repository's root. Returns the end of its output if it has failed, and otherwise null. */
+function run(output: Output, [program = "", ...args]: readonly string[]): Promise<string | null> {
+  const env = { ...process.env, PATH: `${join(root, "node_modules/.bin")}${delimiter}${process.env.PATH ?? ""}` };
+  return new Promise((resolve) => {
+    const child = spawn(program, args, { cwd: root, env, stdio: ["ignore", "pipe", "pipe"] });
+    const chunks: Buffer[] = [];
+    for (const stream of [child.stdout, child.stderr])
+      stream.on("data", (bytes: Buffer) => {
+        chunks.push(bytes);
+        if (output === "live") process.stdout.write(bytes);
+      });
+    child.on("error", (error) => resolve(error.message));
+    child.on("close", (code) => {
+      const text = Buffer.concat(chunks).toString();
+      if (output === "buffered") console.log(text);
+      resolve(code === 0 ? null : text.slice(-4_000));
+    });
+  });
+}
+
+const nothing: Result = { passed: 0, failed: 0, skipped: 0, failures: [] };
+const resultOf = (failure: string | null, tests = nothing): Result =>
+  failure === null || tests.failed > 0
+    ? tests
+    : { ...tests, failed: 1, failures: [...tests.failures, { message: failure }] };
+
+/** Returns a step that passes if a program exits with 0. */
+export const command = (name: string, ...words: string[]): Step => ({
+  name,
+  run: async (output) => resultOf(await run(output, words)),
+});
+
+export const script = (name: string, path: string, ...args: string[]): Step =>
+  command(name, "node", `scripts/${path}.ts`, ...args);
+
+export const vitest: readonly string[] = ["node_modules/vitest/vitest.mjs", "run"];
+
+/** Returns a step that counts its tests by vitest's report. A crash before the report is a failure. */
+export const tests = (name: string, ...words: string[]): Step => ({
+  name,
+  async run(output) {
+    const folder = mkdtempSync(join(tmpdir(), "quolite-check-"));
+    const file = join(folder, "report.json");
+    const failure = await run(output, [...words, "--reporter=default", "--reporter=json", `--outputFile.json=${file}`]);
+    const report = existsSync(file) ? readReport(readFileSync(file, "utf8")) : null;
+    rmSync(folder, { recursive: true });
+    return report === null ? resultOf(failure ?? "vitest has written no report") : resultOf(failure, report);
+  },
+});
+
+/** The part of vitest's JSON report that is used. */
+const Report = z.object({
+  numPassedTests: z.number(),
+  numFailedTests: z.number(),
+  numPendingTests: z.number(),
+  testResults: z.array(
+    z.object({
+      name: z.string(),
+      status: z.string(),
+      message: z.string().optional(),
+      assertionResults: z.array(
+        z.object({ status: z.string(), fullName: z.string(), failureMessages: z.array(z.string()).nullish() }),
+      ),
+    }),
+  ),
+});
+
+function readReport(json: string): Result {
+  const report = Report.parse(JSON.parse(json));
+  const failures = report.testResults.flatMap(({ name, status, message, assertionResults }) => {
+    const file = relative(root, name);
+    const failed = assertionResults.filter((test) => test.status === "failed");
+    // A file that could not be loaded, or whose hook failed, has a message of its own.
+    if (failed.length === 0) return status === "failed" ? [{ file, message: shortened(message ?? "") }] : [];
+    return failed.map((test) => ({
+      file,
+      message: [test.fullName, ...(test.failureMessages ?? []).map(shortened)].join("\n"),
+    }));
+  });
+  return { passed: report.numPassedTests, failed: report.numFailedTests, skipped: report.numPendingTests, failures };
+}
+
+/** Returns the message and this project's part of the stack. */
+const shortened = (message: string): string =>
+  message
+    .split("\n")
+    .filter((line) => !/^ +at .*node_modules/.test(line))
+    .join("\n")
+    .slice(0, 15_000);
+
+/** Checks that read the source. */
+export const sourceChecks: readonly Step[] = [
+  script("types", "check/types"),
+  script("rooms", "check/rooms"),
+  script("tidy", "check/tidy"),
+  script("flags", "build/flags-table", "--check"),
+];
+
+/** The linter comes first, because it reads the folder in which the builds work. */
+export const lint: Step = command("lint", "biome", "check", "--error-on-warnings", ".");
+
+/** The package and the executables, which later steps run. */
+export const builds: readonly Step[] = [
+  script("build", "build/build"),
+  script("compile", "build/compile"),
+  script("compile for deno", "build/compile-deno"),
+];
+
+export const smokeTests: readonly Step[] = ["node", "bun", "deno", "compiled"].map((runtime) =>
+  script(`smoke on ${runtime}`, "check/smoke", "--runtime", runtime),
+);
+
+/** Returns the steps that `--only` names, or all of them. Throws if it names a step that does not exist. */
+export function chosenNames(steps: readonly Step[], only: string | undefined): ReadonlySet<string> {
+  const names = steps.map(({ name }) => name);
+  const unknown = only?.split(",").find((name) => !names.includes(name));
+  if (unknown !== undefined) throw new Error(`there is no step "${unknown}"; the steps are: ${names.join(", ")}`);
+  return new Set(only?.split(",") ?? names);
+}
+
+export async function perform(step: Step, output: Output): Promise<Result> {
+  const startedMs = performance.now();
+  console.log(`\n== ${step.name}`);
+  const result = await step.run(output);
+  const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
+  console.log(`== ${step.name}: ${result.failed > 0 ? "FAILED" : "ok"} in ${seconds} s`);
+  return result;
+}
+
+/** Sets the exit code, and repeats all failures, because a long output is often cut off at its beginning. */
+export function summarize(results: ReadonlyMap<string, Result>): void {
+  for (const [name, { failures }] of results)
+    for (const { file = "", message } of failures) console.log(`\n${name}: ${file}\n${message}`);
+  const total = (count: "passed" | "failed"): number => [...results.values()].reduce((sum, one) => sum + one[count], 0);
+  const failedSteps = [...results].filter(([, { failed }]) => failed > 0).map(([name]) => name);
+  if (failedSteps.length > 0) console.log(`\nfailed steps: ${failedSteps.join(", ")}`);
+  console.log(`\n${total("passed")} passed, ${total("failed")} failed`);
+  process.exitCode = total("failed") === 0 ? 0 : 1;
+}

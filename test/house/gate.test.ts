@@ -1,0 +1,26 @@
+/** Holds the tables of docs/contributing/testing.md against the tags of the tests with real processes. */
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+
+const root = join(import.meta.dirname, "../..");
+const read = (path: string) => readFileSync(join(root, path), "utf8");
+const isInGate = (file: string) => /tags: "gate"|@module-tag gate/.test(read(file));
+
+function filesInTable(heading: string) {
+  const table = read("docs/contributing/testing.md")
+    .split("\n\n")
+    .find((block) => block.startsWith(`| ${heading} |`));
+  return table?.match(/test\/[\w/-]+\.test\.ts/g) ?? [];
+}
+
+test("each promise of the README has its tests in the gate", () => {
+  const files = filesInTable("promise");
+  expect(files.length).toBeGreaterThan(10);
+  expect(files.filter((file) => !isInGate(file))).toEqual([]);
+});
+
+test("a file with real processes has a test in the gate, or the page says why not", () => {
+  const files = globSync("test/{contract,browser,process,crash,cluster,clients,releases}/**/*.test.ts", { cwd: root });
+  expect(files.filter((file) => !isInGate(file)).sort()).toEqual(filesInTable("only in the full tier").sort());
+});
