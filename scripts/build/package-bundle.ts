@@ -1,5 +1,7 @@
 /** Bundles of the npm package: the programs for Node, and the library for each runtime. They share what they have in common. */
-import { readFileSync, writeFileSync } from "node:fs";
+
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { brotliCompress, constants } from "node:zlib";
@@ -7,6 +9,7 @@ import { type BuildOptions, build, type Metafile, type Plugin } from "esbuild";
 import { bundleConsole } from "./console-bundle.ts";
 import { joinChunks, loadedWith } from "./join-chunks.ts";
 import { sqliteWasm } from "./sqlite-wasm.ts";
+import { type ThirdParty, thirdParties } from "./third-party.ts";
 
 const root = join(import.meta.dirname, "../..");
 
@@ -276,6 +279,16 @@ export async function bundlePackage(folder: string): Promise<readonly [programs:
     writeFileSync(file, `${intro}${first}\n${text}`);
   }
   return [metafile, forBrowsers];
+}
+
+/** Returns the packages of others whose code is in the package and in the executables. */
+export async function shippedPackages(): Promise<readonly ThirdParty[]> {
+  const folder = mkdtempSync(join(tmpdir(), "quolite-bundle-"));
+  try {
+    return thirdParties(root, await bundlePackage(folder));
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
 }
 
 /** Bundles the exports that need no engine, and so run in browsers, too. Each is one file. */

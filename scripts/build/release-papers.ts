@@ -4,12 +4,10 @@
  */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { bundlePackage } from "./package-bundle.ts";
-import { thirdParties } from "./third-party.ts";
+import { shippedPackages } from "./package-bundle.ts";
 
 const root = join(import.meta.dirname, "../..");
 const out = join(root, "dist/release");
@@ -23,29 +21,23 @@ const Bill = z.looseObject({
 
 /** Returns npm's list of all packages, reduced to those inside a release. */
 async function billOfMaterials(): Promise<z.infer<typeof Bill>> {
-  const folder = mkdtempSync(join(tmpdir(), "quolite-bill-"));
-  try {
-    const bundles = await bundlePackage(folder);
-    const listed = execFileSync("npm", ["sbom", "--sbom-format=cyclonedx"], { cwd: root, maxBuffer: 64 * 1024 * 1024 });
-    const bill = Bill.parse(JSON.parse(listed.toString()));
-    // The executables contain Bun or Deno.
-    const inside = new Set(thirdParties(root, bundles).map(({ name, version }) => `${name}@${version}`));
-    const isInside = (ref: string): boolean => inside.has(ref) || /^(?:bun|deno)@/.test(ref);
-    const self = `quolite@${bill.metadata.component.version}`;
-    return {
-      ...bill,
-      metadata: { ...bill.metadata, component: { ...bill.metadata.component, name: "quolite", properties: [] } },
-      // npm marks each as a development dependency, because the published package is a bundle.
-      components: bill.components
-        .filter((component) => isInside(component["bom-ref"]))
-        .map((component) => ({ ...component, properties: [] })),
-      dependencies: bill.dependencies
-        .filter(({ ref }) => ref === self || isInside(ref))
-        .map((entry) => ({ ...entry, dependsOn: entry.dependsOn.filter(isInside) })),
-    };
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  const listed = execFileSync("npm", ["sbom", "--sbom-format=cyclonedx"], { cwd: root, maxBuffer: 64 * 1024 * 1024 });
+  const bill = Bill.parse(JSON.parse(listed.toString()));
+  // The executables contain Bun or Deno.
+  const inside = new Set((await shippedPackages()).map(({ name, version }) => `${name}@${version}`));
+  const isInside = (ref: string): boolean => inside.has(ref) || /^(?:bun|deno)@/.test(ref);
+  const self = `quolite@${bill.metadata.component.version}`;
+  return {
+    ...bill,
+    metadata: { ...bill.metadata, component: { ...bill.metadata.component, name: "quolite", properties: [] } },
+    // npm marks each as a development dependency, because the published package is a bundle.
+    components: bill.components
+      .filter((component) => isInside(component["bom-ref"]))
+      .map((component) => ({ ...component, properties: [] })),
+    dependencies: bill.dependencies
+      .filter(({ ref }) => ref === self || isInside(ref))
+      .map((entry) => ({ ...entry, dependsOn: entry.dependsOn.filter(isInside) })),
+  };
 }
 
 mkdirSync(out, { recursive: true });

@@ -129,6 +129,7 @@ export const lint: Step = command("lint", "biome", "check", "--error-on-warnings
 /** The package and the executables, which later steps run. */
 export const builds: readonly Step[] = [
   script("build", "build/build"),
+  script("licenses", "build/license-text", "--check"),
   script("compile", "build/compile"),
   script("compile for deno", "build/compile-deno"),
 ];

@@ -1,4 +1,5 @@
-/** The text of `/licenses`: the licence of quolite, and those of the packages in it. */
+// Written by scripts/build/license-text.ts.
+/** The text of `/licenses`. */
 export const licenseText = `quolite is under the MIT licence:
 
 MIT License
@@ -23,28 +24,68 @@ LIABILITY, WHETHER IN AN ACTION OF CONTRACT, TORT OR OTHERWISE, ARISING FROM,
 OUT OF OR IN CONNECTION WITH THE SOFTWARE OR THE USE OR OTHER DEALINGS IN THE
 SOFTWARE.
 
-It is built on these, each under its own licence:
+It contains SQLite, which is in the public domain, and the packages below. The file third-party-licenses.txt of the release has
+the texts of their licences. An executable also contains its runtime, Bun or Deno, under the licences that its makers list.
 
-@codemirror/*, @lezer/*  MIT License       Copyright (C) Marijn Haverbeke and others
-@grpc/grpc-js            Apache License 2.0
-@grpc/proto-loader       Apache License 2.0
-@hono/node-server        MIT License       Copyright (c) 2022 - present, Yusuke Wada and Hono contributors
-@js-sdsl/ordered-map     MIT License       Copyright (c) 2021 Zilong Yao
-@noble/hashes            MIT License       Copyright (c) 2022 Paul Miller
-@opentelemetry/*         Apache License 2.0
-@preact/*, preact        MIT License       Copyright (c) 2015-present Jason Miller, Preact Team
-@sqlite.org/sqlite-wasm  Apache License 2.0; SQLite itself is in the public domain
-bcryptjs                 BSD 3-Clause      Copyright (c) 2012 Nevins Bartolomeo, Shane Girish; 2025 Daniel Wirtz
-fflate                   MIT License       Copyright (c) 2023 Arjun Barrett
-Geist (font)             OFL 1.1           Copyright 2024 The Geist Project Authors
-hono                     MIT License       Copyright (c) 2021 - present, Yusuke Wada and Hono contributors
-JetBrains Mono (font)    OFL 1.1           Copyright 2020 The JetBrains Mono Project Authors
-lodash.camelcase         MIT License       Copyright jQuery Foundation and other contributors
-long                     Apache License 2.0
-msgpackr                 MIT License       Copyright (c) 2020 Kris Zyp
-protobufjs               BSD 3-Clause      Copyright (c) 2016 Daniel Wirtz
-re2js                    MIT License       Copyright (c) 2023 Oleksii Vasyliev
-read-excel-file          MIT License       Copyright (c) 2018 gitlab.com/catamphetamine
-xxhash-wasm              MIT License       Copyright (c) 2017 Michael Jungo
-zod                      MIT License       Copyright (c) 2025 Colin McDonnell
+@codemirror/autocomplete                    MIT           Copyright (C) 2018-2021 by Marijn Haverbeke
+@codemirror/commands                        MIT           Copyright (C) 2018-2021 by Marijn Haverbeke
+@codemirror/lang-sql                        MIT           Copyright (C) 2018-2021 by Marijn Haverbeke
+@codemirror/language                        MIT           Copyright (C) 2018-2021 by Marijn Haverbeke
+@codemirror/state                           MIT           Copyright (C) 2018-2021 by Marijn Haverbeke
+@codemirror/view                            MIT           Copyright (C) 2018-2021 by Marijn Haverbeke
+@fontsource-variable/geist                  OFL-1.1       Copyright 2024 The Geist Project Authors
+@fontsource/jetbrains-mono                  OFL-1.1       Copyright 2020 The JetBrains Mono Project Authors
+@grpc/grpc-js                               Apache-2.0
+@grpc/proto-loader                          Apache-2.0
+@hono/node-server                           MIT           Copyright (c) 2022 - present, Yusuke Wada and Hono contributors
+@js-sdsl/ordered-map                        MIT           Copyright (c) 2021 Zilong Yao
+@lezer/common                               MIT           Copyright (C) 2018 by Marijn Haverbeke
+@lezer/highlight                            MIT           Copyright (C) 2018 by Marijn Haverbeke
+@lezer/lr                                   MIT           Copyright (C) 2018 by Marijn Haverbeke
+@marijn/find-cluster-break                  MIT           Copyright (C) 2024 by Marijn Haverbeke
+@noble/hashes                               MIT           Copyright (c) 2022 Paul Miller
+@opentelemetry/api                          Apache-2.0
+@opentelemetry/api-logs                     Apache-2.0
+@opentelemetry/core                         Apache-2.0
+@opentelemetry/exporter-metrics-otlp-grpc   Apache-2.0
+@opentelemetry/exporter-metrics-otlp-http   Apache-2.0
+@opentelemetry/otlp-exporter-base           Apache-2.0
+@opentelemetry/otlp-grpc-exporter-base      Apache-2.0
+@opentelemetry/otlp-transformer             Apache-2.0
+@opentelemetry/resources                    Apache-2.0
+@opentelemetry/sdk-metrics                  Apache-2.0
+@opentelemetry/semantic-conventions         Apache-2.0
+@preact/signals                             MIT           Copyright (c) 2022-present Preact Team
+@preact/signals-core                        MIT           Copyright (c) 2022-present Preact Team
+@protobufjs/aspromise                       BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
+@protobufjs/base64                          BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
+@protobufjs/codegen                         BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
+@protobufjs/eventemitter                    BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
+@protobufjs/fetch                           BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
+@protobufjs/float                           BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
+@protobufjs/path                            BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
+@protobufjs/pool                            BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
+@protobufjs/utf8                            BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
+@sqlite.org/sqlite-wasm                     Apache-2.0
+asn1                                        MIT           Copyright (c) 2011 Mark Cavage,
+bcrypt-pbkdf                                BSD-3-Clause  Copyright 1997 Niels Provos
+bcryptjs                                    BSD-3-Clause  Copyright (c) 2012 Nevins Bartolomeo
+fflate                                      MIT           Copyright (c) 2023 Arjun Barrett
+fflate                                      MIT           Copyright (c) 2026 Arjun Barrett
+hono                                        MIT           Copyright (c) 2021 - present, Yusuke Wada and Hono contributors
+lodash.camelcase                            MIT           Copyright jQuery Foundation and other contributors
+long                                        Apache-2.0
+msgpackr                                    MIT           Copyright (c) 2020 Kris Zyp
+preact                                      MIT           Copyright (c) 2015-present Jason Miller
+protobufjs                                  BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
+re2js                                       MIT           Copyright (c) 2023 Oleksii Vasyliev
+read-excel-file                             MIT           Copyright (c) 2018 gitlab.com/catamphetamine
+safer-buffer                                MIT           Copyright (c) 2018 Nikita Skovoroda
+saxen                                       MIT           Copyright (c) 2012 Vopilovskii Konstantin
+ssh2                                        MIT           Copyright Brian White.
+style-mod                                   MIT           Copyright (C) 2018 by Marijn Haverbeke
+tweetnacl                                   Unlicense
+w3c-keyname                                 MIT           Copyright (C) 2016 by Marijn Haverbeke
+ws                                          MIT           Copyright (c) 2011 Einar Otto Stangvik
+xxhash-wasm                                 MIT           Copyright © 2017 Michael Jungo
 `;
