@@ -70,6 +70,8 @@ function judge(path: string, specifier: string, typeOnly: boolean): string | nul
       : `room ${from.name} may not import the package "${specifier}"`;
   }
   if (!/\.(?:ts|json|wasm)$/.test(specifier)) return `write the file's ending: "${specifier}.ts"`;
+  // The version stands only there.
+  if (target === "package.json") return null;
   const to = placeOf(target);
   if (from.kind === "runtime") {
     if (to.kind === "runtime") {
@@ -78,7 +80,7 @@ function judge(path: string, specifier: string, typeOnly: boolean): string | nul
         : `a runtime never imports another: move what both need to src/runtime/shared`;
     }
     if (to.kind === "room") return target.endsWith("/mod.ts") ? null : `enter room ${to.name} through its mod.ts`;
-    return target === "package.json" ? null : `a runtime imports rooms, its own files and packages only`;
+    return "a runtime imports rooms, its own files and packages only";
   }
   if (to.kind === "room" && to.name === from.name) {
     return target.endsWith("/mod.ts") ? "inside a room import the file itself, not the room's door" : null;

@@ -1,6 +1,8 @@
-/** Version and build of this program. `version` follows package.json. */
+import manifest from "../../../package.json" with { type: "json" };
+
+/** Version and build of this program. */
 export const build = {
-  version: "v0.1.0",
+  version: `v${manifest.version}`,
   commit: "unknown",
   buildTime: "unknown",
   compiler: "none",
