@@ -1,4 +1,4 @@
-# Builds a release from a tag such as v0.1.0: executables, the npm package, the container image (docs/deploying.md).
+# Builds a release from a tag such as v1.2.3: executables, the npm package, the container image (CONTRIBUTING.md).
 # The secret NPM_TOKEN may publish the npm package.
 name: Release
 on:
@@ -9,6 +9,9 @@ permissions:
   contents: read
 
 jobs:
+  full-tier:
+    uses: ./.github/workflows/full-tier.yml
+
   executables:
     strategy:
       matrix:
@@ -24,12 +27,12 @@ jobs:
       - run: node scripts/build/release-files.ts
       - uses: actions/upload-artifact@v4
         with:
-          name: ${{ matrix.machine }}
+          name: executables-${{ matrix.machine }}
           path: dist/release/*
           if-no-files-found: error
 
   publish:
-    needs: executables
+    needs: [full-tier, executables]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
@@ -47,6 +50,7 @@ jobs:
       - run: node scripts/build/release-stamp.ts "$GITHUB_REF_NAME"
       - uses: actions/download-artifact@v5
         with:
+          pattern: executables-*
           path: dist/release
           merge-multiple: true
       - run: node scripts/build/release-papers.ts
@@ -67,6 +71,6 @@ jobs:
       - run: npm publish --access public --provenance dist/release/quolite-*.tgz
         env:
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
-      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes dist/release/*
+      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file dist/release-notes.md dist/release/*
         env:
           GH_TOKEN: ${{ github.token }}

@@ -23,12 +23,15 @@ const linksOf = (page: string): readonly (readonly [path: string, anchor: string
     anchor,
   ]);
 
-test.each(["README.md", "examples/README.md", ...docs])("the links of %s lead somewhere", (page) => {
-  const broken = linksOf(page).filter(
-    ([path, anchor]) => !existsSync(join(root, path)) || (anchor !== undefined && !anchorsOf(path).includes(anchor)),
-  );
-  expect(broken).toEqual([]);
-});
+test.each(["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "examples/README.md", ...docs])(
+  "the links of %s lead somewhere",
+  (page) => {
+    const broken = linksOf(page).filter(
+      ([path, anchor]) => !existsSync(join(root, path)) || (anchor !== undefined && !anchorsOf(path).includes(anchor)),
+    );
+    expect(broken).toEqual([]);
+  },
+);
 
 test("README.md leads to every page of the manual", () => {
   const linked = linksOf("README.md").map(([path]) => path);

@@ -1,0 +1,41 @@
+# The full tier: every test in every variant, with fresh seeds (docs/contributing/testing.md). A release waits for it.
+name: Full tier
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  shard:
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
+    runs-on: ubuntu-24.04
+    # Root installs the tests' tools, and makes their namespaces and small disks.
+    container:
+      image: node:24-bookworm
+      options: --privileged --init
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Tests build earlier releases from the history.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # Some published clients and test servers are written in Go and Python.
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      - run: apt-get update && apt-get install --yes --no-install-recommends python3-pip
+      - run: .ci/run full --shard ${{ matrix.shard }}/4
+      - uses: actions/upload-artifact@v4
+        if: ${{ !cancelled() }}
+        with:
+          name: reports-${{ matrix.shard }}
+          path: reports
