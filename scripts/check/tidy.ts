@@ -112,6 +112,12 @@ const rules: readonly Rule[] = [
     within: "text",
     message: "begin a comment with a verb or a noun: “Returns …”, “Number of …”",
   },
+  {
+    pattern: /\b(?:http-api|operations|DESIGN|STYLE)(?:\.md)? §/g,
+    where: anywhere,
+    within: "text",
+    message: "this document is not in the repository: state the rule, or name a page of docs/",
+  },
   { pattern: /[ \t]+$/gm, where: anywhere, within: "text", message: "white space at the end of a line" },
 ];
 

@@ -54,7 +54,7 @@ function value(dice: Dice, depth = 0): string {
 const plainSql = (dice: Dice): string =>
   dice.pick(["SELECT 1", "SELECT ?", "SELECT :a, $a", "INSERT INTO log VALUES(?, ?)", "", ";", "SELECT ?;SELECT ?"]);
 
-/** Generates a body of statements with parameters. Most follow http-api §4.2. */
+/** Generates a body of statements with parameters. Most follow the API's grammar. */
 export function hostileJson(dice: Dice): Uint8Array {
   const statement = (): string => {
     const sql = JSON.stringify(dice.below(2) === 0 ? plainSql(dice) : generateStatement(dice));

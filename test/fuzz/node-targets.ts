@@ -14,7 +14,7 @@ const pauseBytes = Buffer.from(pauseMark, "latin1");
 const restMs = 5;
 /** A client without any answer for this long disconnects. */
 const silenceMs = 60;
-/** Statuses in http-api §16, and those of the runtimes' servers. */
+/** Statuses that the API documents, and those of the runtimes' servers. */
 const statuses = new Set([200, 204, 301, 302, 400, 401, 404, 405, 408, 413, 414, 417, 426, 431, 500, 501, 503, 505]);
 
 const pause = (delayMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delayMs));

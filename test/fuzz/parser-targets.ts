@@ -204,7 +204,7 @@ const values = [
   ...["0.0.0.0:1", "[::1]:2", ":3", "localhost", "http://x:1", "a,b", "TRACE", "dns", "\n", "\u0000", "é"],
 ];
 
-/** Each command line gives a node's settings, or an exit code with a reason (operations §1.1, §1.3). */
+/** Each command line gives a node's settings, or an exit code with a reason. */
 const commandLines: FuzzTarget = {
   name: "command-lines",
   make(dice) {

@@ -1,6 +1,6 @@
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 
-/** Consistency level of a read (http-api §10). */
+/** Consistency level of a read. */
 export type Level = "none" | "weak" | "auto" | "linearizable" | "strong";
 
 /** A client's request. All keys, lists and numbers belong to a period (docs/contributing/history-format.md). */

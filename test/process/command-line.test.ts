@@ -19,7 +19,7 @@ interface LineCase {
   readonly error: RegExp;
 }
 
-/** Command lines of operations §1.1-§1.3, and flags of missing features. */
+/** Command lines that rqlite refuses, and flags of missing features. */
 const cases: readonly LineCase[] = [
   { line: ["-h"], code: 0, error: /-http-addr/ },
   { line: ["--help"], code: 0, error: /-raft-snap-wal-size/ },

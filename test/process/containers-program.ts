@@ -111,7 +111,7 @@ async function single(): Promise<void> {
   console.log("a single container has started and stopped");
 }
 
-/** Pods with the command, flags, folders and user of rqlite's Helm chart (operations §13.3). */
+/** Pods with the command, flags, folders and user of rqlite's Helm chart. */
 async function helm(): Promise<void> {
   const hosts = [0, 1, 2].map((index) => `db-rqlite-${index}.db-rqlite-headless.default.svc.cluster.local`);
   const args = [

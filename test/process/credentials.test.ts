@@ -9,7 +9,7 @@ import { runtimesFor } from "../support/tier.ts";
 import { startNode, workspace } from "./node-fixture.ts";
 
 /**
- * The permissions of each route (http-api §1.5). The methods are wrong, so that nothing happens: an allowed request
+ * The permissions of each route. The methods are wrong, so that nothing happens: an allowed request
  * gets 405 or 404.
  */
 const routes: readonly (readonly [path: string, ...permissions: readonly string[]])[] = [

@@ -21,7 +21,7 @@ interface EntryCase {
   readonly code?: number;
 }
 
-/** The tables of operations §13.2. */
+/** Variables and arguments of rqlite's image, and the flags that they become. */
 const cases: readonly EntryCase[] = [
   { args: ["run"], out: [...defaults, folder] },
   { args: [], out: [...defaults, folder] },

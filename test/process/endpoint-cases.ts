@@ -1,10 +1,10 @@
 /**
- * One node's answers byte by byte (http-api §1, §3, §13-§15), in this order and on one fresh node. `golden-cases.ts`
+ * One node's answers byte by byte, in this order and on one fresh node. `golden-cases.ts`
  * has the answers to statements.
  */
 
 export interface EndpointCase {
-  /** The section, and the subject if the target does not show it. */
+  /** The number of the case, and the subject if the target does not show it. */
   readonly name: string;
   readonly method: string;
   readonly target: string;

@@ -1,13 +1,13 @@
-/** The golden cases of http-api §17 that one node can answer. They run in order on one fresh node. */
+/** Requests to one node, with rqlite's answers. They run in order on one fresh node. */
 
 export interface GoldenCase {
-  /** The number in §17, or the purpose of a preparing step. */
+  /** The number of the case, or the purpose of a preparing step. */
   readonly name: string;
   readonly path: string;
   /** An array is sent as JSON, a string as `text/plain`. Null means GET. */
   readonly body: readonly unknown[] | string | null;
   readonly status?: number;
-  /** The whole body, or a pattern if §17 shows only a part. */
+  /** The whole body, or a pattern if only a part of it is fixed. */
   readonly answer: string | RegExp;
 }
 
@@ -166,7 +166,7 @@ export const goldenCases: readonly GoldenCase[] = [
     ["SELECT COUNT(*) FROM foo WHERE 0"],
     `{"results":[{"columns":["COUNT(*)"],"types":["integer"],"values":[[0]]}]}`,
   ),
-  query("§7.4", ["SELECT load_extension('x')"], `{"results":[{"error":"not authorized"}]}`),
+  query("extensions", ["SELECT load_extension('x')"], `{"results":[{"error":"not authorized"}]}`),
   query("33", ["SELECT count(*), sum(id) FROM foo WHERE 0"], /"types":\["integer",""\],"values":\[\[0,null\]\]/),
   query("34", "", `{"results":[]}`),
   request(

@@ -1,6 +1,6 @@
 /**
  * The reference for the differential test: the same WASM SQLite with a plain in-memory database, through its own
- * high-level interface, with the simplest possible writer of the API's JSON (http-api §5-§7).
+ * high-level interface, with the simplest possible writer of the API's JSON.
  */
 import { isUtf8 } from "node:buffer";
 import sqlite3InitModule, { type Database, type PreparedStatement, type Sqlite3Static } from "@sqlite.org/sqlite-wasm";

@@ -25,7 +25,7 @@ const refused = [
   "CREATE TABLE temp.hidden(a)",
 ] as const;
 
-/** The whole request is refused (http-api §8.9). */
+/** The whole request is refused. */
 const disallowed = ["PRAGMA wal_checkpoint", "pragma MAIN.wal_checkpoint(FULL)", "PRAGMA query_only = 0"] as const;
 
 test("SQL reaches no file and does not break the engine", { tags: "gate" }, async () => {

@@ -1,4 +1,4 @@
-/** The real process from its first output to its exit code (operations §1.4-§1.6). */
+/** The real process from its first output to its exit code. */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";

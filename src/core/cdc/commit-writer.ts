@@ -86,7 +86,7 @@ export class ChangeReader {
   }
 }
 
-/** Writes commits as JSON, for streams and for the webhook (operations §5.4). */
+/** Writes commits as JSON, for streams and for the webhook, in the form of rqlite's change data capture (docs/changes.md). */
 export class CommitWriter {
   readonly #output = new JsonOutput();
 

@@ -10,7 +10,7 @@ import {
 } from "../base/mod.ts";
 import type { ClientTls } from "../ports/mod.ts";
 
-/** The settings of `-cdc-config` (operations §5.2). */
+/** The settings of `-cdc-config`, with the names and defaults of rqlite's file (docs/changes.md). */
 export interface WebhookPlan {
   readonly endpoint: WebhookEndpoint;
   /** Tells receivers who sends. May be empty. */

@@ -27,7 +27,7 @@ const retryMs = 1_000;
 /** Time after which a wait begins anew. */
 const idleMsMax = 3_600_000;
 
-/** Sends every change of a row to one receiver while this node leads (operations §5). */
+/** Sends every change of a row to one receiver while this node leads, at least once and in order. */
 export class Webhook {
   readonly #plan: WebhookPlan;
   readonly #node: WebhookNode;

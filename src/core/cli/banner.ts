@@ -1,4 +1,4 @@
-/** The program writes nothing else to stdout (operations §1.4). */
+/** The program writes nothing else to stdout, because logs go to stderr, as rqlite's do. */
 export const banner = String.raw`
                     _ _ _
    __ _ _   _  ___ | (_) |_ ___

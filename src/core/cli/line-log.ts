@@ -2,7 +2,7 @@ import type { Clock, Logger, Process } from "../ports/mod.ts";
 
 const two = (value: number): string => value.toString().padStart(2, "0");
 
-/** Writes log lines to stderr, in local time: `[module] YYYY/MM/DD HH:MM:SS message` (operations §0). */
+/** Writes log lines to stderr, in local time: `[module] YYYY/MM/DD HH:MM:SS message`, as rqlite does. */
 export class LineLog implements Logger {
   readonly #system: Process;
   readonly #clock: Clock;

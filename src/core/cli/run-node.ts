@@ -6,7 +6,7 @@ import { banner } from "./banner.ts";
 import { LineLog } from "./line-log.ts";
 import { readNodeConfig, stopSignal } from "./node-config.ts";
 
-/** Runs a node from its flags to its exit code (operations §1.4). `sizes`: smaller ones for tests. */
+/** Runs a node from its flags to its exit code. `sizes`: smaller ones for tests. */
 export async function runNode(ports: RuntimePorts, args: readonly string[], sizes?: NodeSizes): Promise<number> {
   const { process: system, clock } = ports;
   const log = new LineLog(system, clock);

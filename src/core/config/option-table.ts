@@ -294,7 +294,7 @@ const monitoring = {
 
 /**
  * All flags, by section. Parsing, defaults, `-help` and docs/flags.md come from this table. Names, types and defaults
- * are part of the contract, except for flags that are marked `ours`.
+ * are rqlite's, except for flags that are marked `ours`.
  */
 export const optionGroups = {
   "This node": node,

@@ -12,7 +12,7 @@ export interface OptionDetails {
   readonly withoutEffect?: boolean | bigint;
   /** All values that the flag can have. Absent: too many to list. */
   readonly choices?: readonly string[];
-  /** Whether the flag is quolite's own and not part of the contract. */
+  /** Whether the flag is quolite's own and not one of rqlite's. */
   readonly ours?: boolean;
 }
 

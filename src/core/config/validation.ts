@@ -12,7 +12,7 @@ export interface Identity {
 
 /**
  * Checks values against each other. Returns the node's addresses, or an error without its `fatal: `. The order of the
- * checks decides which error is reported, and is part of the contract.
+ * checks decides which error is reported, and is the same as in rqlite.
  */
 export function validate(
   values: OptionValues,

@@ -1,5 +1,5 @@
 /**
- * All counters of `/debug/vars`, by map. The names are part of the contract. So a counter exists even if nothing here
+ * All counters of `/debug/vars`, by map. The names are rqlite's. So a counter exists even if nothing here
  * increments it.
  */
 export const counterNames = {

@@ -16,7 +16,7 @@ import type { StatementWork } from "../requests/local/mod.ts";
 import { plainOptions } from "../sql/results/mod.ts";
 import type { VacuumTimes } from "./answers/mod.ts";
 
-/** A statement that runs at intervals (operations §7). */
+/** A statement that runs at intervals (`-auto-vacuum-int`, `-auto-optimize-int`). */
 interface MaintenanceJob {
   readonly name: "vacuum" | "optimize";
   readonly sql: string;

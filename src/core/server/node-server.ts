@@ -390,7 +390,7 @@ export class NodeServer {
     this.#clientService.attach(this.#services);
   }
 
-  /** Brings the node into its cluster (operations §1.4, step 15). The data folder is open. */
+  /** Brings the node into its cluster. The data folder is open. */
   async #form(): Promise<void> {
     const services = present(this.#services, "the host was started");
     const { statementForwarder, leaderWatch, formation, reaper, maintenance, host, local, joinAddresses } = services;
@@ -432,7 +432,7 @@ export class NodeServer {
     if (this.#state === "stopping") await this.#shutDown(graceMs, formation);
   }
 
-  /** Ends in order: clients, cluster, data folder (operations §1.6). `graceMs`: for requests that are under way. */
+  /** Ends in order: clients, cluster, data folder. `graceMs`: for requests that are under way. */
   async #shutDown(graceMs: number, formation: FormationEnd): Promise<void> {
     const state = this.#state;
     const isFormed = formation.type === "formed";

@@ -18,7 +18,7 @@ import type { PlainObject } from "./plain-value.ts";
 export interface Service {
   /** Runs statements: execute, query, request, and the SQL text of a load. Forwards them to the leader if necessary. */
   submit(call: StatementCall, caller: Caller): Reply | Promise<Reply>;
-  /** Adds a write to this node's queue (http-api §12). With `wait`, resolves after the write, else at once. */
+  /** Adds a write to this node's queue. With `wait`, resolves after the write, else at once. */
   enqueue(call: QueueCall, caller: Caller): Promise<QueueReply>;
   /** Describes each statement without running it (`/db/sql`). Returns the JSON body. */
   analyse(call: AnalyseCall, caller: Caller): Promise<Reply>;
@@ -60,10 +60,10 @@ export interface Service {
   measure(): Promise<void>;
 }
 
-/** Read consistency (http-api §10). The node resolves `auto`. */
+/** Read consistency (docs/guarantees.md). The node resolves `auto`. */
 export type ReadLevel = "none" | "weak" | "strong" | "auto" | "linearizable";
 
-/** Limits for forwarding a request to the leader (http-api §11). */
+/** Limits for forwarding a request to the leader. */
 export interface ForwardCall {
   /** Zero and less expire at once. */
   readonly timeoutMs: number;
@@ -91,7 +91,7 @@ export interface StatementCall {
   readonly terms: StatementTerms;
 }
 
-/** Request to `/db/execute?queue` (http-api §12). The body is JSON, owned as in `StatementCall`. */
+/** Request to `/db/execute?queue`. The body is JSON, owned as in `StatementCall`. */
 export interface QueueCall extends DatabaseChoice {
   readonly body: Uint8Array<ArrayBuffer>;
   readonly wait: boolean;
@@ -101,7 +101,7 @@ export interface QueueCall extends DatabaseChoice {
   readonly timeoutMs: number;
 }
 
-/** Request to `/db/sql` (http-api §13.4). The body is owned as in `StatementCall`. */
+/** Request to `/db/sql`. The body is owned as in `StatementCall`. */
 export interface AnalyseCall extends DatabaseChoice {
   readonly format: "json" | "text";
   readonly body: Uint8Array<ArrayBuffer>;
@@ -147,7 +147,7 @@ export interface ChangesCall extends EventsCall, DatabaseChoice {
 
 export type BackupFormat = "binary" | "delete" | "sql";
 
-/** Request to `/db/backup` (http-api §13.1). */
+/** Request to `/db/backup`. */
 export interface BackupCall extends ForwardCall, DatabaseChoice {
   readonly format: BackupFormat;
   readonly vacuum: boolean;
@@ -160,13 +160,13 @@ export interface BackupCall extends ForwardCall, DatabaseChoice {
 /** Request to `/db/load` with a database file. */
 export type LoadCall = ForwardCall & DatabaseChoice;
 
-/** Request to `/remove` (http-api §14.6). */
+/** Request to `/remove`. */
 export interface RemoveCall extends ForwardCall {
   /** ID of the node to remove. May be unknown. */
   readonly id: string;
 }
 
-/** Request of `POST /leader` (http-api §14.3). */
+/** Request of `POST /leader`. */
 export interface StepdownCall extends ForwardCall {
   /** ID of the next leader. Null: any voter. */
   readonly target: string | null;
@@ -181,13 +181,13 @@ export interface ProbeCall {
   readonly retries: number;
 }
 
-/** Request to `/nodes` (http-api §14.4). */
+/** Request to `/nodes`. */
 export interface NodesCall extends ProbeCall {
   /** Includes read replicas. */
   readonly nonvoters: boolean;
 }
 
-/** Request to `/readyz` (http-api §14.5). */
+/** Request to `/readyz`. */
 export interface ReadinessCall extends ProbeCall {
   /** Waits until this node's commit index has reached the leader's. */
   readonly sync: boolean;
@@ -199,7 +199,7 @@ export type Refusal =
   /** Answer to `redirect`: the leader's API URL without a path (`http://host:port`). Null: it is unknown. */
   | { readonly type: "redirect"; readonly leaderUrl: string | null }
   | { readonly type: "no-leader" }
-  /** The node is starting, and its store is not open yet (http-api §16.3). */
+  /** The node is starting, and its store is not open yet. */
   | { readonly type: "not-open" };
 
 /**
@@ -239,7 +239,7 @@ export type LeaderReply = { readonly type: "leader"; readonly node: NodeReport }
 export type ClusterReply = { readonly type: "cluster"; readonly report: PlainObject } | Refusal;
 export type StatusReply = { readonly type: "status"; readonly report: PlainObject } | Refusal;
 
-/** Another node as seen from this one (http-api §14.4). */
+/** Another node as seen from this one. */
 export interface NodeReport {
   readonly id: string;
   /** Raft address. */
@@ -251,7 +251,7 @@ export interface NodeReport {
     | { readonly reachable: false; readonly error: string };
 }
 
-/** Result of `/readyz`: the first check that failed, if any (http-api §14.5). */
+/** Result of `/readyz`: the first check that failed, if any. */
 export type Readiness =
   | { readonly type: "ready" }
   | { readonly type: "stopping" }

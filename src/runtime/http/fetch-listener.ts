@@ -11,7 +11,7 @@ export function fetchListener(calls: HttpCalls, app: HttpApp, version: "1.1" | "
     // it.
     async (request, { incoming, outgoing }) => {
       const raw = incoming.url ?? "/";
-      // The adapter has resolved `..`, but the contract requires the path as sent.
+      // The adapter has resolved `..`, but rqlite's routes match the path as sent.
       if (!request.url.endsWith(raw)) Object.defineProperty(request, "url", { value: urlOf(raw) });
       if (version === "1.1" && incoming.rawBody === undefined && request.method !== "GET") {
         let body: HttpRequest["body"] = null;

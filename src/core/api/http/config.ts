@@ -18,7 +18,7 @@ export interface HttpConfig {
   /** Value of `X-Rqlite-Version`. Empty: "unknown". */
   readonly versionHeader: string;
   readonly nodeId: string;
-  /** Advertised address of this API, for `X-Rqlite-Served-By` (http-api §11.3). */
+  /** Advertised address of this API, for `X-Rqlite-Served-By`. */
   readonly servedBy: string;
   /** Value of `Access-Control-Allow-Origin`. Null or empty: no such header. */
   readonly allowOrigin: string | null;

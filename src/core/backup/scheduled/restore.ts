@@ -56,7 +56,7 @@ const pollMs = 20;
 const followMsMin = 30_000;
 
 /**
- * Restores the database with which a new cluster begins (operations §4.4). Every founder downloads and checks it. The first
+ * Restores the database with which a new cluster begins (`-auto-restore`). Every founder downloads and checks it. The first
  * leader loads it through the log, and the others drop theirs.
  */
 export class Restore {

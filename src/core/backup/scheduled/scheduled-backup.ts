@@ -27,7 +27,7 @@ const module = "uploader";
 /** Limit for the beginning of a backup. */
 const beginMsMax = 30_000;
 
-/** Uploads the database at intervals while this node leads and the database changes (operations §4.2). */
+/** Uploads the database at intervals while this node leads and the database changes (`-auto-backup`). */
 export class ScheduledBackup {
   readonly #plan: BackupPlan;
   readonly #node: BackedUpNode;

@@ -1,6 +1,6 @@
 import { bool, string, uint } from "../../config/mod.ts";
 
-/** Flags of `quolite bench`. Names and defaults are rqbench's (operations §9), except for flags that are marked `ours`. */
+/** Flags of `quolite bench`. Names and defaults are rqbench's, except for flags that are marked `ours`. */
 export const benchOptions = {
   a: string("localhost:4001", "HOST:PORT", "Address of the node. It must serve HTTP, not HTTPS."),
   b: uint(1n, "N", "Copies of the statement in each request."),

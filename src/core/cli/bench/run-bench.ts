@@ -11,7 +11,7 @@ type Ports = Pick<RuntimePorts, "process" | "clock" | "httpClient">;
 const answerBytesMax = 1024 * 1024 * 1024;
 const never = new AbortController().signal;
 
-/** Sends one statement many times, and prints how fast a node answers (operations §9). Returns the exit code. */
+/** Sends one statement many times, and prints how fast a node answers. Returns the exit code. */
 export async function runBench(ports: Ports, args: readonly string[]): Promise<number> {
   const { process: system } = ports;
   const parsed = parseFlags(benchOptions, args);

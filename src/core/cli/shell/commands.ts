@@ -153,7 +153,7 @@ const rowsOf =
   async (session) =>
     session.printRows(await session.query(sql));
 
-/** rqlite's dot commands by name (operations §8.5). */
+/** rqlite's dot commands by name (docs/shell.md). */
 const rqliteCommands: Readonly<Record<string, Command>> = {
   backup: {
     argument: "FILE",

@@ -9,7 +9,7 @@ export interface Rows {
   readonly values: readonly (readonly Json[])[];
 }
 
-/** Returns rows as text in one of rqlite's modes (operations §8.4). `nullText` null: rqlite's. */
+/** Returns rows as text in one of rqlite's modes. `nullText` null: rqlite's. */
 export function rowsText(rows: Rows, mode: Mode, hasHeaders = true, nullText: string | null = null): string {
   const values = nullText === null ? rows.values : rows.values.map((row) => row.map((value) => value ?? nullText));
   switch (mode) {

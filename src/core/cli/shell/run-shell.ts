@@ -21,7 +21,7 @@ const leaving = /^\.?(?:quit|exit)$/i;
 const historyName = ".rqlite_history";
 const red = (text: string): string => `\u001b[31m${text}\u001b[0m`;
 
-/** Runs the shell to its end. As in rqlite (operations §8) the exit code is 0, unless errors are to end the shell. */
+/** Runs the shell to its end. As in rqlite the exit code is 0, unless errors are to end the shell. */
 export async function runShell(ports: RuntimePorts, args: readonly string[]): Promise<0 | 1> {
   const { process: system, files } = ports;
   const isRqlite = system.program === "rqlite";

@@ -2,7 +2,7 @@ import { databaseNameFault, done, failed, type Outcome, parseGoDuration } from "
 import type { ListedOption } from "../../config/mod.ts";
 import { allModes } from "./session.ts";
 
-/** Option of the shell. The names, defaults and ways to write them are rqlite's (operations §8.1). */
+/** Option of the shell. The names, defaults and ways to write them are rqlite's. */
 interface ShellOption {
   readonly short: string;
   /** Null: a flag without a value. */

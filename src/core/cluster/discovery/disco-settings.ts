@@ -26,7 +26,7 @@ export class SettingsReader extends MemberReader {
 
 /**
  * Reads the JSON object of `-disco-config`, which is given or in the named file, and puts variables of the environment into
- * it (operations §2.5). Keys count in any case, as in Go. Those that `read` does not ask for are logged.
+ * it. Keys count in any case, as in Go. Those that `read` does not ask for are logged.
  */
 export function readDiscoSettings<T>(
   { settings }: DiscoveryConfig,

@@ -9,7 +9,7 @@ import { searchedNames } from "./search-list.ts";
 /** Variable with a list of `host:port` that replaces the lookup of the mode `dns`, for tests without a name server. */
 const hostsVariable = "RQLITE_DISCO_DNS_HOSTS";
 
-/** Finds nodes by A, AAAA or SRV records (operations §2.6). */
+/** Finds nodes by A, AAAA or SRV records. */
 export class DnsAddresses implements JoinAddresses {
   readonly areFounders = false;
   readonly #settings: DnsSettings;

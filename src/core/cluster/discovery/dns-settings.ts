@@ -8,7 +8,7 @@ export type DnsSettings =
 
 const defaultName = "rqlite";
 
-/** Reads the settings of the modes `dns` and `dns-srv` (operations §2.6). */
+/** Reads the settings of the modes `dns` and `dns-srv` from `-disco-config`, with rqlite's names. */
 export function readDnsSettings(
   reader: MemberReader,
   mode: DnsSettings["mode"],

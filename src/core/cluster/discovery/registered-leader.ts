@@ -11,7 +11,7 @@ const reportMs = 10_000;
 export const registerMs = 3_000;
 const nanosecondsPerMs = 1_000_000;
 
-/** Finds the cluster by the leader that a registry names (operations §2.5). */
+/** Finds the cluster by the leader that a registry names, as rqlite's modes `consul-kv` and `etcd-kv` do. */
 export class RegisteredLeader implements JoinAddresses {
   readonly areFounders = false;
   readonly #mode: string;

@@ -21,7 +21,7 @@ export function foundedClusterId(founders: readonly Founder[], hasher: Hasher): 
 }
 
 /**
- * Returns the ID of a cluster whose members an operator has forced (operations §2.9). The old ID would also match the nodes that
+ * Returns the ID of a cluster whose members an operator has forced with `raft/peers.json`. The old ID would also match the nodes that
  * were left out, which may run as a cluster of their own. `nonce` belongs to this node, so it counts for a single member only.
  */
 export function forcedClusterId(members: readonly Member[], nonce: string, hasher: Hasher): string {

@@ -47,7 +47,7 @@ export interface IdentityPorts {
 const formatVersion = 2;
 
 /**
- * Reads a folder's identity from `raft/node.json` and `raft/peers.json` (operations §2.9), and saves what is new.
+ * Reads a folder's identity from `raft/node.json` and `raft/peers.json`, and saves what is new.
  * Creates the folder if it is missing. The error continues `failed to open store: …`. Throws FileError.
  */
 export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Identity> {

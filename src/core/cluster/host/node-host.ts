@@ -552,7 +552,7 @@ export class NodeHost implements RequestContext {
     const wasLeader = cluster.role === "leader";
     if (effect.leader !== null && effect.leader !== cluster.leader) this.metrics.store.leader_changes_observed++;
     cluster.setRole(effect);
-    // A leader that was removed and has `-raft-remove-shutdown` never starts an election again (operations §2.7).
+    // A leader that was removed and has `-raft-remove-shutdown` never starts an election again.
     const isRemoved = wasLeader && effect.role !== "leader" && cluster.own === null;
     if (isRemoved && this.#options.config.removeShutdown) cluster.isShutDown = true;
     this.#timers.ticks.turn(effect.ticking && !cluster.isShutDown);

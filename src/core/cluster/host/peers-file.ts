@@ -2,7 +2,7 @@ import { done, failed, nodeId, type Outcome } from "../../base/mod.ts";
 import type { Member } from "../../consensus/raft/mod.ts";
 
 /**
- * Reads the members from `[{"id": …, "address": …, "non_voter": …}]` (operations §2.9). Upper and lower case of the
+ * Reads the members from `[{"id": …, "address": …, "non_voter": …}]`. Upper and lower case of the
  * names are the same.
  */
 export function parseMembers(value: unknown): Outcome<readonly Member[]> {

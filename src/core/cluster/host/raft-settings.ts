@@ -14,7 +14,7 @@ const leaseTicksMin = 5;
 /** A shorter tick would keep an idle node busy. */
 const commitMsMin = 5;
 
-/** Converts the times of the flags to ticks (operations §1.2). */
+/** Converts the times of the flags to ticks of the Raft state machine. */
 export function raftSettings(config: Config, id: NodeId): RaftSettings {
   const leasePartMs = Math.floor(config.leaderLeaseTimeoutMs / leaseTicksMin);
   const commitMs = Math.max(commitMsMin, config.commitTimeoutMs);

@@ -17,7 +17,7 @@ export interface KnownConfiguration {
   readonly configuration: Configuration;
   /** It replaces membership entries up to here. */
   readonly index: LogIndex;
-  /** An operator has forced it: it replaces all membership entries (operations §2.9). */
+  /** An operator has forced it: it replaces all membership entries with `raft/peers.json`. */
   readonly isForced: boolean;
 }
 

@@ -142,7 +142,7 @@ export class Membership {
     return this.#local.change({ type: "put", member: { ...own, address, folder } }, limit);
   }
 
-  /** Counts as rqlite does, which removes a member that has moved before it adds it again (operations §2.2). */
+  /** Counts as rqlite does, which removes a member that has moved before it adds it again. */
   #countJoin(before: string | null, now: string): void {
     const { store } = this.#host.metrics;
     if (before === now) store.num_ignored_joins++;

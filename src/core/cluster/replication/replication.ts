@@ -81,7 +81,7 @@ interface LoggedEntries {
   readonly rows?: readonly EntryRows[];
 }
 
-/** Entries that a checkpoint leaves in the log for slow nodes, in multiples of `checkpointEntries` (operations §2.10). */
+/** Entries that a checkpoint leaves in the log for slow nodes, in multiples of `checkpointEntries`. */
 const trailingShare = 1.25;
 
 /** Exchanges entries and snapshots with other nodes. Also holds the cluster's ID. */

@@ -46,7 +46,7 @@ const counters: { readonly [Name in CallName]?: keyof ForwardingHost["metrics"][
 
 const nameOf = ({ database }: LoadCall) => (database === undefined ? {} : { database });
 
-/** Runs backups, loads and changes of the cluster on the leader, which may be this node (http-api §11). */
+/** Runs backups, loads and changes of the cluster on the leader, which may be this node. */
 export class Forwarder {
   readonly #client: LeaderClient;
   readonly #host: ForwardingHost;
@@ -117,7 +117,7 @@ export class Forwarder {
     return this.#run({ here: async () => localAttempt(await here()), there }, timeoutMs, null, (message) => message);
   }
 
-  /** Returns the URL of the leader's API for a request with `redirect`, as the leader reports it (http-api §11.2). */
+  /** Returns the URL of the leader's API for a request with `redirect`, as the leader reports it. */
   async leaderUrl({ timeoutMs }: ForwardCall): Promise<Extract<Refusal, { type: "redirect" }>> {
     const operation: LeaderOperation<string> = {
       here: async () => ({ type: "done", value: this.#host.apiUrl }),

@@ -58,7 +58,7 @@ export function attemptOf<T, N extends CallName>(
   }
 }
 
-/** Returns the leader's refusal of a client's credentials (http-api §11.4). */
+/** Returns the leader's refusal of a client's credentials, with rqlite's status and text. */
 const notAuthorized = (operation: string): TextReply => ({
   type: "text",
   status: 401,

@@ -29,7 +29,7 @@ import { ReadIndexBatcher } from "./read-index-batcher.ts";
 /** The index at which a read may run, or the reply to that read. Null: this node leads, or is no longer a member. */
 type ReadIndex = LogIndex | null | Reply;
 
-/** Runs statements on the leader, which may be this node. Linearizable reads run here, at an index from the leader (http-api §11). */
+/** Runs statements on the leader, which may be this node. Linearizable reads run here, at an index from the leader. */
 export class StatementForwarder {
   readonly #ways: StatementWays;
   readonly #keys: WriteKeys;

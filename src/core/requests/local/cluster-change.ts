@@ -50,7 +50,7 @@ const refusalTexts: Readonly<Record<string, string>> = {
   "no other voter": "cannot find peer",
 };
 
-/** Returns the fault in a wish for another leader that any node can see (operations §2.7). */
+/** Returns the fault in a wish for another leader that any node can see. */
 export function stepdownFault(
   { leader, configuration }: Pick<ClusterState, "leader" | "configuration">,
   target: string | null,
@@ -62,7 +62,7 @@ export function stepdownFault(
   return member.voter ? null : "target is not a voter";
 }
 
-/** Returns the outcome of a step-down. Without `wait` a failure of the transfer is not reported (http-api §14.3). */
+/** Returns the outcome of a step-down. Without `wait` a failure of the transfer is not reported. */
 export function stepdownOutcome(end: ClusterEnd, wait: boolean): ChangeOutcome {
   if (end.type === "completed") return { type: "done" };
   const { reason } = end;

@@ -140,7 +140,7 @@ export class LocalOperations {
     return answer.result();
   }
 
-  /** Backs up the leader's data, or with `noleader` this node's (http-api §13.1). */
+  /** Backs up the leader's data, or with `noleader` this node's. */
   backup(work: BackupOrder & { readonly noleader: boolean }, caller: ConnectionInfo): Promise<BackupReply | NotLeader> {
     this.#host.metrics.store.num_backups++;
     return new BackupTask(this.#host, work, caller, this.#backedUp).run(work.noleader ? "none" : "weak");

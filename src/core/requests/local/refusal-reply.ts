@@ -31,7 +31,7 @@ const refusalTexts = {
   stopping: "raft is already shutdown",
 };
 
-/** Returns the reply for a node's refusal (http-api §16.2). */
+/** Returns the reply for a node's refusal: 503 if the node is overloaded, and otherwise 500, as in rqlite. */
 export function refusalReply(reason: Exclude<RefusalReason, "no-leader">): TextReply {
   return { type: "text", status: reason === "full" ? 503 : 500, message: refusalTexts[reason] };
 }

@@ -34,7 +34,7 @@ export interface RequestContext {
   readonly isCapturing: boolean;
   /** Writes with an idempotency token that the log still holds. */
   readonly recent: RecentWrites;
-  /** Advertised address of this node's HTTP API, for a response header (http-api §11.3). */
+  /** Advertised address of this node's HTTP API, for a response header (`X-Rqlite-Served-By`). */
   readonly servedBy: string;
   nowMs(): number;
   /** Returns whether a read may run on the newest snapshot at once. A leader that was suspended steps down first. */

@@ -47,7 +47,7 @@ export const mayArriveAgain = (work: StatementWork, { commits }: RequestOutline)
 export const mustMove = (reply: LocalReply): boolean => reply.type === "json" && reply.failed && isLeftOpen(reply.body);
 
 /**
- * Returns whether the request goes through the log. A `/db/request` of the level strong always does (http-api §8.7).
+ * Returns whether the request goes through the log. A `/db/request` of the level strong always does.
  */
 export function isWrite(work: StatementWork, outline: RequestOutline): boolean {
   const { endpoint, format, terms } = work;

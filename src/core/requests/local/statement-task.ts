@@ -283,7 +283,7 @@ export class StatementTask extends ReadTask {
     if (reason === "no-leader" || isElsewhere) this.#finish({ type: "not-leader", isRead: !this.#isWrite }, null);
     else if (reason === "gone" && this.#expiredError === null) this.#finish(canceled, "stopped");
     else if (reason === "full") this.#finish(refusalReply(reason), "refused");
-    // Errors of statements are in the envelope (http-api §5.1).
+    // Errors of statements are in the envelope, with status 200.
     else this.#finish({ type: "error", message: this.#expiredError ?? refusalReply(reason).message }, "refused");
   }
 

@@ -9,7 +9,7 @@ import { ownTerms } from "../local/mod.ts";
  */
 const shortBytesMax = 4096;
 
-/** Whether a body is empty: its client only waits for earlier writes (http-api §12). */
+/** Whether a body is empty: its client only waits for earlier writes, as in rqlite. */
 export const isBarrier = (body: Uint8Array): boolean =>
   body.length <= 8 && /^\s*(?:null|\[\s*\])?\s*$/.test(new TextDecoder().decode(body));
 

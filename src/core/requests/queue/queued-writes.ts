@@ -84,7 +84,7 @@ const logIntervalMs = 1_000;
 const text = (status: 408 | 500 | 503, message: string): QueueReply => ({ type: "text", status, message });
 
 /**
- * Queue of writes on this node (http-api §12). Clients get a response at once, and the writes follow in order, one batch at a
+ * Queue of writes on this node. Clients get a response at once, and the writes follow in order, one batch at a
  * time for each database. No database waits for the batch of another. Clients wait while the queue has no room for them.
  */
 export class QueuedWrites {

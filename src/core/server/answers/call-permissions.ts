@@ -3,7 +3,7 @@ import type { CallArguments, CallName } from "../../peers/wire/mod.ts";
 
 type Needs = { readonly [N in CallName]: (args: CallArguments[N]) => readonly Permission[] };
 
-/** Permissions for each call, as for the same request over HTTP (operations §3.3). `isForMembers` checks calls of members. */
+/** Permissions for each call, as for the same request over HTTP. `isForMembers` checks calls of members. */
 const needs: Needs = {
   "node-meta": () => [],
   "node-state": () => [],

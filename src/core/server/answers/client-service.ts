@@ -367,7 +367,7 @@ function notLeaderless(reply: LocalReply): Reply {
   return reply.type === "not-leader" ? { type: "no-leader" } : reply;
 }
 
-/** Reports errors in the body even while the store is not open (http-api §16.3). */
+/** Reports errors in the body even while the store is not open, as rqlite does. */
 function unopened({ format, body }: StatementWork): Reply {
   // Only the log tells what has become of an open transaction.
   if (format === "databases" || isTransactional({ format, body })) return notOpen;

@@ -24,7 +24,7 @@ type Answer =
 /** Interval between checks of the commit index. */
 const pollIntervalMs = 20;
 
-/** Asks members for address, version and leader (http-api §14.3 to §14.5). This node answers without a call. */
+/** Asks members for address, version and leader. This node answers without a call. */
 export class NodeProbes {
   readonly #host: NodeHost;
   readonly #fullLeader: FullLeader;
@@ -53,7 +53,7 @@ export class NodeProbes {
 
   async #report({ id, address }: NodeAddress, voter: boolean, call: ProbeCall): Promise<NodeReport> {
     const answer = await this.#ask({ id, address }, call);
-    // A node that doesn't answer is not reported as the leader (http-api §14.3).
+    // A node that doesn't answer is not reported as the leader.
     const leader = answer.type === "meta" && this.#host.cluster.leader === id;
     const about = { id, addr: address, voter, leader };
     if (answer.type === "silent") return { ...about, probe: { reachable: false, error: answer.reason } };

@@ -50,7 +50,7 @@ interface StatusState {
   readonly hasBegun: boolean;
 }
 
-/** Returns `/status` (http-api §15.1), without the values that only rqlite has. */
+/** Returns `/status` with rqlite's sections and names, without the values that only rqlite has. */
 export function statusReport(
   facts: StatusFacts,
   host: NodeHost | null,

@@ -5,7 +5,7 @@ import type { RoleName } from "../../consensus/raft/mod.ts";
 import type { PlainObject, PlainStruct } from "../../service/mod.ts";
 import type { FolderSizes } from "../../storage/work/mod.ts";
 
-/** Returns the section `store` of `/status` for an open store (http-api §15.2). It names a leader only if the node `hasBegun`. */
+/** Returns the section `store` of `/status` for an open store. It names a leader only if the node `hasBegun`. */
 export function storeReport(config: Config, host: NodeHost, sizes: FolderSizes, hasBegun: boolean): PlainObject {
   const { commitIndex } = host.node;
   const leader = hasBegun ? host.cluster.leaderMember : null;
@@ -113,7 +113,7 @@ function lastContact(host: NodeHost): number | string {
   return contactMs === null ? "never" : goDuration(Math.max(0, host.nowMs() - contactMs));
 }
 
-/** Returns the pragma values that clients check, also where this engine has no such setting (operations §7). */
+/** Returns the pragma values that clients check, also where this engine has no such setting. */
 function sqliteReport(config: Config, host: NodeHost, sizes: FolderSizes): PlainObject {
   const { pageSize, pageCount } = host.store.history.shape;
   // `size` is that of the file, which is as old as the last checkpoint.

@@ -28,7 +28,7 @@ interface Loaded {
   readonly familyScope: typeof familyScope;
 }
 
-/** Sends metrics to an OpenTelemetry collector at intervals (operations §12.1). */
+/** Sends metrics to an OpenTelemetry collector at intervals (docs/monitoring.md). */
 export class OtlpPush {
   readonly #options: OtlpPushOptions;
   #loaded: Loaded | null = null;

@@ -9,16 +9,16 @@ export interface JsonReply {
   readonly failed: boolean;
   /** Number of statements in the request, for metrics. Absent: they were not counted. */
   readonly statements?: number;
-  /** Address of the node that has run the request (http-api §11.3). Absent: this node. */
+  /** Address of the node that has run the request. Absent: this node. */
   readonly servedBy?: string;
 }
 
-/** A plain-text error (http-api §1.4) without the final newline. */
+/** An error with a status other than 200, whose body is plain text. The message is without the final newline. */
 export interface TextReply {
   readonly type: "text";
   readonly status: 400 | 401 | 404 | 408 | 409 | 500 | 503;
   readonly message: string;
-  /** Address of the node whose thread has given a 500 (http-api §5.2). Absent: no header names a node. */
+  /** Address of the node whose thread has given a 500. Absent: no header names a node. */
   readonly servedBy?: string;
 }
 

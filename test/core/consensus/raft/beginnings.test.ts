@@ -61,7 +61,7 @@ describe("bootstrap", () => {
   });
 });
 
-describe("forced configuration (operations §2.9)", () => {
+describe("forced configuration", () => {
   test("takes the whole log for committed, with the configuration at its end", () => {
     const built = configuration([{ id: s1, address: "new:1", voter: true }]);
     if (!built.ok) throw new Error(built.error);

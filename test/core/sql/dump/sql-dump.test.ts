@@ -46,7 +46,7 @@ function expectSame(source: TestDatabase, ...queries: readonly string[]): void {
   expect(dump(copy)).toBe(text);
 }
 
-describe("the text (http-api §13.1)", () => {
+describe("the text", () => {
   test("an empty database", () => {
     expect(dump(database())).toBe("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCOMMIT;\n");
   });

@@ -29,7 +29,7 @@ const here = ({ path }: GoldenCase): boolean => !path.endsWith("?q=");
 test.each([
   ["in order", goldenCases.filter(here)],
   ["stale counters", staleCounterCases],
-])("the contract's golden cases (http-api §17), %s", (_name, cases) => {
+])("the contract's golden cases, %s", (_name, cases) => {
   const database = new TestDatabase(sqlite);
   onTestFinished(() => database.close());
   for (const golden of cases) {

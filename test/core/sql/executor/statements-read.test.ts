@@ -12,7 +12,7 @@ afterAll(() => database.close());
 
 const refused = '{"error":"attempt to change database via query operation"}';
 
-describe("reads refuse to write (http-api §8.4)", () => {
+describe("reads refuse to write", () => {
   test.each([
     "INSERT INTO t VALUES(2, 'b')",
     "UPDATE t SET v = 1",
@@ -45,7 +45,7 @@ describe("reads refuse to write (http-api §8.4)", () => {
   });
 });
 
-describe("which requests are reads (http-api §8.7)", () => {
+describe("which requests are reads", () => {
   test.each<[statements: readonly string[], isRead: boolean]>([
     [["SELECT 1", "", "-- nothing", "PRAGMA user_version", "BEGIN", "COMMIT"], true],
     [["EXPLAIN INSERT INTO t VALUES(3, 'c')"], true],

@@ -8,7 +8,7 @@ const sqlite = await startSqlite();
 const database = (foreignKeys = false, ...statements: readonly string[]): TestDatabase =>
   openTableT(sqlite, foreignKeys, statements);
 
-describe("transactions in the SQL, alone (http-api §8.6, DESIGN §10)", () => {
+describe("transactions in the SQL, alone", () => {
   test("whole pairs work, in one text and in several", () => {
     const made = database();
     expect(made.execute(["BEGIN; INSERT INTO t VALUES(1, 1); COMMIT"])).toBe(entries(inserted(1)));
@@ -127,7 +127,7 @@ describe("a change whose rows can't be told", () => {
   });
 });
 
-describe("load (http-api §13.2)", () => {
+describe("load", () => {
   test("one text, one entry", () => {
     const made = database();
     expect(made.write("load", "")).toBe('{"results":[]}');
@@ -160,7 +160,7 @@ describe("load (http-api §13.2)", () => {
   });
 });
 
-describe("limits (http-api §8.8)", () => {
+describe("limits", () => {
   const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) SELECT count(*) FROM n";
   const fill = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) INSERT INTO t SELECT i, i FROM n";
   const limited = { dbTimeoutMs: 1000 };

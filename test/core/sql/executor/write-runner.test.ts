@@ -75,7 +75,7 @@ describe.each(["alone", "group"] as const)("%s", (surroundings) => {
     expect(send(database(), "execute", ["-- nothing", "", " ; "])).toBe(entries("{}", "{}"));
   });
 
-  test("counters are stale where nothing was counted (http-api §6.1)", () => {
+  test("counters are stale where nothing was counted", () => {
     const made = database();
     expect(
       send(made, "execute", [

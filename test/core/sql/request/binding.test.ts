@@ -15,7 +15,7 @@ function row(...statement: readonly unknown[]): string {
   return /"values":\[(.*)\]\}\]/.exec(text)?.[1] ?? /"error":"(.*)"\}\]/.exec(text)?.[1] ?? text;
 }
 
-describe("binding (http-api §4.4)", () => {
+describe("binding", () => {
   test.each<[name: string, statement: readonly unknown[], shown: string]>([
     ["positions", ["SELECT ?, ?, ?", 1, "x", null], '[1,"x",null]'],
     [

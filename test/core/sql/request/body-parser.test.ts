@@ -41,7 +41,7 @@ function parse(body: string | Uint8Array): readonly Shown[] | { fault: string } 
 const bytes = (...parts: (string | number)[]): Uint8Array =>
   Uint8Array.from(parts.flatMap((part) => (typeof part === "number" ? [part] : [...encoder.encode(part)])));
 
-describe("the grammar (http-api §4.2)", () => {
+describe("the grammar", () => {
   test.each<[body: string, shown: readonly Shown[]]>([
     ['["A"]', ["A"]],
     ['[""]', [""]],
@@ -193,7 +193,7 @@ describe("the grammar (http-api §4.2)", () => {
   });
 });
 
-describe("parameters (http-api §4.3)", () => {
+describe("parameters", () => {
   test.each<[json: string, shown: unknown]>([
     ["7", { int: "7" }],
     ["-0", { int: "0" }],
@@ -358,7 +358,7 @@ describe("against JSON.parse", () => {
   }
 });
 
-describe("disallowed PRAGMAs (http-api §8.9)", () => {
+describe("disallowed PRAGMAs", () => {
   test.each([
     "PRAGMA wal_checkpoint",
     "PRAGMA wal_checkpoint(TRUNCATE)",

@@ -8,7 +8,7 @@ const sqlite = await startSqlite();
 const text = (bytes: Uint8Array | null): string => new TextDecoder().decode(bytes ?? undefined);
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-describe("a request that failed as a whole (http-api §5.1)", () => {
+describe("a request that failed as a whole", () => {
   test.each<[message: string, pretty: boolean, elapsedMs: number | null, body: string]>([
     ["stale read", false, null, '{"results":[],"error":"stale read"}'],
     ["stale read", false, 0, '{"results":[],"error":"stale read"}'],
@@ -29,7 +29,7 @@ describe("raft_index", () => {
   });
 });
 
-describe("/db/sql (http-api §13.4, DESIGN §10)", () => {
+describe("/db/sql", () => {
   test("each statement's own text, or what SQLite says against it", () => {
     const database = new TestDatabase(sqlite);
     onTestFinished(() => database.close());

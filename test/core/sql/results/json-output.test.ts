@@ -16,7 +16,7 @@ function written(write: (output: JsonOutput) => void, pretty = false): string {
 
 const string = (bytes: Uint8Array): string => written((output) => output.string(bytes));
 
-describe("strings (http-api §5.2)", () => {
+describe("strings", () => {
   test.each([
     ["", '""'],
     [`a"b\\c`, String.raw`"a\"b\\c"`],
@@ -103,7 +103,7 @@ test("UTF-8 is what TextDecoder takes for it", () => {
   );
 });
 
-describe("numbers (http-api §5.2)", () => {
+describe("numbers", () => {
   test.each<[value: number, text: string]>([
     [0, "0"],
     [-0, "-0"],

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { formatTimeText, formatUnixTime } from "../../../../src/core/sql/results/time-text.ts";
 
-describe("integers (http-api §7.2)", () => {
+describe("integers", () => {
   test.each<[value: number, text: string]>([
     [0, "1970-01-01T00:00:00Z"],
     [1700000000, "2023-11-14T22:13:20Z"],
@@ -22,7 +22,7 @@ describe("integers (http-api §7.2)", () => {
   });
 });
 
-describe("texts (http-api §7.3)", () => {
+describe("texts", () => {
   test.each<[text: string, written: string]>([
     ["2021-01-02 03:04:05+02:00", "2021-01-02T03:04:05+02:00"],
     ["2021-01-02T03:04:05-02:30", "2021-01-02T03:04:05-02:30"],

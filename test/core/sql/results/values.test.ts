@@ -20,7 +20,7 @@ function value(type: string, literal: string, options: Options = {}): string {
   return /"values":\[\[(.*)\]\]/.exec(text)?.[1] ?? text;
 }
 
-describe("values by storage class and declared type (http-api §7.2)", () => {
+describe("values by storage class and declared type", () => {
   test.each<[type: string, literal: string, json: string]>([
     ["", "NULL", "null"],
     ["boolean", "NULL", "null"],
@@ -96,7 +96,7 @@ describe("values by storage class and declared type (http-api §7.2)", () => {
   });
 });
 
-describe("types (http-api §7.1)", () => {
+describe("types", () => {
   test.each<[sql: string, types: string, values: string]>([
     ["SELECT 1, 1.5, 'x', x'41', NULL", '["integer","real","text","text",""]', '[[1,1.5,"x","A",null]]'],
     ["SELECT NULL UNION ALL SELECT 1", '[""]', "[[null],[1]]"],
@@ -141,7 +141,7 @@ describe("types (http-api §7.1)", () => {
   });
 });
 
-describe("rows (http-api §6.2, §6.4, §6.6)", () => {
+describe("rows", () => {
   test("duplicate names are kept in order; in associative rows the last wins", () => {
     expect(entry("SELECT 1 AS a, 2 AS b, 'x' AS a")).toBe(
       '{"columns":["a","b","a"],"types":["integer","integer","text"],"values":[[1,2,"x"]]}',
