@@ -1,13 +1,12 @@
+import { Buffer } from "node:buffer";
 import { type DiskSpace, FileError, type FileHandle, type Files, type OpenMode } from "../../src/core/ports/mod.ts";
 
 /** Unit of the disk by default. A torn write is torn between sectors. */
 const standardSectorBytes = 512;
 
-/** Returns whether all bytes are 0. A callback for each byte would take most of the simulator's time. */
-function isBlank(bytes: Uint8Array): boolean {
-  for (let at = 0; at < bytes.length; at++) if (bytes[at] !== 0) return false;
-  return true;
-}
+/** Returns whether all bytes are 0, which they are if the first one is and each equals the next. That compares natively. */
+const isBlank = (bytes: Uint8Array): boolean =>
+  bytes.length === 0 || (bytes[0] === 0 && Buffer.compare(bytes.subarray(1), bytes.subarray(0, -1)) === 0);
 
 /** An unsynced change of a file's content, with the old bytes. */
 interface Change {

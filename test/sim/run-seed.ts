@@ -578,12 +578,12 @@ class Run {
     const [first] = sound;
     for (const { name, stored } of sound) {
       const one = first?.stored ?? null;
-      const isSame = one !== null && stored !== null && Buffer.compare(one.bytes, stored.bytes) === 0;
+      if (one !== null && stored !== null && Buffer.compare(one.bytes, stored.bytes) === 0) continue;
       const describe = (database: typeof stored): string =>
         database === null ? "none" : `${database.bytes.length} bytes at entry ${database.index}`;
       const at = one?.bytes.findIndex((byte, position) => byte !== stored?.bytes[position]);
       const message = `${first?.name}: ${describe(one)}; ${name}: ${describe(stored)}; they part at byte ${at}`;
-      this.#lab.check(isSame, "databases are the same, byte by byte", message);
+      throw new Violation("databases are the same, byte by byte", message);
     }
   }
 

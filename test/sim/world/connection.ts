@@ -78,6 +78,7 @@ export class ConnectionEnd implements PeerSocket {
   #events: PeerSocketEvents | null = null;
   /** Null until the connection is accepted. */
   #other: ConnectionEnd | null = null;
+  #link: Link | null = null;
   #isConnected = false;
   #isOver = false;
   /** Whether its process or machine is gone. Nothing can answer or be notified then. */
@@ -134,9 +135,7 @@ export class ConnectionEnd implements PeerSocket {
 
   /** The link for outgoing data. Null until the connection is accepted. */
   get link(): Link | null {
-    const from = this.#place?.host;
-    const to = this.#other?.place?.host;
-    return from === undefined || to === undefined ? null : this.#network.link(from, to);
+    return this.#link;
   }
 
   settle(place: PeerPlace, remoteAddress: string): void {
@@ -152,6 +151,8 @@ export class ConnectionEnd implements PeerSocket {
   /** Connects the two ends. Nothing arrives before `notBeforeMs`. */
   join(other: ConnectionEnd, notBeforeMs: number): void {
     this.#other = other;
+    if (this.#place !== null && other.place !== null)
+      this.#link = this.#network.link(this.#place.host, other.place.host);
     this.#lastArrivalMs = notBeforeMs;
   }
 

@@ -20,52 +20,61 @@ const typedArrays = [
   Uint8ClampedArray,
 ] as const;
 
+type Holder = Record<string | number, unknown>;
+
 class Copying {
-  readonly #moves: ReadonlySet<ArrayBufferLike>;
+  readonly #moves: readonly ArrayBufferLike[];
   /** The new buffer for each old one. */
   readonly #buffers = new Map<ArrayBufferLike, ArrayBufferLike>();
   /** Views of moved buffers, created after the buffers. */
   readonly #views: (() => void)[] = [];
 
   constructor(transfer: readonly ArrayBuffer[]) {
-    this.#moves = new Set(transfer);
+    this.#moves = transfer;
   }
 
   whole(message: unknown): unknown {
-    const root: { message?: unknown } = {};
+    const root: { message: unknown } = { message };
     this.#put(message, root, "message");
-    for (const buffer of this.#moves) if (buffer instanceof ArrayBuffer) this.#buffers.set(buffer, buffer.transfer());
+    for (const buffer of new Set(this.#moves))
+      if (buffer instanceof ArrayBuffer) this.#buffers.set(buffer, buffer.transfer());
     for (const make of this.#views) make();
     return root.message;
   }
 
-  #put(value: unknown, into: object, key: string | number): void {
-    if (typeof value !== "object" || value === null) Reflect.set(into, key, value);
+  #put(value: unknown, into: Holder, key: string | number): void {
+    if (typeof value !== "object" || value === null) into[key] = value;
     else if (Array.isArray(value)) {
-      const array = new Array<unknown>(value.length);
-      Reflect.set(into, key, array);
-      for (let at = 0; at < value.length; at++) this.#put(value[at], array, at);
-    } else if (ArrayBuffer.isView(value)) this.#putView(value, into, key);
-    else if (value instanceof ArrayBuffer) {
-      if (!this.#moves.has(value)) Reflect.set(into, key, this.#bufferOf(value));
-      else this.#views.push(() => Reflect.set(into, key, this.#bufferOf(value)));
+      const array = value.slice();
+      into[key] = array;
+      for (let at = 0; at < array.length; at++)
+        if (typeof array[at] === "object") this.#put(array[at], array as unknown as Holder, at);
     } else if (isPlain(value)) {
-      const object = {};
-      Reflect.set(into, key, object);
-      for (const name of Object.keys(value)) this.#put(Reflect.get(value, name), object, name);
-    } else Reflect.set(into, key, value instanceof SharedArrayBuffer ? value : structuredClone(value));
+      // A spread copies the object's shape and its primitive values at once.
+      const object: Holder = { ...value };
+      into[key] = object;
+      for (const name in object) if (typeof object[name] === "object") this.#put(object[name], object, name);
+    } else if (ArrayBuffer.isView(value)) this.#putView(value, into, key);
+    else if (value instanceof ArrayBuffer)
+      this.#afterMove(value, () => {
+        into[key] = this.#bufferOf(value);
+      });
+    else into[key] = value instanceof SharedArrayBuffer ? value : structuredClone(value);
   }
 
-  #putView(view: ArrayBufferView, into: object, key: string | number): void {
+  #afterMove(buffer: ArrayBufferLike, make: () => void): void {
+    if (this.#moves.includes(buffer)) this.#views.push(make);
+    else make();
+  }
+
+  #putView(view: ArrayBufferView, into: Holder, key: string | number): void {
     const { buffer, byteOffset } = view;
     const Typed = typedArrays.find((type) => view instanceof type);
     if (Typed === undefined) throw new TypeError("threads send no such views");
     const length = view.byteLength / Typed.BYTES_PER_ELEMENT;
-    const make = (): void => {
-      Reflect.set(into, key, new Typed(this.#bufferOf(buffer) as ArrayBuffer, byteOffset, length));
-    };
-    if (this.#moves.has(buffer)) this.#views.push(make);
-    else make();
+    this.#afterMove(buffer, () => {
+      into[key] = new Typed(this.#bufferOf(buffer) as ArrayBuffer, byteOffset, length);
+    });
   }
 
   #bufferOf(buffer: ArrayBufferLike): ArrayBufferLike {
