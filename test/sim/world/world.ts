@@ -27,7 +27,8 @@ export class World {
   #running: Thread | null = null;
   /** Number of threads that are paused in the middle of a call while later ones run. */
   #standing = 0;
-  #isKeepingPromises = false;
+  /** Whether continuations of promises run or may be waiting. */
+  #hasPromises = false;
   #failure: unknown = null;
 
   constructor(seed: number, trace: Trace) {
@@ -75,7 +76,7 @@ export class World {
    * happened meanwhile. Does nothing while promises run, because those of other threads could not run then.
    */
   standStill(thread: Thread, ms: number): boolean {
-    if (this.#running !== thread || this.#isKeepingPromises || this.#standing === standingMax) return false;
+    if (this.#running !== thread || this.#hasPromises || this.#standing === standingMax) return false;
     const untilMs = thread.localMs + ms;
     this.#standing++;
     this.#running = null;
@@ -85,6 +86,19 @@ export class World {
     this.#standing--;
     thread.spend(Math.max(0, this.#scheduler.nowMs - thread.localMs));
     return hasHappened;
+  }
+
+  /**
+   * Runs work that may access the disk after it has settled a promise. All threads share one queue of continuations, so a
+   * standstill there would run the continuation in the middle of that access, which no real thread does.
+   */
+  withoutStandstills(run: () => void): void {
+    this.#hasPromises = true;
+    try {
+      run();
+    } finally {
+      this.#hasPromises = false;
+    }
   }
 
   /** Ends the simulation with this error. Only the first one counts. */
@@ -137,9 +151,7 @@ export class World {
     } catch (error) {
       this.fail(error);
     }
-    this.#isKeepingPromises = true;
-    keepPromises();
-    this.#isKeepingPromises = false;
+    this.withoutStandstills(keepPromises);
     this.#running?.left();
     this.#running = null;
     return true;
