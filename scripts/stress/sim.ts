@@ -13,11 +13,13 @@
  *   --trace, --trace-all   prints the timeline; `all` includes every message and every disk access
  *   --check-determinism    runs each seed twice and compares digests of all events
  *   --mutants [a,b,…]      builds the simulator with each known bug, or those named. It must find each within the bug's
- *                          number of seeds, or within --seeds
+ *                          number of seeds, or within --seeds, beginning with the seed that found it last, or with --from.
+ *                          --minutes limits the search for each bug
+ *   --remember             with --mutants: saves the seeds that found the bugs in last-catches.json
  */
 import { parseArgs } from "node:util";
 import { buildSimulator } from "../../test/sim/mutants/build-simulator.ts";
-import { catchMutant } from "../../test/sim/mutants/catch-mutant.ts";
+import { catchMutant, rememberCatch } from "../../test/sim/mutants/catch-mutant.ts";
 import { mutants } from "../../test/sim/mutants/mutants.ts";
 import type { SeedRange, SeedResult } from "../../test/sim/seed-runner.ts";
 import { runInProcess } from "../../test/sim/sim-process.ts";
@@ -41,6 +43,7 @@ const { values, positionals } = parseArgs({
     "trace-all": { type: "boolean", default: false },
     "check-determinism": { type: "boolean", default: false },
     mutants: { type: "boolean", default: false },
+    remember: { type: "boolean", default: false },
   },
 });
 const jobs = Number(values.jobs ?? 1);
@@ -52,6 +55,7 @@ const wishes = {
   httpThreads: values["http-threads"] === undefined ? null : Number(values["http-threads"]),
   opensOften: values["open-often"],
 };
+const shows = values["trace-all"] ? "all" : values.trace ? "lines" : "nothing";
 
 process.exitCode = (values.mutants ? await huntMutants() : await runRange()) ? 0 : 1;
 
@@ -85,7 +89,7 @@ async function runRange(): Promise<boolean> {
     stride: jobs,
     // JSON has no infinity.
     msMax: Math.min(minutes * 60_000, Number.MAX_SAFE_INTEGER),
-    shows: values["trace-all"] ? "all" : values.trace ? "lines" : "nothing",
+    shows,
     checksDeterminism: values["check-determinism"],
     wishes,
   });
@@ -122,20 +126,29 @@ function tell({ seed, violation, operations, simulatedMs, digest, timeline }: Se
 /** Checks that each mutant breaks a property within its number of seeds. */
 async function huntMutants(): Promise<boolean> {
   const names = new Set(positionals.flatMap((text) => text.split(",")));
+  const unknown = [...names].filter((name) => !mutants.some((mutant) => mutant.name === name));
+  if (unknown.length > 0)
+    throw new Error(`--mutants: expected names from test/sim/mutants, found ${unknown.join(", ")}`);
   const chosen = mutants.filter(({ name }) => names.size === 0 || names.has(name));
+  const changes: Partial<SeedRange> = {
+    shows,
+    ...(values.from === undefined ? {} : { first: Number(values.from) }),
+    ...(values.seeds === undefined ? {} : { count: Number(values.seeds) }),
+    ...(values.minutes === undefined ? {} : { msMax: Number(values.minutes) * 60_000 }),
+  };
   const waiting = [...chosen];
-  let escaped = 0;
+  const escaped: string[] = [];
   const hunt = async (): Promise<void> => {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
-      const seedsMax = numberOrNull(values.seeds) ?? mutant.seedsMax;
-      const caught = await catchMutant(mutant, seedsMax);
-      if (caught === null) escaped++;
-      const verdict =
-        caught === null ? `ESCAPED ${seedsMax} seeds` : `seed ${caught.seed}: ${caught.violation?.property}`;
-      console.log(`${mutant.name.padEnd(32)} ${verdict}`);
+      const { caught, seeds, cpuMs } = await catchMutant(mutant, changes);
+      if (caught === null) escaped.push(mutant.name);
+      else if (values.remember) rememberCatch(mutant, caught.seed);
+      const effort = `${seeds} of ${changes.count ?? mutant.seedsMax} seeds, ${(cpuMs / 1000).toFixed(0)} s`;
+      const verdict = caught === null ? "ESCAPED" : `seed ${caught.seed}: ${caught.violation?.property}`;
+      console.log(`${mutant.name.padEnd(36)} ${effort.padEnd(24)} ${verdict}`);
     }
   };
   await Promise.all(Array.from({ length: jobs }, hunt));
-  console.log(`${chosen.length} mutants, ${escaped} escaped`);
-  return escaped === 0 && chosen.length > 0;
+  console.log(`${chosen.length} mutants, ${escaped.length} escaped ${escaped.join(",")}`.trimEnd());
+  return escaped.length === 0;
 }

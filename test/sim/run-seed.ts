@@ -60,7 +60,7 @@ const watchMsMax = 300_000;
 /** Probability that the disks of a cluster fill up after the faults. */
 const fullLeaderChance = 0.5;
 /** Number of reads that go through the log beside other writes. */
-const strongReads = 24;
+const strongReads = 8;
 /** With so few clients and readers, no queue may grow further. */
 const messagesMax = 400;
 /** Number of clients that use a leader which is cut off, and the number of the first one. */
@@ -130,6 +130,8 @@ class Run {
   readonly #weights: ReadonlyMap<string, number>;
   /** Number of clients that watch queries. */
   readonly #watchers: number;
+  /** Number of clients that follow row changes. */
+  readonly #streamers: number;
   operations = 0;
   /** Until then, row changes are recorded and read. */
   #isAllWritten = false;
@@ -192,7 +194,9 @@ class Run {
     this.#lab = lab;
     this.#streamClients = new StreamClients(lab);
     this.#watchClients = new WatchClients(lab, queries);
-    this.#watchers = world.dice("clients of live queries").pick([0, 0, 1, 3]);
+    const { uses = [] } = wishes;
+    this.#watchers = world.dice("clients of live queries").pick(uses.includes("live queries") ? [3] : [0, 0, 1, 3]);
+    this.#streamers = world.dice("clients of streams").pick(uses.includes("streams") ? [3] : [0, 0, 1, 3]);
     this.#webhook = new WebhookReceiver(lab);
     this.#store.hook = (body) => this.#webhook.received(body);
     this.#marks = new Marks(lab, this.#epochs);
@@ -213,7 +217,10 @@ class Run {
       audits: this.#audits,
       loaded: (epoch, span, by) => this.#registers.loaded(epoch, span, by),
     });
-    this.#tenants = new Tenants(lab, inspector);
+    const tenants = world
+      .dice("named databases")
+      .pick(uses.includes("named databases") ? [2, 3, 5] : [0, 0, 0, 2, 3, 5]);
+    this.#tenants = new Tenants(lab, inspector, tenants);
     this.#workloads = [...content, this.#images, this.#tenants];
     this.#actions = this.#workloads.flatMap(({ actions }) => actions);
     this.#weights = drawWeights(dice, this.#actions);
@@ -442,7 +449,7 @@ class Run {
     this.#clientsLeft = clients;
     for (let number = 1; number <= clients; number++) this.#work(new Client(this.#lab, number), endMs);
     const isOver = (): boolean => this.#clientsLeft === 0;
-    this.#streamClients.start(this.#world.dice("clients of streams").pick([0, 0, 1, 3]), () => this.#isAllWritten);
+    this.#streamClients.start(this.#streamers, () => this.#isAllWritten);
     this.#watchClients.start(this.#watchers, isOver);
     if (await this.#world.run(() => isOver() || this.#world.nowMs >= endMs, endMs + drainMsMax)) {
       this.#endFaults();

@@ -11,9 +11,9 @@ import type { Wishes } from "./swarm.ts";
 import { Coverage } from "./world/coverage.ts";
 
 /** Number of seeds that draw everything. */
-const freeSeeds = isFullTier ? 8 : 3;
+const freeSeeds = isFullTier ? 24 : 4;
 /** In the full tier, later seeds run until every state of `sometimes.ts` was reached, but no more than these. */
-const seedsMax = 80;
+const seedsMax = 240;
 /** Wishes for the later seeds, one for each process. Nodes that move and members that lose their disks are rare otherwise. */
 const rareClusters: readonly Wishes[] = [2, 3].map((voters) => ({ voters, replicas: 0, replacesOften: true }));
 /** Bugs that are found within seconds. The full tier hunts all mutants in steps of its own. */
@@ -64,6 +64,6 @@ test.each(mutants.filter(({ name }) => sought.includes(name)))(
   "mutant $name is found",
   { timeout: 300_000 },
   async (mutant) => {
-    expect(await catchMutant(mutant)).not.toBeNull();
+    expect((await catchMutant(mutant)).caught).not.toBeNull();
   },
 );

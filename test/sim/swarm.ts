@@ -88,11 +88,18 @@ export interface Wishes {
   readonly opensOften?: boolean;
   /** Number of serving threads of every node. */
   readonly httpThreads?: number | null;
+  /** Features that every seed uses. Otherwise half of the seeds or more do without each. */
+  readonly uses?: readonly ("shipping" | "webhook" | "streams" | "live queries" | "named databases")[];
 }
 
 const oftenReplaced = { replaceMs: 3_000, transferMs: 1_000, wipeChance: 1 } satisfies Partial<OperatorRates>;
 
 const kibibyte = 1024;
+
+/** Factor for the duration of a cluster's faults and for the time between two of them, by its election timeout in ms. */
+const paces = { 200: 0.7, 1000: 1.2, 3000: 2 } as const;
+/** A calm time in which everything that waits for idleness happens, such as the end of recording row changes. */
+const longCalmMs = 32_000;
 
 /** Draws the weight of each action by name. Actions that a seed does without have no weight. */
 export function drawWeights(
@@ -116,8 +123,8 @@ function drawTopology(dice: Dice, wishes: Wishes): Topology {
 type ShippingOptions = Pick<SwarmOptions, "isShipping" | "hasWebhook" | "store" | "storeAwayMs">;
 
 /** Draws whether the log is shipped, the flags for that, and the store's faults. */
-function drawShipping(dice: Dice): ShippingOptions & { readonly flags: readonly string[] } {
-  const isShipping = dice.chance(0.5);
+function drawShipping(dice: Dice, { uses = [] }: Wishes): ShippingOptions & { readonly flags: readonly string[] } {
+  const isShipping = dice.chance(0.5) || uses.includes("shipping");
   const flags = [
     "-replicate=gs://replica/db",
     `-replicate-interval=${dice.pick(["100ms", "1s"])}`,
@@ -130,7 +137,8 @@ function drawShipping(dice: Dice): ShippingOptions & { readonly flags: readonly 
     lostChance: dice.pick([0, 0, 0.02, 0.2]),
   };
   const storeAwayMs = dice.pick([null, null, 6_000, 30_000]);
-  return { isShipping, flags: isShipping ? flags : [], store, storeAwayMs, hasWebhook: dice.chance(0.3) };
+  const hasWebhook = dice.chance(0.3) || uses.includes("webhook");
+  return { isShipping, flags: isShipping ? flags : [], store, storeAwayMs, hasWebhook };
 }
 
 /** Draws the options. Those of shipping, transactions and serving threads have dice of their own, so they leave the others alone. */
@@ -139,7 +147,7 @@ export function drawOptions(
   others: { readonly shipping: Dice; readonly transactions: Dice; readonly serving: Dice },
   wishes: Wishes,
 ): SwarmOptions {
-  const { flags: shippingFlags, ...shipping } = drawShipping(others.shipping);
+  const { flags: shippingFlags, ...shipping } = drawShipping(others.shipping, wishes);
   const opensOften = others.transactions.chance(0.25) || wishes.opensOften === true;
   const topology = drawTopology(dice, wishes);
   const count = topology.voters + topology.replicas;
@@ -178,10 +186,13 @@ export function drawOptions(
       `-raft-election-timeout=${electionMs}ms`,
       `-raft-leader-lease-timeout=${leaseMs}ms`,
     );
+  // Heartbeats cost as much as requests, so a cluster lives for a number of election timeouts rather than for a fixed time.
+  const pace = isCluster ? paces[electionMs] : 1;
+  // A cluster has faults on each of its machines, and needs time for an election between them.
   const rate = (chance: number, means: readonly [number, ...number[]]): number | null =>
-    dice.chance(chance) ? dice.pick(means) * (isCluster ? 3 : 1) : null;
-  const durationMs = isCluster ? dice.pick([20_000, 60_000, 120_000]) : dice.pick([3_000, 10_000, 30_000]);
-  const busyMs = dice.pick([2_000, 10_000, 30_000]);
+    dice.chance(chance) ? dice.pick(means) * pace * (isCluster ? 1.5 : 1) : null;
+  const durationMs = dice.pick(isCluster ? [6_000, 12_000, 24_000] : [3_000, 6_000, 15_000]) * pace;
+  const busyMs = durationMs / dice.pick([1, 1, 2]);
   const skew = dice.pick([0, 0, 0.001, 0.05]);
   const common = {
     diskTempo: {
@@ -216,7 +227,7 @@ export function drawOptions(
     };
   });
   const clients = dice.pick([1, 2, 4, 8, 12]);
-  const operationsMax = isCluster ? dice.pick([100, 200, 300]) : dice.pick([150, 300, 500]);
+  const operationsMax = dice.pick(isCluster ? [50, 100, 160] : [80, 150, 300]);
   return {
     topology,
     nodes,
@@ -279,7 +290,10 @@ export function drawOptions(
       ...(wishes.replacesOften ? oftenReplaced : {}),
     },
     ...shipping,
-    tempo: { busyMs, calmMs: isCluster ? busyMs * dice.pick([0, 1, 4]) : 0 },
+    tempo: {
+      busyMs,
+      calmMs: isCluster ? dice.pick([0, 0, 3 * electionMs, 3 * electionMs, longCalmMs * Math.min(1, pace)]) : 0,
+    },
     formingFaults: dice.pick([0, 0, 1, 3, 8]),
     durationMs,
     operationsMax,

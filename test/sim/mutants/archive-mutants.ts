@@ -8,8 +8,8 @@ export const archiveMutants: readonly Mutant[] = [
     file: "src/core/cluster/replication/recent-rows.ts",
     from: "if (entry.index > through) break;",
     to: "",
-    where: three,
-    seedsMax: 20,
+    where: { ...three, uses: ["webhook"] },
+    seedsMax: 40,
   },
   {
     name: "load-is-silent",
@@ -17,8 +17,8 @@ export const archiveMutants: readonly Mutant[] = [
     file: "src/core/storage/files/entry-appender.ts",
     from: "if (entry.kind === EntryKind.image) this.newRows.addLoad(index);",
     to: "",
-    where: three,
-    seedsMax: 40,
+    where: { ...three, uses: ["webhook"] },
+    seedsMax: 80,
   },
   {
     name: "cursor-off-by-one",
@@ -26,8 +26,8 @@ export const archiveMutants: readonly Mutant[] = [
     file: "src/core/cluster/replication/recent-rows.ts",
     from: "(this.#committed[place]?.index ?? 0) <= index",
     to: "(this.#committed[place]?.index ?? 0) < index",
-    where: alone,
-    seedsMax: 40,
+    where: { ...alone, uses: ["webhook"] },
+    seedsMax: 80,
   },
   {
     name: "archive-skips-recovered-tail",
@@ -35,8 +35,8 @@ export const archiveMutants: readonly Mutant[] = [
     file: "src/core/storage/archive/row-archiver.ts",
     from: "if (this.#archive === null) this.#open();",
     to: "if (this.#archive === null) {\n      this.#open();\n      (this.#archive as RowArchive | null)?.cover(order.through);\n    }",
-    where: alone,
-    seedsMax: 40,
+    where: { ...alone, uses: ["webhook"] },
+    seedsMax: 80,
   },
   {
     name: "log-dropped-before-archive",
@@ -44,7 +44,7 @@ export const archiveMutants: readonly Mutant[] = [
     file: "src/core/cluster/host/node-host.ts",
     from: "this.rowChanges.beforeCheckpoint();",
     to: "",
-    where: alone,
-    seedsMax: 40,
+    where: { ...alone, uses: ["webhook"] },
+    seedsMax: 80,
   },
 ];

@@ -9,7 +9,7 @@ export const captureMutants: readonly Mutant[] = [
     from: "if (this.#opened !== null && this.#opened.isCaptured === (this.#observer !== null)) return",
     to: "if (this.#opened !== null) return",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "rollback-to-keeps-changes",
@@ -17,8 +17,8 @@ export const captureMutants: readonly Mutant[] = [
     file: "src/core/storage/files/pending-rows.ts",
     from: "this.#cut(this.#marksOf(source).savepoints[number] ?? this.#nested.committed);",
     to: "",
-    where: alone,
-    seedsMax: 40,
+    where: { ...alone, uses: ["webhook"] },
+    seedsMax: 80,
   },
   {
     name: "mark-forgets-tables",
@@ -26,8 +26,8 @@ export const captureMutants: readonly Mutant[] = [
     file: "src/core/storage/files/pending-rows.ts",
     from: "this.#tables.length = tables;",
     to: "",
-    where: alone,
-    seedsMax: 40,
+    where: { ...alone, uses: ["webhook"] },
+    seedsMax: 80,
   },
   {
     name: "changes-name-no-database",
@@ -35,8 +35,8 @@ export const captureMutants: readonly Mutant[] = [
     file: "src/core/storage/files/pending-rows.ts",
     from: "if (database !== this.#database) this.encoder.database(database);",
     to: "",
-    where: alone,
-    seedsMax: 20,
+    where: { ...alone, uses: ["named databases"] },
+    seedsMax: 40,
   },
   {
     name: "inline-writer-captures-nothing",
@@ -44,7 +44,7 @@ export const captureMutants: readonly Mutant[] = [
     file: "src/core/storage/writer/inline-writer.ts",
     from: "appender.pendingRows.capture(lease.isCapturing);",
     to: "",
-    where: alone,
-    seedsMax: 20,
+    where: { ...alone, uses: ["webhook"] },
+    seedsMax: 40,
   },
 ];

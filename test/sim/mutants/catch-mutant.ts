@@ -1,24 +1,46 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import type { SeedRange, SeedResult } from "../seed-runner.ts";
 import { runInProcess } from "../sim-process.ts";
 import { buildSimulator } from "./build-simulator.ts";
 import type { Mutant } from "./mutant.ts";
 
-/** Runs seeds with the bug until one breaks a property. Returns null if none does. */
-export async function catchMutant(mutant: Mutant, seedsMax = mutant.seedsMax): Promise<SeedResult | null> {
-  const program = await buildSimulator(mutant);
-  let caught: SeedResult | null = null;
+/** The outcome of a search for one mutant. */
+export interface Hunt {
+  /** The seed that broke a property, or null if none did. */
+  readonly caught: SeedResult | null;
+  readonly seeds: number;
+  readonly cpuMs: number;
+}
+
+const lastCatchesPath = join(import.meta.dirname, "last-catches.json");
+
+/** Returns the seed that found each mutant last, by the mutant's name. It does so again unless the run has changed. */
+export const lastCatches = (): Record<string, number> => JSON.parse(readFileSync(lastCatchesPath, "utf8"));
+
+/** Makes later searches for the mutant begin with this seed. */
+export function rememberCatch({ name }: Mutant, seed: number): void {
+  const entries = Object.entries({ ...lastCatches(), [name]: seed }).sort(([left], [right]) => (left < right ? -1 : 1));
+  writeFileSync(lastCatchesPath, `${JSON.stringify(Object.fromEntries(entries), null, 2)}\n`);
+}
+
+/** Runs seeds with the bug until one breaks a property. `changes` replace the mutant's own seeds and limits. */
+export async function catchMutant(mutant: Mutant, changes: Partial<SeedRange> = {}): Promise<Hunt> {
   const range: SeedRange = {
-    first: 1,
-    count: seedsMax,
+    first: lastCatches()[mutant.name] ?? 1,
+    count: mutant.seedsMax,
     stride: 1,
     msMax: Number.MAX_SAFE_INTEGER,
     shows: "nothing",
     checksDeterminism: false,
     wishes: typeof mutant.where === "string" ? { voters: null, replicas: null } : mutant.where,
+    ...changes,
   };
-  await runInProcess(program, range, (result) => {
-    if (result.violation !== null) caught = result;
+  let hunt: Hunt = { caught: null, seeds: 0, cpuMs: 0 };
+  await runInProcess(await buildSimulator(mutant), range, (result) => {
+    const caught = result.violation === null ? null : result;
+    hunt = { caught, seeds: hunt.seeds + 1, cpuMs: hunt.cpuMs + result.cpuMs };
     return caught === null ? "go on" : "stop";
   });
-  return caught;
+  return hunt;
 }

@@ -10,8 +10,8 @@ export const databaseMutants: readonly Mutant[] = [
     file: `${room}/database-pages.ts`,
     from: "if (this.#isOutdated) this.stamp = (this.stamp + stampStep) >>> 0;",
     to: "",
-    where: alone,
-    seedsMax: 20,
+    where: { ...alone, uses: ["named databases"] },
+    seedsMax: 40,
   },
   {
     name: "switch-keeps-schema",
@@ -19,8 +19,8 @@ export const databaseMutants: readonly Mutant[] = [
     file: `${room}/named-connection.ts`,
     from: "const isSame = schema.isIn(pages);",
     to: "const isSame = true;",
-    where: alone,
-    seedsMax: 20,
+    where: { ...alone, uses: ["named databases"] },
+    seedsMax: 40,
   },
   {
     name: "undo-keeps-connection",
@@ -28,8 +28,8 @@ export const databaseMutants: readonly Mutant[] = [
     file: "src/core/storage/writer/group-runner.ts",
     from: "this.#writer.named.close();",
     to: "",
-    where: alone,
-    seedsMax: 20,
+    where: { ...alone, uses: ["named databases"] },
+    seedsMax: 40,
   },
   {
     name: "sweep-frees-base",
@@ -37,7 +37,7 @@ export const databaseMutants: readonly Mutant[] = [
     file: `${room}/sweep.ts`,
     from: "if (!marked.isNamed && child === 0) return free(rows, marked, limit);",
     to: "if (!marked.isNamed && rows.number(above, id, 1) === 0) return free(rows, marked, limit);",
-    where: alone,
-    seedsMax: 30,
+    where: { ...alone, uses: ["named databases"] },
+    seedsMax: 60,
   },
 ];

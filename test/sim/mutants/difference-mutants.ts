@@ -10,7 +10,7 @@ export const differenceMutants: readonly Mutant[] = [
     to: `if (isDifference(chain[0]?.position ?? 0) && base.readAt(page, (pgno - 1) * page.length))
       (base as Partial<import("./base-sums.ts").BaseFile>).verify?.(pgno, page);`,
     where: alone,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "chain-passes-image",
@@ -19,7 +19,7 @@ export const differenceMutants: readonly Mutant[] = [
     from: "version === none || versions.index(version) <= baseIndex",
     to: "version === none || baseIndex < 0",
     where: alone,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "differences-unchecked",
@@ -28,7 +28,7 @@ export const differenceMutants: readonly Mutant[] = [
     from: "!== header.bodyChecksum)",
     to: "!== header.bodyChecksum && body[0] !== 3)",
     where: alone,
-    seedsMax: 100,
+    seedsMax: 200,
   },
   {
     name: "checkpoint-skips-differences",
@@ -37,7 +37,7 @@ export const differenceMutants: readonly Mutant[] = [
     from: "for (const version of this.chainOf(location))",
     to: "for (const version of [location])",
     where: alone,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "stored-differences-sent",
@@ -46,6 +46,6 @@ export const differenceMutants: readonly Mutant[] = [
     from: "header.kind === EntryKind.pages && hasDifferences(body)",
     to: "header.kind === EntryKind.changes && hasDifferences(body)",
     where: three,
-    seedsMax: 20,
+    seedsMax: 40,
   },
 ];

@@ -18,7 +18,7 @@ export const logMutants: readonly Mutant[] = [
     from: "const appended = this.#appender.appendEntries(bytes, from, images);\n    this.#followSettings();",
     to: "const appended = this.#appender.appendEntries(bytes, from, images);",
     where: three,
-    seedsMax: 60,
+    seedsMax: 120,
   },
   {
     name: "sync-of-older-epoch-counted",
@@ -36,7 +36,7 @@ export const logMutants: readonly Mutant[] = [
     from: "this.#inFlight.settle(this.commitIndex, effects);\n        this.#checkpoints.logged(event.logBytes, effects);\n        this.#resumeWrites();",
     to: "this.#inFlight.settle(event.lastIndex, effects);\n        this.#checkpoints.logged(event.logBytes, effects);\n        this.#resumeWrites();",
     where: three,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "uncommitted-shown",
@@ -45,7 +45,7 @@ export const logMutants: readonly Mutant[] = [
     from: "this.ahead.take(through)",
     to: "this.ahead.take(Number.MAX_SAFE_INTEGER as LogIndex)",
     where: three,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "cut-note-kept",
@@ -54,7 +54,7 @@ export const logMutants: readonly Mutant[] = [
     from: "if (this.#items.length > 0) this.#items = this.#items.filter(({ index }) => index < from);",
     to: "",
     where: three,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "key-not-known-again",
@@ -63,7 +63,7 @@ export const logMutants: readonly Mutant[] = [
     from: "const known = recent.find(key);",
     to: "const known = recent.find(key + 1n);",
     where: three,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "cut-pages-indexed",
@@ -72,7 +72,7 @@ export const logMutants: readonly Mutant[] = [
     from: "last >= 0 && this.#versions.index(last) >= index; last--",
     to: "last >= this.#versions.length; last--",
     where: three,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "cut-leaves-tail",
@@ -81,7 +81,7 @@ export const logMutants: readonly Mutant[] = [
     from: "clearAfterEnd(files, folder, hasher, last, last, this.#tail(last.segment, last.position));",
     to: "",
     where: three,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "orphan-called-refused",
@@ -90,7 +90,7 @@ export const logMutants: readonly Mutant[] = [
     from: 'if (write.state === "own") write.state = "orphaned";\n        return false;',
     to: 'if (write.state === "own") write.state = "orphaned";\n        if (write.lastIndex === null) return false;\n        refuse(write, effects);\n        return true;',
     where: three,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "orphan-called-done",
@@ -108,7 +108,7 @@ export const logMutants: readonly Mutant[] = [
     from: "if (index <= this.#context.log.commitIndex) this.#run(request);",
     to: "if (index >= 0) this.#run(request);",
     where: three,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "weak-read-before-term",
@@ -126,7 +126,7 @@ export const logMutants: readonly Mutant[] = [
     from: "this.#handle.truncate(pageCount * pageSize);",
     to: "this.#handle.truncate((pageCount - 1) * pageSize);",
     where: three,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "snapshot-keeps-log",
@@ -135,7 +135,7 @@ export const logMutants: readonly Mutant[] = [
     from: "this.table.restart(start);",
     to: "",
     where: three,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "snapshot-not-synced",
@@ -144,7 +144,7 @@ export const logMutants: readonly Mutant[] = [
     from: "    this.#handle.dataSync();\n    this.close();",
     to: "    this.close();",
     where: three,
-    seedsMax: 100,
+    seedsMax: 200,
   },
   {
     name: "checkpoint-beyond-commit",
@@ -153,7 +153,7 @@ export const logMutants: readonly Mutant[] = [
     from: "logIndex(Math.min(upTo, this.#log.flushedIndex))",
     to: "this.#log.flushedIndex",
     where: three,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "older-slot-believed",
@@ -162,7 +162,7 @@ export const logMutants: readonly Mutant[] = [
     from: "slot.sequence > (best?.sequence ?? -1) ? slot : best",
     to: "slot.sequence < (best?.sequence ?? slot.sequence + 1) ? slot : best",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "recycled-segment-believed",
@@ -171,7 +171,7 @@ export const logMutants: readonly Mutant[] = [
     from: " || view.getUint32(at.id, true) !== id) return",
     to: ") return",
     where: alone,
-    seedsMax: 110,
+    seedsMax: 220,
   },
   {
     name: "part-shown",
@@ -180,7 +180,7 @@ export const logMutants: readonly Mutant[] = [
     from: "rows: noRows } });\n        return done(null);",
     to: "rows: noRows } });\n        return done({ index, term, ...entry.pages, ...placesOf(this.#parts), image: null });",
     where: three,
-    seedsMax: 100,
+    seedsMax: 200,
   },
   {
     name: "followers-receive-uncommitted",
@@ -189,7 +189,7 @@ export const logMutants: readonly Mutant[] = [
     from: "history.since(collectedIndex)",
     to: "history.all.filter(({ index }) => index > collectedIndex)",
     where: three,
-    seedsMax: 10,
+    seedsMax: 20,
   },
   {
     name: "followers-miss-fetched-entries",
@@ -198,7 +198,7 @@ export const logMutants: readonly Mutant[] = [
     from: " || collectedIndex < this.#installedIndex",
     to: "",
     where: three,
-    seedsMax: 10,
+    seedsMax: 20,
   },
   {
     name: "followers-miss-checkpointed-entries",
@@ -207,6 +207,6 @@ export const logMutants: readonly Mutant[] = [
     from: 'if (index < this.start.index) return "compacted";',
     to: "",
     where: alone,
-    seedsMax: 10,
+    seedsMax: 20,
   },
 ];

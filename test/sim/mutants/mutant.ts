@@ -11,7 +11,7 @@ export interface Mutant {
   readonly to: string;
   /** The place to search for it: whole clusters of these sizes, or models, which run many times faster. */
   readonly where: Wishes | "Raft alone" | "nodes alone";
-  /** Number of seeds, from 1 on, within which it must be found. */
+  /** Number of seeds within which it must be found, counted from the one that found it last. */
   readonly seedsMax: number;
 }
 

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { workspace } from "../../process/node-fixture.ts";
 import { mutated, sourceOf } from "./build-simulator.ts";
+import { lastCatches } from "./catch-mutant.ts";
 import { mutants } from "./mutants.ts";
 
 const root = join(import.meta.dirname, "../../..");
@@ -11,6 +12,10 @@ const root = join(import.meta.dirname, "../../..");
 test.each(mutants)("mutant $name can be made", (mutant) => {
   const source = sourceOf(mutant.file);
   expect(mutated(mutant, source)).not.toBe(source);
+});
+
+test("every remembered seed belongs to a mutant", () => {
+  expect(mutants.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(lastCatches())));
 });
 
 // A mutant that uses a renamed symbol throws a TypeError, and the simulator would seem to have found its bug.

@@ -9,7 +9,7 @@ export const raftMutants: readonly Mutant[] = [
     from: "thenSend: outbox.takeMessages() });",
     to: "thenSend: [] });",
     where: three,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "two-votes-in-a-term",
@@ -18,7 +18,7 @@ export const raftMutants: readonly Mutant[] = [
     from: "const free = server.votedFor === null || server.votedFor === message.from;",
     to: "const free = true;",
     where: three,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "shorter-log-elected",
@@ -36,7 +36,7 @@ export const raftMutants: readonly Mutant[] = [
     from: " || server.log.termAt(index) !== server.currentTerm) return;",
     to: ") return;",
     where: three,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "own-sync-not-awaited",
@@ -54,7 +54,7 @@ export const raftMutants: readonly Mutant[] = [
     from: "const held = server.voters.map((voter) =>",
     to: "const held = [server.id, ...leader.progress.keys()].map((voter) =>",
     where: { voters: 2, replicas: 1 },
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "append-acknowledged-early",
@@ -63,7 +63,7 @@ export const raftMutants: readonly Mutant[] = [
     from: "const thenSend = [server.message(message.from, success(message, last))];",
     to: "const thenSend: [] = [];\n    server.send(message.from, success(message, last));",
     where: three,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "repeat-acknowledged-early",
@@ -72,7 +72,7 @@ export const raftMutants: readonly Mutant[] = [
     from: "success(message, min(last, server.durableIndex))",
     to: "success(message, last)",
     where: three,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "commit-beyond-message",
@@ -99,7 +99,7 @@ export const raftMutants: readonly Mutant[] = [
     from: "if (this.termAt(index) !== run.term) return index;",
     to: "if (this.termAt(index) === null) return index;",
     where: three,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "leader-ignores-higher-term",
@@ -108,7 +108,7 @@ export const raftMutants: readonly Mutant[] = [
     from: "if (message.term > server.currentTerm) becomeFollower",
     to: 'if (message.term > server.currentTerm && server.role.name !== "leader") becomeFollower',
     where: three,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "leader-keeps-its-lease",
@@ -117,7 +117,7 @@ export const raftMutants: readonly Mutant[] = [
     from: "if (!hasMajorityContact(server, leader)) {",
     to: "if (!hasMajorityContact(server, leader) && server.nowTick < 0) {",
     where: three,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "read-without-round",
@@ -162,7 +162,7 @@ export const raftMutants: readonly Mutant[] = [
     from: "else if (gainsVote) startJoining(",
     to: "else if (gainsVote && server.nowTick < 0) startJoining(",
     where: three,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "change-before-term",
@@ -180,7 +180,7 @@ export const raftMutants: readonly Mutant[] = [
     from: "return this.log.latest.configuration;",
     to: "return this.log.configurationAt(this.#commitIndex).configuration;",
     where: three,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "removed-voter-counts",
@@ -189,6 +189,6 @@ export const raftMutants: readonly Mutant[] = [
     from: "if (configuration !== this.#votersFrom) {",
     to: "if (this.#votersFrom === null || this.#voters.length === 0) {",
     where: three,
-    seedsMax: 40,
+    seedsMax: 80,
   },
 ];

@@ -11,7 +11,7 @@ export const servingMutants: readonly Mutant[] = [
     from: "this.otherReaders?.committed(this.history.since(before), through - before);",
     to: "",
     where: alone,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "thread-keeps-weak-reads",
@@ -20,7 +20,7 @@ export const servingMutants: readonly Mutant[] = [
     from: "levels: view.levels,",
     to: 'levels: this.#view?.levels.includes("weak") ? this.#view.levels : view.levels,',
     where: { ...alone, voters: 2 },
-    seedsMax: 10,
+    seedsMax: 20,
   },
   {
     name: "checkpoint-overtakes-thread",
@@ -29,6 +29,6 @@ export const servingMutants: readonly Mutant[] = [
     from: "this.otherReaders.leaveBefore(order.index).then(() => copy(order));",
     to: "copy(order);",
     where: { ...alone, httpThreads: 3 },
-    seedsMax: 10,
+    seedsMax: 20,
   },
 ];

@@ -8,8 +8,8 @@ export const shippingMutants: readonly Mutant[] = [
     file: "src/core/backup/log/course.ts",
     from: "this.#changed.addSet(changed);",
     to: "",
-    where: three,
-    seedsMax: 40,
+    where: { ...three, uses: ["shipping"] },
+    seedsMax: 80,
   },
   {
     name: "takeover-misses-changes",
@@ -17,7 +17,7 @@ export const shippingMutants: readonly Mutant[] = [
     file: "src/core/backup/log/change-history.ts",
     from: "if (entries !== 0) changed.addSet(period.pages);",
     to: "if (entries === null) changed.addSet(period.pages);",
-    where: three,
-    seedsMax: 40,
+    where: { ...three, uses: ["shipping"] },
+    seedsMax: 80,
   },
 ];

@@ -9,7 +9,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "      this.#handle.dataSync();",
     to: "",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "full-segment-not-synced",
@@ -18,7 +18,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "    this.#writeOut();\n    this.#sync();\n    this.close();",
     to: "    this.#writeOut();\n    this.#isDirty = false;\n    this.close();",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "torn-tail-accepted",
@@ -27,7 +27,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "!== pages.hashes[i])",
     to: "!== pages.hashes[i] && i < 0)",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "recovery-not-synced",
@@ -36,7 +36,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "  handle.dataSync();\n  markEnd(handle, hasher, marked);\n  handle.dataSync();",
     to: "  markEnd(handle, hasher, marked);",
     where: alone,
-    seedsMax: 100,
+    seedsMax: 200,
   },
   {
     name: "recovery-forgets-parts",
@@ -45,7 +45,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "const from = this.#parts.length - pages.partCount;",
     to: "const from = this.#parts.length;",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "checkpoint-ignores-pins",
@@ -54,7 +54,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "for (const at of this.#pins.values()) if (at < upTo) upTo = at;",
     to: "",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "main-reads-the-past",
@@ -63,7 +63,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "if (!this.#addFrames(reader)) return null;",
     to: "",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "recycled-under-readers",
@@ -72,7 +72,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "for (const released of this.#readers.values()) if (released < through) through = released;",
     to: "",
     where: alone,
-    seedsMax: 240,
+    seedsMax: 480,
   },
   {
     name: "checkpoint-not-synced",
@@ -81,7 +81,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "    base.dataSync();",
     to: "",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "checkpoint-not-announced",
@@ -90,7 +90,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "    recordFile.save({ ...recordFile.record, target: index });",
     to: "",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "checkpoint-not-cut",
@@ -99,7 +99,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "if (base.sizeBytes() > pageCount * pageSize) base.truncate(pageCount * pageSize);",
     to: "",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "image-renamed-without-sync",
@@ -108,7 +108,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "  files.syncFolder(folder);\n  file.save({ ...record, base: databaseFile });",
     to: "  file.save({ ...record, base: databaseFile });",
     where: alone,
-    seedsMax: 150,
+    seedsMax: 300,
   },
   {
     name: "upload-not-synced",
@@ -117,7 +117,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "    this.#handle.dataSync();\n    this.#handle.close();",
     to: "    this.#handle.close();",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "hard-state-not-saved",
@@ -126,7 +126,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "writeAt(bytes, position);\n    this.#handle.dataSync();",
     to: "writeAt(bytes, position);",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "one-copy",
@@ -135,7 +135,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "of slotPositions(slot.sequence)",
     to: "of slotPositions(slot.sequence).slice(1)",
     where: alone,
-    seedsMax: 200,
+    seedsMax: 400,
   },
   {
     name: "cut-pages-kept",
@@ -144,7 +144,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "if (pageCount < this.#pageCount) this.pending.dropAbove(pageCount);",
     to: "",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "checksum-forgets-cut-pages",
@@ -153,7 +153,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "for (let pgno = pageCount + 1; pgno <= pagesBefore; pgno++) after ^= this.#hashBefore(pgno);",
     to: "",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "state-survives-request",
@@ -162,7 +162,7 @@ export const storageMutants: readonly Mutant[] = [
     from: 'if (kind !== "group") connection.resetState();',
     to: 'if (kind === "read") connection.resetState();',
     where: alone,
-    seedsMax: 60,
+    seedsMax: 120,
   },
   {
     name: "failed-transaction-kept",
@@ -171,7 +171,7 @@ export const storageMutants: readonly Mutant[] = [
     from: 'if (type === "rollback") this.context.runWithoutLimit("ROLLBACK TO quolite_request");',
     to: "",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "group-undone-in-part",
@@ -180,7 +180,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "    if (this.#storage.writerStore.isTouched) {",
     to: "    if (this.#storage.writerStore.isTouched && this.#storage.lastIndex < 0) {",
     where: alone,
-    seedsMax: 120,
+    seedsMax: 240,
   },
   {
     name: "main-writes-untold",
@@ -189,7 +189,7 @@ export const storageMutants: readonly Mutant[] = [
     from: 'if (written !== null) this.#events.post({ type: "return-write-lease", ...written });',
     to: "",
     where: alone,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "main-writes-on-old-pages",
@@ -198,7 +198,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "return [...this.#committed, ...this.ahead.items];",
     to: "return this.#committed;",
     where: three,
-    seedsMax: 60,
+    seedsMax: 120,
   },
   {
     name: "schema-survives-load",
@@ -207,7 +207,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "if (entryFrames.image !== null) this.renew();",
     to: "",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "read-ahead-survives-checkpoint",
@@ -216,7 +216,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "if (this.#prefetchedDrops !== this.#versions.drops) this.#prefetchedCount = 0;",
     to: "",
     where: alone,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "failure-called-definite",

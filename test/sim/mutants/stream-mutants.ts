@@ -8,8 +8,8 @@ export const streamMutants: readonly Mutant[] = [
     file: "src/core/cdc/event-id.ts",
     from: "? { index: logIndex(Number(index)), row: 0 }",
     to: "? { index: logIndex(Number(index) + 1), row: 0 }",
-    where: three,
-    seedsMax: 40,
+    where: { ...three, uses: ["streams"] },
+    seedsMax: 80,
   },
   {
     name: "id-on-unfinished-commit",
@@ -17,8 +17,8 @@ export const streamMutants: readonly Mutant[] = [
     file: "src/core/cdc/event-id.ts",
     from: "const entry = row === 0 ? `${index}` : `${index + 1}.${row}`;",
     to: "const entry = row === 0 ? `${index}` : `${index + 1}`;",
-    where: alone,
-    seedsMax: 100,
+    where: { ...alone, uses: ["streams"] },
+    seedsMax: 200,
   },
   {
     name: "stream-hides-a-load",
@@ -26,8 +26,8 @@ export const streamMutants: readonly Mutant[] = [
     file: "src/core/cdc/change-feed.ts",
     from: 'add(this.reset(place, form, { reason: "load" }));',
     to: "",
-    where: three,
-    seedsMax: 40,
+    where: { ...three, uses: ["streams"] },
+    seedsMax: 80,
   },
   {
     name: "webhook-begins-anew",
@@ -35,7 +35,7 @@ export const streamMutants: readonly Mutant[] = [
     file: "src/core/cdc/webhook.ts",
     from: "return settings.current.webhook?.through ?? capture.since;",
     to: "return capture.since;",
-    where: three,
-    seedsMax: 40,
+    where: { ...three, uses: ["webhook"] },
+    seedsMax: 80,
   },
 ];

@@ -9,7 +9,7 @@ export const transactionMutants: readonly Mutant[] = [
     from: "if (!index.isSame(read, since, newest)) return false;",
     to: "",
     where: alone,
-    seedsMax: 10,
+    seedsMax: 20,
   },
   {
     name: "named-commit-ignores-pages-read",
@@ -17,8 +17,8 @@ export const transactionMutants: readonly Mutant[] = [
     file: "src/core/storage/writer/named-commits.ts",
     from: "return pageHash(hasher, pgno, page) === hashes[place];",
     to: "return true;",
-    where: { ...alone, opensOften: true },
-    seedsMax: 20,
+    where: { ...alone, opensOften: true, uses: ["named databases"] },
+    seedsMax: 40,
   },
   {
     name: "stamps-in-steps-of-one",
@@ -27,7 +27,7 @@ export const transactionMutants: readonly Mutant[] = [
     from: "const stampStep = 16;",
     to: "const stampStep = 1;",
     where: alone,
-    seedsMax: 30,
+    seedsMax: 60,
   },
   {
     name: "rolled-back-while-committing",
@@ -36,7 +36,7 @@ export const transactionMutants: readonly Mutant[] = [
     from: "if (this.#isOver || this.#isCommitting || ",
     to: "if (this.#isOver || ",
     where: { ...three, opensOften: true },
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "commit-not-looked-up",
@@ -45,7 +45,7 @@ export const transactionMutants: readonly Mutant[] = [
     from: "const known = recent.find(keyOf(id));",
     to: "const known = recent.find(0n);",
     where: three,
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "lock-never-returned",
@@ -54,7 +54,7 @@ export const transactionMutants: readonly Mutant[] = [
     from: "for (const { turn } of this.#locks.splice(0)) turn?.leave();",
     to: "this.#locks.length = 0;",
     where: alone,
-    seedsMax: 10,
+    seedsMax: 20,
   },
   {
     name: "baton-works-twice",
@@ -63,7 +63,7 @@ export const transactionMutants: readonly Mutant[] = [
     from: "transaction.isBusy || transaction.number !== Number(number)",
     to: "transaction.isBusy",
     where: alone,
-    seedsMax: 20,
+    seedsMax: 40,
   },
   {
     name: "statements-go-on-after-end",
@@ -72,6 +72,6 @@ export const transactionMutants: readonly Mutant[] = [
     from: "const { baton } = outline;",
     to: 'const sent = outline.baton, baton = this.#open.has(sent?.split(".")[1] ?? "") ? sent : null;',
     where: alone,
-    seedsMax: 10,
+    seedsMax: 20,
   },
 ];

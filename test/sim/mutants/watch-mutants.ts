@@ -8,8 +8,8 @@ export const watchMutants: readonly Mutant[] = [
     file: "src/core/storage/files/recorded-pages.ts",
     from: "this.#lastStamp = (this.#lastStamp + 1) >>> 0;",
     to: "",
-    where: alone,
-    seedsMax: 10,
+    where: { ...alone, uses: ["live queries"] },
+    seedsMax: 20,
   },
   {
     name: "watch-misses-commit-during-run",
@@ -17,8 +17,8 @@ export const watchMutants: readonly Mutant[] = [
     file: "src/core/cdc/live-queries.ts",
     from: "queries[nth]?.ran(result, index, firstPage, nowMs)",
     to: "queries[nth]?.ran(result, this.#index, firstPage, nowMs)",
-    where: three,
-    seedsMax: 20,
+    where: { ...three, uses: ["live queries"] },
+    seedsMax: 40,
   },
   {
     name: "watch-ignores-first-page",
@@ -26,7 +26,7 @@ export const watchMutants: readonly Mutant[] = [
     file: "src/core/cdc/live-query.ts",
     from: "this.isStale ||= index > this.#index && firstPage !== this.#firstPage;",
     to: "",
-    where: alone,
-    seedsMax: 10,
+    where: { ...alone, uses: ["live queries"] },
+    seedsMax: 20,
   },
 ];

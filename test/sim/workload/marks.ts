@@ -22,7 +22,7 @@ const failing: readonly Statement[] = [
 ];
 
 /** Enough for the main thread to load what it needs and to write several times. */
-const rowLength = 48;
+const rowLength = 16;
 
 /**
  * Rows written once: alone, in batches, and in transactions with failing statements. Every other workload uses them,

@@ -46,10 +46,10 @@ export class Tenants implements Workload {
   readonly audits = [];
   readonly actions: readonly Action[];
 
-  constructor(lab: Lab, inspector: Inspector) {
+  /** `length` is the number of named databases, without their copies. */
+  constructor(lab: Lab, inspector: Inspector, length: number) {
     this.#lab = lab;
     this.#inspector = inspector;
-    const length = lab.world.dice("named databases").pick([0, 0, 0, 2, 3, 5]);
     this.#tenants = Array.from({ length }, (_, at) => ({
       name: `d${at}`,
       workloads: [new Registers(lab), new Lists(lab), new Queue(lab)],
