@@ -14,7 +14,7 @@ import type { Faults } from "./faults.ts";
 import { fillLeader } from "./full-leader.ts";
 import { Machine } from "./machine.ts";
 import { Operator } from "./operator.ts";
-import { drawOptions, drawWeights, type SwarmOptions, type Wishes } from "./swarm.ts";
+import { drawAction, drawOptions, drawWeights, type SwarmOptions, type Wishes } from "./swarm.ts";
 import { Tides } from "./tides.ts";
 import { Weather } from "./weather.ts";
 import { Bank } from "./workload/bank.ts";
@@ -478,7 +478,7 @@ class Run {
         continue;
       }
       this.operations++;
-      const action = this.#choose(client);
+      const action = drawAction(client.dice, this.#actions, this.#weights);
       this.#world.detail(client.name, action.name);
       await action.run(client);
       const restsMs = client.dice.chance(restChance) ? client.dice.random() * restMs : 0;
@@ -497,7 +497,7 @@ class Run {
       const act = async (): Promise<void> => {
         await this.#world.sleep(client.dice.random() * this.#options.leaseMs);
         this.operations++;
-        await this.#choose(client).run(client);
+        await drawAction(client.dice, this.#actions, this.#weights).run(client);
         this.#clientsLeft--;
       };
       void act();
@@ -592,15 +592,5 @@ class Run {
       const message = `${first?.name}: ${describe(one)}; ${name}: ${describe(stored)}; they part at byte ${at}`;
       throw new Violation("databases are the same, byte by byte", message);
     }
-  }
-
-  #choose(client: Client): Action {
-    const total = this.#actions.reduce((sum, { name }) => sum + (this.#weights.get(name) ?? 0), 0);
-    let left = client.dice.random() * total;
-    for (const action of this.#actions) {
-      left -= this.#weights.get(action.name) ?? 0;
-      if (left < 0) return action;
-    }
-    return present(this.#actions.at(-1), "there is something to do");
   }
 }

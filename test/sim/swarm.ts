@@ -1,8 +1,10 @@
+import { present } from "../../src/core/base/mod.ts";
 import type { NodeSizes } from "../../src/core/cluster/host/mod.ts";
 import { webhookFlag } from "./checks/webhook-receiver.ts";
 import type { OperatorRates } from "./operator.ts";
 import type { TickTiming } from "./tides.ts";
 import type { WeatherRates } from "./weather.ts";
+import type { Action } from "./workload/lab.ts";
 import type { Dice } from "./world/dice.ts";
 import type { LinkTempo } from "./world/simulated-network.ts";
 import type { NodeOptions } from "./world/simulated-node.ts";
@@ -109,6 +111,17 @@ export function drawWeights(
   const weights = new Map<string, number>();
   for (const { name, weight } of actions) weights.set(name, weight * dice.pick([0, 0.3, 1, 1, 3]));
   return weights;
+}
+
+/** Draws a client's next action by the weights of `drawWeights`. */
+export function drawAction(dice: Dice, actions: readonly Action[], weights: ReadonlyMap<string, number>): Action {
+  const total = actions.reduce((sum, { name }) => sum + (weights.get(name) ?? 0), 0);
+  let left = dice.random() * total;
+  for (const action of actions) {
+    left -= weights.get(action.name) ?? 0;
+    if (left < 0) return action;
+  }
+  return present(actions.at(-1), "there is something to do");
 }
 
 function drawTopology(dice: Dice, wishes: Wishes): Topology {
