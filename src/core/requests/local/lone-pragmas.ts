@@ -23,13 +23,15 @@ const keysOffMs = 3_600_000;
 const contestedMs = 10_000;
 /** Most databases with such a PRAGMA that the leader remembers, and that fit into the cluster's settings. */
 const [databasesMax, sharedMax] = [1_024, 8];
+/** Most senders that are remembered for one database. The oldest is forgotten first. */
+const sendersMax = 8;
 /** Longer requests have more than a PRAGMA, and are not worth reading twice. */
 const forwardedBytesMax = 4_096;
 
 /** A database in which foreign keys have been turned off. */
 interface Migration {
-  /** The sender's credentials. Null stands for everybody: there were several senders, or a former leader has seen them. */
-  readonly sender: string | null;
+  /** The senders' credentials. Null stands for everybody, because only a former leader has seen them. */
+  senders: readonly string[] | null;
   /** Unix time. */
   untilMs: number;
   /** True from a CREATE TABLE until the next DROP TABLE. An `ON` in between is that of another program. */
@@ -45,13 +47,16 @@ interface KeysOffSettings {
 }
 
 /** Returns the FNV-1a hash of the database's name, which is short enough for the cluster's settings. */
-function databaseKey({ terms }: StatementWork): string {
+function databaseKey(name = ""): string {
   const add = (hash: number, letter: string): number => Math.imul(hash ^ letter.charCodeAt(0), 0x01000193);
-  return ([...(terms.options.database ?? "")].reduce(add, 0x811c9dc5) >>> 0).toString(36);
+  return ([...name].reduce(add, 0x811c9dc5) >>> 0).toString(36);
 }
 
-const isSender = ({ sender }: Migration, { authorization }: Caller): boolean =>
-  sender === null || sender === (authorization ?? "");
+const isSender = ({ senders }: Migration, { authorization }: Caller): boolean =>
+  senders?.includes(authorization ?? "") ?? true;
+
+const otherSenders = ({ senders }: Migration, { authorization }: Caller): readonly string[] =>
+  senders?.filter((sender) => sender !== (authorization ?? "")) ?? [];
 
 /**
  * Handles PRAGMAs that can't have their usual effect, above all settings in a request without other statements. Drivers send
@@ -101,12 +106,14 @@ export class LonePragmas {
     const { cluster } = this.#host;
     if (cluster.role !== "leader" || work.endpoint === "query" || work.direct !== undefined) return work;
     if (cluster.term !== this.#term) this.#inherit();
-    const migration = this.#migrations.size === 0 ? undefined : this.#migrations.get(databaseKey(work));
+    const { database } = work.terms.options;
+    const migration = this.#migrations.size === 0 ? undefined : this.#migrations.get(databaseKey(database));
     const pending = migration !== undefined && this.#clock.nowMs() < migration.untilMs ? migration : null;
     const outline = known ?? (pending !== null || work.body.length <= forwardedBytesMax ? outlineOfWork(work) : null);
     if (outline !== null && outline.loneKeys !== null) {
-      if (outline.loneKeys === "off") this.#turnOff(work, caller, pending);
+      if (outline.loneKeys === "off") this.#turnOff(databaseKey(database), caller, pending);
       else if (pending === null || pending.isCopying || !isSender(pending, caller)) return work;
+      else if (otherSenders(pending, caller).length > 0) pending.senders = otherSenders(pending, caller);
       else if (pending.phase === "used") pending.untilMs = 0;
       else Object.assign(pending, { phase: "contested", untilMs: this.#clock.nowMs() + contestedMs });
       return this.settings?.shareKeysOff(() => this.#shared()).then(() => work) ?? work;
@@ -115,6 +122,12 @@ export class LonePragmas {
     if (pending !== null && outline !== null) this.#advance(pending, outline, earlierKeys);
     if (earlierKeys === null) return work;
     return { ...work, terms: { ...work.terms, options: { ...work.terms.options, earlierKeys } } };
+  }
+
+  /** Forgets the PRAGMA of a database that was dropped or renamed, so that the next one with this name does not inherit it. */
+  vacated(name: string): void {
+    if (this.#host.cluster.role !== "leader" || !this.#migrations.delete(databaseKey(name))) return;
+    void this.settings?.shareKeysOff(() => this.#shared());
   }
 
   #earlierKeys(caller: Caller, pending: Migration | null): EarlierKeys | null {
@@ -131,14 +144,14 @@ export class LonePragmas {
     if (pending.isCopying && pending.phase === "contested" && earlierKeys === null) pending.untilMs += keysOffMs;
   }
 
-  #turnOff(work: StatementWork, caller: Caller, pending: Migration | null): void {
+  #turnOff(key: string, caller: Caller, pending: Migration | null): void {
     const nowMs = this.#clock.nowMs();
-    for (const [key, { untilMs }] of this.#migrations) if (untilMs <= nowMs) this.#migrations.delete(key);
-    const own = caller.authorization ?? "";
-    const sender = pending === null || pending.sender === own ? own : null;
+    for (const [each, { untilMs }] of this.#migrations) if (untilMs <= nowMs) this.#migrations.delete(each);
+    const others = pending === null || pending.phase === "contested" ? [] : otherSenders(pending, caller);
+    const senders = pending?.senders === null ? null : [...others, caller.authorization ?? ""].slice(-sendersMax);
     const [untilMs, isCopying] = [nowMs + keysOffMs, pending?.isCopying === true];
     if (pending === null && this.#migrations.size >= databasesMax) this.#doubtUntilMs = untilMs;
-    else this.#migrations.set(databaseKey(work), { sender, untilMs, isCopying, phase: "sent" });
+    else this.#migrations.set(key, { senders, untilMs, isCopying, phase: "sent" });
   }
 
   #shared(): KeysOff | null {
@@ -156,7 +169,7 @@ export class LonePragmas {
     this.#migrations.clear();
     // Programs that reconnect after an election send `ON`, which must not end a migration.
     for (const key of databases ?? [])
-      this.#migrations.set(key, { sender: null, untilMs, isCopying: true, phase: "used" });
+      this.#migrations.set(key, { senders: null, untilMs, isCopying: true, phase: "used" });
   }
 }
 

@@ -39,7 +39,7 @@ const nothingToErase: Reply = { type: "json", body: encoder.encode("{}"), failed
 
 interface NamedContext {
   readonly host: Pick<NodeHost, "cluster" | "store" | "node" | "writerShares">;
-  readonly local: Pick<LocalOperations, "statements" | "transactions"> & {
+  readonly local: Pick<LocalOperations, "statements" | "transactions" | "lonePragmas"> & {
     readonly namedLoads: { readonly keys: readonly number[] };
   };
   readonly settings: Pick<SharedSettings, "current" | "useDatabases" | "announceErasure">;
@@ -132,6 +132,7 @@ export class NamedDatabases {
       this.#known.delete(vacated);
       host.writerShares.forget(vacated);
       local.transactions.vacated(vacated);
+      local.lonePragmas.vacated(vacated);
     }
     if (isUrgent && host.cluster.role === "leader") this.#erasure = "due";
     if (needsSweep || needsErasure) this.sweep();

@@ -1,5 +1,5 @@
 /** Tests migrations that turn foreign keys off in order to rebuild a table, on a whole node in this process. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -62,10 +62,38 @@ test("any other DROP TABLE deletes the children, whatever the tables are called"
 
 const refusal = "send PRAGMA foreign_keys=OFF";
 
-/** Runs `before` on a new node with the schema, and returns the node after a restart. */
-async function restartedAfter(before: (db: Awaited<ReturnType<typeof open>>) => Promise<unknown>) {
+test("the OFFs of two users hold for each of them until their own ON, and for nobody else", async () => {
+  const auth = join(temporaryFolder(), "users.json");
+  writeFileSync(auth, JSON.stringify(["a", "b", "c"].map((username) => ({ username, password: "x", perms: ["all"] }))));
+  const db = await open({ memory: true, auth });
+  onTestFinished(() => db.close());
+  const send = (user: string, sql: string) => {
+    const headers = { authorization: `Basic ${btoa(`${user}:x`)}` };
+    return new StreamClient((path, init) => db.fetch(path, { ...init, headers })).send(script(sql), close);
+  };
+  const kidsAfterDrop = async (user: string): Promise<number> => {
+    await db.exec("DROP TABLE IF EXISTS kids");
+    await db.batch(schema);
+    // This ends the copying phase that the CREATE TABLE has begun.
+    await send("b", "DROP TABLE IF EXISTS absent");
+    expect(await send(user, "DROP TABLE parents")).toEqual([]);
+    return (await db.query("SELECT * FROM kids")).length;
+  };
+  for (const user of "ab") await send(user, off);
+  expect([await kidsAfterDrop("a"), await kidsAfterDrop("b"), await kidsAfterDrop("c")]).toEqual([1, 1, 0]);
+  await send("a", on);
+  expect([await kidsAfterDrop("b"), await kidsAfterDrop("a")]).toEqual([1, 0]);
+});
+
+function temporaryFolder(): string {
   const dir = mkdtempSync(join(tmpdir(), "quolite-"));
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+  return dir;
+}
+
+/** Runs `before` on a new node with the schema, and returns the node after a restart. */
+async function restartedAfter(before: (db: Awaited<ReturnType<typeof open>>) => Promise<unknown>) {
+  const dir = temporaryFolder();
   const first = await open({ dir });
   await first.batch(schema);
   await before(first);
@@ -93,6 +121,19 @@ test("so does the ON", async () => {
   });
   for (const sql of rebuild("copy").slice(0, 3)) await db.execute(sql);
   expect(await db.query("SELECT * FROM kids")).toEqual([]);
+});
+
+test("a new database does not inherit the OFF of a dropped one with its name, before or after a restart", async () => {
+  const expectCascade = async (named: ReturnType<Awaited<ReturnType<typeof open>>["database"]>): Promise<void> => {
+    await named.batch([...schema, "DROP TABLE parents"]);
+    expect(await named.query("SELECT * FROM kids")).toEqual([]);
+  };
+  const db = await restartedAfter(async ({ databases }) => {
+    for (const name of "ab") await (await databases.create(name)).execute(off);
+    for (const name of "ab") await databases.drop(name);
+    await expectCascade(await databases.create("a"));
+  });
+  await expectCascade(await db.databases.create("b"));
 });
 
 test("after a restart amid more migrations than the log can name, a DROP that would lose rows is refused", async () => {
