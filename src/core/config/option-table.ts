@@ -219,7 +219,11 @@ const transactions = {
   "tx-wait-max": duration(8n * second, "Longest wait of a transaction for others; keep it above -tx-lock-max.", {
     ours: true,
   }),
-  "tx-lock-max": duration(5n * second, "Longest time that a transaction keeps others from writing.", { ours: true }),
+  "tx-lock-max": duration(
+    5n * second,
+    "Longest time that a transaction keeps others from writing, unless it is an active migration.",
+    { ours: true },
+  ),
   "tx-idle-max": duration(10n * second, "Longest pause between two requests of a transaction.", { ours: true }),
   "tx-age-max": duration(300n * second, "Longest duration of a transaction, which holds back checkpoints.", {
     ours: true,

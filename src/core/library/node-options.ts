@@ -144,7 +144,7 @@ export interface NodeOptions {
   readonly txMax?: number | undefined;
   /** `-tx-wait-max`: Longest wait of a transaction for others; keep it above -tx-lock-max. */
   readonly txWaitMax?: string | undefined;
-  /** `-tx-lock-max`: Longest time that a transaction keeps others from writing. */
+  /** `-tx-lock-max`: Longest time that a transaction keeps others from writing, unless it is an active migration. */
   readonly txLockMax?: string | undefined;
   /** `-tx-idle-max`: Longest pause between two requests of a transaction. */
   readonly txIdleMax?: string | undefined;
