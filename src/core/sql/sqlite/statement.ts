@@ -210,8 +210,13 @@ export class Statement implements SqlStatement {
     const { heap, bindScratch, freeFunction } = this.#owner.shared;
     const isShort = bytes.length <= bindScratchBytes;
     const pointer = isShort ? bindScratch.take(bindScratchBytes) : heap.allocate(bytes.length);
-    if (pointer !== 0) heap.bytes.set(bytes, pointer);
-    const length = pointer === 0 || decode === undefined ? bytes.length : decode(heap.view(pointer, bytes.length));
+    if (pointer === 0) {
+      // SQLite would take a null pointer for the value NULL.
+      this.#bind(ResultCode.noMemory);
+      return;
+    }
+    heap.bytes.set(bytes, pointer);
+    const length = decode === undefined ? bytes.length : decode(heap.view(pointer, bytes.length));
     this.#bind(bind(this.pointer, index, pointer, length, isShort ? transientDestructor : freeFunction));
   }
 

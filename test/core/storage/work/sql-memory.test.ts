@@ -11,7 +11,7 @@ import { Writer } from "../../../../src/core/storage/writer/writer.ts";
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
 import { watchCollections } from "../../collected.ts";
 import { MemoryStore } from "../../sql/sqlite/memory-store.ts";
-import { refusal, rows, startSqlite } from "../../sql/sqlite/sqlite-fixture.ts";
+import { refusal, rows, run, startSqlite } from "../../sql/sqlite/sqlite-fixture.ts";
 import { writerParts } from "../writer/group-fixture.ts";
 
 const mib = 1 << 20;
@@ -115,6 +115,15 @@ test("statements that fit their budget still fail if the system would kill the p
   one.sqlite.abandon();
   await expect.poll(() => all.takenBytes).toBe(0);
   expect(rows(other.connection, large)).toEqual([[50_000_000]]);
+});
+
+test("a parameter for which there is no memory fails its statement, and is not bound as NULL", async () => {
+  const { connection } = (await startThread(new SqlMemory(mib))).writer;
+  rows(connection, "CREATE TABLE t(a)");
+  for (const value of ["x".repeat(30 * mib), new Uint8Array(30 * mib)])
+    expect(run(connection, "INSERT INTO t VALUES(?)", value)).toEqual({ code: 7, message: outOfMemory });
+  rows(connection, "INSERT INTO t VALUES(?)", "short");
+  expect(rows(connection, "SELECT a FROM t")).toEqual([["short"]]);
 });
 
 test("on a small node an instance gives way that is larger than ordinary statements need", async () => {
