@@ -222,7 +222,7 @@ const trials: Readonly<Record<string, () => Promise<string>>> = {
     const rewrite = sql("DELETE FROM t", pages(memoryBytes / 4).replace("zeroblob", "randomblob"));
     return `${stream}, ${await clients(1, 40, () => post("/db/execute", rewrite))}`;
   },
-  ...tenantTrials({ port: server.port, bodyBytes: Number(values.body), post, clients }),
+  ...tenantTrials({ port: server.port, memoryBytes, bodyBytes: Number(values.body), post, clients }),
 };
 
 let mostBytes = 0;

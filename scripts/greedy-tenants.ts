@@ -6,6 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 /** The node under trial, and the helpers of `greedy-clients.ts`. */
 export interface TrialTools {
   readonly port: number;
+  readonly memoryBytes: number;
   /** Length of long bodies. */
   readonly bodyBytes: number;
   post(path: string, body: string | Buffer, reading?: "head"): Promise<string>;
@@ -63,20 +64,21 @@ class RawSocket {
 }
 
 /** Returns the trials by name. They use the database `greedy`, which has a table `t(a)`. */
-export function tenantTrials({ port, bodyBytes, post, clients }: TrialTools) {
+export function tenantTrials({ port, memoryBytes, bodyBytes, post, clients }: TrialTools) {
   /** Runs a request of another database while the greedy one holds what it got. */
   const withNeighbour = async (outcome: Promise<string>): Promise<string> =>
     `${await outcome}; neighbour: ${await post("/dev/modest/v3/pipeline", pipeline("BEGIN", "SELECT 1", "COMMIT"))}`;
   const streams = (path: string, count: number, ...texts: readonly string[]): Promise<string> =>
     withNeighbour(clients(1, count, () => post(`${path}/v3/pipeline`, pipeline(...texts))));
+  const socket = async (isReading: boolean, act: (client: RawSocket) => void): Promise<string> => {
+    const client = new RawSocket(port);
+    await client.open(isReading);
+    act(client);
+    await pause(6_000);
+    return client.leave();
+  };
   const sockets = (count: number, isReading: boolean, act: (client: RawSocket) => void): Promise<string> =>
-    clients(count, 1, async () => {
-      const client = new RawSocket(port);
-      await client.open(isReading);
-      act(client);
-      await pause(6_000);
-      return client.leave();
-    });
+    clients(count, 1, () => socket(isReading, act));
   const manyStreams = (client: RawSocket, count: number, request: (id: number) => object): void => {
     for (let id = 1; id <= count; id++) {
       client.ask({ type: "open_stream", stream_id: id });
@@ -90,6 +92,44 @@ export function tenantTrials({ port, bodyBytes, post, clients }: TrialTools) {
   const longText = `SELECT 1 /*${"x".repeat(250_000)}*/`;
   const longValue = "SELECT hex(zeroblob(100000))";
   const longColumns = Array.from({ length: 1_500 }, (_, at) => `${at} + ${at} AS c${at}`).join();
+  const views = Array.from("abcdefgh", (name) => `CREATE TEMP VIEW ${name} AS SELECT ${longColumns}`);
+
+  /** Exhausts nine budgets at once for 15 seconds, while the neighbour writes and reads. */
+  const mixed = async (): Promise<string> => {
+    const endMs = performance.now() + 15_000;
+    const isOn = (): boolean => performance.now() < endMs;
+    const repeat = async (ask: () => Promise<unknown>): Promise<void> => {
+      while (isOn()) await Promise.all([ask(), pause(50)]);
+    };
+    /** Starts three clients a second, without waiting for the earlier ones. */
+    const pileUp = async (ask: () => Promise<unknown>): Promise<void> => {
+      const started = [];
+      for (; isOn(); await pause(300)) started.push(ask());
+      await Promise.all(started);
+    };
+    const sender = (path: string, statement: readonly string[], reading?: "head") => {
+      const body = Buffer.from(JSON.stringify([statement]));
+      return () => post(`/db/${path}?db=greedy`, body, reading);
+    };
+    const text = "x".repeat(bodyBytes - 100);
+    const half = Buffer.alloc(bodyBytes - 1, " ");
+    const longRows = `${numbers(1_000)} SELECT printf('%.*c', ${Math.floor(bodyBytes / 4.5)}, 'a') FROM n`;
+    const flood = Promise.all([
+      repeat(() => post("/dev/greedy/v3/pipeline", pipeline("BEGIN CONCURRENT", `INSERT INTO t ${sixMegabytes}`))),
+      repeat(() => post("/dev/greedy/v3/pipeline", pipeline(...views))),
+      repeat(sender("query", ["SELECT length(?)", text])),
+      repeat(sender("execute", ["INSERT INTO t VALUES(?)", text])),
+      repeat(sender("query", [`SELECT length(randomblob(${Math.floor(memoryBytes / 8)}))`])),
+      repeat(sender("execute", [`INSERT INTO t SELECT length(randomblob(${Math.floor(memoryBytes / 5)}))`])),
+      pileUp(sender("query", [longRows], "head")),
+      pileUp(() => socket(true, (client) => client.send(half, 1))),
+      pileUp(() => socket(false, (client) => manyStreams(client, 30, () => execute(longValue)))),
+    ]);
+    const work = '["CREATE TABLE IF NOT EXISTS t(a)", "INSERT INTO t VALUES(1)", "SELECT count(*) FROM t"]';
+    const served = await clients(1, 10, () => pause(1_000).then(() => post("/db/request?db=modest", work)));
+    await flood;
+    return `neighbour: ${served}`;
+  };
 
   return {
     transactions: () => streams("", 250, "BEGIN CONCURRENT", `INSERT INTO t(a) ${sixMegabytes}`),
@@ -97,12 +137,7 @@ export function tenantTrials({ port, bodyBytes, post, clients }: TrialTools) {
     "small-transactions": () => streams("", 250, "BEGIN CONCURRENT", "INSERT INTO t(a) VALUES(1)"),
     "transaction-results": () => streams("", 250, "BEGIN", "SELECT hex(zeroblob(400000))"),
     "temp-tables": () => streams("/dev/greedy", 250, `CREATE TEMP TABLE z AS ${sixMegabytes}`),
-    "temp-views": () =>
-      streams(
-        "/dev/greedy",
-        100,
-        ...Array.from("abcdefgh", (name) => `CREATE TEMP VIEW ${name} AS SELECT ${longColumns}`),
-      ),
+    "temp-views": () => streams("/dev/greedy", 100, ...views),
     schema: () => {
       let views = 0;
       const create = (): string => `CREATE VIEW v${views++} AS SELECT ${longColumns}`;
@@ -139,5 +174,6 @@ export function tenantTrials({ port, bodyBytes, post, clients }: TrialTools) {
           batch: { steps: [execute(longValue)] },
         })),
       ),
+    mixed,
   };
 }

@@ -1,3 +1,20 @@
+/** The memory of the whole process, from which all budgets draw. */
+export interface ProcessMemory {
+  /** Returns whether a database may take `bytes` more, after which it holds `heldBytes` of one budget. */
+  allows(bytes: number, heldBytes: number): boolean;
+}
+
+/** Bytes that a database may hold of each budget, however short the process is of memory. */
+export const modestBytes = 512 * 1024;
+
+interface BudgetOptions {
+  /** Default: only the budget's own size limits it. */
+  readonly processMemory?: ProcessMemory | undefined;
+  /** Up to this size a database's share counts as none for `processMemory`, so that it also gets the last memory. */
+  readonly ordinaryBytes?: number;
+  readonly headroomBytes?: number;
+}
+
 /**
  * Memory or temporary disk space that clients compete for. Reserve bytes before allocating them.
  *
@@ -7,19 +24,29 @@
 export class Budget {
   readonly bytesMax: number;
   readonly #headroomBytes: number;
+  readonly #processMemory: ProcessMemory | undefined;
+  readonly #ordinaryBytes: number;
   #takenBytes = 0;
   /** Reserved bytes by database. The key of the first database is null. */
   readonly #shares = new Map<string | null, number>();
 
-  constructor(bytesMax: number, headroomBytes = bytesMax / 4) {
+  constructor(
+    bytesMax: number,
+    { processMemory, ordinaryBytes = 0, headroomBytes = bytesMax / 4 }: BudgetOptions = {},
+  ) {
+    this.#processMemory = processMemory;
+    this.#ordinaryBytes = ordinaryBytes;
     this.bytesMax = bytesMax;
     this.#headroomBytes = headroomBytes;
   }
 
-  /** Returns false, and reserves nothing, if the database's share is exhausted. */
+  /** Returns false, and reserves nothing, if the database's share is exhausted or the process has no room. */
   reserve(bytes: number, database: string | null = null): boolean {
     const excessBytes = this.#takenBytes + bytes - this.bytesMax;
-    if (excessBytes > 0 && this.heldBy(database) + bytes > this.#headroomBytes - excessBytes) return false;
+    const heldBytes = this.heldBy(database) + bytes;
+    if (excessBytes > 0 && heldBytes > this.#headroomBytes - excessBytes) return false;
+    const countedBytes = heldBytes > this.#ordinaryBytes ? heldBytes : 0;
+    if (heldBytes > modestBytes && this.#processMemory?.allows(bytes, countedBytes) === false) return false;
     this.charge(bytes, database);
     return true;
   }

@@ -14,7 +14,7 @@ export {
   type Term,
   term,
 } from "./brand.ts";
-export { Budget, Reservation } from "./budget.ts";
+export { Budget, modestBytes, type ProcessMemory, Reservation } from "./budget.ts";
 export { build } from "./build-info.ts";
 export { createHasher, type Hasher } from "./checksum.ts";
 export { ConfigurationError } from "./configuration-error.ts";

@@ -1,4 +1,4 @@
-import { andThen, codeOf, messageOf } from "../base/mod.ts";
+import { andThen, codeOf, messageOf, type ProcessMemory } from "../base/mod.ts";
 import type { ServerTls } from "./peers.ts";
 import type { WebSocketApp } from "./web-socket.ts";
 
@@ -75,6 +75,8 @@ export interface ClientLimits {
   readonly idleMsMax: number;
   /** Answers that wait for their clients. Beyond it, clients that are not reading are disconnected at once. Default: no limit. */
   readonly unsentBytesMax?: number;
+  /** While it has no room for those answers, clients that have read nothing for a second are disconnected, too. */
+  readonly processMemory?: ProcessMemory;
   /** Absent: the server has the port for itself. */
   readonly sharing?: PortSharing | undefined;
 }

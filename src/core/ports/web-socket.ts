@@ -16,6 +16,8 @@ export interface WebSocketPeer {
   send(message: WebSocketMessage, isText?: boolean): void;
   /** Sends what is waiting, and then closes the connection. */
   close(code: number, reason: string): void;
+  /** Ends the connection at once, and drops what it has buffered. */
+  end?(): void;
 }
 
 /** Receives the events of one WebSocket. */

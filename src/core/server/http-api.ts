@@ -1,12 +1,12 @@
 import type { HttpConfig } from "../api/http/mod.ts";
 import { type App, createApp } from "../api/routes/mod.ts";
 import { Certificates, type NodeCredentials, readHttpTls } from "../auth/mod.ts";
-import { build, done, failed, memoryShare, messageOf, type Outcome } from "../base/mod.ts";
+import { build, done, failed, memoryShare, messageOf, type Outcome, type ProcessMemory } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
 import type { HttpServer, HttpsOptions, Logger, RuntimePorts, ServerTls } from "../ports/mod.ts";
 import type { Service } from "../service/mod.ts";
-import { openNameless } from "../storage/work/mod.ts";
+import { MeasuredMemory, openNameless } from "../storage/work/mod.ts";
 import { boundAddress, isLoopback } from "./bound-address.ts";
 import { connectionsMax } from "./connections-max.ts";
 import { memoryGuardFor } from "./memory-guard.ts";
@@ -76,11 +76,24 @@ function apiSettings(config: Config): ApiSettings {
   };
 }
 
+/** Returns the main thread's view of the process's memory. It has no limit until the store is open. */
+function processMemory(options: HttpApiOptions): ProcessMemory {
+  let measured: ProcessMemory | undefined;
+  return {
+    allows(bytes, heldBytes) {
+      const host = options.host();
+      if (host !== null) measured ??= new MeasuredMemory(options.ports, host.pool.memory.system);
+      return measured?.allows(bytes, heldBytes) ?? true;
+    },
+  };
+}
+
 function httpConfig(options: HttpApiOptions): HttpConfig {
   const { config, log, credentials } = options;
   const { clock, timers, entropy, files } = options.ports;
   return {
     ...apiSettings(config),
+    processMemory: processMemory(options),
     authorizer: credentials.authorizer,
     userOf: credentials.userOf,
     entropy,
@@ -132,11 +145,12 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
 type PortSettings = Omit<ListenSettings, "tls">;
 
 function serveOnMain(
-  { ports, config }: HttpApiOptions,
+  options: HttpApiOptions,
   app: App,
   settings: PortSettings,
   https: HttpsOptions | null,
 ): Promise<HttpServer> {
+  const { ports, config } = options;
   const guard = memoryGuardFor(ports, config, config.processBytesMax < smallNodeBytes);
   const { process: system } = ports;
   const guarded = guard?.around(app) ?? app;
@@ -145,6 +159,7 @@ function serveOnMain(
   return ports.serveHttp(served, {
     ...settings,
     https,
+    processMemory: processMemory(options),
     webSockets: guard?.aroundSockets(app.webSockets) ?? app.webSockets,
   });
 }

@@ -47,6 +47,7 @@ const refusal: HttpAnswer = Object.freeze({
 
 interface WaitingRequest {
   readonly endMs: number;
+  readonly credentials: string | null;
   take(): Response | Promise<Response>;
   answer(response: Response | Promise<Response>): void;
 }
@@ -71,6 +72,10 @@ export class MemoryGuard {
   readonly #criticalBytes: number;
   #requests = 0;
   readonly #waiting: WaitingRequest[] = [];
+  /** WebSockets with a long incomplete message, which they may never complete. */
+  readonly #piling = new Set<WebSocketPeer>();
+  /** Those of the waiting request that has begun last. */
+  #lastCredentials: string | null = null;
   #isLooking = false;
   #isFull = false;
   #usedBytes = 0;
@@ -93,7 +98,7 @@ export class MemoryGuard {
       fetch: (request, connection) => {
         const take = (): Response | Promise<Response> => this.#count(app.fetch(request, connection));
         if (this.#isNext(request)) return take();
-        return this.#mayWait(request) ? this.#wait(take) : responseOf(refusal);
+        return this.#mayWait(request) ? this.#wait(take, request.headers.get("authorization")) : responseOf(refusal);
       },
       shortcut: (request, connection) => {
         // `fetch` can wait.
@@ -125,16 +130,21 @@ export class MemoryGuard {
       return {
         received: (message, isText) => {
           incompleteBytes = 0;
+          this.#piling.delete(peer);
           listener.received(message, isText);
         },
         receiving: (bytes) => {
           this.#passed(Math.max(0, bytes - incompleteBytes));
           incompleteBytes = bytes;
+          if (bytes > piledBytesMax) this.#piling.add(peer);
           const isDropped = this.#usedBytes > this.#criticalBytes && bytes + peer.unsentBytes > piledBytesMax;
           return !isDropped && listener.receiving?.(bytes) !== false;
         },
         leave: () => listener.leave(),
-        closed: () => listener.closed(),
+        closed: () => {
+          this.#piling.delete(peer);
+          listener.closed();
+        },
       };
     };
     return { ...app, connected };
@@ -161,9 +171,9 @@ export class MemoryGuard {
     return this.#waiting.length < waitingMax && Number(length) <= shortBytesMax;
   }
 
-  #wait(take: WaitingRequest["take"]): Promise<Response> {
+  #wait(take: WaitingRequest["take"], credentials: string | null): Promise<Response> {
     return new Promise((answer) => {
-      this.#waiting.push({ endMs: this.#ports.clock.monotonicMs() + waitMsMax, take, answer });
+      this.#waiting.push({ endMs: this.#ports.clock.monotonicMs() + waitMsMax, credentials, take, answer });
       this.#lookSoon();
     });
   }
@@ -182,14 +192,19 @@ export class MemoryGuard {
     if (this.#waiting.length + this.#requests > 0) this.#lookSoon();
   }
 
-  /** Begins the oldest waiting request if there is memory, or refuses it if it has waited too long. Returns false if neither. */
+  /**
+   * Begins a waiting request if there is memory, or refuses the oldest if it has waited too long. Returns false if neither. Users
+   * take turns, so that one with many slow requests does not hold up the others.
+   */
   #settleFirst(): boolean {
     const [first] = this.#waiting;
     if (first === undefined) return false;
     const mayTake = this.#mayTake();
     if (!mayTake && this.#ports.clock.monotonicMs() < first.endMs) return false;
-    this.#waiting.shift();
-    first.answer(mayTake ? first.take() : responseOf(refusal));
+    const next = (mayTake && this.#waiting.find(({ credentials }) => credentials !== this.#lastCredentials)) || first;
+    this.#waiting.splice(this.#waiting.indexOf(next), 1);
+    if (mayTake) this.#lastCredentials = next.credentials;
+    next.answer(mayTake ? next.take() : responseOf(refusal));
     return true;
   }
 
@@ -231,6 +246,7 @@ export class MemoryGuard {
     const endMs = this.#ports.clock.monotonicMs();
     this.#collectionMs = endMs - startMs;
     this.#measure();
+    if (this.#usedBytes > this.#criticalBytes) for (const peer of this.#piling) peer.end?.();
     const pauseMs = this.#isFull ? futilePause * this.#collectionMs : 0;
     this.#collectFromMs = endMs + Math.max(collectIntervalMs, pauseMs);
   }

@@ -12,7 +12,7 @@ const tinyBytes = 128 * 1024 * 1024;
 const settings = { BUN_JSC_criticalGCMemoryThreshold: "1", BUN_JSC_gcMaxHeapSize: String(6 * 1024 * 1024) };
 /**
  * Less compiled code and earlier collections save 8 MB during a large import. Optimizing SQLite's largest functions would take
- * 25 MB for a moment, at a time that nobody can foresee.
+ * 25 MB for a moment, at a time that nobody can foresee. The allocator would keep up to 18 MB of freed buffers for a while.
  */
 const leanSettings = {
   ...settings,
@@ -20,6 +20,15 @@ const leanSettings = {
   BUN_JSC_useFTLJIT: "0",
   BUN_JSC_maximumInliningDepth: "1",
   BUN_JSC_maximumOMGCandidateCost: "8000",
+  MIMALLOC_PURGE_DELAY: "0",
+  // Only functions that stay hot are compiled, and a collection returns its memory at once.
+  BUN_JSC_thresholdForJITSoon: "1000",
+  BUN_JSC_thresholdForJITAfterWarmUp: "3000",
+  BUN_JSC_thresholdForOptimizeSoon: "20000",
+  BUN_JSC_thresholdForOptimizeAfterWarmUp: "20000",
+  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "20000",
+  BUN_JSC_sweepSynchronously: "1",
+  BUN_JSC_numberOfGCMarkers: "1",
 };
 /** The optimizing compiler for JavaScript takes 5 to 10 MB. SQLite's code, which is WASM, has one of its own. */
 const tinySettings = { ...leanSettings, BUN_JSC_useDFGJIT: "0" };
@@ -30,7 +39,7 @@ const tinySettings = { ...leanSettings, BUN_JSC_useDFGJIT: "0" };
  */
 export function restartIfSmall(): void {
   const { argv, argv0, env, execPath } = process;
-  const isSet = Object.keys(tinySettings).some((name) => env[name] !== undefined);
+  const isSet = Object.keys(tinySettings).some((name) => name.startsWith("BUN_") && env[name] !== undefined);
   const memoryBytes = process.constrainedMemory();
   if (!isCompiled || isSet || memoryBytes >= smallBytes) return;
   const fitting = memoryBytes < tinyBytes ? tinySettings : memoryBytes < leanBytes ? leanSettings : settings;

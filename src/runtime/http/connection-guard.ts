@@ -1,3 +1,4 @@
+import { modestBytes } from "../../core/base/mod.ts";
 import type { ClientLimits, Timers } from "../../core/ports/mod.ts";
 import type { ClientSocket } from "../shared/mod.ts";
 
@@ -291,7 +292,7 @@ export class ConnectionGuard {
 
   /** Enforces `unsentBytesMax` while requests are in progress. Answers could fill the memory before `#cutStuck` acts. */
   #watchUnsent(): void {
-    const { unsentBytesMax = Number.POSITIVE_INFINITY } = this.#limits;
+    const { unsentBytesMax = Number.POSITIVE_INFINITY, processMemory } = this.#limits;
     this.#isWatchingUnsent = unsentBytesMax < Number.POSITIVE_INFINITY;
     if (!this.#isWatchingUnsent) return;
     this.#timers.after(Math.min(lookMs, Math.ceil(unsentBytesMax / answerBytesPerMs)), () => {
@@ -300,7 +301,11 @@ export class ConnectionGuard {
         const { writableLength } = socket;
         if (writableLength === 0) continue;
         const sentBytes = sentBytesOf(socket);
-        if (unsentBytes > unsentBytesMax && sentBytes === connection.sentBytes) socket.destroy();
+        const isStuck = connection.stuckLooks > 0 && sentBytes === connection.bytesWritten;
+        const isExcess =
+          unsentBytes > unsentBytesMax ||
+          (unsentBytes > modestBytes && processMemory?.allows(0, isStuck ? unsentBytes : 0) === false);
+        if (isExcess && sentBytes === connection.sentBytes) socket.destroy();
         else unsentBytes += writableLength;
         connection.sentBytes = sentBytes;
       }

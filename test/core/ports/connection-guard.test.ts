@@ -42,3 +42,30 @@ test("a connection is not idle until its last answer has left", () => {
   guard.closeIdle();
   expect([guard.underWay(), socket.destroySoon.mock.calls.length]).toEqual([0, 1]);
 });
+
+test("clients that read nothing are disconnected below the limit for unread answers if the process has no room", () => {
+  const due: (() => void)[] = [];
+  const after = (_delayMs: number, run: () => void) => {
+    due.push(run);
+    return () => undefined;
+  };
+  let hasRoom = true;
+  const limits = { headerBytesMax: 10, connectionsMax: 10, headMsMax: 0, idleMsMax: 0, unsentBytesMax: 12e6 };
+  const processMemory = { allows: () => hasRoom };
+  const guard = new ConnectionGuard({ ...limits, processMemory }, { after, soon: () => undefined });
+  const sockets = Array.from({ length: 3 }, () => ({
+    ...{ bytesRead: 0, bytesWritten: 1e6, writableLength: 1e6, readableEnded: false, destroyed: false },
+    ...{ destroy: vi.fn(), destroySoon: vi.fn(), end: vi.fn(), once: vi.fn() },
+  }));
+  for (const socket of sockets) {
+    guard.connected(socket);
+    guard.upgraded(socket, { complete: true, httpVersion: "1.1", headers: {} });
+  }
+  const destroyedAfterChecks = (): boolean[] => {
+    for (let checks = 0; checks < 3; checks++) for (const run of due.splice(0)) run();
+    return sockets.map(({ destroy }) => destroy.mock.calls.length > 0);
+  };
+  expect(destroyedAfterChecks()).toEqual([false, false, false]);
+  hasRoom = false;
+  expect(destroyedAfterChecks()).toEqual([false, true, true]);
+});

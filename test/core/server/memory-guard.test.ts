@@ -173,6 +173,37 @@ test("a waiting request begins as soon as another has its answer, and later ones
   expect(begun).toEqual(["first", "second"]);
 });
 
+test("waiting users take turns", async () => {
+  use(900);
+  send();
+  const begun: string[] = [];
+  for (const authorization of ["greedy", "greedy", "greedy", "modest"]) {
+    const answer = app.fetch(new Request(request.url, { headers: { authorization } }), connection);
+    Promise.resolve(answer).then(() => begun.push(authorization));
+  }
+  use(700);
+  await time.pass(50);
+  expect(begun).toEqual(["greedy", "modest", "greedy", "greedy"]);
+});
+
+test("a WebSocket that has stopped in the middle of a long message is ended once the memory is critical", async () => {
+  const listener = { received: () => undefined, leave: () => undefined, closed: () => undefined };
+  const guard = new MemoryGuard({ clock: time, timers: time, files }, 1000 * 1024);
+  const sockets = guard.aroundSockets({ messageBytesMax: 1e6, subprotocolFor: () => "", connected: () => listener });
+  const ended: string[] = [];
+  const peer = { url: "", remoteAddress: "", subprotocol: "", unsentBytes: 0, send: () => 0, close: () => 0 };
+  const connect = (name: string) => sockets.connected({ ...peer, end: () => void ended.push(name) });
+  use(700);
+  const [stalled, complete, short] = [connect("stalled"), connect("complete"), connect("short")];
+  stalled.receiving?.(500_000);
+  complete.receiving?.(500_000);
+  complete.received("");
+  use(900);
+  await time.pass(20);
+  short.receiving?.(100);
+  expect(ended).toEqual(["stalled"]);
+});
+
 test("a WebSocket that piles up data is dropped only when the memory is critical", () => {
   const listener = { received: () => undefined, leave: () => undefined, closed: () => undefined };
   const sockets = { messageBytesMax: 1e6, subprotocolFor: () => "", connected: () => listener };

@@ -6,7 +6,7 @@ import {
   type WebSocketMessage,
   type WebSocketPeer,
 } from "../../ports/mod.ts";
-import type { Api, Bytes, Parameters } from "../http/mod.ts";
+import { type Api, type Bytes, ordinaryBodyBytes, type Parameters } from "../http/mod.ts";
 import { AnswerText } from "./answer-text.ts";
 import { type ClientRequest, invalid, readMessage } from "./client-message.ts";
 import { MessageDecoder } from "./message-decoder.ts";
@@ -75,7 +75,9 @@ interface SocketBudgets {
 /** Serves libSQL's clients over WebSockets. */
 export function hranaWebSockets(api: Api): WebSocketApp {
   const bytes = Math.min(api.config.bodiesBytesMax, 256 * mebibyte) + 8 * mebibyte;
-  return appOf(api, { state: new Budget(bytes), responses: new Budget(Math.ceil(bytes / 2)) });
+  const options = { processMemory: api.config.processMemory };
+  const state = new Budget(bytes, { ...options, ordinaryBytes: ordinaryBodyBytes });
+  return appOf(api, { state, responses: new Budget(Math.ceil(bytes / 2), options) });
 }
 
 const appOf = (api: Api, budgets: SocketBudgets): WebSocketApp => ({

@@ -26,7 +26,7 @@ export function createApi(service: Service, config: HttpConfig): Api {
     config,
     guard,
     logins: new Logins(config, guard),
-    bodyMemory: new BodyMemoryLimit(config.bodiesBytesMax, config.timers, config.readTimeoutMs),
+    bodyMemory: new BodyMemoryLimit(config.bodiesBytesMax, config.timers, config.readTimeoutMs, config.processMemory),
     targets: new Targets(unknownParameterLog(config)),
     recorder: new RequestRecorder(config),
   };

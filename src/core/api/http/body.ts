@@ -1,4 +1,13 @@
-import { Budget, done, failed, freeBytes, joinBytes, type Outcome, Reservation } from "../../base/mod.ts";
+import {
+  Budget,
+  done,
+  failed,
+  freeBytes,
+  joinBytes,
+  type Outcome,
+  type ProcessMemory,
+  Reservation,
+} from "../../base/mod.ts";
 import { beginsAsGzip, gunzip } from "../../base/streams/mod.ts";
 import type { HttpRequest, Timers } from "../../ports/mod.ts";
 
@@ -13,6 +22,9 @@ export type Bytes = Uint8Array<ArrayBuffer>;
 const uncountedBytesMax = 64 * 1024;
 /** Memory that must be there before a long body is read: the runtime receives the first part of it in advance. */
 const firstBytesMax = 1024 * 1024;
+
+/** The longest body that the smallest node takes. */
+export const ordinaryBodyBytes = 2 * 1024 * 1024;
 
 /** Checks of all reads within one timeout: a single timer serves them all. */
 const checksMax = 4;
@@ -31,8 +43,8 @@ export class BodyMemoryLimit extends Budget {
   #isChecking = false;
 
   /** `readTimeoutMs` 0: no limit. */
-  constructor(bytes: number, timers: Timers, readTimeoutMs: number) {
-    super(bytes);
+  constructor(bytes: number, timers: Timers, readTimeoutMs: number, processMemory?: ProcessMemory) {
+    super(bytes, { processMemory, ordinaryBytes: ordinaryBodyBytes });
     this.#timers = timers;
     this.#readTimeoutMs = readTimeoutMs;
   }

@@ -1,5 +1,6 @@
 import type { GetConnInfo } from "hono/conninfo";
 import type { Authorizer, FindUser } from "../../auth/mod.ts";
+import type { ProcessMemory } from "../../base/mod.ts";
 import type { Metrics, Registry } from "../../metrics/mod.ts";
 import type { Clock, Entropy, FileHandle, Timers } from "../../ports/mod.ts";
 
@@ -35,6 +36,8 @@ export interface HttpConfig {
   readonly bodyBytesMax: number;
   /** Memory for all such bodies together, from their first bytes to their answers. */
   readonly bodiesBytesMax: number;
+  /** The budgets for bodies and WebSockets draw from it. */
+  readonly processMemory?: ProcessMemory;
   /** Files without names on the disk of the data folder, for uploads. `open` throws `FileError`. */
   readonly temporaryFiles: { open(): FileHandle; freeBytes(): number };
   /** Longest pause of a client within a request. 0: no limit. */

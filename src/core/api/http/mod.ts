@@ -20,6 +20,7 @@ export {
   type BodyMemoryLimit,
   type Bytes,
   beginsAsSqlite,
+  ordinaryBodyBytes,
   readBody,
   type Unpacked,
   unpack,

@@ -389,8 +389,8 @@ export interface Sqlite {
 
 /** The last check before an instance grows for a large value. */
 export interface GrowthCheck {
-  /** Returns false if the process has no room for `bytes` more. */
-  admit(bytes: number): boolean;
+  /** Returns false if the process has no room for `bytes` more. `isKept`: they outlast the statement. */
+  admit(bytes: number, isKept: boolean): boolean;
   /** Reports that the memory of a large instance was freed. */
   freed(): void;
 }

@@ -173,6 +173,7 @@ class Instance implements Sqlite {
       },
       onClosed: (number) => {
         this.#connections[number] = null;
+        memory.sessions.delete(number);
         this.#releaseIfUnused();
       },
       extensions:
@@ -234,6 +235,7 @@ class Instance implements Sqlite {
   openSession(store: TransactionStore, options: ConnectionOptions): SqlConnection {
     const file = new ReaderFile(this.#heap, store, store);
     return this.#open(file, OpenFlag.readWrite, options.isShared === true, options, (connection) => {
+      if (options.isShared !== true) this.#memory.sessions.add(connection.number);
       // Small temporary tables stay in the page cache, where the limit on temporary files does not see them.
       const tableBytesMax = options.isShared === true ? undefined : options.tenant?.().tableBytesMax;
       const pagesMax = Math.min(2 ** 31, Math.ceil((tableBytesMax ?? 0) / 4096) + 1);

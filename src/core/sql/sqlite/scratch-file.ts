@@ -32,7 +32,7 @@ export class ScratchBudget {
   constructor(limits: ScratchLimits) {
     this.limits = limits;
     const { scratchBytesMax = bytesMaxDefault } = limits;
-    this.space = new Budget(scratchBytesMax, scratchBytesMax / 2);
+    this.space = new Budget(scratchBytesMax, { headroomBytes: scratchBytesMax / 2 });
   }
 
   /** Returns a zeroed chunk, "disk" for a chunk that must be on disk, or null if the limit is reached. */

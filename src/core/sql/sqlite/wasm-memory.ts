@@ -11,10 +11,13 @@ export class WasmMemory {
   readonly #shared: SharedMemory | null;
   /** Returns the database whose statement is running, which pays for the growth. Null: the first one. */
   runningDatabase: (() => string | null) | null = null;
+  /** The connections of open transactions, by number. They keep the instance, and all that it has grown by, until they end. */
+  readonly sessions = new Set<number>();
   #reservedBytes = 0;
   /** The same bytes by database. */
   readonly #shares = new Map<string | null, number>();
   #sizeBytes = 0;
+  #hasHeldLargeValue = false;
 
   /** `shared` is null if only the runtime limits the memory. */
   constructor(shared: SharedMemory | null) {
@@ -23,7 +26,11 @@ export class WasmMemory {
 
   /** See `Sqlite.isLarge`. */
   get isLarge(): boolean {
-    return this.#shared !== null && (this.#reservedBytes > 0 || this.#sizeBytes > this.#shared.keptBytes);
+    if (this.#shared === null) return false;
+    const { keptBytes } = this.#shared;
+    // A small node has no room for a second instance, which the next transactions would fill in the same way.
+    if (this.sessions.size > 0 && !this.#hasHeldLargeValue && Number.isFinite(keptBytes)) return false;
+    return this.#reservedBytes > 0 || this.#sizeBytes > keptBytes;
   }
 
   /** Lets `memory` grow by `pages` of 64 KiB. C has asked for `askedBytes` of them. Returns whether there is room. */
@@ -32,7 +39,7 @@ export class WasmMemory {
     if (shared !== null) {
       const sizeBytes = memory.buffer.byteLength + pages * pageBytes;
       const isOrdinary = sizeBytes <= ordinaryBytes || askedBytes <= smallAllocationBytes;
-      if (!isOrdinary && shared.growth?.admit(pages * pageBytes) === false) return false;
+      if (!isOrdinary && shared.growth?.admit(pages * pageBytes, this.sessions.size > 0) === false) return false;
       const wantedBytes = Math.max(0, sizeBytes - shared.unsharedBytes) - this.#reservedBytes;
       if (wantedBytes > 0) {
         const database = this.runningDatabase?.() ?? null;
@@ -41,6 +48,7 @@ export class WasmMemory {
         this.#shares.set(database, (this.#shares.get(database) ?? 0) + wantedBytes);
       }
       this.#sizeBytes = sizeBytes;
+      this.#hasHeldLargeValue ||= !isOrdinary;
     }
     try {
       memory.grow(pages);
@@ -53,6 +61,7 @@ export class WasmMemory {
   /** Releases all reservations, once their memory is collected. Call this when the instance is no longer used. */
   release(): void {
     const shares = [...this.#shares];
+    this.sessions.clear();
     // The caller's stack still holds the instance. After texts of 2 MB an idle node of 128 MB keeps 52 MB instead of 68.
     if (this.isLarge)
       void Promise.resolve().then(() => {

@@ -1,12 +1,12 @@
-import { Budget, Reservation } from "../../base/mod.ts";
+import { Budget, modestBytes, type ProcessMemory, Reservation } from "../../base/mod.ts";
 import type { HranaError } from "../../sql/results/mod.ts";
 import type { SqlConnection } from "../../sql/sqlite/mod.ts";
 import type { MemoryShare } from "../work/mod.ts";
 
 /** Memory of a session that has done nothing yet. */
 const connectionBytes = 128 * 1024;
-/** A session, and the sessions of a database, may keep this much even if memory is short. */
-const modestBytes = 512 * 1024;
+/** Enough for 32 small transactions, which may use the last memory of the process. */
+const ordinaryBytes = 32 * connectionBytes;
 
 export const noSessionMemory: HranaError = {
   code: "TRANSACTION_BUSY",
@@ -19,12 +19,18 @@ export class SessionMemory {
   readonly changes: Budget;
   /** All that can't go to a file: connections, schemas, statements, texts and the numbers of pages. */
   readonly #state: Budget;
+  readonly #processMemory: ProcessMemory;
   /** True if the sessions had filled their instance of SQLite after the last request. The rest of it is for other databases. */
   isInstanceFull = false;
 
-  constructor({ sizes, bytesMax }: MemoryShare) {
-    this.changes = new Budget(sizes.transactionBytes);
-    this.#state = new Budget(sizes.sessionBytes + sizes.sessionShare * bytesMax);
+  constructor({ sizes, bytesMax }: MemoryShare, processMemory: ProcessMemory) {
+    this.#processMemory = processMemory;
+    this.changes = new Budget(sizes.transactionBytes, { processMemory });
+    this.#state = new Budget(sizes.sessionBytes + sizes.sessionShare * bytesMax, { processMemory, ordinaryBytes });
+  }
+
+  get isProcessShort(): boolean {
+    return !this.#processMemory.allows(0, Number.POSITIVE_INFINITY);
   }
 
   /** Returns the reservation for a new session, or null if its database has used up its share. */
@@ -41,7 +47,7 @@ export class SessionMemory {
   keep(kept: Reservation, connection: SqlConnection, otherBytes: number): boolean {
     let bytes = connectionBytes + otherBytes;
     // Measuring a connection takes time, so it waits until memory is short.
-    if (this.check(connection)) {
+    if (this.check(connection) || this.isProcessShort) {
       connection.run("PRAGMA shrink_memory");
       bytes += connection.memoryUse().schemaBytes();
     }

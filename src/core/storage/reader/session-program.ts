@@ -4,7 +4,7 @@ import { NoMemoryError, type SqlConnection, type Sqlite } from "../../sql/sqlite
 import { orUnusable, timeoutMsOf } from "../databases/mod.ts";
 import { PendingPages, PendingRows, SnapshotPages, TransactionPages } from "../files/mod.ts";
 import type { FromReader, ProgramPorts, ReaderData, SessionOrder } from "../work/mod.ts";
-import { beginCancelToken, RequestLimit, transactionName } from "../work/mod.ts";
+import { beginCancelToken, MeasuredMemory, RequestLimit, transactionName } from "../work/mod.ts";
 import { RowCapture, TableCatalog } from "../writer/mod.ts";
 import { NamedSession, noMemory } from "./named-session.ts";
 import { noSessionMemory, SessionMemory } from "./session-memory.ts";
@@ -45,13 +45,14 @@ export class SessionProgram {
   constructor(view: ReaderView, parts: SessionParts) {
     this.#view = view;
     this.#parts = parts;
-    this.#memory = new SessionMemory(parts.memory);
+    this.#memory = new SessionMemory(parts.memory, new MeasuredMemory(parts, parts.memory));
     this.#below = new SnapshotConnections(view, SnapshotPages, Number.POSITIVE_INFINITY);
   }
 
-  /** True if replacing the thread's instance of SQLite would free nothing, because sessions use its memory. */
-  get isInstanceFull(): boolean {
-    return this.#memory.isInstanceFull;
+  /** True if replacing the thread's instance of SQLite would only take more memory, because sessions keep the old one alive. */
+  get needsInstance(): boolean {
+    const { sqlite } = this.#view;
+    return this.#memory.isInstanceFull || (sqlite.isLarge && this.uses(sqlite) && this.#memory.isProcessShort);
   }
 
   /** Returns whether a session is open in this instance. */

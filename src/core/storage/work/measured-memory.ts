@@ -1,49 +1,84 @@
-import { garbage } from "../../base/mod.ts";
+import { garbage, type ProcessMemory } from "../../base/mod.ts";
 import { type Clock, type Files, privateBytes } from "../../ports/mod.ts";
 import type { GrowthCheck } from "../../sql/sqlite/mod.ts";
-import type { MemoryShare } from "./sql-memory.ts";
+import type { SystemMemory } from "./sql-memory.ts";
 
 interface MeasuringPorts {
   readonly clock: Clock;
   readonly files: Pick<Files, "exists" | "open">;
 }
 
-/** Returns the part of the system's limit that SQLite leaves for the program's pages, and for requests in progress. */
-const marginBytes = (systemBytesMax: number): number => Math.min(0.15 * systemBytesMax, 128 * 1024 * 1024);
 /** Time in which a statement is expected to fill the memory that it was granted. Until then the system does not count it. */
 const fillMs = 1_000;
+const measureIntervalMs = 10;
+const collectIntervalMs = 250;
+/** A database must leave this multiple of its bytes free, because copies and garbage take several times the counted size. */
+const freeFactor = 4;
 
 /**
- * Refuses to let SQLite grow if the system would then kill the process. The budgets can't prevent that by themselves, because
- * each is generous, and together they exceed the memory of a small node.
+ * The memory of the whole process, as the system measures it. Each budget is generous, and together they exceed the memory of a
+ * small node, so they and SQLite's instances also ask here before they grow.
  */
-export class MeasuredMemory implements GrowthCheck {
+export class MeasuredMemory implements GrowthCheck, ProcessMemory {
   readonly #ports: MeasuringPorts;
-  readonly #share: MemoryShare;
+  readonly #system: SystemMemory;
+  /** The part of the system's limit that is left for the program's pages, and for requests in progress. */
+  readonly #marginBytes: number;
+  /** The latest measurement, plus what this thread has allowed since. */
+  #usedBytes = 0;
+  #measuredMs = Number.NEGATIVE_INFINITY;
+  #collectFromMs = Number.NEGATIVE_INFINITY;
 
-  constructor(ports: MeasuringPorts, share: MemoryShare) {
+  constructor(ports: MeasuringPorts, system: SystemMemory) {
     this.#ports = ports;
-    this.#share = share;
+    this.#system = system;
+    this.#marginBytes = Math.min(0.15 * system.systemBytesMax, 128 * 1024 * 1024);
   }
 
-  admit(bytes: number): boolean {
-    if (this.#tryAdmit(bytes)) return true;
-    garbage.collect("all");
-    return this.#tryAdmit(bytes);
+  /** The more a database holds, the earlier it is refused, so that the last memory goes to those that hold little. */
+  allows(bytes: number, heldBytes: number): boolean {
+    const neededBytes = this.#neededBytes(bytes, heldBytes);
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (nowMs - this.#measuredMs >= measureIntervalMs) this.#measure();
+    if (bytes > 0 && !this.#hasRoom(neededBytes) && nowMs >= this.#collectFromMs) this.#collect();
+    if (!this.#hasRoom(neededBytes)) return false;
+    this.#usedBytes += bytes;
+    return true;
+  }
+
+  admit(bytes: number, isKept: boolean): boolean {
+    const neededBytes = this.#neededBytes(bytes, isKept ? bytes : 0);
+    this.#measure();
+    if (!this.#hasRoom(neededBytes)) this.#collect();
+    if (!this.#hasRoom(neededBytes)) return false;
+    Atomics.store(this.#system.forecast, 0, BigInt(this.#usedBytes + bytes));
+    Atomics.store(this.#system.forecast, 1, BigInt(Math.floor(this.#ports.clock.nowMs())));
+    return true;
   }
 
   freed(): void {
-    Atomics.store(this.#share.forecast, 0, 0n);
+    Atomics.store(this.#system.forecast, 0, 0n);
   }
 
-  #tryAdmit(bytes: number): boolean {
-    const { forecast, systemBytesMax } = this.#share;
-    const nowMs = Math.floor(this.#ports.clock.nowMs());
-    const isRecent = Math.abs(nowMs - Number(Atomics.load(forecast, 1))) < fillMs;
-    const usedBytes = Math.max(privateBytes(this.#ports.files), isRecent ? Number(Atomics.load(forecast, 0)) : 0);
-    if (usedBytes + bytes > systemBytesMax - marginBytes(systemBytesMax)) return false;
-    Atomics.store(forecast, 0, BigInt(usedBytes + bytes));
-    Atomics.store(forecast, 1, BigInt(nowMs));
-    return true;
+  #neededBytes(bytes: number, heldBytes: number): number {
+    return bytes + Math.min(this.#marginBytes, freeFactor * heldBytes);
+  }
+
+  #hasRoom(bytes: number): boolean {
+    return this.#usedBytes + bytes <= this.#system.systemBytesMax - this.#marginBytes;
+  }
+
+  #collect(): void {
+    garbage.collect("all");
+    this.#measure();
+    this.#collectFromMs = this.#measuredMs + collectIntervalMs;
+  }
+
+  #measure(): void {
+    const { clock, files } = this.#ports;
+    const { forecast } = this.#system;
+    const isRecent = Math.abs(clock.nowMs() - Number(Atomics.load(forecast, 1))) < fillMs;
+    this.#usedBytes = Math.max(privateBytes(files), isRecent ? Number(Atomics.load(forecast, 0)) : 0);
+    this.#measuredMs = clock.monotonicMs();
   }
 }

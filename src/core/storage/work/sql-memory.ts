@@ -76,6 +76,8 @@ export interface MemoryShare {
   readonly sizes: MemorySizes;
 }
 
+export type SystemMemory = Pick<MemoryShare, "systemBytesMax" | "forecast">;
+
 const slotCount = 1024;
 const createCounters = (): Counters => new BigInt64Array(new SharedArrayBuffer(8 * slotCount));
 
@@ -98,7 +100,7 @@ export class SqlMemory {
   readonly #bytesMax: number;
   readonly sizes: MemorySizes;
   readonly #taken = createCounters();
-  readonly #system: Pick<MemoryShare, "systemBytesMax" | "forecast">;
+  readonly system: SystemMemory;
 
   constructor(
     bytesMax: number,
@@ -106,7 +108,7 @@ export class SqlMemory {
     systemBytesMax = Number.POSITIVE_INFINITY,
   ) {
     this.#bytesMax = bytesMax;
-    this.#system = { systemBytesMax, forecast: new BigInt64Array(new SharedArrayBuffer(16)) };
+    this.system = { systemBytesMax, forecast: new BigInt64Array(new SharedArrayBuffer(16)) };
     this.sizes = sizes;
   }
 
@@ -126,7 +128,7 @@ export class SqlMemory {
   }
 
   share(): MemoryShare {
-    return { bytesMax: this.#bytesMax, taken: this.#taken, own: createCounters(), sizes: this.sizes, ...this.#system };
+    return { bytesMax: this.#bytesMax, taken: this.#taken, own: createCounters(), sizes: this.sizes, ...this.system };
   }
 
   /** Takes back the share of an ended thread. */

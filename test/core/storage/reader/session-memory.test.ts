@@ -6,7 +6,7 @@ const mib = 1 << 20;
 
 /** Returns the number of sessions of one database that a reader admits, if each keeps 2 MiB for a large schema. */
 function admitted(nodeBytes: number): number {
-  const memory = new SessionMemory(new SqlMemory(512 * mib, memorySizes(nodeBytes)).share());
+  const memory = new SessionMemory(new SqlMemory(512 * mib, memorySizes(nodeBytes)).share(), { allows: () => true });
   let count = 0;
   while (memory.admit("acme")?.covers(2 * mib) === true) count++;
   return count;
