@@ -21,14 +21,12 @@ const leanSettings = {
   BUN_JSC_maximumInliningDepth: "1",
   BUN_JSC_maximumOMGCandidateCost: "8000",
   MIMALLOC_PURGE_DELAY: "0",
-  // Only functions that stay hot are compiled, and a collection returns its memory at once.
+  // Compiling only the functions that stay hot saves 10 MB, and slows down the first few thousand requests.
   BUN_JSC_thresholdForJITSoon: "1000",
   BUN_JSC_thresholdForJITAfterWarmUp: "3000",
   BUN_JSC_thresholdForOptimizeSoon: "20000",
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "20000",
   BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "20000",
-  BUN_JSC_sweepSynchronously: "1",
-  BUN_JSC_numberOfGCMarkers: "1",
 };
 /** The optimizing compiler for JavaScript takes 5 to 10 MB. SQLite's code, which is WASM, has one of its own. */
 const tinySettings = { ...leanSettings, BUN_JSC_useDFGJIT: "0" };
