@@ -1,3 +1,5 @@
+import { connect } from "node:http2";
+import { text as textOf } from "node:stream/consumers";
 import { setTimeout as later } from "node:timers/promises";
 import { beforeAll, describe, expect, test } from "vitest";
 import { Child } from "./child.ts";
@@ -23,6 +25,15 @@ describe.each([
     expect(responses.map((response) => decodeURI(JSON.parse(response.body.toString()).url).split("?")[1])).toEqual(
       Array(2).fill("q='Köln😀'"),
     );
+  });
+
+  test.runIf(runtime === "deno")("a client may begin with HTTP/2, without TLS", async () => {
+    const session = connect(`http://127.0.0.1:${port}`);
+    const posts = [2, 300_000].map((length) =>
+      textOf(session.request({ ":method": "POST", ":path": "/whole" }).end("x".repeat(length))),
+    );
+    expect((await Promise.all(posts)).map((answer) => JSON.parse(answer).length)).toEqual([2, 300_000]);
+    session.close();
   });
 
   test("an empty Expect and a repeated Content-Length are accepted, however the bytes are split", async () => {

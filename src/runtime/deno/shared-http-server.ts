@@ -1,4 +1,5 @@
 import { setMaxIdleHTTPParsers } from "node:http";
+import { Socket } from "node:net";
 import { garbage } from "../../core/base/mod.ts";
 import type { ServeHttp } from "../../core/ports/mod.ts";
 import { type HttpCalls, HttpsServer, servePlainHttp } from "../http/mod.ts";
@@ -20,6 +21,10 @@ let refusedBytes = 0;
 
 const calls: HttpCalls = {
   ...httpCalls,
+  // `Deno.serve` speaks HTTP/2 without TLS, so clients of a node on Deno may rely on it.
+  rewind(socket, bytes) {
+    if (socket instanceof Socket) socket.removeAllListeners("data").pause().unshift(bytes);
+  },
   refused({ rawPacket }) {
     refusedBytes += rawPacket?.length ?? 0;
     if (refusedBytes < refusedBytesMax) return;

@@ -17,6 +17,8 @@ export interface Http1Parts {
   readonly library: HandedServer;
   /** The connections by the streams that `library` has of them. */
   readonly connections: WeakMap<object, Http1Connection>;
+  /** Takes over a connection that begins with the preface of HTTP/2. Null: such a connection is refused. */
+  readonly acceptHttp2: ((socket: ClientSocket) => void) | null;
   readonly headerBytesMax: number;
 }
 
@@ -27,6 +29,8 @@ const bodyBytesMax = 64 * 1024;
 const waitingBytesMax = 4096;
 /** Time for the rest of a request that has begun. Then `node:http` waits for it, with its limits. */
 const restMsMax = 50;
+
+const http2Preface = "PRI * HTTP/2.0\r\n";
 
 const arrived: GuardedRequest = { complete: true, httpVersion: "1.1", headers: {} };
 const failure: HttpAnswer = { status: 500, headers: {}, body: null };
@@ -217,8 +221,21 @@ export class Http1Connection implements GuardedResponse {
   /** Leaves the connection to the library. */
   #giveUp(): void {
     const held = this.#takeHeld();
+    if (held !== null && this.#switchToHttp2(held)) return;
     if (held !== null) this.#pass(held, "library-only");
     if (this.socket.readableEnded) this.#pass(null, "library-only");
+  }
+
+  #switchToHttp2(bytes: Bytes): boolean {
+    const { socket } = this;
+    const { acceptHttp2, guard, http } = this.#parts;
+    if (acceptHttp2 === null || this.#feed !== null || !beginsWith(bytes, http2Preface)) return false;
+    // Nothing begins on a connection whose way stays "shortcut".
+    this.#way = "shortcut";
+    http.rewind?.(socket, bytes);
+    if (guard.upgraded(socket, arrived)) acceptHttp2(socket);
+    else socket.destroy();
+    return true;
   }
 
   /** Passes bytes to the library; null: their end. */

@@ -34,7 +34,13 @@ export class Http1Server {
   readonly #sharing: HttpServerOptions["sharing"];
   readonly #webSockets: WebSockets;
 
-  constructor(http: HttpCalls, peers: Http1Parts["peers"], served: HttpApp, options: HttpServerOptions) {
+  constructor(
+    http: HttpCalls,
+    peers: Http1Parts["peers"],
+    served: HttpApp,
+    options: HttpServerOptions,
+    acceptHttp2: Http1Parts["acceptHttp2"] = null,
+  ) {
     const { timers } = peers;
     const app = new PartingApp(served);
     const guard = new ConnectionGuard(options, timers);
@@ -76,7 +82,16 @@ export class Http1Server {
       http.refused?.(fault);
       guard.broken(connectionOf(stream).socket, ...refusalOf(fault, options.headerBytesMax));
     });
-    this.#parts = { http, peers, app, guard, library, connections, headerBytesMax: options.headerBytesMax };
+    this.#parts = {
+      http,
+      peers,
+      app,
+      guard,
+      library,
+      connections,
+      acceptHttp2,
+      headerBytesMax: options.headerBytesMax,
+    };
     this.#sharing = options.sharing;
   }
 

@@ -144,6 +144,8 @@ export interface HttpCalls {
     options: { hostname: string; autoCleanupIncoming: boolean; errorHandler(error: unknown): Response },
   ): HttpListener;
   readonly loadWebSockets: LoadWebSockets;
+  /** Puts received bytes back for a socket's next reader. With this, clients may speak HTTP/2 without TLS (RFC 9113, 3.3). */
+  rewind?(socket: ClientSocket, bytes: Bytes): void;
   /** Called with the error of each request that is not valid. */
   refused?(fault: HttpFault): void;
   /** Closes a connection after `idleMs` without traffic; 0: never. */

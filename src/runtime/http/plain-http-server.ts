@@ -2,6 +2,7 @@ import { type HttpApp, type HttpServer, type HttpServerOptions, listenOn } from 
 import type { ClientSocket } from "../shared/mod.ts";
 import { type NetServer, opened, type PeerCalls, type TcpOptions, tcpOptions } from "../shared/mod.ts";
 import { Http1Server } from "./http1-server.ts";
+import { Http2Server } from "./http2-server.ts";
 import type { HttpCalls } from "./node-http.ts";
 
 /** The calls of a runtime that accept the connections of clients. */
@@ -18,7 +19,12 @@ export async function servePlainHttp(
   app: HttpApp,
   options: HttpServerOptions,
 ): Promise<HttpServer> {
-  const server = new Http1Server(http, peers, app, options);
+  let h2: Http2Server | undefined;
+  const acceptHttp2 = (socket: ClientSocket): void => {
+    h2 ??= new Http2Server(http, peers.timers, app, options);
+    h2.accept(socket);
+  };
+  const server = new Http1Server(http, peers, app, options, http.rewind === undefined ? null : acceptHttp2);
   const front = peers.net.createServer({ ...tcpOptions, allowHalfOpen: true }, (socket) => server.accept(socket));
   const isShared = options.sharing !== undefined;
   const port = await listenOn(
@@ -30,6 +36,9 @@ export async function servePlainHttp(
   return {
     port,
     renewTls: () => undefined,
-    close: (times) => server.close({ underWay: () => 0, stopListening: () => front.close() }, times),
+    close(times) {
+      h2?.drain();
+      return server.close({ underWay: () => 0, stopListening: () => front.close() }, times);
+    },
   };
 }
