@@ -153,7 +153,7 @@ export class MemoryGuard {
   /** Notes traffic of WebSockets. Its buffers are garbage at once, and many connections can make it faster than it is checked. */
   #passed(bytes: number): void {
     this.#passedBytes += bytes;
-    if (this.#passedBytes > passedBytesMax) {
+    if (this.#passedBytes > (this.#usedBytes > this.#criticalBytes ? passedBytesMax / 4 : passedBytesMax)) {
       this.#passedBytes = 0;
       this.#measure();
       if (this.#isFull) this.#collect(this.#ports.clock.monotonicMs());

@@ -21,6 +21,9 @@ const leanSettings = {
   BUN_JSC_maximumInliningDepth: "1",
   BUN_JSC_maximumOMGCandidateCost: "8000",
   MIMALLOC_PURGE_DELAY: "0",
+  // A collection that runs beside the program lets garbage pile up meanwhile.
+  BUN_JSC_numberOfGCMarkers: "1",
+  BUN_JSC_useConcurrentGC: "0",
   // Compiling only the functions that stay hot saves 10 MB, and slows down the first few thousand requests.
   BUN_JSC_thresholdForJITSoon: "1000",
   BUN_JSC_thresholdForJITAfterWarmUp: "3000",
