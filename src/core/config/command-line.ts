@@ -187,8 +187,8 @@ function defaultReaders(cpus: number, memoryBytesMax: number): number {
   return Math.max(1, Math.min(cpus - 1, affordable));
 }
 
-/** Leaves two cores to the main thread and the engine. Each thread needs its part of the memory, and more than 8 gain nothing. */
-function defaultHttpThreads({ os, cpus, processBytesMax }: Machine): number {
+/** The meaning of `-http-threads=-1`. It leaves two cores to the main thread and the engine, and allows 512 MiB for each thread. */
+function automaticHttpThreads({ os, cpus, processBytesMax }: Machine): number {
   if (os !== "linux" || cpus < 4 || processBytesMax < 2 ** 30) return 0;
   return Math.min(cpus - 2, 8, Math.floor(processBytesMax / 2 ** 29));
 }
@@ -224,7 +224,7 @@ function buildConfig(
     httpBodyBytesMax: Number(values["http-body-max"]),
     httpHeaderBytesMax: Number(values["http-header-max"]),
     httpConnectionsMax: Number(values["http-conns-max"]),
-    httpThreads: values["http-threads"] < 0n ? defaultHttpThreads(machine) : Number(values["http-threads"]),
+    httpThreads: values["http-threads"] < 0n ? automaticHttpThreads(machine) : Number(values["http-threads"]),
     httpRequestTimeoutMs: Math.max(0, toMs(values["http-request-timeout"])),
     httpIdleTimeoutMs: Math.max(0, toMs(values["http-idle-timeout"])),
     raftAddress: Object.freeze(identity.raftAddress),

@@ -63,7 +63,7 @@ const http = {
     },
   ),
   "http-threads": int(
-    -1n,
+    0n,
     "N",
     "Threads that serve clients, on Linux; 0 = the main thread does; -1 = cores minus 2, from 4 cores and 1 GiB on.",
     { ours: true },

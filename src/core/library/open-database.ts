@@ -66,9 +66,7 @@ async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: 
   const folder = dir ?? folders.mkdtempSync(`${temporaryFolder(ports, folders)}/quolite-`);
   const removeFiles = (): void => (memory ? folders.rmSync(folder, { recursive: true, force: true }) : undefined);
   try {
-    // The cores belong to the program, unless it asks for serving threads.
-    const httpThreads = options.httpThreads ?? 0;
-    const flags = flagsOf({ ...(memory && memoryOptions), ...options, httpThreads });
+    const flags = flagsOf({ ...(memory && memoryOptions), ...options });
     const commandLine = parseCommandLine([...flags, facts.resolvePath(folder)], "quolite", facts);
     if (commandLine.type === "exit") throw failure("OPEN_FAILED", optionFault(commandLine.error));
     const { config } = commandLine;

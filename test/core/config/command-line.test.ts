@@ -328,7 +328,7 @@ describe("the settings", () => {
       httpBodyBytesMax: 268_435_456,
       httpHeaderBytesMax: 65_536,
       httpConnectionsMax: 16_384,
-      httpThreads: 2,
+      httpThreads: 0,
       httpRequestTimeoutMs: 60_000,
       httpIdleTimeoutMs: 0,
       statementBounds: { sqlBytesMax: 268_435_456, resultBytesMax: 67_108_864, parseBytesMax: 2 ** 31 - 2 ** 24 },
@@ -469,13 +469,15 @@ test("small machines with many cores have fewer readers, unless a flag says othe
 });
 
 test.for([
-  ["D", { cpus: 3 }, 0],
-  ["D", { cpus: 4 }, 2],
-  ["D", { cpus: 64 }, 8],
-  ["D", { cpus: 64, memoryBytes: 2 ** 30 }, 2],
-  ["D", { cpus: 64, memoryBytes: 2 ** 30 - 1 }, 0],
-  ["-memory-max 536870912 D", { cpus: 64 }, 0],
-  ["D", { cpus: 64, os: "darwin" }, 0],
+  ["D", { cpus: 4 }, 0],
+  ["D", { cpus: 64 }, 0],
+  ["-http-threads -1 D", { cpus: 3 }, 0],
+  ["-http-threads -1 D", { cpus: 4 }, 2],
+  ["-http-threads -1 D", { cpus: 64 }, 8],
+  ["-http-threads -1 D", { cpus: 64, memoryBytes: 2 ** 30 }, 2],
+  ["-http-threads -1 D", { cpus: 64, memoryBytes: 2 ** 30 - 1 }, 0],
+  ["-http-threads -1 -memory-max 536870912 D", { cpus: 64 }, 0],
+  ["-http-threads -1 D", { cpus: 64, os: "darwin" }, 0],
   ["-http-threads 0 D", { cpus: 64 }, 0],
   ["-http-threads 3 D", { cpus: 1 }, 3],
 ] as const)("%s on a machine with %j has %i serving threads", ([line, machine, httpThreads]) => {
