@@ -284,6 +284,7 @@ export const table: Readonly<Record<string, Room>> = {
     types: ["service"],
   },
   "api/console": { rooms: [] },
+  "api/openapi": { rooms: ["base", "auth", "sql/request"] },
   "api/routes": {
     rooms: [
       "base",
@@ -294,6 +295,7 @@ export const table: Readonly<Record<string, Room>> = {
       "api/middleware",
       "api/console",
       "api/files",
+      "api/openapi",
       "auth",
       "sql/sqlite",
       "sql/request",

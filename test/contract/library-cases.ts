@@ -557,6 +557,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       assert.deepEqual(await db.query("SELECT * FROM foo"), []);
       // Relative, since the database does not know the path before it.
       assert.equal((await app.request("/quolite/")).headers.get("location"), "console/");
+      assert.match(await (await app.request("/quolite/openapi.json")).text(), /^\{"openapi":"3\.1\.0"/);
       await db.close();
       assert.equal((await app.request("/quolite/db/query?q=SELECT+1")).status, 503);
     }),

@@ -57,7 +57,7 @@ const integerNames = ["retries", "trailing_logs"] as const;
 const rowFormats = ["csv", "ndjson"] as const;
 const limitNames = ["rows_max", "value_max"] as const;
 /** All parameters of the API. Those that only rqlite needs have no effect. */
-const knownNames = [
+export const knownNames = [
   ...durationNames,
   ...integerNames,
   ...limitNames,

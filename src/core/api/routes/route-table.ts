@@ -22,6 +22,7 @@ import { licenses } from "./licenses.ts";
 import { load } from "./load.ts";
 import { metrics } from "./metrics.ts";
 import { nodes } from "./nodes.ts";
+import { openApi } from "./openapi.ts";
 import { heap, pprof } from "./pprof.ts";
 import { query } from "./query.ts";
 import { readyz } from "./readyz.ts";
@@ -46,15 +47,15 @@ const hranaVersion = readable({ type: text, permissions: null, handler: (c) => c
 const noSync: HonoRoute = { type: text, permissions: null, handler: refuseSync };
 const noCall: HonoRoute = { permissions: null, handler: refuseCall };
 
-/** Returns all routes. The first path that fits a request counts. */
-export const routeTable = ({ logins }: Api): RouteTable => ({
+/** Returns all routes. The first path that fits a request counts. A new route also needs an entry in `api/openapi`. */
+export const routeTable = (api: Api): RouteTable => ({
   // Console
   "/": { "*": { permissions: null, handler: consoleRedirect(302, "Found") } },
   "/console": { "*": { permissions: null, handler: consoleRedirect(301, "Moved Permanently") } },
   "/console/session": {
     ...readable({ type: json, permissions: null, handler: session }),
-    POST: { type: json, permissions: null, handler: logIn(logins) },
-    DELETE: { type: json, permissions: null, handler: logOut(logins) },
+    POST: { type: json, permissions: null, handler: logIn(api.logins) },
+    DELETE: { type: json, permissions: null, handler: logOut(api.logins) },
   },
   "/console/*": readable({ counter: "ui", permissions: ["ui"], isOpen: isLoginFile, handler: consoleFile }),
 
@@ -123,6 +124,7 @@ export const routeTable = ({ logins }: Api): RouteTable => ({
   "/readyz": readable(readyz),
   "/metrics": { GET: { type: text, permissions: ["status"], handler: metrics } },
   "/licenses": { GET: { type: text, permissions: ["status"], handler: licenses } },
+  "/openapi.json": readable({ type: json, permissions: null, handler: openApi(() => routeTable(api)) }),
   "/debug/vars": { "*": { type: json, permissions: ["status"], handler: debugVars } },
   "/debug/pprof/heap": { "*": { permissions: ["all"], handler: heap } },
   "/debug/pprof/*": { "*": { permissions: ["status"], handler: pprof } },

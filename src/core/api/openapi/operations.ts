@@ -1,0 +1,225 @@
+/** Describes the routes of the route table: their purposes, parameters and bodies. */
+import type { Permission } from "../../auth/mod.ts";
+import type { JsonObject } from "../../base/mod.ts";
+import type { ParameterKey } from "./parameters.ts";
+import { listOf, mapOf, nullable, object, ref, type Schema, string } from "./schemas.ts";
+
+/** OpenAPI's media type objects by their content type. */
+export type Content = JsonObject;
+
+interface Details {
+  readonly note?: string;
+  /** The key of a parameter in the path comes first. */
+  readonly takes?: readonly ParameterKey[];
+  readonly body?: Content;
+  readonly isBodyOptional?: boolean;
+  /** Further responses by status. The errors that follow from parameters, body and permissions are added later. */
+  readonly also?: Readonly<Record<number, Content>>;
+  /** For a route that checks the caller itself: the least that it needs. */
+  readonly permissions?: readonly Permission[];
+  /** The content of errors, if it is more than text. */
+  readonly errors?: Content;
+}
+
+/** `ok` is the content of the status 200, or null if the operation never has that status. */
+export type Operation = Details & { readonly id: string; readonly summary: string; readonly ok: Content | null };
+
+const op = (id: string, summary: string, ok: Content | null, details: Details = {}): Operation => ({
+  id,
+  summary,
+  ok,
+  ...details,
+});
+const taking = (...takes: readonly ParameterKey[]): Details => ({ takes });
+
+const jsonOf = (schema: Schema, example?: unknown): Content => ({ "application/json": { schema, example } });
+const json = (name: string, example?: unknown): Content => jsonOf(ref(name), example);
+const file = (type: string): Content => ({ [type]: { schema: { ...string, format: "binary" } } });
+const textOf = (type: string, more: JsonObject = {}): Content => ({ [type]: { schema: string, ...more } });
+/** `x-itemSchema` describes each line, as `itemSchema` does from OpenAPI 3.2 on. */
+const lines = (type: string, item: Schema): Content => textOf(type, { "x-itemSchema": item });
+const events = (item: Schema): Content => ({ ...textOf("text/event-stream"), ...lines("application/x-ndjson", item) });
+
+export const text = textOf("text/plain");
+const empty: Content = {};
+const binary = file("application/octet-stream");
+const html = textOf("text/html");
+const anyJson = jsonOf(mapOf(true));
+const writes = json("Statements", [["INSERT INTO foo(name, age) VALUES(?, ?)", "fiona", 20]]);
+const reads = json("Statements", [["SELECT * FROM foo WHERE name = :name", { name: "fiona" }]]);
+const written = json("Results", { results: [{ last_insert_id: 1, rows_affected: 1 }] });
+const rows = json("Results", { results: [{ columns: ["name"], types: ["text"], values: [["fiona"]] }] });
+const queried = { ...rows, ...textOf("text/csv"), ...lines("application/x-ndjson", mapOf(ref("Value"))) };
+const loaded = { ...string, contentMediaType: "application/json", contentSchema: ref("Results") };
+const backup = { ...binary, ...file("application/sql") };
+const clusterReport = { ...json("Cluster"), ...events(ref("ClusterEvent")) };
+const consoleFile = { ...html, ...file("*/*") };
+const named = json("DatabaseName", { name: "acme" });
+
+const toLeader = ["timeout", "redirect"] as const;
+const reading = ["level", "freshness", "freshness_strict", ...toLeader, "pretty"] as const;
+const ownRead = [...reading, "linearizable_timeout"] as const;
+const values = ["associative", "blob_array", "exact", "rows_max", "value_max"] as const;
+const running = ["db", "transaction", "tx", "seq", "db_timeout", ...values, "raft_index", "timings"] as const;
+const querying = [...running, ...ownRead, "qualify_columns", "fmt.rows", "separator.export", "decimal", "bom"] as const;
+const watching = ["db", "patch", "interval", "refresh", ...values, "qualify_columns", "Last-Event-ID"] as const;
+const guesses = ["header", "separator", "decimal", "dates", "encoding", "types", "sheet"] as const;
+const probing = ["timeout", "retries"] as const;
+const ending: Details = { takes: ["db", "tx.required", "seq.required", "timeout"], permissions: ["query"] };
+const streamNote = "`Accept` chooses between server-sent events and NDJSON.";
+
+const message = ref("HranaMessage");
+const stmt = { sql: "SELECT * FROM foo" };
+const batch = { steps: [{ stmt }] };
+const baton = nullable(string);
+const protobuf = file("application/x-protobuf");
+const oneResult = jsonOf(object({ result: message }));
+const pipeline = jsonOf(object({ requests: listOf(message) }, { baton }), { requests: [{ type: "execute", stmt }] });
+const pipelineResults = jsonOf(object({ baton, base_url: nullable(string), results: listOf(message) }));
+const oneStatement = jsonOf(object({ stmt: message }), { stmt });
+const oneBatch = jsonOf(object({ batch: message }), { batch });
+const cursor = jsonOf(object({ batch: message }, { baton }), { batch });
+const hrana = (body: Content): Details => ({
+  note: "Writes also need the permission `execute`. The prefix `/dev/NAME` of the path means `db=NAME`.",
+  takes: ["db", "timeout", "db_timeout", "linearizable_timeout"],
+  body,
+  permissions: ["query"],
+  errors: { ...json("HranaError"), ...text },
+});
+const noSync = "Refuse embedded replicas, which are not supported";
+const grpc = file("application/grpc-web+proto");
+
+/** Operations by tag, and then by method and path of the route table. HEAD follows from GET, and one method stands for `*`. */
+export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Operation>>>> = {
+  statements: {
+    "POST /db/execute": op("execute", "Run statements that write", written, {
+      takes: [...running, ...toLeader, "pretty", "queue", "wait", "noleader"],
+      body: { ...writes, ...text },
+    }),
+    "GET /db/query": op("queryByUrl", "Run the query in the URL", queried, taking("q", ...querying)),
+    "POST /db/query": op("query", "Run queries", queried, { takes: querying, body: { ...reads, ...text } }),
+    "POST /db/request": op("request", "Run statements that read and write", written, {
+      takes: [...running, ...reading, "qualify_columns"],
+      body: writes,
+    }),
+    "POST /db/transaction": op("beginTransaction", "Begin a transaction", jsonOf(object({ tx: string })), {
+      note: "Pass its token as `tx` to further requests. All modes except `readonly` need `execute` instead of `query`.",
+      takes: ["db", "mode", "timeout"],
+      permissions: ["query"],
+    }),
+    "POST /db/transaction/commit": op("commitTransaction", "Commit a transaction", jsonOf(object({})), ending),
+    "POST /db/transaction/rollback": op("rollbackTransaction", "Roll back a transaction", jsonOf(object({})), ending),
+    "GET /db/sql": op("analyzeByUrl", "Check an SQL text", json("Analysis"), taking("q", "db", "timings", "pretty")),
+    "POST /db/sql": op("analyze", "Check statements without running them", json("Analysis"), {
+      takes: ["db", "timings", "pretty"],
+      body: reads,
+    }),
+    "GET /db/tables": op("listTables", "List tables", json("Tables"), taking("db", "tables", "bytes", ...ownRead)),
+    "GET /db/watch": op("watchQueries", "Stream query results, now and after each change", events(ref("Event")), {
+      note: streamNote,
+      takes: ["q.watch", ...watching],
+    }),
+    "GET /db/changes": op("streamChanges", "Stream every committed change of a row", events(ref("Event")), {
+      note: streamNote,
+      takes: ["tables", "since", "row_ids_only", "q.changes", ...watching],
+    }),
+  },
+  files: {
+    "POST /db/import": op("importFile", "Store a CSV, TSV, NDJSON or Excel file in a table", json("Import"), {
+      note: "All rows are stored or none. The format is guessed, unless parameters state it.",
+      takes: ["table", "db", ...guesses, ...toLeader, "pretty"],
+      body: binary,
+      also: { 409: text, 507: text },
+    }),
+    "GET /db/backup": op("backup", "Download a consistent copy of the database", backup, {
+      takes: ["db", "fmt.backup", "tables", "vacuum", "compress", "noleader", ...toLeader],
+    }),
+    "POST /db/load": op("load", "Load a SQLite file or a dump", textOf("text/plain", { schema: loaded }), {
+      note: "A file replaces the database. The response is JSON with the content type of text, as in rqlite.",
+      takes: ["db", "timings", "pretty", ...toLeader],
+      body: binary,
+      also: { 409: text },
+    }),
+    "POST /boot": op("boot", "Replace the database of a lone node by a SQLite file", empty, { body: binary }),
+  },
+  databases: {
+    "GET /databases": op("listDatabases", "List named databases in the order of their names", json("Databases"), {
+      takes: ["prefix", "after", "limit", ...ownRead],
+    }),
+    "POST /databases": op("refuseNamelessDatabase", "Explain that the name belongs in the path", null),
+    "GET /databases/*": op("getDatabase", "Get the size and the limits", json("Database"), taking("name", ...ownRead)),
+    "POST /databases/*": op("createDatabase", "Create or copy a database", null, {
+      takes: ["name", "from", ...toLeader],
+      body: json("NewDatabase", { limits: { bytes_max: 100_000_000 } }),
+      isBodyOptional: true,
+      also: { 201: named, 409: text },
+    }),
+    "PATCH /databases/*": op("changeDatabase", "Rename a database or change its limits", named, {
+      takes: ["name", ...toLeader],
+      body: json("DatabaseChange", { name: "acme-2" }),
+      also: { 409: text },
+    }),
+    "DELETE /databases/*": op("dropDatabase", "Drop a database with all its data", named, taking("name", ...toLeader)),
+    "POST /erase": op("eraseDropped", "Erase dropped databases on all nodes", json("Erasure"), taking(...toLeader)),
+  },
+  cluster: {
+    "GET /nodes": op("listNodes", "Probe the members", json("Nodes"), taking("nonvoters", "ver", ...probing, "pretty")),
+    "GET /cluster": op("getCluster", "Get the state of all members, and the last events", clusterReport, {
+      note: "If `Accept` names a stream, the report comes every second.",
+      takes: ["pretty"],
+    }),
+    "GET /leader": op("getLeader", "Get the leader", json("Node"), taking(...probing, "pretty")),
+    "POST /leader": op("stepDown", "Hand the leadership over, to any voter or to the one in the body", empty, {
+      takes: ["wait", ...toLeader],
+      body: jsonOf(object({}, { id: string }), { id: "n2" }),
+      isBodyOptional: true,
+    }),
+    "DELETE /remove": op("removeNode", "Remove a node", empty, { takes: toLeader, body: json("NodeId", { id: "n3" }) }),
+  },
+  node: {
+    "GET /status": op("getStatus", "Get a report on this node", json("Status"), taking("key", "pretty")),
+    "GET /readyz": op("getReadiness", "Check whether this node is ready", text, taking("noleader", "sync", ...probing)),
+    "GET /metrics": op("getMetrics", "Get metrics in the format of Prometheus", text),
+    "POST /snapshot": op("snapshot", "Write a checkpoint now", empty, { also: { 204: empty } }),
+    "POST /reap": op("reap", "Write a checkpoint now, and count what it replaces", json("Reaping")),
+    "GET /licenses": op("getLicenses", "Get the licenses of quolite and of the packages in it", text),
+    "GET /openapi.json": op("getOpenApi", "Get this description", anyJson),
+    "GET /debug/vars": op("getVariables", "Get all counters in the format of Go's expvar", anyJson, taking("key")),
+    "GET /debug/pprof/heap": op("getHeapSnapshot", "Pause the node for a heap snapshot, which has secrets", binary),
+    "GET /debug/pprof/*": op("getProfile", "Profile this node", { ...anyJson, ...text }, taking("profile", "seconds")),
+  },
+  console: {
+    "GET /": op("redirectFromRoot", "Redirect to the console", null, { also: { 302: html } }),
+    "GET /console": op("redirectToConsole", "Redirect to the console's folder", null, { also: { 301: html } }),
+    "GET /console/*": op("getConsoleFile", "Get a file of the console", consoleFile, {
+      note: "The login page and the files under `static/` need no permission.",
+      takes: ["path"],
+      also: { 301: empty, 304: empty },
+    }),
+    "GET /console/session": op("getSession", "Get the caller's user and permissions", json("Session")),
+    "POST /console/session": op("logIn", "Log in, and get a cookie", json("Session"), {
+      note: "A user needs the permission `ui`, and a token `query`.",
+      body: json("Login", { user: "ada", password: "secret" }),
+      also: { 401: text },
+    }),
+    "DELETE /console/session": op("logOut", "End the login", json("Session")),
+  },
+  libsql: {
+    "POST /v1/execute": op("hranaExecute", "Run one statement", oneResult, hrana(oneStatement)),
+    "POST /v1/batch": op("hranaBatch", "Run one batch", oneResult, hrana(oneBatch)),
+    "POST /v2/pipeline": op("hranaPipelineV2", "Run requests on a stream", pipelineResults, hrana(pipeline)),
+    "POST /v3/pipeline": op("hranaPipelineV3", "Run requests on a stream", pipelineResults, hrana(pipeline)),
+    "POST /v3/cursor": op("hranaCursor", "Stream the rows of a batch", lines("text/plain", message), hrana(cursor)),
+    "POST /v3-protobuf/pipeline": op("hranaProtobufPipeline", "Run requests on a stream", protobuf, hrana(protobuf)),
+    "POST /v3-protobuf/cursor": op("hranaProtobufCursor", "Stream the rows of a batch", binary, hrana(protobuf)),
+    "GET /v1": op("hranaCheckV1", "Confirm version 1 of the protocol", text),
+    "GET /v2": op("hranaCheckV2", "Confirm version 2 of the protocol", text),
+    "GET /v3": op("hranaCheckV3", "Confirm version 3 of the protocol", text),
+    "GET /v3-protobuf": op("hranaCheckProtobuf", "Confirm version 3 of the protocol with protobuf", text),
+    "GET /info": op("refuseSyncInfo", noSync, null, { also: { 404: text } }),
+    "GET /export/*": op("refuseSyncExport", noSync, null, taking("path")),
+    "GET /sync/*": op("refuseSync", noSync, null, taking("path")),
+    "POST /wal_log.ReplicationLog/*": op("refuseReplicationCall", noSync, grpc, taking("path")),
+    "POST /proxy.Proxy/*": op("refuseProxyCall", noSync, grpc, taking("path")),
+  },
+};

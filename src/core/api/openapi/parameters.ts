@@ -1,0 +1,101 @@
+/** Parameters of URLs and headers. A key is the parameter's name, with a suffix where one name has several meanings. */
+import { type JsonObject, resultLimitMax } from "../../base/mod.ts";
+import { boolean, choice, databaseName, integer, listOf, number, type Schema, string } from "./schemas.ts";
+
+const query = (schema: Schema, description: string): JsonObject => ({ in: "query", description, schema });
+const needed = (parameter: JsonObject): JsonObject => ({ ...parameter, required: true });
+const inPath = (schema: Schema, description: string): JsonObject => needed({ in: "path", description, schema });
+const upTo = (maximum: number): Schema => ({ ...integer, minimum: 1, maximum });
+/** A flag is on whatever its value, so a client must not be able to send `false`. */
+const flag = (description: string): JsonObject => query({ ...boolean, const: true }, description);
+const duration = (description: string): JsonObject =>
+  query({ ...string, pattern: "^(0|([0-9]+(\\.[0-9]+)?(ns|us|ms|s|m|h))+)$", examples: ["10s"] }, description);
+
+const sql = { ...string, minLength: 1, examples: ["SELECT * FROM foo"] };
+const watched = query({ ...listOf(sql), minItems: 1, maxItems: 20 }, "Live queries.");
+const tx = query(
+  { ...string, minLength: 1 },
+  "The token of an open transaction. It needs `seq`, and excludes `queue`, `level`, `transaction` and `db_timeout`.",
+);
+const seq = query(
+  upTo(1e15 - 1),
+  "The request's number in `tx`, from 1. Repeat a number to get a lost response again.",
+);
+const prefix = { ...string, pattern: "^[a-z0-9_-]{0,64}$" };
+
+export const parameters = {
+  db: query(databaseName, "The named database. By default the first database, or the one to which the user is bound."),
+  q: needed(query(sql, "An SQL text.")),
+  transaction: flag("Runs all statements or none."),
+  tx,
+  seq,
+  "tx.required": needed(tx),
+  "seq.required": needed(seq),
+  mode: query(choice("deferred", "immediate", "concurrent", "readonly"), "`deferred` by default."),
+  queue: flag("Acknowledges at once, and writes a moment later. A crash can lose the write."),
+  wait: flag("Responds only when the queued write, or the change of the leader, is done."),
+  noleader: flag("Goes on without a leader: uses only this node's state."),
+  level: query(choice("none", "weak", "linearizable", "strong", "auto"), "Read consistency; `weak` by default."),
+  freshness: duration("With `level=none`, fails unless the node has heard from the leader within this time."),
+  freshness_strict: flag("The data must not be older than `freshness` either."),
+  linearizable_timeout: duration("Limit for a linearizable read; 10 s by default."),
+  db_timeout: duration("Limit for each statement; none by default."),
+  timeout: duration("Limit for waiting on other nodes; 30 s by default, and 10 min for an import."),
+  retries: query(integer, "Further attempts to reach another node."),
+  redirect: flag("Responds with 301 instead of forwarding the request to the leader."),
+
+  associative: flag("Returns rows as objects."),
+  blob_array: flag("Returns BLOBs as arrays of bytes instead of base64."),
+  exact: flag("Returns values as they are stored, in forms that show their storage class."),
+  qualify_columns: flag("Prefixes column names with their table."),
+  rows_max: query(upTo(resultLimitMax), "Cuts each result after this number of rows."),
+  value_max: query(upTo(resultLimitMax), "Cuts each TEXT and BLOB after this number of bytes."),
+  raft_index: flag("Adds the request's index in the log."),
+  timings: flag("Adds durations in seconds."),
+  pretty: flag("Indents the JSON."),
+
+  "fmt.rows": query(choice("csv", "ndjson"), "Streams the rows of one statement as a file."),
+  "separator.export": query(choice("comma", "semicolon"), "The separator of `fmt=csv`."),
+  bom: flag("Begins `fmt=csv` with the byte order mark that Excel needs."),
+  decimal: query(choice("point", "comma"), "The decimal mark in CSV."),
+  table: needed(query({ ...string, minLength: 1 }, "The table. It is created if it is missing.")),
+  header: query(boolean, "Whether the first row has the columns' names."),
+  separator: query(string, "`comma`, `semicolon`, `tab`, `bar`, or one punctuation character."),
+  dates: query(choice("dmy", "mdy", "keep"), "How to read dates such as `1/2/2026`."),
+  encoding: query(string, "The text encoding, such as `windows-1250`."),
+  types: query(string, "`integer`, `real`, `text` or nothing for each column, such as `text,,real`."),
+  sheet: query(string, "The sheet of an Excel file; by default the first one with cells."),
+  tables: query(string, "Only these tables, separated by commas."),
+  bytes: flag("Measures each table with its indexes, which reads all its pages."),
+  "fmt.backup": query(
+    choice("binary", "sql", "delete"),
+    "`sql` is a dump, and `delete` a file that is not in WAL mode.",
+  ),
+  vacuum: flag("Compacts the file. It works only with `fmt=binary`, the default."),
+  compress: flag("Compresses the body with gzip. `Content-Type` stays the same."),
+
+  "q.watch": needed(watched),
+  "q.changes": watched,
+  patch: flag("Sends differences if they are less than half as long as the result."),
+  interval: duration("Shortest time between two runs of a query; 100 ms by default, and at least 10 ms."),
+  refresh: duration("Runs the queries at this interval even without a commit; at least 1 s."),
+  since: query({ ...upTo(1e15 - 1), minimum: 0 }, "Begins after this log entry instead of now."),
+  row_ids_only: flag("Leaves out `before` and `after`."),
+  "Last-Event-ID": { in: "header", description: "Resumes after the event with this ID, on any node.", schema: string },
+
+  name: inPath({ ...databaseName, examples: ["acme"] }, "The database's name."),
+  from: query(databaseName, "Copies this named database."),
+  prefix: query(prefix, "Only names that begin with this text."),
+  after: query(prefix, "The `next` of the previous page."),
+  limit: query(upTo(10_000), "The length of a page; 1,000 by default."),
+
+  nonvoters: flag("Includes read replicas."),
+  ver: query(choice("1", "2"), "`2` returns a list in `nodes` instead of an object by ID."),
+  sync: flag("Waits until this node has caught up with the leader's commits."),
+  key: query(string, "Returns only this part. `/status` takes a dotted path, such as `store.leader`."),
+  profile: inPath(choice("profile", "cmdline", "symbol"), "`profile` is a CPU profile in V8's format."),
+  seconds: query({ ...number, exclusiveMinimum: 0, maximum: 300 }, "Duration of a CPU profile; 30 by default."),
+  path: inPath(string, "The rest of the path."),
+} as const;
+
+export type ParameterKey = keyof typeof parameters;
