@@ -1,58 +1,42 @@
-/**
- * Measures a node, or a cluster beside a node. Each number stands beside the limits of the same disk and HTTP stack in
- * the same run. `npm run bench -- --help` prints the options.
- */
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { cpus, release, tmpdir } from "node:os";
-import { join } from "node:path";
+/** Measures quolite beside rqlite in one paired run, and writes the tables of docs/benchmarks.md. See `usage`. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { existsSync, mkdtempSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { availableParallelism, cpus, tmpdir, totalmem } from "node:os";
+import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { runtimeNamed } from "../../test/support/server-process.ts";
-import { BesideBench } from "./beside.ts";
-import { ClusterBench } from "./cluster.ts";
-import { clusterRows, loadRows } from "./cluster-rows.ts";
+import { type Contest, type Contestant, runContest } from "./contest.ts";
 import { hasWrk } from "./load.ts";
-import { Bench, type Result } from "./node.ts";
-import { memoryFolder, withSyncsOf } from "./own-disk.ts";
-import { judge, short, table, verdictLines } from "./report.ts";
-import { rows } from "./rows.ts";
-import { rqliteWith } from "./targets.ts";
-import { ThreadsBench, threadRows } from "./threads.ts";
-import type { Row } from "./yardsticks.ts";
+import { short, summaryOf, table, withFigures } from "./report.ts";
+import { clusterRows, loadRows, singleNodeRows } from "./rows.ts";
 
-const usage = `npm run bench -- [OPTIONS]
-  --nodes N         a cluster beside one node (1)
-  --runtime NAME    node, bun, deno or compiled (node)
-  --only ROWS       rows of the table, or how their names begin: insert,read-weak
-  --seconds N       for each row (5)
-  --beside PROGRAM  as many nodes of another server with the same API, such as rqlited, in turns
-  --threads 0,1,3   one node for each number of serving threads, in turns
-  --pin             with --threads: the load has the last core, and the nodes the others; needs taskset
-  --sync-ms N       each node has a disk of its own, whose sync takes so long; needs strace
-  --folder FOLDER   on the disk to measure
-  --flags "-a -b=c" for every node of ours
-  --url URL         drives a server that is running, and starts none
-  --json FILE       the numbers again, for programs
+const usage = `npm run bench -- OPTIONS
+  --rqlite PATH       compare with this executable of rqlited
+  --http-threads N    compare a node that has N serving threads with one that has none
+  --write             put the tables into docs/benchmarks.md, and some of their rows into README.md
+  --only PATTERN      measure only the rows that match this regular expression, such as "point reads"
+  --turns N           turns of each contestant for each row (5)
+  --rows N            size of the table that is read, updated and indexed (500000)
+  --folder FOLDER     keep the data on the disk of this folder (the temporary folder)
+  --single-file PATH  measure this executable of quolite, instead of compiling the checkout
 `;
 
-/** Print only the message of a usage error, without a stack trace. */
+const root = join(import.meta.dirname, "../..");
+
+// A mistake in the options needs no stack trace.
 process.setUncaughtExceptionCaptureCallback((error) => {
-  console.error(error.message);
+  console.error(`${error.message}\n\n${usage}`);
   process.exit(2);
 });
 const { values } = parseArgs({
   options: {
-    nodes: { type: "string", default: "1" },
-    runtime: { type: "string", default: "node" },
-    url: { type: "string" },
+    rqlite: { type: "string" },
+    "http-threads": { type: "string" },
+    write: { type: "boolean", default: false },
     only: { type: "string" },
-    seconds: { type: "string", default: "5" },
-    json: { type: "string" },
-    folder: { type: "string" },
-    flags: { type: "string", default: "" },
-    threads: { type: "string" },
-    pin: { type: "boolean", default: false },
-    beside: { type: "string" },
-    "sync-ms": { type: "string" },
+    turns: { type: "string", default: "5" },
+    rows: { type: "string", default: "500000" },
+    folder: { type: "string", default: tmpdir() },
+    "single-file": { type: "string" },
     help: { type: "boolean", default: false },
   },
 });
@@ -60,128 +44,97 @@ if (values.help) {
   process.stdout.write(usage);
   process.exit(0);
 }
-const seconds = Number(values.seconds);
-if (!(seconds >= 1)) throw new Error("--seconds must be a number from 1");
-const nodes = Number(values.nodes);
-if (!(Number.isInteger(nodes) && nodes >= 1)) throw new Error("--nodes must be a whole number from 1");
-if (nodes > 1 && values.url !== undefined) throw new Error("--url is one node: leave --nodes away");
 
-const runtime = runtimeNamed(values.runtime);
-const { beside } = values;
-if (beside !== undefined && (values.url ?? values.threads) !== undefined)
-  throw new Error("--beside starts both servers: leave --url and --threads away");
-if (beside?.includes("/") && !existsSync(beside)) throw new Error(`--beside: there is no ${beside}`);
+function count(option: "turns" | "rows" | "http-threads"): number {
+  const text = values[option] ?? "";
+  // The loads have room for IDs of seven digits.
+  if (!/^[1-9]\d{0,6}$/.test(text)) throw new Error(`--${option}: expected 1 to 9999999, found "${text}"`);
+  return Number(text);
+}
 
-const syncMs = Number(values["sync-ms"] ?? 0);
-if (!(syncMs >= 0)) throw new Error("--sync-ms must be a number from 0");
-if (syncMs > 0 && values.url !== undefined)
-  throw new Error("--sync-ms is for nodes that are started here: leave --url away");
-const under = syncMs > 0 ? withSyncsOf(syncMs) : [];
+for (const option of ["rqlite", "single-file", "folder"] as const) {
+  const path = values[option];
+  if (path !== undefined && !existsSync(path)) throw new Error(`--${option}: expected a path, but ${path} is missing`);
+}
+if (values.write && (values.only ?? values["http-threads"] ?? values["single-file"]) !== undefined)
+  throw new Error("--write needs a complete run of this checkout: leave out --only, --http-threads and --single-file");
 
-const threads = values.threads?.split(",").map((count) => (/^\d+$/.test(count) ? Number(count) : Number.NaN));
-if (threads?.some(Number.isNaN)) throw new Error("--threads must be whole numbers with commas between them");
-if (threads !== undefined && (nodes > 1 || values.url !== undefined))
-  throw new Error("--threads starts single nodes: leave --nodes and --url away");
-if (values.pin && (threads === undefined || syncMs > 0 || cpus().length < 2))
-  throw new Error("--pin needs --threads and two cores, and does not go with --sync-ms");
+const executable = resolve(values["single-file"] ?? join(root, "dist/quolite"));
+const singleFile: Contestant = { name: "single file", runtime: "compiled", binary: executable };
+const rqlited = values.rqlite === undefined ? null : resolve(values.rqlite);
+const contests: Contest[] = [];
+if (rqlited !== null) {
+  const node: Contestant = { name: "Node", runtime: "node" };
+  const rqlite: Contestant = { name: "rqlite", runtime: "compiled", binary: rqlited };
+  contests.push(
+    { title: "one node", nodes: 1, contestants: [node, singleFile, rqlite], rows: singleNodeRows },
+    { title: "three nodes", nodes: 3, contestants: [singleFile, rqlite], rows: clusterRows },
+  );
+}
+if (values["http-threads"] !== undefined) {
+  const flag = `-http-threads=${count("http-threads")}`;
+  const threaded: Contestant = { ...singleFile, name: flag, flags: [flag] };
+  contests.push({ title: "serving threads", nodes: 1, contestants: [threaded, singleFile], rows: loadRows });
+}
+if (contests.length === 0) throw new Error("expected something to compare with: give --rqlite or --http-threads");
 
-const wanted = values.only?.split(",");
-const isPart = (name: string, part: string): boolean => name === part || name.startsWith(`${part}-`);
-const isWanted = (name: string): boolean => wanted === undefined || wanted.some((part) => isPart(name, part));
-const singleRows = threads === undefined ? rows : threadRows;
-const names = (beside !== undefined ? loadRows(nodes) : nodes === 1 ? singleRows : clusterRows).map(({ name }) => name);
-const unknown = wanted?.filter((part) => !names.some((name) => isPart(name, part))) ?? [];
-if (unknown.length > 0) throw new Error(`--only: there is no ${unknown.join(", ")} among ${names.join(", ")}`);
-
+const only = new RegExp(values.only ?? "");
+const chosen = contests
+  .map((contest) => ({ ...contest, rows: contest.rows.filter(({ name }) => only.test(name)) }))
+  .filter(({ rows }) => rows.length > 0);
+if (chosen.length === 0) {
+  const names = new Set(contests.flatMap(({ rows }) => rows.map(({ name }) => name)));
+  throw new Error(`--only: "${values.only}" matches none of the rows:\n${[...names].join("\n")}`);
+}
+const [turns, tableRows] = [count("turns"), count("rows")];
 process.setUncaughtExceptionCaptureCallback(null);
 
-/** A row and its subject. */
-interface Step {
-  readonly name: string;
-  readonly needs: "url" | "process";
-  run(): Promise<readonly Result[]>;
+/** Returns a program's version, runtime and SQLite version. */
+function versionOf(program: string): string {
+  const { stdout, stderr, status } = spawnSync(program, ["-version"], { encoding: "utf8" });
+  if (status !== 0) throw new Error(`${program} -version failed: ${stderr}`);
+  return `\`${`${stdout}${stderr}`.replace(/\(.*/s, "").trim()}\``;
 }
 
-interface Plan {
-  readonly steps: readonly Step[];
-  end(): Promise<void>;
+/** Describes everything that the figures depend on. */
+function conditions(): string {
+  const git = (...args: string[]): string => execFileSync("git", args, { cwd: root, encoding: "utf8" }).trim();
+  const changes = git("status", "--porcelain", "src", "scripts") === "" ? "" : " with uncommitted changes";
+  const tmpfs = 0x01021994;
+  return [
+    `Commit: \`${git("rev-parse", "--short=8", "HEAD")}\`${changes}, measured on ${new Date().toISOString().slice(0, 10)}`,
+    `Machine: ${availableParallelism()} cores (${cpus()[0]?.model}), ${Math.round(totalmem() / 2 ** 30)} GiB, ${process.platform}, ` +
+      `data ${statfsSync(values.folder).type === tmpfs ? "in memory" : "on one disk"}`,
+    `Node: ${process.version}, running the source`,
+    `Single file: ${versionOf(executable)}`,
+    ...(rqlited === null ? [] : [`rqlite: ${versionOf(rqlited)}`]),
+    `Load: ${hasWrk ? "`wrk`" : "the built-in client"}; turns for each row: ${turns}; rows in the table: ${short(tableRows)}`,
+  ]
+    .map((line) => `- ${line}`)
+    .join("\n");
 }
 
-function plan<Target extends { end(): Promise<void> }>(target: Target, rows: readonly Row<Target>[]): Plan {
-  const steps = rows.map(({ name, needs, run }) => ({ name, needs, run: () => run(target) }));
-  return { steps, end: () => target.end() };
+if (values["single-file"] === undefined)
+  execFileSync("npm", ["run", "-s", "compile"], { cwd: root, stdio: ["ignore", 2, 2] });
+const parts = [conditions()];
+const folder = mkdtempSync(join(values.folder, "quolite-bench-"));
+// Nodes end with this process, but may still write for a moment.
+process.once("exit", () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
+process.once("SIGINT", () => process.exit(130));
+process.once("SIGTERM", () => process.exit(143));
+for (const contest of chosen) {
+  const results = await runContest(contest, { folder, turns, tableRows });
+  const names = contest.contestants.map(({ name }) => name);
+  parts.push(table([contest.title, ...names], results));
 }
+const figures = parts.join("\n\n");
+console.log(figures);
 
-const folder = mkdtempSync(join(values.folder ?? (syncMs > 0 ? memoryFolder : tmpdir()), "quolite-bench-"));
-const flags = values.flags.split(" ").filter((flag) => flag !== "");
-const context = { runtime, url: values.url?.replace(/\/$/, "") ?? null, folder, seconds, flags, under };
-const bench =
-  beside !== undefined
-    ? plan<BesideBench>(new BesideBench(context, nodes, beside), loadRows(nodes))
-    : threads !== undefined
-      ? plan(new ThreadsBench(context, threads, values.pin), threadRows)
-      : nodes === 1
-        ? plan(new Bench(context), rows)
-        : plan(new ClusterBench(context, nodes), clusterRows);
-const results: Result[] = [];
-const failures: string[] = [];
-
-async function close(): Promise<void> {
-  await bench.end();
-  rmSync(folder, { recursive: true, force: true });
+function write(page: string, text: string): void {
+  const path = join(root, page);
+  writeFileSync(path, withFigures(readFileSync(path, "utf8"), text));
 }
-process.once("SIGINT", () => close().then(() => process.exit(130)));
-process.once("SIGTERM", () => close().then(() => process.exit(143)));
-
-try {
-  for (const row of bench.steps.filter(({ name }) => isWanted(name))) {
-    if (row.needs === "process" && context.url !== null) {
-      console.error(`${row.name}: left out, it starts and stops nodes and --url is only driven`);
-      continue;
-    }
-    if (row.name === "sync" && syncMs > 0) {
-      console.error("sync: left out, it would measure memory");
-      continue;
-    }
-    try {
-      for (const result of await row.run()) {
-        results.push(result);
-        console.error(`${result.name}: ${short(result.value)} ${result.unit}`);
-      }
-    } catch (error) {
-      failures.push(row.name);
-      console.error(`${row.name}: ${error instanceof Error ? error.message : String(error)}`);
-    }
-  }
-} finally {
-  await close();
+if (values.write) {
+  write("docs/benchmarks.md", figures);
+  write("README.md", summaryOf(figures));
 }
-
-const machine = { cpus: cpus().length, model: cpus()[0]?.model ?? "", system: `${process.platform} ${release()}` };
-const load = hasWrk ? "wrk" : "scripts/bench/client.ts";
-// The known numbers of rqlite are for a disk at its real speed.
-const known = syncMs > 0 ? {} : rqliteWith(nodes);
-const verdicts = judge(results, nodes, known);
-const disks = syncMs > 0 ? `, syncs of ${syncMs} ms` : "";
-const subject = `${values.url ?? runtime}${nodes === 1 ? "" : `, ${nodes} nodes`}${disks}${values.pin ? ", pinned" : ""}`;
-console.log(`\n${subject}, ${machine.cpus} x ${machine.model}, load by ${load}, ${seconds} s a row\n`);
-console.log(table(results, known));
-console.log(`\n${verdictLines(verdicts)}`);
-if (failures.length > 0) console.log(`failed: ${failures.join(", ")}`);
-if (values.json !== undefined) {
-  const report = {
-    at: new Date().toISOString(),
-    nodes,
-    syncMs,
-    runtime,
-    url: values.url ?? null,
-    machine,
-    load,
-    seconds,
-    results,
-    verdicts,
-    failures,
-  };
-  writeFileSync(values.json, `${JSON.stringify(report, null, 2)}\n`);
-}
-process.exitCode = failures.length === 0 ? 0 : 1;

@@ -11,7 +11,7 @@ const load: Load = JSON.parse(json);
 const template = Buffer.from(requestText(host, load));
 const markAt = template.indexOf(randomMark);
 
-const latenciesMs: number[] = [];
+let requests = 0;
 let errors = 0;
 let running = true;
 
@@ -49,9 +49,7 @@ function runClient(): Promise<void> {
   return new Promise((resolve) => {
     const socket = connect({ host: hostname, port: Number(port || 80), noDelay: true });
     let pending: Buffer = Buffer.alloc(0);
-    let sentMs = 0;
     const send = (): void => {
-      sentMs = performance.now();
       socket.write(nextRequest());
     };
     socket.on("connect", send);
@@ -59,7 +57,7 @@ function runClient(): Promise<void> {
       pending = pending.length === 0 ? bytes : Buffer.concat([pending, bytes]);
       const length = responseLength(pending);
       if (length < 0) return;
-      latenciesMs.push(performance.now() - sentMs);
+      requests++;
       if (pending[9] !== 0x32) errors++;
       pending = pending.subarray(length);
       if (running) send();
@@ -79,7 +77,4 @@ setTimeout(() => {
 }, load.seconds * 1000);
 await Promise.all(clients);
 const seconds = (performance.now() - startedMs) / 1000;
-latenciesMs.sort((a, b) => a - b);
-const percentile = (share: number): number => latenciesMs[Math.floor((latenciesMs.length - 1) * share)] ?? 0;
-const result = { requests: latenciesMs.length, seconds, p50Ms: percentile(0.5), p99Ms: percentile(0.99), errors };
-console.log(`LOAD ${JSON.stringify(result)}`);
+console.log(`LOAD ${JSON.stringify({ requests, seconds, errors })}`);

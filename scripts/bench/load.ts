@@ -12,15 +12,11 @@ export interface Load {
   readonly randomMax?: number;
   readonly clients: number;
   readonly seconds: number;
-  /** Prefix of the command that makes the load. */
-  readonly under?: readonly string[];
 }
 
 export interface LoadResult {
   readonly requests: number;
   readonly seconds: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
   /** Answers other than 2xx, and broken connections. */
   readonly errors: number;
 }
@@ -51,11 +47,10 @@ function wrkScript(host: string, load: Load): string {
 math.randomseed(os.time())
 function request() return before .. string.format("%07d", math.random(${load.randomMax ?? 1})) .. after end`;
   return `${request}
-function done(summary, latency)
+function done(summary)
   local e = summary.errors
-  io.write(string.format('LOAD {"requests":%d,"seconds":%f,"p50Ms":%f,"p99Ms":%f,"errors":%d}\\n', summary.requests,
-    summary.duration / 1e6, latency:percentile(50) / 1e3, latency:percentile(99) / 1e3,
-    e.connect + e.read + e.write + e.status + e.timeout))
+  io.write(string.format('LOAD {"requests":%d,"seconds":%f,"errors":%d}\\n', summary.requests,
+    summary.duration / 1e6, e.connect + e.read + e.write + e.status + e.timeout))
 end
 `;
 }
@@ -84,10 +79,9 @@ function readResult(text: string): LoadResult {
 /** Sends load for `load.seconds`. Throws if the load could not be made at all. */
 export async function drive(url: string, load: Load): Promise<LoadResult> {
   const { host } = new URL(url);
-  const { under = [] } = load;
   if (!hasWrk) {
     const client = join(import.meta.dirname, "client.ts");
-    return readResult(await output([...under, process.execPath, client, url, JSON.stringify(load)]));
+    return readResult(await output([process.execPath, client, url, JSON.stringify(load)]));
   }
   const folder = mkdtempSync(join(tmpdir(), "quolite-load-"));
   try {
@@ -101,7 +95,7 @@ export async function drive(url: string, load: Load): Promise<LoadResult> {
       "--duration",
       `${load.seconds}s`,
     ];
-    return readResult(await output([...under, "wrk", ...counts, "--timeout", "30s", "--script", script, url]));
+    return readResult(await output(["wrk", ...counts, "--timeout", "30s", "--script", script, url]));
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

@@ -1,102 +1,84 @@
-/** The bench's numbers as a table, beside the numbers to compare them with. */
-import type { Result } from "./node.ts";
-import { rqliteWith, targetsWith } from "./targets.ts";
+/** Turns measurements into Markdown, and places it between the markers of a page. */
 
-/** rqlite's numbers, by the names of the bench's rows. */
-type Known = ReturnType<typeof rqliteWith>;
+/** As it is written after a number. More is better for a rate, and less for the others. */
+export type Unit = "/s" | " ms" | " MB";
 
-/** A target and its result. */
-export interface Verdict {
-  readonly sentence: string;
-  readonly measured: number;
-  readonly goal: number;
-  readonly met: boolean;
+/** One row of a table. */
+export interface Result {
+  readonly name: string;
+  readonly unit: Unit;
+  /** The value of each turn, for each contestant. The others are compared with the last contestant. */
+  readonly turns: readonly (readonly number[])[];
 }
 
-/** Judges the targets whose numbers were all measured in this run. `known` has rqlite's numbers for runs without it. */
-export function judge(results: readonly Result[], nodes = 1, known: Known = rqliteWith(nodes)): readonly Verdict[] {
-  const values = new Map(results.map(({ name, value }) => [name, value]));
-  const besides = new Map(results.flatMap(({ name, beside }) => (beside === undefined ? [] : [[name, beside]])));
-  const verdicts: Verdict[] = [];
-  for (const { sentence, measured, goal, better } of targetsWith(nodes)) {
-    const value = measured(
-      (name) => values.get(name) ?? Number.NaN,
-      (name) => besides.get(name) ?? known[name] ?? Number.NaN,
-      (name) => besides.get(name) ?? Number.NaN,
+/** The rows that the README repeats, by the title of their table. */
+const summaryRows = [
+  ["one node", "inserts, 64 clients"],
+  ["three nodes", "inserts, 64 clients"],
+  ["one node", "point reads, 64 clients"],
+  ["one node", "full scan with a filter"],
+  ["one node", "building an FTS5 index"],
+  ["one node", "restart after SIGKILL"],
+  ["three nodes", "time without writes after the leader is killed"],
+  ["one node", "resident memory after a restart"],
+] as const;
+
+const markedFigures = /(?<=<!-- npm run bench writes from here -->\n\n).*(?=\n\n<!-- to here -->)/s;
+
+/** Formats a number with three significant digits, because further ones would be noise. */
+export const short = (value: number): string => value.toLocaleString("en-US", { maximumSignificantDigits: 3 });
+
+function median(values: readonly number[]): number {
+  const sorted = values.toSorted((a, b) => a - b);
+  const middle = (sorted.length - 1) / 2;
+  return ((sorted[Math.floor(middle)] ?? Number.NaN) + (sorted[Math.ceil(middle)] ?? Number.NaN)) / 2;
+}
+
+/** Returns the row's name, and each contestant's median with the median of its ratios to the last contestant's same turn. */
+export function cells({ name, unit, turns }: Result): readonly string[] {
+  const baseline = turns.at(-1) ?? [];
+  const cell = (values: readonly number[]): string => {
+    const figure = `${short(median(values))}${unit}`;
+    if (values === baseline) return figure;
+    const ratio = median(
+      values.map((value, turn) => (value / (baseline[turn] ?? Number.NaN)) ** (unit === "/s" ? 1 : -1)),
     );
-    if (Number.isNaN(value)) continue;
-    verdicts.push({ sentence, measured: value, goal, met: better === "higher" ? value >= goal : value <= goal });
-  }
-  return verdicts;
+    return `${figure} (${ratio.toFixed(ratio < 1 ? 2 : 1)}×)`;
+  };
+  return [name, ...turns.map(cell)];
 }
 
-/** Formats a number for a column. */
-export function short(value: number | undefined): string {
-  if (value === undefined) return "";
-  if (Math.abs(value) >= 100) return Math.round(value).toLocaleString("en-US");
-  return value.toFixed(Math.abs(value) >= 10 ? 1 : 2);
+function markdown(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  const line = (row: readonly string[]): string => `| ${row.join(" | ")} |`;
+  return [line(head), `|---|${"---:|".repeat(head.length - 1)}`, ...rows.map(line)].join("\n");
 }
 
-const timesAsGood = ({ value, unit }: Result, beside: number): number =>
-  unit === "ms" ? beside / value : value / beside;
+export const table = (head: readonly string[], results: readonly Result[]): string =>
+  markdown(head, results.map(cells));
 
-interface Column {
-  readonly title: string;
-  readonly isNumber: boolean;
-  cell(result: Result, known: Known): string;
+/** Returns the README's table: the last two columns of a few rows of the page's figures. Throws if a row is missing. */
+export function summaryOf(figures: string): string {
+  const rows = summaryRows.map(([title, name]) => {
+    const lines = figures
+      .split("\n\n")
+      .find((part) => part.startsWith(`| ${title} |`))
+      ?.split("\n");
+    const line = lines?.find((text) => text.startsWith(`| ${name} |`));
+    if (line === undefined) throw new Error(`expected the row "${name}" in the table "${title}"`);
+    return [`${title}: ${name}`, ...line.slice(2, -2).split(" | ").slice(-2)];
+  });
+  return markdown(["measurement", "quolite's single file", "rqlite"], rows);
 }
 
-const text = (title: string, cell: Column["cell"]): Column => ({ title, isNumber: false, cell });
-const number = (title: string, value: (result: Result, known: Known) => number | undefined): Column => ({
-  title,
-  isNumber: true,
-  cell: (result, known) => short(value(result, known)),
-});
-
-const columns: readonly Column[] = [
-  text("", (r) => r.name),
-  number("measured", (r) => r.value),
-  text("unit", (r) => r.unit),
-  number("p50 ms", (r) => r.p50Ms),
-  number("p99 ms", (r) => r.p99Ms),
-  number("CPU µs", (r) => r.cpuMicros),
-  number("main µs", (r) => r.mainMicros),
-  number("% of do-nothing", (r) => (r.doNothing === undefined ? undefined : (100 * r.value) / r.doNothing)),
-  number("computed limit", (r) => r.computedLimit),
-  number("disk B", (r) => r.diskBytes),
-  number("wire B", (r) => r.wireBytes),
-  number("/ one node", (r) => (r.oneNode === undefined ? undefined : r.value / r.oneNode)),
-  number("beside", (r) => r.beside),
-  number("times as good", (r) => (r.beside === undefined ? undefined : timesAsGood(r, r.beside))),
-  number("rqlite", (r, known) => (r.beside === undefined ? known[r.name] : undefined)),
-  text("", (r) => r.note ?? ""),
-];
-
-/** Returns the lines of a Markdown table, aligned for terminals. Empty columns are omitted. */
-export function table(results: readonly Result[], known: Known = rqliteWith(1)): string {
-  const filled = columns
-    .map(({ title, isNumber, cell }) => ({ title, isNumber, cells: results.map((result) => cell(result, known)) }))
-    .filter(({ cells }) => results.length === 0 || cells.some((cell) => cell !== ""))
-    .map((column) => ({ ...column, width: Math.max(3, column.title.length, ...column.cells.map((c) => c.length)) }));
-  const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
-  const lines = [-1, ...results.keys()].map((row) =>
-    line(
-      filled.map(({ title, isNumber, cells, width }) => {
-        const cell = row < 0 ? title : (cells[row] ?? "");
-        return isNumber ? cell.padStart(width) : cell.padEnd(width);
-      }),
-    ),
-  );
-  const rule = `|${filled.map(({ width, isNumber }) => `${"-".repeat(width + 1)}${isNumber ? ":" : "-"}`).join("|")}|`;
-  return [lines[0], rule, ...lines.slice(1)].join("\n");
+/** Returns the text between a page's markers. Throws if the page has none. */
+export function figuresOf(page: string): string {
+  const figures = markedFigures.exec(page)?.[0];
+  if (figures === undefined) throw new Error(`expected markers in the page that match ${markedFigures}`);
+  return figures;
 }
 
-/** Returns one line for each target: met or missed. */
-export function verdictLines(verdicts: readonly Verdict[]): string {
-  return verdicts
-    .map(
-      ({ sentence, measured, goal, met }) =>
-        `${met ? "met   " : "MISSED"}  ${sentence}: ${short(measured)} (goal ${short(goal)})`,
-    )
-    .join("\n");
+/** Replaces the text between a page's markers. Throws if the page has none. */
+export function withFigures(page: string, figures: string): string {
+  figuresOf(page);
+  return page.replace(markedFigures, () => figures);
 }

@@ -1,122 +1,171 @@
-/** The rows of a single node's table, in the order in which they run. */
-import { join } from "node:path";
-import { bigRows } from "../../test/support/disk-use.ts";
-import { countBytes, execute, queryNumber } from "../../test/support/http-calls.ts";
-import { databaseRows } from "./databases.ts";
-import { filterByPattern, searchVectors } from "./extensions.ts";
-import { idleResults, idleUse } from "./idle.ts";
-import { drive } from "./load.ts";
-import { insertLoads, insertSql, type NamedLoad, readLoads, scanLoad, updateLoad } from "./loads.ts";
-import { type Bench, elapsedMs, median, type Result } from "./node.ts";
-import { changes, watch } from "./streams.ts";
-import { transactions } from "./transactions.ts";
-import { type Row, yardsticks } from "./yardsticks.ts";
+/** The rows that the benchmark measures. Every contestant gets the same requests. */
+import type { ClusterProcess } from "../../test/support/cluster-process.ts";
+import { failoverGap, prepareFailover } from "../../test/support/failover-gap.ts";
+import { execute, query, queryNumber } from "../../test/support/http-calls.ts";
+import { drive, type Load, randomMark } from "./load.ts";
+import type { Unit } from "./report.ts";
 
-async function restart(bench: Bench, name: string, signal: "SIGTERM" | "SIGKILL"): Promise<readonly Result[]> {
-  const tookMs: number[] = [];
-  for (let round = 0; round < 3; round++) {
-    const server = await bench.bigServer();
-    await execute(server.url, ["CREATE TABLE IF NOT EXISTS bench_insert(id INTEGER PRIMARY KEY, name TEXT)"]);
-    await drive(server.url, { path: "/db/execute", body: JSON.stringify([insertSql]), clients: 64, seconds: 2 });
-    await server.end(signal);
-    const again = await bench.start(join(bench.context.folder, "big"));
-    bench.replaceBigServer(again);
-    tookMs.push(again.readyMs);
-  }
-  return [
-    {
-      name,
-      value: median(tookMs),
-      unit: "ms",
-      note: `from the spawn to /readyz 200; ${tookMs.map((ms) => Math.round(ms)).join(", ")}`,
-    },
-  ];
+/** A running contestant. A single node is a cluster of one. */
+export interface Subject {
+  readonly name: string;
+  readonly cluster: ClusterProcess;
+  /** Number of rows in the table `items`. */
+  readonly tableRows: number;
 }
 
-const loadRow = ({ name, run }: NamedLoad): Row<Bench> => ({
-  name,
-  needs: "url",
-  run: async (bench) => [await run(bench, name)],
-});
+export interface Row {
+  readonly name: string;
+  readonly unit: Unit;
+  /** Turns that don't count, because the runtime is still compiling the hot path. */
+  readonly warmUpTurns?: number;
+  /** Takes one turn. Throws if a request fails, so that errors never count as speed. */
+  measure(subject: Subject): Promise<number>;
+}
 
-export const rows: readonly Row<Bench>[] = [
-  ...yardsticks,
+const leaderUrl = async ({ cluster }: Subject): Promise<string> => (await cluster.leader()).url;
+
+async function elapsedMs(work: () => Promise<unknown>): Promise<number> {
+  const startedMs = performance.now();
+  await work();
+  return performance.now() - startedMs;
+}
+
+/** Creates the tables, with the same content on every contestant. */
+export async function fill(subject: Subject): Promise<void> {
+  const { cluster, tableRows } = subject;
+  await execute(await leaderUrl(subject), [
+    "CREATE TABLE events(id INTEGER PRIMARY KEY, name TEXT)",
+    "CREATE TABLE items(id INTEGER PRIMARY KEY, parent INTEGER, n INTEGER, title TEXT)",
+    `INSERT INTO items WITH RECURSIVE r(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM r WHERE i < ${tableRows})
+      SELECT i, 1 + i * 7919 % ${tableRows}, i % 1000, printf('item%d colour%d size%d', i * 31 % 50021, i % 97, i % 13) FROM r`,
+  ]);
+  await prepareFailover(cluster);
+  // A linearizable read waits until the node has applied the rows.
+  for (const { url } of cluster.nodes) await queryNumber(url, "SELECT count(*) FROM items", "?level=linearizable");
+}
+
+/** Sends load for one turn. */
+async function turn(url: string, load: Omit<Load, "seconds">): Promise<{ requests: number; seconds: number }> {
+  const result = await drive(url, { ...load, seconds: 1 });
+  if (result.errors > 0) throw new Error(`${result.errors} of ${result.requests} requests failed`);
+  return result;
+}
+
+/** Counts rows per second, and checks that every acknowledged row is there. */
+function inserts(name: string, clients: number, parameters = "", rowsPerRequest = 1): Row {
+  const body = JSON.stringify(Array.from({ length: rowsPerRequest }, () => "INSERT INTO events(name) VALUES('fiona')"));
+  const measure = async (subject: Subject): Promise<number> => {
+    const url = await leaderUrl(subject);
+    const stored = (): Promise<number> => queryNumber(url, "SELECT coalesce(max(id), 0) FROM events", "?level=strong");
+    const before = await stored();
+    const { requests, seconds } = await turn(url, { path: `/db/execute${parameters}`, body, clients });
+    // A queued insert counts only once it is written.
+    const drainMs = parameters === "?queue" ? await elapsedMs(() => execute(url, [], "?queue&wait")) : 0;
+    const [acknowledged, found] = [requests * rowsPerRequest, (await stored()) - before];
+    if (found < acknowledged) throw new Error(`${acknowledged} inserts were acknowledged, but ${found} rows are there`);
+    return acknowledged / (seconds + drainMs / 1000);
+  };
+  return { name, unit: "/s", measure };
+}
+
+/** Runs a statement on random rows. SQL errors come with status 200, so one answer is checked for `expected` first. */
+function byRandomId(name: string, clients: number, path: string, sql: string, expected: string): Row {
+  const body = JSON.stringify([`${sql} WHERE id = ${randomMark}`]);
+  const measure = async (subject: Subject): Promise<number> => {
+    const url = await leaderUrl(subject);
+    const sample = {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: body.replace(randomMark, "1"),
+    };
+    const answer = await (await fetch(`${url}${path}`, sample)).text();
+    if (!answer.includes(expected)) throw new Error(`expected ${expected} in the answer, found ${answer}`);
+    const { requests, seconds } = await turn(url, { path, body, clients, randomMax: subject.tableRows });
+    return requests / seconds;
+  };
+  return { name, unit: "/s", measure };
+}
+
+const pointReads = (name: string, clients: number): Row =>
+  byRandomId(name, clients, "/db/query?level=weak", "SELECT * FROM items", `"values":[[1,`);
+
+export const loadRows: readonly Row[] = [
+  { ...inserts("inserts, 64 clients", 64), warmUpTurns: 2 },
+  inserts("inserts, 256 clients", 256),
+  inserts("inserts, 1 client", 1),
+  inserts("queued inserts, 64 clients", 64, "?queue"),
+  inserts("inserts, 100 rows a transaction, 4 clients", 4, "?transaction", 100),
+  byRandomId("random updates, 64 clients", 64, "/db/execute", "UPDATE items SET n = n + 1", `"rows_affected":1`),
+  { ...pointReads("point reads, 64 clients", 64), warmUpTurns: 1 },
+  pointReads("point reads, 1 client", 1),
+];
+
+function longRead(name: string, sql: string): Row {
+  const measure = async (subject: Subject): Promise<number> => {
+    const url = await leaderUrl(subject);
+    return elapsedMs(() => query(url, sql));
+  };
+  return { name, unit: " ms", measure };
+}
+
+/** `undo` is not timed. It lets the next turn start from the same data. */
+function longWrite(name: string, statements: readonly string[], undo: string): Row {
+  const measure = async (subject: Subject): Promise<number> => {
+    const url = await leaderUrl(subject);
+    const tookMs = await elapsedMs(() => execute(url, statements));
+    await execute(url, [undo]);
+    return tookMs;
+  };
+  return { name, unit: " ms", measure };
+}
+
+/** Measures from the start of the new process to its first answer from the table. */
+function restart(name: string, signal: "SIGTERM" | "SIGKILL"): Row {
+  const measure = async ({ cluster, tableRows }: Subject): Promise<number> => {
+    const node = cluster.node(1);
+    await node.server.end(signal);
+    return elapsedMs(async () => {
+      await node.start();
+      await queryNumber(node.url, `SELECT id FROM items WHERE id = ${tableRows}`, "?level=strong");
+    });
+  };
+  return { name, unit: " ms", measure };
+}
+
+function memory(name: string, counter: "residentBytes" | "peakResidentBytes"): Row {
+  return { name, unit: " MB", measure: async ({ cluster }) => cluster.node(1).server.usage()[counter] / 1e6 };
+}
+
+/** Rows that depend on the amount of data come before the loads, which leave a faster contestant with more of it. */
+export const singleNodeRows: readonly Row[] = [
+  restart("restart after a clean stop", "SIGTERM"),
+  restart("restart after SIGKILL", "SIGKILL"),
+  memory("resident memory after a restart", "residentBytes"),
+  longRead("full scan with a filter", "SELECT count(*), sum(n) FROM items WHERE title LIKE '%colour7%'"),
+  longRead("full scan with GROUP BY", "SELECT n, count(*), max(title) FROM items GROUP BY n"),
+  longRead("join of the table with itself", "SELECT sum(a.n * b.n) FROM items a JOIN items b ON b.id = a.parent"),
+  longWrite("building an index", ["CREATE INDEX by_title ON items(title)"], "DROP INDEX by_title"),
+  longWrite(
+    "building an FTS5 index",
+    [
+      "CREATE VIRTUAL TABLE search USING fts5(title, content=items, content_rowid=id)",
+      "INSERT INTO search(search) VALUES('rebuild')",
+    ],
+    "DROP TABLE search",
+  ),
+  ...loadRows,
+  memory("peak resident memory", "peakResidentBytes"),
+];
+
+export const clusterRows: readonly Row[] = [
   {
-    name: "cold-start",
-    needs: "process",
-    async run(bench) {
-      const tookMs: number[] = [];
-      for (let round = 0; round < 5; round++) {
-        const server = await bench.start();
-        tookMs.push(server.readyMs);
-        await server.end("SIGKILL");
-      }
-      return [
-        { name: "cold-start", value: median(tookMs), unit: "ms", note: "empty folder, from the spawn to /readyz 200" },
-      ];
+    name: "time without writes after the leader is killed",
+    unit: " ms",
+    async measure({ cluster }) {
+      const { gapMs } = await failoverGap(cluster, "kill");
+      if (!Number.isFinite(gapMs)) throw new Error("no write succeeded after the leader was killed");
+      return gapMs;
     },
   },
-  {
-    name: "idle",
-    needs: "process",
-    async run(bench) {
-      const server = await bench.start();
-      try {
-        const [use] = await idleUse([server]);
-        return use === undefined ? [] : idleResults("", use);
-      } finally {
-        await server.end("SIGKILL");
-      }
-    },
-  },
-  ...insertLoads.map(loadRow),
-  loadRow(updateLoad),
-  ...readLoads.map(loadRow),
-  loadRow(scanLoad),
-  { name: "transactions", needs: "url", run: transactions },
-  { name: "watch", needs: "process", run: watch },
-  { name: "changes", needs: "process", run: changes },
-  { name: "vectors", needs: "process", run: searchVectors },
-  { name: "regexp", needs: "process", run: filterByPattern },
-  ...databaseRows,
-  {
-    name: "boot",
-    needs: "process",
-    async run(bench) {
-      await bench.endFirst();
-      const { tookMs, note } = await bench.boot();
-      return [{ name: "boot", value: tookMs, unit: "ms", ...(note === undefined ? {} : { note }) }];
-    },
-  },
-  {
-    name: "count",
-    needs: "process",
-    async run(bench) {
-      const { url } = await bench.bigServer();
-      const tookMs: number[] = [];
-      for (let round = 0; round < 5; round++) {
-        tookMs.push(
-          await elapsedMs(async () => {
-            const count = await queryNumber(url, "SELECT count(*) FROM big");
-            if (count !== bigRows) throw new Error(`count(*) says ${count}, ${bigRows} rows were put in`);
-          }),
-        );
-      }
-      return [{ name: "count", value: median(tookMs), unit: "ms", note: "count(*) of 4 M rows" }];
-    },
-  },
-  {
-    name: "backup",
-    needs: "process",
-    async run(bench) {
-      const { url } = await bench.bigServer();
-      let bytes = 0;
-      const tookMs = await elapsedMs(async () => {
-        bytes = await countBytes(`${url}/db/backup`);
-      });
-      return [{ name: "backup", value: tookMs, unit: "ms", note: `${Math.round(bytes / 1e6)} MB` }];
-    },
-  },
-  { name: "restart-clean", needs: "process", run: (bench) => restart(bench, "restart-clean", "SIGTERM") },
-  { name: "restart-crash", needs: "process", run: (bench) => restart(bench, "restart-crash", "SIGKILL") },
+  ...loadRows,
 ];

@@ -1,10 +1,11 @@
 import { spawn, spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { drive, hasWrk, type Load, randomMark, requestText } from "../../scripts/bench/load.ts";
-import { judge, table } from "../../scripts/bench/report.ts";
-import { longestGapMs, longestWriteMs, type Write } from "../support/steady-writer.ts";
+import { cells, figuresOf, summaryOf, table, withFigures } from "../../scripts/bench/report.ts";
+import { clusterRows, singleNodeRows } from "../../scripts/bench/rows.ts";
 
 describe("load", () => {
   const load: Load = {
@@ -78,73 +79,66 @@ describe("load", () => {
   });
 });
 
-test("a target is judged only where all its numbers were measured", () => {
-  const rate = (name: string, value: number) => ({ name, value, unit: "per second" as const });
-  expect(judge([rate("insert-64", 10), rate("sync", 8)])).toEqual([]);
-  const verdicts = judge([rate("insert-64", 10), rate("do-nothing-64", 19), rate("insert-1", 1), rate("sync", 8)]);
-  expect(verdicts.map(({ met }) => met)).toEqual([true, false]);
-});
+describe("figures", () => {
+  const read = (page: string): string => readFileSync(join(import.meta.dirname, "../..", page), "utf8");
+  const page = read("docs/benchmarks.md");
 
-test("a cluster has its own targets", () => {
-  const results = [
-    { name: "insert-1", value: 1500, unit: "per second" as const },
-    { name: "graceful-max", value: 101, unit: "ms" as const },
-  ];
-  expect(judge(results, 3).map(({ met }) => met)).toEqual([true, false]);
-  // With slowed disks, only numbers of the same run can be compared.
-  expect(judge(results, 3, {}).map(({ met }) => met)).toEqual([false]);
-});
+  test("the README repeats the benchmark page", () => {
+    expect(figuresOf(read("README.md"))).toBe(summaryOf(figuresOf(page)));
+  });
 
-test("what stood beside a cluster in its run is what it is judged by", () => {
-  const results = [{ name: "insert-1", value: 400, unit: "per second" as const, beside: 160 }];
-  expect(judge(results, 3).map(({ measured, met }) => [measured, met])).toEqual([[2.5, true]]);
-  expect(table(results)).toContain("2.50");
-});
+  test("the page has every row that the benchmark measures, and no other", () => {
+    const names = [...figuresOf(page).matchAll(/^\| (.*?) \|/gm)].map(([, name]) => name);
+    const namesOf = (rows: typeof clusterRows): string[] => rows.map(({ name }) => name);
+    expect(names).toEqual(["one node", ...namesOf(singleNodeRows), "three nodes", ...namesOf(clusterRows)]);
+  });
 
-test("one node is judged against rqlite only by numbers of the same run", () => {
-  const result = { name: "insert-64", value: 24_000, unit: "per second" as const };
-  expect(judge([result])).toEqual([]);
-  expect(judge([{ ...result, beside: 12_000 }])).toMatchObject([{ measured: 2, goal: 2.5, met: false }]);
-});
+  test("a ratio is the median of the turns' ratios, not the ratio of the medians", () => {
+    const [ours, theirs] = [
+      [20_000, 30_049, 80_000],
+      [10_000, 30_000, 40_000],
+    ];
+    expect(cells({ name: "inserts", unit: "/s", turns: [ours, theirs] })).toEqual([
+      "inserts",
+      "30,000/s (2.0×)",
+      "30,000/s",
+    ]);
+  });
 
-test("a number stands beside that of one node, if there is one", () => {
-  const [head, , first, second] = table([
-    { name: "insert-1", value: 30, unit: "per second", oneNode: 40 },
-    { name: "failover-median", value: 400, unit: "ms" },
-  ]).split("\n");
-  expect(head).toContain("/ one node");
-  expect(first).toContain("0.75");
-  expect(second).not.toContain("NaN");
-});
+  test("a longer time is a ratio below 1", () => {
+    const results = [
+      {
+        name: "scan",
+        unit: " ms",
+        turns: [
+          [300, 500],
+          [75, 125],
+        ],
+      },
+    ] as const;
+    expect(table(["one node", "ours", "theirs"], results)).toBe(
+      "| one node | ours | theirs |\n|---|---:|---:|\n| scan | 400 ms (0.25×) | 100 ms |",
+    );
+  });
 
-test("gaps are between successes, whatever fails in between", () => {
-  const write = (sentMs: number, endedMs: number, isDone = true): Write => ({ sentMs, endedMs, isDone });
-  const writes = [write(0, 10), write(10, 20), write(20, 300, false), write(300, 320), write(320, 325), write(0, 900)];
-  expect(longestGapMs(writes, 15, 500)).toBe(300);
-  expect(longestGapMs(writes, 400, 500)).toBe(0);
-  expect(longestWriteMs(writes, 0, 500)).toBe(280);
-  expect(longestWriteMs(writes, 400, 500)).toBeNaN();
-});
-
-test("the table has one line per result and columns of one width", () => {
-  const lines = table([
-    { name: "sync", value: 11_405, unit: "per second" },
-    { name: "count", value: 72.25, unit: "ms", note: "4 M rows" },
-  ]).split("\n");
-  expect(lines).toHaveLength(4);
-  expect(new Set(lines.map((line) => line.length)).size).toBe(1);
-  expect(lines[2]).toContain("11,405");
+  test("writing changes only the text between the markers", () => {
+    const written = withFigures(page, "$& new");
+    expect(figuresOf(written)).toBe("$& new");
+    expect(withFigures(written, figuresOf(page))).toBe(page);
+    expect(() => withFigures("# No markers", "new")).toThrow("expected markers");
+  });
 });
 
 test.each([
-  { flags: ["--only", "nonsense"], says: "--only: there is no nonsense among sync, do-nothing-1" },
-  { flags: ["--only", "restart", "--nodes", "3"], says: "insert-64, insert-64-follower" },
-  { flags: ["--nodes", "3", "--url", "http://localhost:4001"], says: "--url is one node" },
-  { flags: ["--nodes", "0"], says: "--nodes must be" },
-  { flags: ["--beside", "rqlited", "--threads", "1"], says: "--beside starts both servers" },
+  { flags: [], says: "give --rqlite or --http-threads" },
+  { flags: ["--rqlite", "no/rqlited"], says: "no/rqlited is missing" },
+  { flags: ["--http-threads", "2", "--turns", "0"], says: "--turns: expected 1 to" },
+  { flags: ["--http-threads", "2", "--only", "nonsense"], says: "matches none of the rows" },
+  { flags: ["--http-threads", "2", "--write"], says: "--write needs a complete run" },
 ])("the bench refuses $flags", ({ flags, says }) => {
   const run = spawnSync("node", [join(import.meta.dirname, "../../scripts/bench/bench.ts"), ...flags], {
     encoding: "utf8",
   });
   expect(run.stderr).toContain(says);
+  expect(run.status).toBe(2);
 });

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
-import { hasSqlite3 } from "../support/disk-use.ts";
+import { hasSqlite3 } from "../support/has-sqlite3.ts";
 import { execute, query } from "../support/http-calls.ts";
 import type { ServerProcess } from "../support/server-process.ts";
 import { runtimesFor } from "../support/tier.ts";

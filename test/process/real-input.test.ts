@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { describe, expect, test } from "vitest";
-import { hasSqlite3 } from "../support/disk-use.ts";
+import { hasSqlite3 } from "../support/has-sqlite3.ts";
 import { execute, postFile, query } from "../support/http-calls.ts";
 import type { ServerProcess } from "../support/server-process.ts";
 import { startNode, workspace } from "./node-fixture.ts";

@@ -1,6 +1,6 @@
 /** A real node as a child process. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { freePort } from "./free-port.ts";
@@ -90,7 +90,7 @@ export interface ServerOptions {
   /** The executable, if it is not `dist/quolite`, and its emulator. */
   readonly binary?: string | undefined;
   readonly emulator?: Emulator | null;
-  /** Another program instead of the node, for example `scripts/bench/do-nothing-server.ts` with its arguments. */
+  /** Another program to run instead of the node, with its arguments. */
   readonly command?: (port: number) => readonly string[];
   readonly readyTimeoutMs?: number;
   /** Ports for HTTP and for other nodes. By default free ones. */
@@ -236,20 +236,13 @@ export class ServerProcess {
     this.#child.kill(signal);
   }
 
-  /** Returns the processor time of each thread by its ID. The main thread comes first. Empty on systems other than Linux. */
-  threadTimesMs(): ReadonlyMap<number, number> {
-    const folder = `/proc/${this.#child.pid ?? 0}/task`;
-    const threads = existsSync(folder) ? readdirSync(folder).map(Number) : [];
-    return new Map(threads.map((thread) => [thread, this.#cpuMs(`task/${thread}/stat`)]));
-  }
-
   #read(name: string): string {
     const path = `/proc/${this.#child.pid ?? 0}/${name}`;
     return existsSync(path) ? readFileSync(path, "utf8") : "";
   }
 
-  #cpuMs(file: string): number {
-    const fields = this.#read(file)
+  #cpuMs(): number {
+    const fields = this.#read("stat")
       .replace(/^.*\) /s, "")
       .split(" ");
     return (Number(fields[11] ?? 0) + Number(fields[12] ?? 0)) * 10;
@@ -260,6 +253,6 @@ export class ServerProcess {
     const bytes = (pattern: RegExp): number => Number(pattern.exec(status)?.[1] ?? 0) * 1024;
     const [residentBytes, peakResidentBytes] = [bytes(/VmRSS:\s+(\d+)/), bytes(/VmHWM:\s+(\d+)/)];
     const writtenBytes = Number(this.#read("io").match(/^write_bytes: (\d+)/m)?.[1] ?? 0);
-    return { cpuMs: this.#cpuMs("stat"), residentBytes, peakResidentBytes, writtenBytes };
+    return { cpuMs: this.#cpuMs(), residentBytes, peakResidentBytes, writtenBytes };
   }
 }

@@ -1,0 +1,87 @@
+/** A paired run: all contestants are up at the same time and take turns, so that other work on the machine affects them alike. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { ClusterProcess } from "../../test/support/cluster-process.ts";
+import type { RuntimeName } from "../../test/support/server-process.ts";
+import { cells, type Result } from "./report.ts";
+import { fill, type Row, type Subject } from "./rows.ts";
+
+/** A server with rqlite's flags and HTTP API. */
+export interface Contestant {
+  readonly name: string;
+  readonly runtime: RuntimeName;
+  /** The executable, for the runtime `compiled`. */
+  readonly binary?: string;
+  readonly flags?: readonly string[];
+}
+
+/** The plan for one table. */
+export interface Contest {
+  readonly title: string;
+  /** Size of each contestant's cluster. */
+  readonly nodes: number;
+  /** The others are compared with the last one. */
+  readonly contestants: readonly Contestant[];
+  readonly rows: readonly Row[];
+}
+
+interface Settings {
+  readonly folder: string;
+  readonly turns: number;
+  readonly tableRows: number;
+}
+
+const quietMs = 100;
+const quietWaitMsMax = 1000;
+
+/** Waits until no node writes to disk, so that a turn does not pay for the checkpoint that the turn before it caused. */
+async function quiet(subjects: readonly Subject[]): Promise<void> {
+  const nodes = subjects.flatMap(({ cluster }) => cluster.up);
+  const writtenBytes = (): number => nodes.reduce((sum, { server }) => sum + server.usage().writtenBytes, 0);
+  for (let waitedMs = 0; waitedMs < quietWaitMsMax; waitedMs += quietMs) {
+    const before = writtenBytes();
+    await pause(quietMs);
+    if (writtenBytes() === before) return;
+  }
+}
+
+async function takeTurns(row: Row, subjects: readonly Subject[], turns: number): Promise<Result> {
+  const sides = subjects.map((subject) => ({ subject, values: [] as number[] }));
+  for (let turn = -(row.warmUpTurns ?? 0); turn < turns; turn++) {
+    // The order alternates, so that a drift in the machine's speed favours nobody.
+    for (const { subject, values } of turn % 2 === 0 ? sides : sides.toReversed()) {
+      await quiet(subjects);
+      const value = await row.measure(subject).catch((cause: unknown) => {
+        throw new Error(`"${row.name}" failed on ${subject.name}:\n${subject.cluster.said.slice(-2000)}`, { cause });
+      });
+      if (turn >= 0) values.push(value);
+    }
+  }
+  return { name: row.name, unit: row.unit, turns: sides.map(({ values }) => values) };
+}
+
+/** Starts the contestants with equal data, measures each row, and ends them. Progress goes to stderr. */
+export async function runContest(contest: Contest, { folder, turns, tableRows }: Settings): Promise<readonly Result[]> {
+  const subjects: Subject[] = [];
+  try {
+    for (const { name, runtime, binary, flags = [] } of contest.contestants) {
+      const runtimes = Array.from({ length: contest.nodes }, () => runtime);
+      const cluster = await ClusterProcess.form({ runtimes, binary, flags, home: mkdtempSync(join(folder, "data-")) });
+      subjects.push({ name, cluster, tableRows });
+    }
+    for (const subject of subjects) await fill(subject);
+    const results: Result[] = [];
+    for (const row of contest.rows) {
+      const result = await takeTurns(row, subjects, turns);
+      console.error(`${contest.title}: ${cells(result).join(" | ")}`);
+      results.push(result);
+    }
+    return results;
+  } finally {
+    for (const { cluster } of subjects) {
+      await cluster.end();
+      rmSync(cluster.home, { recursive: true, force: true });
+    }
+  }
+}
