@@ -1,0 +1,90 @@
+// @module-tag gate
+/** The corpus gets the answers that the last release gave. `scripts/check/record-corpus.ts` has recorded them. */
+import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { describe, expect, test } from "vitest";
+import type { Api } from "../../src/core/api/http/mod.ts";
+
+import { Targets } from "../../src/core/api/http/target.ts";
+import { routeTable } from "../../src/core/api/routes/route-table.ts";
+import { commandFor } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
+import { type Answer, readAnswers } from "./corpus/answers.ts";
+import { apiCases, followerCases } from "./corpus/http-cases.ts";
+import { libsqlCases } from "./corpus/libsql-cases.ts";
+import { answersOf, partNames } from "./corpus/parts.ts";
+import { userCases } from "./corpus/user-cases.ts";
+
+const read = (path: string): string => readFileSync(join(import.meta.dirname, path), "utf8");
+
+const differences = read("corpus/differences.txt")
+  .split("\n")
+  .filter((line) => line !== "" && !line.startsWith("#"))
+  .map((line) => {
+    const [part = "", name = "", today = "", reason = ""] = line.split(" | ");
+    return { part, name, today, reason };
+  });
+
+/** Expects the recorded answer, or its listed differences. In an answer that may grow, each of those stands for one lost line. */
+function expectRecorded(
+  { name, lines, mayGrow }: Answer,
+  recorded: readonly string[],
+  listed: readonly string[],
+): void {
+  for (const today of listed) expect.soft(lines.join("\n"), name).toContain(today);
+  if (mayGrow) {
+    const lost = recorded.filter((line) => !lines.includes(line));
+    expect.soft(lost.length, `${name} has lost ${JSON.stringify(lost)}`).toBe(listed.length);
+  } else if (listed.length === 0) expect.soft(lines, name).toEqual(recorded);
+  else expect.soft(lines, `${name} is listed, but no longer differs`).not.toEqual(recorded);
+}
+
+describe.each(runtimesFor("node"))("on %s", (name) => {
+  test.each(partNames)("the part %s gets the last release's answers", async (part) => {
+    const answers = await answersOf(part, {
+      program: commandFor(name, `src/runtime/${name}/main.ts`),
+      runtime: commandFor(name, "").slice(0, -1),
+      packageFolder: dirname(process.env.QUOLITE_NODE_PROGRAM ?? ""),
+    });
+    const recorded = readAnswers(part);
+    expect(
+      answers.map(({ name }) => name),
+      "the cases have changed, so record them again",
+    ).toEqual([...recorded.keys()]);
+    for (const answer of answers) {
+      const listed = differences.filter((difference) => difference.part === part && difference.name === answer.name);
+      expectRecorded(
+        answer,
+        recorded.get(answer.name) ?? [],
+        listed.map(({ today }) => today),
+      );
+    }
+  });
+});
+
+test.each(differences)(
+  "the difference in $name has a case, and stands in the changelog",
+  ({ part, name, today, reason }) => {
+    const [, newest = ""] = read("../../CHANGELOG.md").split(/^## /m);
+    expect([...readAnswers(part).keys()]).toContain(name);
+    expect([today, reason]).not.toContain("");
+    expect(newest.replace(/\s+/g, " ")).toContain(reason);
+  },
+);
+
+const cases = [...apiCases, ...followerCases, ...libsqlCases, ...userCases];
+
+test("every route has a case for each of its methods", () => {
+  const table = routeTable({} as Api);
+  const fits = (route: string, path: string) =>
+    path.endsWith("/*") ? route.startsWith(path.slice(0, -1)) : route === path;
+  const covered = cases.flatMap(({ method, path }) => {
+    const { route } = new Targets().read(`http://localhost${path}`);
+    const found = Object.keys(table).find((known) => fits(route, known));
+    return [`${method} ${found}`, `* ${found}`];
+  });
+  const routes = Object.entries(table).flatMap(([path, methods]) =>
+    Object.keys(methods).map((method) => `${method} ${path}`),
+  );
+  expect(routes.filter((route) => !covered.includes(route))).toEqual([]);
+});
