@@ -1,13 +1,15 @@
 /**
- * Saves the data folders that this release writes. Later releases must open them (`test/releases`).
- * `node scripts/check/save-data-folders.ts test/fixtures/data-folders/NAME`
+ * Saves the data folders that a release writes. Later releases must open them (`test/releases`).
+ * `node scripts/check/save-data-folders.ts test/fixtures/data-folders/NAME [CHECKOUT]`, where CHECKOUT is a clone of the release
+ * with its dependencies, by default this one.
  *
  * Run it for each release that changes a format on disk. Each file is compressed separately.
  */
 import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { gzipSync } from "node:zlib";
 import { MemberProcess } from "../../test/support/cluster-process.ts";
@@ -34,19 +36,52 @@ const insertItems =
   "INSERT INTO item(name, price, data) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 200) SELECT 'item ' || i, i / 4.0, randomblob(i) FROM n";
 const insertItem = "INSERT INTO item(name, price, data) VALUES('one more', 9007199254740993, x'00ff')";
 
-async function post(node: MemberProcess, path: string, body: unknown): Promise<string> {
+async function post(node: MemberProcess, path: string, body: unknown, method = "POST"): Promise<string> {
   const headers = { "content-type": "application/json" };
-  const response = await fetch(node.url + path, { method: "POST", headers, body: JSON.stringify(body) });
+  const response = await fetch(node.url + path, { method, headers, body: JSON.stringify(body) });
   const text = await response.text();
   if (!response.ok || text.includes(`"error"`)) throw new Error(`${node.id} ${path}: ${response.status} ${text}`);
   return text;
 }
 
-/** Writes a checkpoint and then more entries. */
+/** Named databases at the checkpoint: an original with limits, a changed copy of it, and one that is dropped later. */
+async function createDatabases(node: MemberProcess): Promise<void> {
+  await post(node, "/databases/template", { limits: { bytes_max: 1_000_000 } });
+  await post(node, "/db/execute?db=template", [
+    "CREATE TABLE orders(id INTEGER PRIMARY KEY, item TEXT)",
+    "INSERT INTO orders(item) SELECT printf('%.1000c', key + 1) FROM json_each('[1,2,3,4,5,6,7,8,9]')",
+  ]);
+  await post(node, "/databases/acme?from=template", {});
+  await post(node, "/db/execute?db=acme", ["UPDATE orders SET item = 'tea' WHERE id = 1"]);
+  await post(node, "/databases/dropped", {});
+  await post(node, "/db/execute?db=dropped", ["CREATE TABLE secret AS SELECT 'a dropped ' || 'secret' AS text"]);
+}
+
+/** Only the log has these changes. The copies go on reading pages of the dropped template. */
+async function changeDatabases(node: MemberProcess): Promise<void> {
+  await post(node, "/databases/second-copy?from=acme", {});
+  await post(node, "/db/execute?db=second-copy", ["DELETE FROM orders WHERE id > 7"]);
+  await post(node, "/db/execute?db=acme", ["INSERT INTO orders(item) VALUES('milk')"]);
+  for (const name of ["template", "dropped"]) await post(node, `/databases/${name}`, {}, "DELETE");
+}
+
+const ordersSql = "SELECT count(*), sum(id), sum(length(item)), max(item) FROM orders";
+
+/** Returns the list of named databases, and the answer of each to `ordersSql`. */
+async function databasesOf(node: MemberProcess): Promise<object> {
+  const { databases } = JSON.parse(await (await fetch(`${node.url}/databases`)).text());
+  const orders: Record<string, string> = {};
+  for (const { name } of databases) orders[name] = await post(node, `/db/query?db=${name}`, [ordersSql]);
+  return { list: databases, ordersSql, orders };
+}
+
+/** Writes a checkpoint and then more entries, which the log keeps as differences of pages. */
 async function fill(node: MemberProcess): Promise<void> {
   await post(node, "/db/execute?transaction", schema);
   await post(node, "/db/execute", [insertItems]);
+  await createDatabases(node);
   await post(node, "/snapshot", []);
+  await changeDatabases(node);
   for (let count = 0; count < 20; count++) await post(node, "/db/execute", [insertItem]);
 }
 
@@ -62,7 +97,7 @@ async function contentOf(node: MemberProcess): Promise<string> {
 
 /** Kills a node while it writes. */
 async function killBusy(node: MemberProcess): Promise<void> {
-  const write = "INSERT INTO unanswered(data) VALUES(randomblob(5000))";
+  const write = "INSERT INTO unanswered(data) VALUES(randomblob(100))";
   const writes = Array.from({ length: 200 }, () => post(node, "/db/execute", [write]));
   await Promise.any(writes);
   await node.kill();
@@ -80,11 +115,12 @@ function save(folder: string, target: string): void {
   }
 }
 
-async function main(target: string): Promise<void> {
+async function main(target: string, checkout: string | undefined): Promise<void> {
   const home = mkdtempSync(join(tmpdir(), "quolite-folders-"));
   const nodes: MemberProcess[] = [];
   const create = async (id: string, ports = clusterPorts[0]): Promise<MemberProcess> => {
     const node = await MemberProcess.create({ id, runtime: "node", home, ...(ports === undefined ? {} : { ports }) });
+    node.checkout = checkout;
     nodes.push(node);
     return node;
   };
@@ -94,6 +130,7 @@ async function main(target: string): Promise<void> {
     await stopped.start();
     await fill(stopped);
     content[stopped.id] = await contentOf(stopped);
+    const databases = await databasesOf(stopped);
     await stopped.stop();
 
     const killed = await create("killed");
@@ -107,6 +144,8 @@ async function main(target: string): Promise<void> {
     if (first === undefined) throw new Error("a cluster has a first member");
     await first.start();
     for (const node of others) await node.start(["-join", first.raftAddress]);
+    while (!members.every(({ server }) => server.said.includes("the log keeps differences of pages")))
+      await setTimeout(100);
     await fill(first);
     content.cluster = await contentOf(first);
     // One follower stops before the leader is killed, one after it.
@@ -117,7 +156,7 @@ async function main(target: string): Promise<void> {
 
     rmSync(target, { recursive: true, force: true });
     for (const node of nodes) save(node.folder, join(target, node.id));
-    writeFileSync(join(target, "content.json"), `${JSON.stringify({ contentSql, content }, null, 2)}\n`);
+    writeFileSync(join(target, "content.json"), `${JSON.stringify({ contentSql, content, databases }, null, 2)}\n`);
   } finally {
     await Promise.all(nodes.map((node) => node.kill()));
     rmSync(home, { recursive: true, force: true });
@@ -125,6 +164,6 @@ async function main(target: string): Promise<void> {
 }
 
 const { positionals } = parseArgs({ allowPositionals: true });
-const [target] = positionals;
-if (target === undefined) throw new Error("usage: node scripts/check/save-data-folders.ts FOLDER");
-await main(target);
+const [target, checkout] = positionals;
+if (target === undefined) throw new Error("usage: node scripts/check/save-data-folders.ts FOLDER [CHECKOUT]");
+await main(target, checkout === undefined ? undefined : resolve(checkout));

@@ -1,4 +1,4 @@
-/** Nodes of the last release would ignore the name of a database, so a cluster has either them or named databases. */
+/** Nodes of the second release would ignore the name of a database, so a cluster has either them or named databases. */
 import { expect, test } from "vitest";
 import {
   ask,
@@ -16,7 +16,7 @@ import { releaseCheckout } from "./release-checkout.ts";
 /** Limit for a machine that is busy with other things. */
 const startTimeoutMs = 120_000;
 
-const checkoutFor = releaseCheckout("last");
+const checkoutFor = releaseCheckout("second");
 
 test("the first named database waits for the upgrade of all nodes, and then there is no way back", {
   tags: "gate",

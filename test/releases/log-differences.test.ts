@@ -1,4 +1,4 @@
-/** The last release can't read differences of pages in a log, so nodes keep none while the cluster has such nodes. */
+/** The second release can't read differences of pages in a log, so nodes keep none while the cluster has such nodes. */
 import { expect, test } from "vitest";
 import { eventually, idleCluster, numberOf, refusedStart, write } from "../cluster/cluster-fixture.ts";
 import { patient } from "../cluster/raft-timeouts.ts";
@@ -8,13 +8,13 @@ import { releaseCheckout } from "./release-checkout.ts";
 /** Limit for a machine that is busy with other things. */
 const startTimeoutMs = 120_000;
 
-const checkoutFor = releaseCheckout("last");
+const checkoutFor = releaseCheckout("second");
 
 async function change(node: MemberProcess): Promise<void> {
   for (const table of ["a", "b", "a", "b"]) await write(node, `UPDATE ${table} SET n = n + 1`);
 }
 
-test("a killed node goes back while the cluster is mixed; later the last release refuses its log", {
+test("a killed node goes back while the cluster is mixed; later the second release refuses its log", {
   tags: "gate",
 }, async (context) => {
   const checkout = checkoutFor(context);

@@ -6,8 +6,11 @@ import { join } from "node:path";
 import { afterAll, beforeAll, type TestContext } from "vitest";
 import { bundleProgram } from "../support/program-bundle.ts";
 
-/** Commits of releases. Their nodes and those of this checkout form one cluster. The first has no row changes and no Hrana. */
-const releases = { first: "9da362d", last: "8fa2261" };
+/**
+ * Commits of releases. Their nodes and those of this checkout form one cluster. The first has no row changes and no Hrana, and the
+ * second has no named databases and no differences of pages.
+ */
+const releases = { first: "9da362d", second: "8fa2261", last: "4db68345" };
 
 const root = join(import.meta.dirname, "../..");
 

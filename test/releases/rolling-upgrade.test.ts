@@ -38,7 +38,21 @@ async function join(node: MemberProcess, through: MemberProcess): Promise<void> 
   await eventually(() => expect(node.server.said).toMatch(/snapshot at index \d+ fetched/));
 }
 
-test("a cluster is upgraded node by node under load", { tags: "gate", timeout: 400_000 }, async (context) => {
+/** Copies a named database and drops the copy. */
+async function copyAndDrop(node: MemberProcess, name: string): Promise<void> {
+  const expectStatus = (path: string, method: string, ...statuses: readonly number[]) =>
+    eventually(async () => expect(statuses).toContain((await ask(node, path, { method })).status));
+  await expectStatus(`/databases/${name}?from=acme`, "POST", 201, 409);
+  await eventually(async () =>
+    expect(await numberOf(node, "SELECT count(*) FROM row", `?db=${name}`)).toBeGreaterThan(0),
+  );
+  await expectStatus(`/databases/${name}`, "DELETE", 200, 404);
+}
+
+test("a cluster with named databases is upgraded node by node under load", {
+  tags: "gate",
+  timeout: 400_000,
+}, async (context) => {
   const checkout = checkoutFor(context);
   const cluster = await idleCluster(["node", "node", "node"]);
   const [n1, n2, n3] = [cluster.node(1), cluster.node(2), cluster.node(3)];
@@ -52,7 +66,8 @@ test("a cluster is upgraded node by node under load", { tags: "gate", timeout: 4
   // On a busy machine n1 may have lost its majority meanwhile.
   await handOver(cluster, n1);
   const { nodes } = JSON.parse((await ask(n2, "/cluster")).text);
-  expect(nodes).toMatchObject([{ role: "leader", writes: null }, { writes: 0 }, { role: "follower", writes: null }]);
+  expect(nodes).toMatchObject([{ role: "leader" }, { writes: 0 }, { role: "follower" }]);
+  await copyAndDrop(n2, "under-an-old-leader");
   // A new node joins through an old follower, and fetches from an old leader.
   const n4 = await cluster.add("node");
   await join(n4, n3);
@@ -66,6 +81,7 @@ test("a cluster is upgraded node by node under load", { tags: "gate", timeout: 4
   const n5 = await cluster.add("node");
   n5.checkout = checkout;
   await join(n5, n3);
+  await copyAndDrop(n5, "under-a-new-leader");
   await n4.kill();
   await cluster.leader();
 
@@ -73,6 +89,8 @@ test("a cluster is upgraded node by node under load", { tags: "gate", timeout: 4
   await upgrade(n5);
   await expectMembers(await cluster.leader(), ["n1", "n2", "n3", "n4", "n5"]);
   await clients.expectAll();
+  const { databases } = JSON.parse((await ask(n5, "/databases")).text);
+  expect(databases).toMatchObject([{ name: "acme" }, { name: "copy" }]);
 });
 
 test("database files are loaded through old nodes and new ones", async (context) => {

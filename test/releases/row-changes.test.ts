@@ -1,4 +1,4 @@
-/** Nodes of the last release can't read row changes, so a cluster records none while it has such nodes. */
+/** Nodes of the first release can't read row changes, so a cluster records none while it has such nodes. */
 import { expect, onTestFinished, test } from "vitest";
 import { nodeSizes } from "../../src/core/cluster/host/mod.ts";
 import { NodeServer } from "../../src/core/server/mod.ts";
@@ -55,7 +55,7 @@ test("row changes are recorded once all nodes are upgraded, and no earlier relea
   expect(await numberOf(oldNode, "SELECT count(*) FROM foo", "?level=strong")).toBe(2);
 });
 
-test("a node goes back to the last release once no row changes are recorded any more", async (context) => {
+test("a node goes back to the first release once no row changes are recorded any more", async (context) => {
   const checkout = checkoutFor(context);
   const later = await MemberProcess.create({ id: "n1", runtime: "node", home: workspace() });
   onTestFinished(() => later.kill());
