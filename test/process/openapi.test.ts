@@ -89,10 +89,11 @@ class DescribedClient {
 }
 
 async function bodyOf(response: Response, until: RegExp | undefined): Promise<Buffer> {
+  if (until === undefined) return Buffer.from(await response.arrayBuffer());
   let body = Buffer.alloc(0);
   for await (const chunk of response.body ?? []) {
     body = Buffer.concat([body, chunk]);
-    if (until?.test(body.toString()) && body.at(-1) === 0x0a) break;
+    if (until.test(body.toString()) && body.at(-1) === 0x0a) break;
   }
   return body;
 }
@@ -208,9 +209,9 @@ test.for(runtimesFor("bun"))("every response on %s is as described", { tags: "ga
   for (const { operationId: id } of api.operations)
     if (!api.used.has(id) && !ofCluster.includes(id)) await api.call(id);
 
-  for (const { operationId: id, security } of api.operations) {
+  for (const { operationId: id, security, parameters } of api.operations) {
     await api.call(id, "", { headers: { Origin: "http://foreign.example" }, status: 403 });
-    const query = id.endsWith("Transaction") && id !== "beginTransaction" ? await openTransaction(api) : "";
+    const query = parameters.some(({ name, required }) => name === "tx" && required) ? await openTransaction(api) : "";
     if (security.length > 0) await api.call(id, query, { user: null, status: 401 });
   }
 

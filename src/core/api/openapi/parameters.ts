@@ -93,7 +93,7 @@ export const parameters = {
   ver: query(choice("1", "2"), "`2` returns a list in `nodes` instead of an object by ID."),
   sync: flag("Waits until this node has caught up with the leader's commits."),
   key: query(string, "Returns only this part. `/status` takes a dotted path, such as `store.leader`."),
-  profile: inPath(choice("profile", "cmdline", "symbol"), "`profile` is a CPU profile in V8's format."),
+  profile: inPath(choice("profile", "cmdline", "symbol"), "`profile` is a CPU profile. An empty name lists all."),
   seconds: query({ ...number, exclusiveMinimum: 0, maximum: 300 }, "Duration of a CPU profile; 30 by default."),
   path: inPath(string, "The rest of the path."),
 } as const;
