@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Api } from "../../src/core/api/http/mod.ts";
 
+import { knownNames } from "../../src/core/api/http/parameters.ts";
 import { Targets } from "../../src/core/api/http/target.ts";
 import { routeTable } from "../../src/core/api/routes/route-table.ts";
 import { commandFor } from "../support/server-process.ts";
@@ -87,4 +88,9 @@ test("every route has a case for each of its methods", () => {
     Object.keys(methods).map((method) => `${method} ${path}`),
   );
   expect(routes.filter((route) => !covered.includes(route))).toEqual([]);
+});
+
+test("every parameter has a case", () => {
+  const used = cases.flatMap(({ path }) => [...new URL(path, "http://localhost").searchParams.keys()]);
+  expect(knownNames.filter((name) => !used.includes(name))).toEqual([]);
 });

@@ -273,6 +273,7 @@ const operations: readonly HttpCase[] = [
   get("/debug/pprof/profile?seconds=1", { form: "none" }),
   get("/metrics", { form: "metrics" }),
   ...["GET", "HEAD"].map((method) => call(method, "/openapi.json", { form: "none" })),
+  post("/db/execute", ["CREATE TABLE for_the_checkpoint(x)"]),
   post("/snapshot?trailing_logs=1"),
   post("/snapshot?trailing_logs=x"),
   post("/reap"),
