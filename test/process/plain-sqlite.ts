@@ -128,7 +128,8 @@ export class PlainSqlite {
     const columns = Array.from({ length: count }, (_, column) => capi.sqlite3_column_name(pointer, column) ?? "");
     const declared = columns.map((_, column) => (capi.sqlite3_column_decltype(pointer, column) ?? "").toLowerCase());
     const types = [...declared];
-    const rows: string[] = [];
+    const rows: (string | Uint8Array)[][] = [];
+    const hasText = new Set<number>();
     while (this.#step(pointer)) {
       const first = rows.length === 0;
       const row = columns.map((_, column) => {
@@ -138,8 +139,8 @@ export class PlainSqlite {
           const at = Number(capi.sqlite3_column_blob(pointer, column));
           return wasm.heap8u().slice(at, at + capi.sqlite3_column_bytes(pointer, column));
         };
-        const fill = (name: string, isText = false): void => {
-          if (first ? type === "" : isText && type === "blob" && declared[column] === "") types[column] = name;
+        const fill = (name: string): void => {
+          if (first && type === "") types[column] = name;
         };
         switch (storage) {
           case capi.SQLITE_NULL:
@@ -155,20 +156,29 @@ export class PlainSqlite {
             return number(capi.sqlite3_column_double(pointer, column));
           case capi.SQLITE_TEXT: {
             const text = decodeBytes(bytes());
-            fill("text", true);
+            fill("text");
+            hasText.add(column);
             return timeTypes.has(type) ? timeOfText(text) : string(text);
           }
-          default: {
-            const isText = declared[column] === "" ? isUtf8(bytes()) : textLike.test(type);
-            fill(isText ? "text" : "blob", isText);
-            if (isText) return string(decodeBytes(bytes()));
-            return `"${Buffer.from(bytes()).toString("base64")}"`;
-          }
+          default:
+            fill("blob");
+            return bytes();
         }
       });
-      rows.push(`[${row.join(",")}]`);
+      rows.push(row);
     }
-    const values = rows.length === 0 ? "" : `,"values":[${rows.join(",")}]`;
+    for (const [column, type] of declared.entries()) {
+      const isBinary =
+        !hasText.has(column) && rows.some(({ [column]: one }) => one instanceof Uint8Array && !isUtf8(one));
+      if (type === "" && types[column] === "blob" && !isBinary) types[column] = "text";
+      for (const row of rows) {
+        const value = row[column];
+        if (!(value instanceof Uint8Array)) continue;
+        const isText = type === "" ? !isBinary && isUtf8(value) : textLike.test(type);
+        row[column] = isText ? string(decodeBytes(value)) : `"${Buffer.from(value).toString("base64")}"`;
+      }
+    }
+    const values = rows.length === 0 ? "" : `,"values":[${rows.map((row) => `[${row.join(",")}]`).join(",")}]`;
     return `{"columns":[${columns.map(string).join(",")}],"types":[${types.map(string).join(",")}]${values}}`;
   }
 }

@@ -10,7 +10,7 @@ export const Encoding = {
   time: 2,
   /** A BLOB is written as a string. */
   textLike: 3,
-  /** A BLOB is written as a string if it is UTF-8. */
+  /** A BLOB is written as a string if it is UTF-8, unless the column has only binary data (`UntypedBlobs`). */
   untyped: 4,
 } as const;
 

@@ -10,6 +10,7 @@ import type { ResponseWriter } from "./response-writer.ts";
 import type { ResultSink } from "./result-sink.ts";
 import { isUtf8 } from "./text-encoding.ts";
 import { formatTimeText, formatUnixTime } from "./time-text.ts";
+import { UntypedBlobs } from "./untyped-blobs.ts";
 import { characterStart } from "./utf8.ts";
 
 const tooBig = statementFault("string or blob too big");
@@ -31,6 +32,7 @@ export class RowsWriter implements ResultSink {
   isStreamed = false;
   readonly #response: ResponseWriter;
   readonly #output: JsonOutput;
+  readonly #blobs: UntypedBlobs;
   readonly #shapeOf = cachedByColumns(
     (statement) => new ColumnShape(statement, false),
     (shape) => shape.isCacheable,
@@ -41,7 +43,7 @@ export class RowsWriter implements ResultSink {
   #order: readonly number[] = [];
   #keys: readonly Uint8Array[] = [];
   /**
-   * Untyped columns that have had only binary strings so far, with the offset of their type in the output. Clients such as pyrqlite
+   * Untyped columns that began with a BLOB and have had no text so far, with the offset of their type in the output. Clients such as pyrqlite
    * decode every string in a `blob` column as base64, so the type becomes `blob` only after the last row.
    */
   readonly #binaryColumns = new Map<number, number>();
@@ -54,6 +56,7 @@ export class RowsWriter implements ResultSink {
   constructor(response: ResponseWriter) {
     this.#response = response;
     this.#output = response.output;
+    this.#blobs = new UntypedBlobs(response.output, (bytes) => this.#binary(bytes));
   }
 
   /** Writes the entry's members before the rows. */
@@ -66,6 +69,7 @@ export class RowsWriter implements ResultSink {
     this.#types = shape.types;
     this.count = 0;
     this.#areTypesDeferred = false;
+    this.#blobs.reset();
     if (this.#binaryColumns.size > 0) this.#binaryColumns.clear();
     if (hasRow) shape.inferTypes(statement, options.exact);
     if (options.associative) this.#writeAssociativeHead(shape);
@@ -89,23 +93,34 @@ export class RowsWriter implements ResultSink {
       if (fault !== null) return fault;
     }
     output.close(associative ? "}" : "]");
-    if (this.#binaryColumns.size > 0) this.#checkBinaryColumns(statement);
+    this.#limitHeldOutput();
     return this.isStreamed || output.length < output.bytesMax ? null : resultTooBig;
   }
 
   get holdsOutput(): boolean {
-    return this.#binaryColumns.size > 0 && !this.#areTypesDeferred;
+    return this.#heldFrom !== null;
   }
 
-  #checkBinaryColumns(statement: SqlStatement): void {
-    for (const column of this.#binaryColumns.keys()) {
-      const storage = statement.columnType(column);
-      if (storage === StorageClass.text || (storage === StorageClass.blob && isUtf8(statement.columnBytes(column))))
-        this.#binaryColumns.delete(column);
-    }
-    if (!this.isStreamed || !this.holdsOutput || this.#output.length - this.#rowsOffset <= heldBytesMax) return;
+  /** Offset from which on the output may still change, or null. */
+  get #heldFrom(): number | null {
+    return this.#binaryColumns.size > 0 && !this.#areTypesDeferred ? this.#rowsOffset : this.#blobs.undecidedFrom;
+  }
+
+  /** Settles what is undecided if too much output would have to be held back for it. */
+  #limitHeldOutput(): void {
+    if (this.#binaryColumns.size > 0) this.#dropTextColumns();
+    const heldFrom = this.#heldFrom;
+    if (heldFrom === null || (this.#output.length - heldFrom <= heldBytesMax && !this.#blobs.isFull)) return;
+    this.#blobs.settle();
+    this.#dropTextColumns();
+    if (!this.isStreamed || !this.holdsOutput) return;
     this.#output.cut(this.#typesOffset, this.#rowsOffset);
     this.#areTypesDeferred = true;
+  }
+
+  #dropTextColumns(): void {
+    for (const column of this.#binaryColumns.keys())
+      if (this.#blobs.hasText(column)) this.#binaryColumns.delete(column);
   }
 
   /** Writes an entry whose text has no statement. */
@@ -113,12 +128,15 @@ export class RowsWriter implements ResultSink {
     this.#options = this.#response.options;
     this.count = 0;
     this.#areTypesDeferred = false;
+    this.#blobs.reset();
     this.#binaryColumns.clear();
     this.end();
   }
 
   end(): void {
     const { associative, rowsMax } = this.#options;
+    this.#blobs.settle();
+    if (this.#binaryColumns.size > 0) this.#dropTextColumns();
     if (associative && this.count === 0) this.#openList();
     if (associative || this.count > 0) this.#output.close("]");
     if (this.#areTypesDeferred) this.#writeTypes(this.#output);
@@ -204,6 +222,7 @@ export class RowsWriter implements ResultSink {
       }
       case StorageClass.text: {
         const bytes = statement.columnBytes(column);
+        if (encoding === Encoding.untyped) this.#blobs.note(column, "text");
         if (this.#isTooLong(bytes)) return this.#start("text", bytes);
         if (encoding === Encoding.time && !exact && this.#time(formatTimeText(decoder.decode(bytes)))) return null;
         return output.string(bytes) ? null : this.#sizeFault;
@@ -211,7 +230,7 @@ export class RowsWriter implements ResultSink {
       case StorageClass.blob: {
         const bytes = statement.columnBytes(column);
         if (this.#isTooLong(bytes)) return this.#start("blob", bytes);
-        return this.#blob(bytes, encoding) ? null : this.#sizeFault;
+        return this.#blob(bytes, column, encoding) ? null : this.#sizeFault;
       }
       default:
         output.ascii("null");
@@ -220,11 +239,18 @@ export class RowsWriter implements ResultSink {
   }
 
   /** Returns false if the BLOB is too big. */
-  #blob(bytes: Uint8Array, encoding: number): boolean {
+  #blob(bytes: Uint8Array, column: number, encoding: number): boolean {
     const output = this.#output;
     if (this.#options.exact) return output.exactBlob(bytes);
-    if (encoding === Encoding.textLike || (encoding === Encoding.untyped && isUtf8(bytes))) return output.string(bytes);
-    return this.#options.blobArray ? output.byteArray(bytes) : output.base64(bytes);
+    if (encoding === Encoding.textLike) return output.string(bytes);
+    if (encoding !== Encoding.untyped) return this.#binary(bytes);
+    if (isUtf8(bytes)) return this.#blobs.writeUtf8(column, bytes);
+    this.#blobs.note(column, "binary");
+    return this.#binary(bytes);
+  }
+
+  #binary(bytes: Uint8Array): boolean {
+    return this.#options.blobArray ? this.#output.byteArray(bytes) : this.#output.base64(bytes);
   }
 
   #isTooLong(bytes: Uint8Array): boolean {

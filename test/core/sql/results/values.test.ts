@@ -101,7 +101,8 @@ describe("types", () => {
     ["SELECT 1, 1.5, 'x', x'41', NULL", '["integer","real","text","text",""]', '[[1,1.5,"x","A",null]]'],
     ["SELECT NULL UNION ALL SELECT 1", '[""]', "[[null],[1]]"],
     ["SELECT x'0102' UNION ALL SELECT x'41'", '["text"]', String.raw`[["\u0001\u0002"],["A"]]`],
-    ["SELECT x'ff' UNION ALL SELECT x'41'", '["text"]', '[["/w=="],["A"]]'],
+    ["SELECT x'ff' UNION ALL SELECT x'41'", '["blob"]', '[["/w=="],["QQ=="]]'],
+    ["SELECT x'ff' UNION ALL SELECT x'41' UNION ALL SELECT 'B'", '["text"]', '[["/w=="],["A"],["B"]]'],
     ["SELECT x'ff' UNION ALL SELECT 'Shop'", '["text"]', '[["/w=="],["Shop"]]'],
     ["VALUES(x'ff', x'ff'), (NULL, 'A'), (x'fe', 1)", '["blob","text"]', '[["/w==","/w=="],[null,"A"],["/g==",1]]'],
     ["SELECT 'A' UNION ALL SELECT x'ff'", '["text"]', '[["A"],["/w=="]]'],
@@ -305,6 +306,26 @@ describe("an untyped column that begins with binary data", () => {
       });
     },
   );
+
+  test.each<Options>([{}, { pretty: true }, { associative: true }, { blobArray: true, pretty: true }])(
+    "is answered like a declared BLOB in any order of rows, though some values are UTF-8, with %j",
+    (options) => {
+      const values = ["x'00ff'", "x'53686f70'", "x''", "x'efbbbf223c0a'"];
+      for (const first of values.keys()) {
+        const list = values.map((_, at) => `(${values[(first + at) % values.length]})`).join();
+        database.write("execute", ["DROP TABLE IF EXISTS b", "CREATE TABLE b(v BLOB)", `INSERT INTO b VALUES ${list}`]);
+        const answerOf = (column: string) =>
+          database.read("query", bodyOf([`SELECT ${column} AS v, rowid, ${column} AS w FROM b`]), options, 1);
+        expect(answerOf("+v")).toBe(answerOf("v"));
+      }
+    },
+  );
+
+  test("stays blob in a long answer in which some values are UTF-8", () => {
+    const sql = `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 200000) SELECT iif(i % 2, x'ff', x'41') FROM n`;
+    const [{ types, values }] = JSON.parse(database.read("query", bodyOf([sql]), {}, 1)).results;
+    expect([types, values.length, new Set(values.flat())]).toEqual([["blob"], 200_000, new Set(["/w==", "QQ=="])]);
+  });
 
   test("holds back little of a long answer", () => {
     const run = database.startRead("query", bodyOf([rows(30_000, "x'ff'")]), {});
