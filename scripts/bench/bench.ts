@@ -5,16 +5,18 @@ import { availableParallelism, cpus, tmpdir, totalmem } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { type Contest, type Contestant, runContest } from "./contest.ts";
+import { featureContests } from "./features.ts";
 import { hasWrk } from "./load.ts";
-import { short, summaryOf, table, withFigures } from "./report.ts";
+import { type Result, short, summaryOf, table, withFigures } from "./report.ts";
 import { clusterRows, loadRows, singleNodeRows } from "./rows.ts";
 
 const usage = `npm run bench -- OPTIONS
-  --rqlite PATH       compare with this executable of rqlited
+  --rqlite PATH       compare with this executable of rqlited, and measure what features cost
+  --features          measure what features cost, which needs no rqlited
   --http-threads N    compare a node that has N serving threads with one that has none
   --write             put the tables into docs/benchmarks.md, and some of their rows into README.md
   --only PATTERN      measure only the rows that match this regular expression, such as "point reads"
-  --turns N           turns of each contestant for each row (5)
+  --turns N           turns of each contestant for each row (5; at most 3 for features)
   --rows N            size of the table that is read, updated and indexed (500000)
   --folder FOLDER     keep the data on the disk of this folder (the temporary folder)
   --single-file PATH  measure this executable of quolite, instead of compiling the checkout
@@ -30,6 +32,7 @@ process.setUncaughtExceptionCaptureCallback((error) => {
 const { values } = parseArgs({
   options: {
     rqlite: { type: "string" },
+    features: { type: "boolean", default: false },
     "http-threads": { type: "string" },
     write: { type: "boolean", default: false },
     only: { type: "string" },
@@ -56,8 +59,11 @@ for (const option of ["rqlite", "single-file", "folder"] as const) {
   const path = values[option];
   if (path !== undefined && !existsSync(path)) throw new Error(`--${option}: expected a path, but ${path} is missing`);
 }
-if (values.write && (values.only ?? values["http-threads"] ?? values["single-file"]) !== undefined)
-  throw new Error("--write needs a complete run of this checkout: leave out --only, --http-threads and --single-file");
+const isPartial = (values.only ?? values["http-threads"] ?? values["single-file"]) !== undefined;
+if (values.write && (isPartial || values.rqlite === undefined))
+  throw new Error(
+    "--write needs a complete run of this checkout: give --rqlite, and leave out --only, --http-threads and --single-file",
+  );
 
 const executable = resolve(values["single-file"] ?? join(root, "dist/quolite"));
 const singleFile: Contestant = { name: "single file", runtime: "compiled", binary: executable };
@@ -71,12 +77,14 @@ if (rqlited !== null) {
     { title: "three nodes", nodes: 3, contestants: [singleFile, rqlite], rows: clusterRows },
   );
 }
+if (rqlited !== null || values.features) contests.push(...featureContests(singleFile));
 if (values["http-threads"] !== undefined) {
   const flag = `-http-threads=${count("http-threads")}`;
-  const threaded: Contestant = { ...singleFile, name: flag, flags: [flag] };
+  const threaded: Contestant = { ...singleFile, name: flag, flags: () => [flag] };
   contests.push({ title: "serving threads", nodes: 1, contestants: [threaded, singleFile], rows: loadRows });
 }
-if (contests.length === 0) throw new Error("expected something to compare with: give --rqlite or --http-threads");
+if (contests.length === 0)
+  throw new Error("expected something to compare with: give --rqlite, --features or --http-threads");
 
 const only = new RegExp(values.only ?? "");
 const chosen = contests
@@ -122,10 +130,12 @@ const folder = mkdtempSync(join(values.folder, "quolite-bench-"));
 process.once("exit", () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
 process.once("SIGINT", () => process.exit(130));
 process.once("SIGTERM", () => process.exit(143));
-for (const contest of chosen) {
-  const results = await runContest(contest, { folder, turns, tableRows });
-  const names = contest.contestants.map(({ name }) => name);
-  parts.push(table([contest.title, ...names], results));
+for (const title of new Set(chosen.map((contest) => contest.title))) {
+  const group = chosen.filter((contest) => contest.title === title);
+  const results: Result[] = [];
+  for (const contest of group) results.push(...(await runContest(contest, { folder, turns, tableRows })));
+  const names = new Set(group.flatMap(({ contestants }) => contestants.map(({ name }) => name)));
+  parts.push(table([title, ...names], results));
 }
 const figures = parts.join("\n\n");
 console.log(figures);

@@ -13,10 +13,13 @@ export interface Contestant {
   readonly runtime: RuntimeName;
   /** The executable, for the runtime `compiled`. */
   readonly binary?: string;
-  readonly flags?: readonly string[];
+  /** `home` is a folder that lasts as long as the contest. */
+  readonly flags?: (home: string) => readonly string[];
+  /** Creates data that only this contestant has. */
+  readonly prepare?: (url: string) => Promise<void>;
 }
 
-/** The plan for one table. */
+/** The plan for a table. Contests with the same title share one. */
 export interface Contest {
   readonly title: string;
   /** Size of each contestant's cluster. */
@@ -24,6 +27,10 @@ export interface Contest {
   /** The others are compared with the last one. */
   readonly contestants: readonly Contestant[];
   readonly rows: readonly Row[];
+  /** Limits the turns, to keep the run short. */
+  readonly turnsMax?: number;
+  /** Creates the data of every contestant, instead of the usual tables. */
+  readonly fill?: (subject: Subject) => Promise<void>;
 }
 
 interface Settings {
@@ -52,7 +59,8 @@ async function takeTurns(row: Row, subjects: readonly Subject[], turns: number):
     // The order alternates, so that a drift in the machine's speed favours nobody.
     for (const { subject, values } of turn % 2 === 0 ? sides : sides.toReversed()) {
       await quiet(subjects);
-      const value = await row.measure(subject).catch((cause: unknown) => {
+      const measure = subject === subjects.at(-1) ? (row.measurePlain ?? row.measure) : row.measure;
+      const value = await measure(subject).catch((cause: unknown) => {
         throw new Error(`"${row.name}" failed on ${subject.name}:\n${subject.cluster.said.slice(-2000)}`, { cause });
       });
       if (turn >= 0) values.push(value);
@@ -65,15 +73,17 @@ async function takeTurns(row: Row, subjects: readonly Subject[], turns: number):
 export async function runContest(contest: Contest, { folder, turns, tableRows }: Settings): Promise<readonly Result[]> {
   const subjects: Subject[] = [];
   try {
-    for (const { name, runtime, binary, flags = [] } of contest.contestants) {
+    for (const { name, runtime, binary, flags, prepare } of contest.contestants) {
       const runtimes = Array.from({ length: contest.nodes }, () => runtime);
-      const cluster = await ClusterProcess.form({ runtimes, binary, flags, home: mkdtempSync(join(folder, "data-")) });
+      const home = mkdtempSync(join(folder, "data-"));
+      const cluster = await ClusterProcess.form({ runtimes, binary, flags: flags?.(home) ?? [], home });
       subjects.push({ name, cluster, tableRows });
+      await prepare?.(cluster.node(1).url);
     }
-    for (const subject of subjects) await fill(subject);
+    for (const subject of subjects) await (contest.fill ?? fill)(subject);
     const results: Result[] = [];
     for (const row of contest.rows) {
-      const result = await takeTurns(row, subjects, turns);
+      const result = await takeTurns(row, subjects, Math.min(turns, contest.turnsMax ?? turns));
       console.error(`${contest.title}: ${cells(result).join(" | ")}`);
       results.push(result);
     }

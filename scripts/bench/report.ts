@@ -49,7 +49,7 @@ export function cells({ name, unit, turns }: Result): readonly string[] {
 }
 
 function markdown(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (row: readonly string[]): string => `| ${row.join(" | ")} |`;
+  const line = (row: readonly string[]): string => `| ${head.map((_, column) => row[column] ?? "").join(" | ")} |`;
   return [line(head), `|---|${"---:|".repeat(head.length - 1)}`, ...rows.map(line)].join("\n");
 }
 

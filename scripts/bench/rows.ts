@@ -20,11 +20,13 @@ export interface Row {
   readonly warmUpTurns?: number;
   /** Takes one turn. Throws if a request fails, so that errors never count as speed. */
   measure(subject: Subject): Promise<number>;
+  /** Takes the turn of the last contestant instead, if that one does the same work without a feature. */
+  readonly measurePlain?: (subject: Subject) => Promise<number>;
 }
 
-const leaderUrl = async ({ cluster }: Subject): Promise<string> => (await cluster.leader()).url;
+export const leaderUrl = async ({ cluster }: Subject): Promise<string> => (await cluster.leader()).url;
 
-async function elapsedMs(work: () => Promise<unknown>): Promise<number> {
+export async function elapsedMs(work: () => Promise<unknown>): Promise<number> {
   const startedMs = performance.now();
   await work();
   return performance.now() - startedMs;
@@ -44,9 +46,12 @@ export async function fill(subject: Subject): Promise<void> {
   for (const { url } of cluster.nodes) await queryNumber(url, "SELECT count(*) FROM items", "?level=linearizable");
 }
 
+/** A turn lasts one second unless it says otherwise. */
+type TurnLoad = Omit<Load, "seconds"> & { readonly seconds?: number };
+
 /** Sends load for one turn. */
-async function turn(url: string, load: Omit<Load, "seconds">): Promise<{ requests: number; seconds: number }> {
-  const result = await drive(url, { ...load, seconds: 1 });
+async function turn(url: string, load: TurnLoad): Promise<{ requests: number; seconds: number }> {
+  const result = await drive(url, { seconds: 1, ...load });
   if (result.errors > 0) throw new Error(`${result.errors} of ${result.requests} requests failed`);
   return result;
 }
@@ -68,21 +73,21 @@ function inserts(name: string, clients: number, parameters = "", rowsPerRequest 
   return { name, unit: "/s", measure };
 }
 
-/** Runs a statement on random rows. SQL errors come with status 200, so one answer is checked for `expected` first. */
+/** Returns requests per second. SQL errors come with status 200, so one answer is checked for `expected` first. */
+export async function checkedRate(url: string, load: TurnLoad, expected: string): Promise<number> {
+  const first = (text: string): string => text.replace(randomMark, "1".padStart(randomMark.length, "0"));
+  const sample = { method: "POST", headers: { "content-type": "application/json" }, body: first(load.body) };
+  const answer = await (await fetch(`${url}${first(load.path)}`, sample)).text();
+  if (!answer.includes(expected)) throw new Error(`expected ${expected} in the answer, found ${answer}`);
+  const { requests, seconds } = await turn(url, load);
+  return requests / seconds;
+}
+
+/** Runs a statement on random rows. */
 function byRandomId(name: string, clients: number, path: string, sql: string, expected: string): Row {
   const body = JSON.stringify([`${sql} WHERE id = ${randomMark}`]);
-  const measure = async (subject: Subject): Promise<number> => {
-    const url = await leaderUrl(subject);
-    const sample = {
-      method: "POST",
-      headers: { "content-type": "application/json" },
-      body: body.replace(randomMark, "1"),
-    };
-    const answer = await (await fetch(`${url}${path}`, sample)).text();
-    if (!answer.includes(expected)) throw new Error(`expected ${expected} in the answer, found ${answer}`);
-    const { requests, seconds } = await turn(url, { path, body, clients, randomMax: subject.tableRows });
-    return requests / seconds;
-  };
+  const measure = async (subject: Subject): Promise<number> =>
+    checkedRate(await leaderUrl(subject), { path, body, clients, randomMax: subject.tableRows }, expected);
   return { name, unit: "/s", measure };
 }
 

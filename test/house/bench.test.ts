@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { featureRows } from "../../scripts/bench/features.ts";
 import { drive, hasWrk, type Load, randomMark, requestText } from "../../scripts/bench/load.ts";
 import { cells, figuresOf, summaryOf, table, withFigures } from "../../scripts/bench/report.ts";
 import { clusterRows, singleNodeRows } from "../../scripts/bench/rows.ts";
@@ -90,7 +91,14 @@ describe("figures", () => {
   test("the page has every row that the benchmark measures, and no other", () => {
     const names = [...figuresOf(page).matchAll(/^\| (.*?) \|/gm)].map(([, name]) => name);
     const namesOf = (rows: typeof clusterRows): string[] => rows.map(({ name }) => name);
-    expect(names).toEqual(["one node", ...namesOf(singleNodeRows), "three nodes", ...namesOf(clusterRows)]);
+    expect(names).toEqual([
+      "one node",
+      ...namesOf(singleNodeRows),
+      "three nodes",
+      ...namesOf(clusterRows),
+      "what features cost",
+      ...namesOf(featureRows),
+    ]);
   });
 
   test("a ratio is the median of the turns' ratios, not the ratio of the medians", () => {
@@ -121,6 +129,11 @@ describe("figures", () => {
     );
   });
 
+  test("a row without a plain case has no ratio and an empty cell", () => {
+    const text = table(["features", "ours", "plain"], [{ name: "copy", unit: " ms", turns: [[4]] }]);
+    expect(text.split("\n").at(-1)).toBe("| copy | 4 ms |  |");
+  });
+
   test("writing changes only the text between the markers", () => {
     const written = withFigures(page, "$& new");
     expect(figuresOf(written)).toBe("$& new");
@@ -130,10 +143,11 @@ describe("figures", () => {
 });
 
 test.each([
-  { flags: [], says: "give --rqlite or --http-threads" },
+  { flags: [], says: "give --rqlite, --features or --http-threads" },
   { flags: ["--rqlite", "no/rqlited"], says: "no/rqlited is missing" },
   { flags: ["--http-threads", "2", "--turns", "0"], says: "--turns: expected 1 to" },
   { flags: ["--http-threads", "2", "--only", "nonsense"], says: "matches none of the rows" },
+  { flags: ["--features", "--write"], says: "--write needs a complete run" },
   { flags: ["--http-threads", "2", "--write"], says: "--write needs a complete run" },
 ])("the bench refuses $flags", ({ flags, says }) => {
   const run = spawnSync("node", [join(import.meta.dirname, "../../scripts/bench/bench.ts"), ...flags], {

@@ -1,0 +1,219 @@
+/** The table "what features cost": a node that uses a feature beside one that doesn't. Each feature gets new nodes. */
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { execute, query } from "../../test/support/http-calls.ts";
+import type { Contest, Contestant } from "./contest.ts";
+import { randomMark } from "./load.ts";
+import { checkedRate, elapsedMs, leaderUrl, type Row, type Subject } from "./rows.ts";
+
+type Measure = Row["measure"];
+
+const databaseCount = 1000;
+const csvRows = 50_000;
+const headers = { "content-type": "application/json" };
+const createEvents = "CREATE TABLE events(id INTEGER PRIMARY KEY, name TEXT)";
+const insertEvent = "INSERT INTO events(name) VALUES('fiona')";
+const numbers = (count: number): string =>
+  `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count})`;
+
+/** Returns the answer as text. Throws if it has any error. */
+async function post(url: string, body = ""): Promise<string> {
+  const response = await fetch(url, { method: "POST", headers, body });
+  const text = await response.text();
+  if (!response.ok || text.includes(`"error"`)) throw new Error(`${url}: ${response.status} ${text.slice(0, 300)}`);
+  return text;
+}
+
+function load(path: string, sql: string, expected: string, seconds = 1): Measure {
+  const request = { path, body: JSON.stringify([sql]), clients: 64, randomMax: databaseCount, seconds };
+  return async (subject) => checkedRate(await leaderUrl(subject), request, expected);
+}
+
+const inserts = (parameters = "", seconds = 1): Measure =>
+  load(`/db/execute${parameters}`, insertEvent, `"rows_affected":1`, seconds);
+const reads = (parameters = ""): Measure =>
+  load(`/db/query${parameters}`, "SELECT * FROM events WHERE id = 1", `"values":[[1,`);
+
+/** Names have seven digits, like the random numbers of a load. An insert gives each copy a page of its own. */
+async function createDatabases(url: string): Promise<void> {
+  await post(`${url}/databases/template`);
+  await execute(url, [createEvents], "?db=template");
+  let created = 0;
+  const client = async (): Promise<void> => {
+    while (created < databaseCount) {
+      const name = `n${String(++created).padStart(randomMark.length, "0")}`;
+      await post(`${url}/databases/${name}?from=template`);
+      await execute(url, [insertEvent], `?db=${name}`);
+    }
+  };
+  await Promise.all(Array.from({ length: 64 }, client));
+}
+
+const [oneDatabase, anyDatabase] = ["?db=n0000001", `?db=n${randomMark}`];
+
+function paired(name: string, measure: Measure, measurePlain: Measure, warmUpTurns = 1): Row {
+  return { name, unit: "/s", measure, measurePlain, warmUpTurns };
+}
+
+let copies = 0;
+
+/** Measures the mean time of ten new databases. `change` runs before each, and is not timed. */
+function newDatabase(name: string, parameters: string, change?: (url: string) => Promise<void>): Row {
+  const count = 10;
+  const measure = async (subject: Subject): Promise<number> => {
+    const url = await leaderUrl(subject);
+    let totalMs = 0;
+    for (let made = 0; made < count; made++) {
+      await change?.(url);
+      totalMs += await elapsedMs(() => post(`${url}/databases/new${++copies}${parameters}`));
+    }
+    return totalMs / count;
+  };
+  return { name, unit: " ms", measure, warmUpTurns: 1 };
+}
+
+async function createLargeDatabase(url: string): Promise<void> {
+  await post(`${url}/databases/large`);
+  await execute(url, [`CREATE TABLE files AS ${numbers(50_000)} SELECT randomblob(1000) AS bytes FROM n`], "?db=large");
+}
+
+async function insertsWithStream(subject: Subject): Promise<number> {
+  const { body, status } = await fetch(`${await leaderUrl(subject)}/db/changes`);
+  if (status !== 200 || body === null) throw new Error(`expected a stream of changes, found the status ${status}`);
+  const stop = new AbortController();
+  let hasInserts = false;
+  const reader = new WritableStream<Uint8Array>({
+    write(bytes) {
+      hasInserts ||= Buffer.from(bytes).includes(`"INSERT"`);
+    },
+  });
+  const ended = body.pipeTo(reader, { signal: stop.signal }).catch(() => undefined);
+  const rate = await Promise.race([inserts()(subject), ended]);
+  stop.abort();
+  if (rate === undefined || !hasInserts) throw new Error("expected the stream to stay open and deliver the inserts");
+  return rate;
+}
+
+const replicaIn = (home: string): string => join(home, "replica");
+/** Longer than `-replicate-interval`, so that each turn includes shipping a whole interval's commits. */
+const longInserts = inserts("", 2);
+
+async function insertsWithReplica(subject: Subject): Promise<number> {
+  const rate = await longInserts(subject);
+  const files = readdirSync(replicaIn(subject.cluster.home), { recursive: true, encoding: "utf8" });
+  if (!files.some((file) => file.endsWith(".ltx"))) throw new Error("expected files in the replica, found none");
+  return rate;
+}
+
+const transactionSql = [
+  "SELECT name FROM events WHERE id = 1",
+  "UPDATE events SET name = hex(randomblob(4)) WHERE id = 1",
+  insertEvent,
+];
+
+async function interactiveTransaction(url: string): Promise<void> {
+  const { tx } = JSON.parse(await post(`${url}/db/transaction?mode=immediate`));
+  let seq = 0;
+  for (const sql of transactionSql) await post(`${url}/db/request?tx=${tx}&seq=${++seq}`, JSON.stringify([sql]));
+  await post(`${url}/db/transaction/commit?tx=${tx}&seq=${++seq}`);
+}
+
+/** Measures the rate of one client that repeats `work` for half a second. */
+function repeated(work: (url: string) => Promise<unknown>): Measure {
+  return async (subject) => {
+    const url = await leaderUrl(subject);
+    let [count, totalMs] = [0, 0];
+    for (; totalMs < 500; count++) totalMs += await elapsedMs(() => work(url));
+    return (count * 1000) / totalMs;
+  };
+}
+
+const randomVector = (): string => JSON.stringify(Array.from({ length: 384 }, () => Math.random() - 0.5));
+
+/** Repeats a hundred vectors, because a search reads all rows whatever their values are. */
+function createVectors(url: string): Promise<void> {
+  return execute(url, [
+    "CREATE TABLE samples(vector BLOB)",
+    ...Array.from({ length: 100 }, () => `INSERT INTO samples VALUES(vec_f32('${randomVector()}'))`),
+    `CREATE TABLE vectors AS ${numbers(1000)} SELECT vector FROM n, samples`,
+  ]);
+}
+
+async function searchVectors(subject: Subject): Promise<number> {
+  const url = await leaderUrl(subject);
+  const sql = `SELECT rowid FROM vectors ORDER BY vec_distance_cosine(vector, vec_f32('${randomVector()}')) LIMIT 10`;
+  return elapsedMs(() => query(url, sql));
+}
+
+async function importCsv(subject: Subject): Promise<number> {
+  const url = await leaderUrl(subject);
+  const line = (i: number): string =>
+    `${i},Customer ${i},user${i}@example.com,${i % 97}.5,2024-05-17,"Main St, ${i}"\n`;
+  const csv = `id,name,mail,balance,since,address\n${Array.from({ length: csvRows }, (_, i) => line(i + 1)).join("")}`;
+  const tookMs = await elapsedMs(async () => {
+    const answer = await (await fetch(`${url}/db/import?table=imported`, { method: "POST", body: csv })).text();
+    if (!answer.includes(`"rows":${csvRows},`)) throw new Error(`expected ${csvRows} rows, found ${answer}`);
+  });
+  await execute(url, ["DROP TABLE imported"]);
+  return (csvRows * 1000) / tookMs;
+}
+
+interface Feature extends Pick<Contestant, "flags" | "prepare"> {
+  /** Either all of them have a plain case, or none has. */
+  readonly rows: readonly Row[];
+}
+
+const features: readonly Feature[] = [
+  {
+    prepare: createDatabases,
+    rows: [
+      paired("inserts into one named database", inserts(oneDatabase), inserts()),
+      paired("inserts spread over 1,000 databases", inserts(anyDatabase), inserts(), 0),
+      paired("point reads in one named database", reads(oneDatabase), reads()),
+      paired("point reads spread over 1,000 databases", reads(anyDatabase), reads(), 0),
+    ],
+  },
+  {
+    prepare: createLargeDatabase,
+    rows: [
+      newDatabase("creating a database", ""),
+      newDatabase("copying a database of 50 MB", "?from=large", (url) =>
+        execute(url, ["INSERT INTO files VALUES(1)"], "?db=large"),
+      ),
+    ],
+  },
+  { rows: [paired("inserts with a stream of changes open", insertsWithStream, inserts())] },
+  {
+    flags: (home) => ["-replicate", `file://${replicaIn(home)}`],
+    rows: [paired("inserts with `-replicate` to a folder", insertsWithReplica, longInserts)],
+  },
+  {
+    rows: [
+      paired(
+        "interactive transactions, 1 client",
+        repeated(interactiveTransaction),
+        repeated((url) => post(`${url}/db/request?transaction`, JSON.stringify(transactionSql))),
+      ),
+    ],
+  },
+  {
+    flags: () => ["-extensions", "vector"],
+    prepare: createVectors,
+    rows: [{ name: "nearest 10 of 100,000 vectors", unit: " ms", measure: searchVectors }],
+  },
+  { rows: [{ name: "rows of a CSV import", unit: "/s", measure: importCsv }] },
+];
+
+export const featureRows: readonly Row[] = features.flatMap(({ rows }) => rows);
+
+export function featureContests(program: Contestant): readonly Contest[] {
+  const plain: Contestant = { ...program, name: "plain case" };
+  return features.map(({ rows, ...setup }) => ({
+    title: "what features cost",
+    nodes: 1,
+    contestants: [{ ...program, ...setup }, ...(rows.some((row) => row.measurePlain) ? [plain] : [])],
+    rows,
+    turnsMax: 3,
+    fill: async (subject) => execute(await leaderUrl(subject), [createEvents, insertEvent]),
+  }));
+}
