@@ -223,7 +223,7 @@ class Run {
     this.#tenants = new Tenants(lab, inspector, tenants);
     this.#workloads = [...content, this.#images, this.#tenants];
     this.#actions = this.#workloads.flatMap(({ actions }) => actions);
-    this.#weights = drawWeights(dice, this.#actions);
+    this.#weights = drawWeights(dice, this.#actions, wishes);
   }
 
   get entries(): number {
@@ -376,7 +376,9 @@ class Run {
   async #fillDisks(): Promise<void> {
     const voters = this.#machines.filter((machine) => this.#operator.isVoter(machine));
     if (voters.length < 3 || !this.#world.dice("full leader").chance(fullLeaderChance)) return;
-    await this.#until("all nodes have everything that is committed", convergeMsMax, () => this.#hasConverged());
+    // A leader that is still stopping would hand over, whatever the disks do.
+    const isCalm = (): boolean => this.#hasConverged() && !this.#machines.some(({ node }) => node.isStopping);
+    await this.#until("all nodes have everything that is committed", convergeMsMax, isCalm);
     await this.#do("full disks are dealt with", watchMsMax, null, async () => {
       await fillLeader(this.#lab, this.#safety, this.#machines);
       return true;

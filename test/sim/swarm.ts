@@ -92,7 +92,27 @@ export interface Wishes {
   readonly httpThreads?: number | null;
   /** Features that every seed uses. Otherwise half of the seeds or more do without each. */
   readonly uses?: readonly ("shipping" | "webhook" | "streams" | "live queries" | "named databases")[];
+  /** Names of actions that clients choose much more often than others. */
+  readonly favors?: readonly string[];
+  /** A kind of fault that every seed has, and often. */
+  readonly suffers?: keyof typeof frequentFaults;
 }
+
+const frequentFaults = {
+  "power loss": { faults: { midCallMs: 400, powerMs: 3_000, killMs: 1_500 } },
+  "bit rot": { faults: { killMs: 500, rotChance: 0.8 } },
+  "I/O errors": { faults: { ioErrorMs: 500 } },
+  pauses: { faults: { pauseMs: 100 } },
+  isolation: { weather: { isolationMs: 4_000, lastsMs: 6_000 } },
+} satisfies Record<string, FrequentFault>;
+
+interface FrequentFault {
+  readonly faults?: Partial<FaultRates>;
+  readonly weather?: Partial<WeatherRates>;
+}
+
+/** About a third of the weights of all other actions. */
+const favoredWeight = 30;
 
 const oftenReplaced = { replaceMs: 3_000, transferMs: 1_000, wipeChance: 1 } satisfies Partial<OperatorRates>;
 
@@ -107,9 +127,14 @@ const longCalmMs = 32_000;
 export function drawWeights(
   dice: Dice,
   actions: readonly { readonly name: string; readonly weight: number }[],
+  { favors = [] }: Wishes,
 ): ReadonlyMap<string, number> {
   const weights = new Map<string, number>();
   for (const { name, weight } of actions) weights.set(name, weight * dice.pick([0, 0.3, 1, 1, 3]));
+  for (const name of favors) {
+    if (!weights.has(name)) throw new Error(`expected one of this seed's actions to be favored, found "${name}"`);
+    weights.set(name, favoredWeight);
+  }
   return weights;
 }
 
@@ -239,6 +264,7 @@ export function drawOptions(
       clockRate: 1 + (dice.random() - 0.5) * skew,
     };
   });
+  const frequent: FrequentFault = wishes.suffers === undefined ? {} : frequentFaults[wishes.suffers];
   const clients = dice.pick([1, 2, 4, 8, 12]);
   const operationsMax = dice.pick(isCluster ? [50, 100, 160] : [80, 150, 300]);
   return {
@@ -271,6 +297,7 @@ export function drawOptions(
       pauseMs: rate(0.3, [200, 2_000]),
       stopMs: rate(0.3, [2_000, 10_000]),
       rotChance: dice.pick([0, 0, 0.3]),
+      ...frequent.faults,
     },
     weather: {
       splitMs: rate(0.4, [2_000, 10_000]),
@@ -292,6 +319,7 @@ export function drawOptions(
       leaderMs: rate(0.4, [3_000, 10_000]),
       majorityMs: rate(0.2, [10_000, 30_000]),
       allMs: rate(0.2, [10_000, 30_000]),
+      ...frequent.weather,
     },
     operator: {
       // Clusters of two voters are rare, and their nodes move.

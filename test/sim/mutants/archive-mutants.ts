@@ -8,7 +8,7 @@ export const archiveMutants: readonly Mutant[] = [
     file: "src/core/cluster/replication/recent-rows.ts",
     from: "if (entry.index > through) break;",
     to: "",
-    where: { ...three, uses: ["webhook"] },
+    where: { ...three, uses: ["webhook"], suffers: "isolation" },
     seedsMax: 40,
   },
   {
@@ -17,7 +17,7 @@ export const archiveMutants: readonly Mutant[] = [
     file: "src/core/storage/files/entry-appender.ts",
     from: "if (entry.kind === EntryKind.image) this.newRows.addLoad(index);",
     to: "",
-    where: { ...three, uses: ["webhook"] },
+    where: { ...three, uses: ["webhook"], favors: ["load"] },
     seedsMax: 80,
   },
   {
@@ -35,7 +35,7 @@ export const archiveMutants: readonly Mutant[] = [
     file: "src/core/storage/archive/row-archiver.ts",
     from: "if (this.#archive === null) this.#open();",
     to: "if (this.#archive === null) {\n      this.#open();\n      (this.#archive as RowArchive | null)?.cover(order.through);\n    }",
-    where: { ...alone, uses: ["webhook"] },
+    where: { ...alone, uses: ["webhook"], suffers: "power loss" },
     seedsMax: 80,
   },
   {

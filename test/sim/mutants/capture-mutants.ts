@@ -17,7 +17,7 @@ export const captureMutants: readonly Mutant[] = [
     file: "src/core/storage/files/pending-rows.ts",
     from: "this.#cut(this.#marksOf(source).savepoints[number] ?? this.#nested.committed);",
     to: "",
-    where: { ...alone, uses: ["webhook"] },
+    where: { ...alone, uses: ["webhook"], favors: ["transaction", "batch"] },
     seedsMax: 80,
   },
   {
@@ -44,7 +44,7 @@ export const captureMutants: readonly Mutant[] = [
     file: "src/core/storage/writer/inline-writer.ts",
     from: "appender.pendingRows.capture(lease.isCapturing);",
     to: "",
-    where: { ...alone, uses: ["webhook"] },
+    where: { ...alone, uses: ["webhook"], favors: ["marks in a row"] },
     seedsMax: 40,
   },
 ];

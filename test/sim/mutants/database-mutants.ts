@@ -37,7 +37,7 @@ export const databaseMutants: readonly Mutant[] = [
     file: `${room}/sweep.ts`,
     from: "if (!marked.isNamed && child === 0) return free(rows, marked, limit);",
     to: "if (!marked.isNamed && rows.number(above, id, 1) === 0) return free(rows, marked, limit);",
-    where: { ...alone, uses: ["named databases"] },
+    where: { ...alone, uses: ["named databases"], favors: ["copy or drop"] },
     seedsMax: 60,
   },
 ];

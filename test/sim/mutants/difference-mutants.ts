@@ -9,7 +9,7 @@ export const differenceMutants: readonly Mutant[] = [
     from: "if (isDifference(chain[0]?.position ?? 0)) base.readAt(page, (pgno - 1) * page.length);",
     to: `if (isDifference(chain[0]?.position ?? 0) && base.readAt(page, (pgno - 1) * page.length))
       (base as Partial<import("./base-sums.ts").BaseFile>).verify?.(pgno, page);`,
-    where: alone,
+    where: { ...alone, suffers: "power loss" },
     seedsMax: 40,
   },
   {
@@ -18,7 +18,7 @@ export const differenceMutants: readonly Mutant[] = [
     file: "src/core/storage/pages/page-index.ts",
     from: "version === none || versions.index(version) <= baseIndex",
     to: "version === none || baseIndex < 0",
-    where: alone,
+    where: { ...alone, favors: ["load"] },
     seedsMax: 40,
   },
   {
@@ -27,7 +27,7 @@ export const differenceMutants: readonly Mutant[] = [
     file: "src/core/storage/log/verify-entry.ts",
     from: "!== header.bodyChecksum)",
     to: "!== header.bodyChecksum && body[0] !== 3)",
-    where: alone,
+    where: { ...alone, suffers: "power loss" },
     seedsMax: 200,
   },
   {
@@ -45,7 +45,7 @@ export const differenceMutants: readonly Mutant[] = [
     file: "src/core/storage/files/log-reader.ts",
     from: "header.kind === EntryKind.pages && hasDifferences(body)",
     to: "header.kind === EntryKind.changes && hasDifferences(body)",
-    where: three,
+    where: { ...three, suffers: "isolation" },
     seedsMax: 40,
   },
 ];

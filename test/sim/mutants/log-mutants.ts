@@ -44,7 +44,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/storage/threads/frame-history.ts",
     from: "this.ahead.take(through)",
     to: "this.ahead.take(Number.MAX_SAFE_INTEGER as LogIndex)",
-    where: three,
+    where: { ...three, suffers: "isolation" },
     seedsMax: 80,
   },
   {
@@ -53,7 +53,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/consensus/node/uncommitted-items.ts",
     from: "if (this.#items.length > 0) this.#items = this.#items.filter(({ index }) => index < from);",
     to: "",
-    where: three,
+    where: { ...three, suffers: "isolation" },
     seedsMax: 80,
   },
   {
@@ -71,7 +71,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/storage/pages/page-index.ts",
     from: "last >= 0 && this.#versions.index(last) >= index; last--",
     to: "last >= this.#versions.length; last--",
-    where: three,
+    where: { ...three, suffers: "isolation" },
     seedsMax: 80,
   },
   {
@@ -80,7 +80,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/storage/files/entry-log.ts",
     from: "clearAfterEnd(files, folder, hasher, last, last, this.#tail(last.segment, last.position));",
     to: "",
-    where: three,
+    where: { ...three, suffers: "isolation" },
     seedsMax: 80,
   },
   {
@@ -89,7 +89,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/consensus/node/in-flight-writes.ts",
     from: 'if (write.state === "own") write.state = "orphaned";\n        return false;',
     to: 'if (write.state === "own") write.state = "orphaned";\n        if (write.lastIndex === null) return false;\n        refuse(write, effects);\n        return true;',
-    where: three,
+    where: { ...three, suffers: "isolation" },
     seedsMax: 80,
   },
   {
@@ -125,7 +125,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/storage/files/snapshot-fetch.ts",
     from: "this.#handle.truncate(pageCount * pageSize);",
     to: "this.#handle.truncate((pageCount - 1) * pageSize);",
-    where: three,
+    where: { ...three, suffers: "isolation" },
     seedsMax: 80,
   },
   {
@@ -134,7 +134,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/storage/files/entry-log.ts",
     from: "this.table.restart(start);",
     to: "",
-    where: three,
+    where: { ...three, suffers: "isolation" },
     seedsMax: 80,
   },
   {
@@ -143,7 +143,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/storage/files/snapshot-fetch.ts",
     from: "    this.#handle.dataSync();\n    this.close();",
     to: "    this.close();",
-    where: three,
+    where: { ...three, suffers: "isolation" },
     seedsMax: 200,
   },
   {
@@ -152,7 +152,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/storage/files/storage.ts",
     from: "logIndex(Math.min(upTo, this.#log.flushedIndex))",
     to: "this.#log.flushedIndex",
-    where: three,
+    where: { ...three, suffers: "isolation" },
     seedsMax: 80,
   },
   {
@@ -161,7 +161,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/storage/log/slots.ts",
     from: "slot.sequence > (best?.sequence ?? -1) ? slot : best",
     to: "slot.sequence < (best?.sequence ?? slot.sequence + 1) ? slot : best",
-    where: alone,
+    where: { ...alone, suffers: "power loss" },
     seedsMax: 80,
   },
   {
@@ -170,7 +170,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/storage/log/segment-header.ts",
     from: " || view.getUint32(at.id, true) !== id) return",
     to: ") return",
-    where: alone,
+    where: { ...alone, suffers: "power loss" },
     seedsMax: 220,
   },
   {
@@ -179,7 +179,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/storage/log/frame-indexer.ts",
     from: "rows: noRows } });\n        return done(null);",
     to: "rows: noRows } });\n        return done({ index, term, ...entry.pages, ...placesOf(this.#parts), image: null });",
-    where: three,
+    where: { ...three, favors: ["rewrite all"] },
     seedsMax: 200,
   },
   {
@@ -197,7 +197,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/cluster/replication/log-feed.ts",
     from: " || collectedIndex < this.#installedIndex",
     to: "",
-    where: three,
+    where: { ...three, suffers: "isolation" },
     seedsMax: 20,
   },
   {

@@ -35,7 +35,7 @@ export const raftMutants: readonly Mutant[] = [
     file: "src/core/consensus/raft/commitment.ts",
     from: " || server.log.termAt(index) !== server.currentTerm) return;",
     to: ") return;",
-    where: three,
+    where: { ...three, suffers: "isolation" },
     seedsMax: 40,
   },
   {
@@ -98,7 +98,7 @@ export const raftMutants: readonly Mutant[] = [
     file: "src/core/consensus/outline/log-outline.ts",
     from: "if (this.termAt(index) !== run.term) return index;",
     to: "if (this.termAt(index) === null) return index;",
-    where: three,
+    where: { ...three, suffers: "isolation" },
     seedsMax: 40,
   },
   {
@@ -116,7 +116,7 @@ export const raftMutants: readonly Mutant[] = [
     file: "src/core/consensus/raft/leader.ts",
     from: "if (!hasMajorityContact(server, leader)) {",
     to: "if (!hasMajorityContact(server, leader) && server.nowTick < 0) {",
-    where: three,
+    where: { ...three, suffers: "isolation" },
     seedsMax: 40,
   },
   {
@@ -161,7 +161,7 @@ export const raftMutants: readonly Mutant[] = [
     file: "src/core/consensus/raft/membership.ts",
     from: "else if (gainsVote) startJoining(",
     to: "else if (gainsVote && server.nowTick < 0) startJoining(",
-    where: three,
+    where: { ...three, replacesOften: true },
     seedsMax: 40,
   },
   {
@@ -179,7 +179,7 @@ export const raftMutants: readonly Mutant[] = [
     file: "src/core/consensus/raft/server.ts",
     from: "return this.log.latest.configuration;",
     to: "return this.log.configurationAt(this.#commitIndex).configuration;",
-    where: three,
+    where: { ...three, replacesOften: true },
     seedsMax: 40,
   },
   {
@@ -188,7 +188,7 @@ export const raftMutants: readonly Mutant[] = [
     file: "src/core/consensus/raft/server.ts",
     from: "if (configuration !== this.#votersFrom) {",
     to: "if (this.#votersFrom === null || this.#voters.length === 0) {",
-    where: three,
+    where: { ...three, replacesOften: true },
     seedsMax: 80,
   },
 ];

@@ -26,7 +26,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/log/verify-entry.ts",
     from: "!== pages.hashes[i])",
     to: "!== pages.hashes[i] && i < 0)",
-    where: alone,
+    where: { ...alone, suffers: "power loss", favors: ["blob", "rewrite all"] },
     seedsMax: 80,
   },
   {
@@ -35,7 +35,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/files/recovery.ts",
     from: "  handle.dataSync();\n  markEnd(handle, hasher, marked);\n  handle.dataSync();",
     to: "  markEnd(handle, hasher, marked);",
-    where: alone,
+    where: { ...alone, suffers: "power loss" },
     seedsMax: 200,
   },
   {
@@ -71,7 +71,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/consensus/node/checkpoints.ts",
     from: "for (const released of this.#readers.values()) if (released < through) through = released;",
     to: "",
-    where: alone,
+    where: { ...alone, suffers: "pauses", favors: ["long read", "rewrite some"] },
     seedsMax: 480,
   },
   {
@@ -98,7 +98,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/files/checkpoint.ts",
     from: "if (base.sizeBytes() > pageCount * pageSize) base.truncate(pageCount * pageSize);",
     to: "",
-    where: alone,
+    where: { ...alone, favors: ["vacuum", "blob"] },
     seedsMax: 80,
   },
   {
@@ -107,7 +107,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/files/checkpoint-file.ts",
     from: "  files.syncFolder(folder);\n  file.save({ ...record, base: databaseFile });",
     to: "  file.save({ ...record, base: databaseFile });",
-    where: alone,
+    where: { ...alone, suffers: "power loss", favors: ["load"] },
     seedsMax: 300,
   },
   {
@@ -116,7 +116,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/files/upload.ts",
     from: "    this.#handle.dataSync();\n    this.#handle.close();",
     to: "    this.#handle.close();",
-    where: alone,
+    where: { ...alone, suffers: "power loss", favors: ["load"] },
     seedsMax: 80,
   },
   {
@@ -134,7 +134,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/files/slot-file.ts",
     from: "of slotPositions(slot.sequence)",
     to: "of slotPositions(slot.sequence).slice(1)",
-    where: alone,
+    where: { ...alone, suffers: "bit rot" },
     seedsMax: 400,
   },
   {
@@ -143,7 +143,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/files/overlaid-pages.ts",
     from: "if (pageCount < this.#pageCount) this.pending.dropAbove(pageCount);",
     to: "",
-    where: alone,
+    where: { ...alone, favors: ["vacuum", "blob"] },
     seedsMax: 80,
   },
   {
@@ -152,7 +152,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/files/change-finder.ts",
     from: "for (let pgno = pageCount + 1; pgno <= pagesBefore; pgno++) after ^= this.#hashBefore(pgno);",
     to: "",
-    where: alone,
+    where: { ...alone, favors: ["vacuum", "blob"] },
     seedsMax: 80,
   },
   {
@@ -161,7 +161,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/sql/executor/statement-runner.ts",
     from: 'if (kind !== "group") connection.resetState();',
     to: 'if (kind === "read") connection.resetState();',
-    where: alone,
+    where: { ...alone, favors: ["untidy", "orphan"] },
     seedsMax: 120,
   },
   {
@@ -179,7 +179,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/writer/group-runner.ts",
     from: "    if (this.#storage.writerStore.isTouched) {",
     to: "    if (this.#storage.writerStore.isTouched && this.#storage.lastIndex < 0) {",
-    where: alone,
+    where: { ...alone, uses: ["named databases"], favors: ["undone group"] },
     seedsMax: 240,
   },
   {
@@ -206,7 +206,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/reader/snapshot-connections.ts",
     from: "if (entryFrames.image !== null) this.renew();",
     to: "",
-    where: alone,
+    where: { ...alone, favors: ["load"] },
     seedsMax: 80,
   },
   {
@@ -215,7 +215,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/files/snapshot-pages.ts",
     from: "if (this.#prefetchedDrops !== this.#versions.drops) this.#prefetchedCount = 0;",
     to: "",
-    where: alone,
+    where: { ...alone, favors: ["long read", "rewrite some"] },
     seedsMax: 80,
   },
   {
@@ -224,7 +224,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/requests/local/upload-task.ts",
     from: 'const isInLog = this.#step === "installing";',
     to: "const isInLog = false;",
-    where: alone,
+    where: { ...alone, suffers: "I/O errors", favors: ["load"] },
     seedsMax: 2000,
   },
 ];

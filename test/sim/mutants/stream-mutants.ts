@@ -17,7 +17,7 @@ export const streamMutants: readonly Mutant[] = [
     file: "src/core/cdc/event-id.ts",
     from: "const entry = row === 0 ? `${index}` : `${index + 1}.${row}`;",
     to: "const entry = row === 0 ? `${index}` : `${index + 1}`;",
-    where: { ...alone, uses: ["streams"] },
+    where: { ...alone, uses: ["streams"], favors: ["rewrite all"] },
     seedsMax: 200,
   },
   {
@@ -26,7 +26,7 @@ export const streamMutants: readonly Mutant[] = [
     file: "src/core/cdc/change-feed.ts",
     from: 'add(this.reset(place, form, { reason: "load" }));',
     to: "",
-    where: { ...three, uses: ["streams"] },
+    where: { ...three, uses: ["streams"], favors: ["load"] },
     seedsMax: 80,
   },
   {

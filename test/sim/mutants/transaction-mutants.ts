@@ -35,7 +35,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: "src/core/requests/local/open-transaction.ts",
     from: "if (this.#isOver || this.#isCommitting || ",
     to: "if (this.#isOver || ",
-    where: { ...three, opensOften: true },
+    where: { ...three, opensOften: true, suffers: "isolation" },
     seedsMax: 40,
   },
   {

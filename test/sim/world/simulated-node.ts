@@ -66,6 +66,7 @@ export class SimulatedNode {
   #clockOffsetMs = 0;
   #waitingMost = 0;
   #hasOpened = false;
+  #isStopping = false;
   /** The node has told its operator that the webhook will not get earlier changes. */
   changesLostBefore = 0;
 
@@ -124,6 +125,11 @@ export class SimulatedNode {
 
   get isUp(): boolean {
     return this.#process !== null;
+  }
+
+  /** Whether its process has received SIGTERM and still runs. */
+  get isStopping(): boolean {
+    return this.#isStopping;
   }
 
   /** The most messages that ever waited for one of its threads, in processes that have ended. */
@@ -214,6 +220,7 @@ export class SimulatedNode {
   /** Sends SIGTERM. */
   terminate(): void {
     this.#world.line(this.name, "gets SIGTERM");
+    this.#isStopping = this.isUp;
     this.#process?.signal("SIGTERM");
   }
 
@@ -237,6 +244,7 @@ export class SimulatedNode {
     for (const { waitingMost } of this.#process?.threads ?? [])
       this.#waitingMost = Math.max(this.#waitingMost, waitingMost);
     this.#process = null;
+    this.#isStopping = false;
     this.#events.ended();
   }
 
