@@ -23,7 +23,10 @@ const calls: HttpCalls = {
   ...httpCalls,
   // `Deno.serve` speaks HTTP/2 without TLS, so clients of a node on Deno may rely on it.
   rewind(socket, bytes) {
-    if (socket instanceof Socket) socket.removeAllListeners("data").pause().unshift(bytes);
+    if (!(socket instanceof Socket)) return;
+    // A client of HTTP/2 that closes its sending side has left, and the library would not close the other side.
+    socket.allowHalfOpen = false;
+    socket.removeAllListeners("data").pause().unshift(bytes);
   },
   refused({ rawPacket }) {
     refusedBytes += rawPacket?.length ?? 0;
