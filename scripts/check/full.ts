@@ -46,6 +46,8 @@ const progress: z.infer<typeof Progress> =
     ? Progress.parse(JSON.parse(readFileSync(progressFile, "utf8")))
     : { seed: values.seed ?? String(1_000 + Math.floor(Math.random() * 2 ** 30)), steps: {} };
 const { seed } = progress;
+if ((values.seed ?? seed) !== seed)
+  throw new Error(`--seed: expected ${seed}, as in the resumed run, found ${values.seed}`);
 Object.assign(process.env, { QUOLITE_TIER: "full", QUOLITE_SEED: seed });
 
 /** Returns a step that runs the test files that match `filters`, or only those of them that failed in the resumed run. */
@@ -102,6 +104,7 @@ const [shard = 0, shards = 0] = /^\d+\/\d+$/.test(values.shard) ? values.shard.s
 if (shard < 1 || shard > shards) throw new Error(`--shard: expected a part such as 2/4, found "${values.shard}"`);
 const chosen = chosenNames(steps, values.only);
 const own = steps.filter(({ name }, place) => chosen.has(name) && place % shards === shard - 1);
+if (own.length === 0) throw new Error(`the shard ${values.shard} has none of the chosen steps`);
 
 if (values.list) for (const { name } of own) console.log(name);
 else await runAll();

@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join, relative } from "node:path";
+import { stripVTControlCharacters } from "node:util";
 import { z } from "zod";
 
 export const root: string = join(import.meta.dirname, "../..");
@@ -25,8 +26,11 @@ export interface Step {
   run(output: Output): Promise<Result>;
 }
 
-/** Runs a program from the repository's root. Returns the end of its output if it has failed, and otherwise null. */
-function run(output: Output, [program = "", ...args]: readonly string[]): Promise<string | null> {
+/** The exit code of a script that this machine can't run, as in Automake and Meson. */
+export const skippedCode = 77;
+
+/** Runs a program from the repository's root. Returns its exit code, if it has one, and the end of its output. */
+function run(output: Output, [program = "", ...args]: readonly string[]): Promise<[number | null, string]> {
   const env = { ...process.env, PATH: `${join(root, "node_modules/.bin")}${delimiter}${process.env.PATH ?? ""}` };
   return new Promise((resolve) => {
     const child = spawn(program, args, { cwd: root, env, stdio: ["ignore", "pipe", "pipe"] });
@@ -36,25 +40,31 @@ function run(output: Output, [program = "", ...args]: readonly string[]): Promis
         chunks.push(bytes);
         if (output === "live") process.stdout.write(bytes);
       });
-    child.on("error", (error) => resolve(error.message));
+    child.on("error", (error) => resolve([null, error.message]));
     child.on("close", (code) => {
       const text = Buffer.concat(chunks).toString();
       if (output === "buffered") console.log(text);
-      resolve(code === 0 ? null : text.slice(-4_000));
+      resolve([code, stripVTControlCharacters(text.slice(-4_000))]);
     });
   });
 }
 
 const nothing: Result = { passed: 0, failed: 0, skipped: 0, failures: [] };
-const resultOf = (failure: string | null, tests = nothing): Result =>
-  failure === null || tests.failed > 0
-    ? tests
-    : { ...tests, failed: 1, failures: [...tests.failures, { message: failure }] };
+const withFailure = (message: string, { failed, failures, ...counts } = nothing): Result => ({
+  ...counts,
+  failed: failed + 1,
+  failures: [...failures, { message }],
+});
+const isSkipped = ({ passed, failed, skipped }: Result): boolean => passed + failed === 0 && skipped > 0;
 
 /** Returns a step that passes if a program exits with 0. */
 export const command = (name: string, ...words: string[]): Step => ({
   name,
-  run: async (output) => resultOf(await run(output, words)),
+  async run(output) {
+    const [code, end] = await run(output, words);
+    if (code === skippedCode) return { ...nothing, skipped: 1 };
+    return code === 0 ? nothing : withFailure(end);
+  },
 });
 
 export const script = (name: string, path: string, ...args: string[]): Step =>
@@ -68,10 +78,14 @@ export const tests = (name: string, ...words: string[]): Step => ({
   async run(output) {
     const folder = mkdtempSync(join(tmpdir(), "quolite-check-"));
     const file = join(folder, "report.json");
-    const failure = await run(output, [...words, "--reporter=default", "--reporter=json", `--outputFile.json=${file}`]);
+    const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${file}`];
+    const [code, end] = await run(output, [...words, ...reporters]);
     const report = existsSync(file) ? readReport(readFileSync(file, "utf8")) : null;
     rmSync(folder, { recursive: true });
-    return report === null ? resultOf(failure ?? "vitest has written no report") : resultOf(failure, report);
+    if (report === null) return withFailure(`vitest has written no report\n${end}`);
+    // The report lacks errors outside of tests, such as unhandled rejections.
+    const hasOtherFailure = report.failed === 0 || /^ *Errors +\d+ error/m.test(end);
+    return code !== 0 && hasOtherFailure ? withFailure(end, report) : report;
   },
 });
 
@@ -151,7 +165,8 @@ export async function perform(step: Step, output: Output): Promise<Result> {
   console.log(`\n== ${step.name}`);
   const result = await step.run(output);
   const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
-  console.log(`== ${step.name}: ${result.failed > 0 ? "FAILED" : "ok"} in ${seconds} s`);
+  const verdict = result.failed > 0 ? "FAILED" : isSkipped(result) ? "SKIPPED" : "ok";
+  console.log(`== ${step.name}: ${verdict} in ${seconds} s`);
   return result;
 }
 
@@ -161,6 +176,8 @@ export function summarize(results: ReadonlyMap<string, Result>): void {
     for (const { file = "", message } of failures) console.log(`\n${name}: ${file}\n${message}`);
   const total = (count: "passed" | "failed"): number => [...results.values()].reduce((sum, one) => sum + one[count], 0);
   const failedSteps = [...results].filter(([, { failed }]) => failed > 0).map(([name]) => name);
+  const skippedSteps = [...results].filter(([, result]) => isSkipped(result)).map(([name]) => name);
+  if (skippedSteps.length > 0) console.log(`\nskipped steps: ${skippedSteps.join(", ")}`);
   if (failedSteps.length > 0) console.log(`\nfailed steps: ${failedSteps.join(", ")}`);
   console.log(`\n${total("passed")} passed, ${total("failed")} failed`);
   process.exitCode = total("failed") === 0 ? 0 : 1;

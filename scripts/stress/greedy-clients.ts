@@ -12,6 +12,7 @@ import { Crowd } from "../../test/support/crowd-clients.ts";
 import { execute, queryNumber } from "../../test/support/http-calls.ts";
 import { MemoryGroup } from "../../test/support/memory-group.ts";
 import { runtimeNamed, ServerProcess } from "../../test/support/server-process.ts";
+import { skippedCode } from "../check/steps.ts";
 import { numbers, tenantTrials } from "./greedy-tenants.ts";
 
 const { values } = parseArgs({
@@ -31,7 +32,7 @@ const only = values.only?.split(",");
 const group = MemoryGroup.create(memoryBytes);
 if (group === null) {
   console.log("this machine can't limit a group's memory, so nothing was tried");
-  process.exit(0);
+  process.exit(skippedCode);
 }
 const home = mkdtempSync(join(tmpdir(), "quolite-greedy-"));
 const server = await ServerProcess.start({
@@ -224,6 +225,12 @@ const trials: Readonly<Record<string, () => Promise<string>>> = {
   },
   ...tenantTrials({ port: server.port, memoryBytes, bodyBytes: Number(values.body), post, clients }),
 };
+
+const unknown = only?.find((name) => !(name in trials));
+if (unknown !== undefined) {
+  console.log(`there is no trial "${unknown}"; the trials are: ${Object.keys(trials).join(", ")}`);
+  process.exitCode = 1;
+}
 
 let mostBytes = 0;
 const watch = setInterval(() => {

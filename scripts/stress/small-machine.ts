@@ -11,6 +11,7 @@ import { countBytes, execute, queryNumber } from "../../test/support/http-calls.
 import { MemoryGroup } from "../../test/support/memory-group.ts";
 import { runtimeNamed, ServerProcess } from "../../test/support/server-process.ts";
 import { drive } from "../bench/load.ts";
+import { skippedCode } from "../check/steps.ts";
 
 const { values } = parseArgs({
   options: {
@@ -28,7 +29,7 @@ const insertRows = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM
 const group = MemoryGroup.create(Number(values.memory) * 1024 * 1024);
 if (group === null) {
   console.log("this machine can't limit a group's memory, so nothing was tried");
-  process.exit(0);
+  process.exit(skippedCode);
 }
 const home = mkdtempSync(join(tmpdir(), "quolite-small-"));
 const server = await ServerProcess.start({

@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { skippedCode } from "../../scripts/check/steps.ts";
 import { Crowd } from "../support/crowd-clients.ts";
 import { MemoryGroup } from "../support/memory-group.ts";
 import { commandFor, type RuntimeName, ServerProcess } from "../support/server-process.ts";
@@ -80,20 +81,25 @@ test("unfinished requests of a thousand clients don't end a small node on Deno",
   expect((await fetch(`${server.url}/readyz`)).status).toBe(200);
 });
 
-test.each(["named-transactions", "temp-views"])(
+/** Returns the output of the script, or skips the test if this machine can't run it. */
+async function greedyClients(skip: () => never, ...flags: readonly string[]): Promise<string> {
+  const [node = "", ...script] = commandFor("node", "scripts/stress/greedy-clients.ts");
+  const { stdout } = await promisify(execFile)(node, [...script, "--runtime=bun", ...flags]).catch((error) => {
+    if (error.code === skippedCode) skip();
+    throw error;
+  });
+  return stdout;
+}
+
+test.for(["named-transactions", "temp-views"])(
   "a tenant that fills a node with 128 MiB with %s leaves room for its neighbour",
-  async (trial) => {
-    const [node = "", ...script] = commandFor("node", "scripts/stress/greedy-clients.ts");
-    const { stdout } = await promisify(execFile)(node, [...script, "--runtime=bun", `--only=${trial}`]);
-    if (stdout.includes("nothing was tried")) return;
+  async (trial, { skip }) => {
+    const stdout = await greedyClients(skip, `--only=${trial}`);
     expect(stdout).toMatch(/^\S+ .*x 200, .*not enough memory.*; neighbour: 200\nit lived$/m);
   },
 );
 
-test("bulk requests within the limits don't get a node with 128 MiB killed", async () => {
-  const [node = "", ...script] = commandFor("node", "scripts/stress/greedy-clients.ts");
-  const flags = ["--runtime=bun", "--body=1990000", "--only=bulk,empty,parameters"];
-  const { stdout } = await promisify(execFile)(node, [...script, ...flags]);
-  if (stdout.includes("nothing was tried")) return;
+test("bulk requests within the limits don't get a node with 128 MiB killed", async ({ skip }) => {
+  const stdout = await greedyClients(skip, "--body=1990000", "--only=bulk,empty,parameters");
   expect(stdout).toMatch(/^bulk .* 1x 200\nempty .* 1x 200\nparameters .* 1x 503\nit lived$/m);
 });
