@@ -28,7 +28,7 @@ export const databaseMutants: readonly Mutant[] = [
     file: "src/core/storage/writer/group-runner.ts",
     from: "this.#writer.named.close();",
     to: "",
-    where: { ...alone, uses: ["named databases"] },
+    where: { ...alone, uses: ["named databases"], favors: ["undone group"] },
     seedsMax: 40,
   },
   {

@@ -10,7 +10,7 @@ export const servingMutants: readonly Mutant[] = [
     file: "src/core/cluster/host/open-store.ts",
     from: "this.otherReaders?.committed(this.history.since(before), through - before);",
     to: "",
-    where: alone,
+    where: { ...alone, favors: ["register write", "register read"] },
     seedsMax: 40,
   },
   {
