@@ -182,7 +182,7 @@ class Run {
     );
     this.#captureRequests = new CaptureRequests(world, (since) => this.#safety.changesRecorded(since));
     const processes = new Map<string, RowsNode>();
-    this.#rowsReader = new RowsReader(world, this.#safety, processes);
+    this.#rowsReader = new RowsReader(world, this.#safety, processes, (name) => this.#tenants.doomed.has(name));
     watchServers((server) => {
       const thread = present(world.running, "a node starts in a thread");
       const name = thread.name.replace("/main", "");

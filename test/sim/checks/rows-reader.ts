@@ -1,5 +1,6 @@
 import { equalBytes, logIndex } from "../../../src/core/base/mod.ts";
 import type { RowChanges, RowPosition, RowRead, SettingsService } from "../../../src/core/service/mod.ts";
+import { type IsErased, RowCutter } from "../../../src/core/storage/rows/mod.ts";
 import type { Dice } from "../world/dice.ts";
 import type { Thread } from "../world/thread.ts";
 import { Violation, type World } from "../world/world.ts";
@@ -37,13 +38,20 @@ export class RowsReader {
   readonly #dice: Dice;
   /** The newest process of each machine. */
   readonly #nodes: ReadonlyMap<string, RowsNode>;
+  readonly #mayBeDropped: (database: string) => boolean;
   /** Null: row changes were not recorded the last time. */
   #place: RowPosition | null = null;
   #node: RowsNode | null = null;
   /** True once the run waits for this reader. With long pauses it could miss its time on a sound cluster. */
   #isAwaited = false;
 
-  constructor(world: World, safety: RaftSafety, nodes: ReadonlyMap<string, RowsNode>) {
+  constructor(
+    world: World,
+    safety: RaftSafety,
+    nodes: ReadonlyMap<string, RowsNode>,
+    mayBeDropped: (database: string) => boolean,
+  ) {
+    this.#mayBeDropped = mayBeDropped;
     this.#world = world;
     this.#safety = safety;
     this.#dice = world.dice("reader of rows");
@@ -143,7 +151,7 @@ export class RowsReader {
     const isRight =
       read.type === "loaded"
         ? rows === "load"
-        : rows instanceof Uint8Array && (isPart || equalBytes(rows, read.changes));
+        : rows instanceof Uint8Array && (isPart || this.#matches(rows, read.changes));
     if (index <= place.index || !isRight)
       this.#fail(
         "readers get the changes that the log has",
@@ -153,9 +161,39 @@ export class RowsReader {
     this.#place = read.type === "loaded" ? { index: logIndex(index), row: 0 } : read.next;
   }
 
+  /** Returns whether the changes are those of the log. Those of dropped databases may have been erased from the archive. */
+  #matches(logged: Uint8Array, found: Uint8Array): boolean {
+    if (equalBytes(logged, found)) return true;
+    const erasedRows = new Set<number>();
+    withErased(found, (database, row) => {
+      if (database === erasedName) erasedRows.add(row);
+      return false;
+    });
+    const expected = withErased(logged, (database, row) => erasedRows.has(row) && this.#mayBeDropped(database));
+    return erasedRows.size > 0 && equalBytes(expected, found);
+  }
+
   #fail(property: string, message: string): never {
     const violation = new Violation(property, message);
     this.#world.fail(violation);
     throw violation;
   }
+}
+
+/** The database of the placeholder that stands for an erased change. */
+const erasedName = "?";
+
+/** Returns an entry's changes with placeholders instead of those that `isErased` selects. */
+function withErased(changes: Uint8Array, isErased: IsErased): Uint8Array {
+  let whole = new Uint8Array(0);
+  const cutter = new RowCutter(
+    Number.MAX_SAFE_INTEGER,
+    (piece) => {
+      whole = piece.changes.slice();
+    },
+    isErased,
+  );
+  cutter.add(changes);
+  cutter.end();
+  return whole;
 }

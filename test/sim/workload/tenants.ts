@@ -43,6 +43,8 @@ export class Tenants implements Workload {
   readonly #copies: Copy[] = [];
   /** Copies whose drop was acknowledged. */
   readonly #dropped: Copy[] = [];
+  /** Names of the databases that a client has asked to drop, whatever the answer was. */
+  readonly doomed = new Set<string>();
   readonly audits = [];
   readonly actions: readonly Action[];
 
@@ -192,6 +194,7 @@ export class Tenants implements Workload {
       return;
     }
     old.isBeingDropped = true;
+    this.doomed.add(old.name);
     if ((await this.#order(client, "DELETE", old.name)) === "unknown") return;
     if (copies.includes(old)) copies.splice(copies.indexOf(old), 1);
     this.#dropped.push(old);
