@@ -101,6 +101,10 @@ describe("figures", () => {
     ]);
   });
 
+  test("every cell has been measured", () => {
+    expect(figuresOf(page)).not.toContain("not measured");
+  });
+
   test("a ratio is the median of the turns' ratios, not the ratio of the medians", () => {
     const [ours, theirs] = [
       [20_000, 30_049, 80_000],
