@@ -22,6 +22,7 @@ test("every remembered seed belongs to a mutant", () => {
 test("mutants pass the check of types", () => {
   const home = workspace();
   cpSync(join(root, "src/core"), join(home, "src/core"), { recursive: true });
+  cpSync(join(root, "package.json"), join(home, "package.json"));
   symlinkSync(join(root, "node_modules"), join(home, "node_modules"));
   // Each lies beside its original, so that one run checks all.
   const files = mutants.map((mutant) => {
