@@ -8,6 +8,7 @@ import { brotliCompress, constants } from "node:zlib";
 import { type BuildOptions, build, type Metafile, type Plugin } from "esbuild";
 import { bundleConsole } from "./console-bundle.ts";
 import { joinChunks, loadedWith } from "./join-chunks.ts";
+import { prefixedBuiltins } from "./prefixed-builtins.ts";
 import { sqliteWasm } from "./sqlite-wasm.ts";
 import { type ThirdParty, thirdParties } from "./third-party.ts";
 
@@ -52,6 +53,7 @@ async function threadProgram(runtime: (typeof runtimes)[number]): Promise<string
     format: isNode ? "cjs" : "esm",
     banner: { js: isNode ? "" : require },
     define: { ...options.define, "import.meta.url": '"file:///"' },
+    plugins: [prefixedBuiltins],
     write: false,
   });
   return outputFiles.map(({ text }) => text).join("");
@@ -267,7 +269,7 @@ export async function bundlePackage(folder: string): Promise<readonly [programs:
     format: "esm",
     splitting: true,
     define: { ...options.define, "import.meta.url": "moduleUrl" },
-    plugins: [files, builtins, bytesInText, directImports],
+    plugins: [files, builtins, prefixedBuiltins, bytesInText, directImports],
     metafile: true,
   });
   const metafile = await joinFiles(bundled.metafile);

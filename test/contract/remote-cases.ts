@@ -5,6 +5,7 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
+import bcrypt from "bcryptjs";
 import { sql } from "../../src/core/client/mod.ts";
 import type { Database, Open, OpenOptions } from "../../src/core/library/mod.ts";
 import { freePort } from "../support/free-port.ts";
@@ -131,7 +132,7 @@ export const remoteCases = (open: Open, url: string, casesOf: (open: Open) => Ca
   "credentials are those of the program, but not for the requests that it passes on": async () => {
     const home = mkdtempSync(join(tmpdir(), "quolite-users-"));
     const auth = join(home, "users.json");
-    writeFileSync(auth, JSON.stringify([{ username: "zoë", password: "a:b@c", perms: ["query"] }]));
+    writeFileSync(auth, JSON.stringify([{ username: "zoë", password: bcrypt.hashSync("a:b@c", 4), perms: ["query"] }]));
     await withNode(open, { auth }, async (url) => {
       await assert.rejects(open({ url, auth: "zoë:wrong" }), { code: "OPEN_FAILED", message: /^unauthorized/ });
       for (const wrong of [{ url: "localhost:4001" }, { url: [] }, { url, dir: home }, { url, auth: Object({}) }])

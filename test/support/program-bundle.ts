@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
+import { prefixedBuiltins } from "../../scripts/build/prefixed-builtins.ts";
 import { sqliteWasm } from "../../scripts/build/sqlite-wasm.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -23,6 +24,7 @@ export async function bundleProgram(checkout: string, runtime: "node" | "deno", 
     // Native code that ssh2 does without, and a console that was not built.
     external: ["cpu-features", ...(existsSync(join(checkout, "dist/console")) ? [] : ["*/dist/console/files.js"])],
     banner: { js: `import { createRequire } from "node:module"; const require = createRequire(import.meta.url);` },
+    plugins: [prefixedBuiltins],
     logLevel: "warning",
   });
   // The package of this checkout has SQLite with the watchdog's checks, which earlier releases don't know.

@@ -1,4 +1,4 @@
-import { andThen, databaseNameFault } from "../base/mod.ts";
+import { andThen, databaseNameFault, type Unchecked } from "../base/mod.ts";
 import type { Entropy } from "../ports/mod.ts";
 import { basicHeader, readBasicHeader } from "./basic-header.ts";
 import { Credentials, type Identity, type Recognition } from "./credentials.ts";
@@ -7,8 +7,8 @@ import type { PasswordChecks } from "./password-checks.ts";
 import { dataPermissions, hasPermission, isAboutData, narrowed, type Permission } from "./permission.ts";
 import { claimsBinding, type TokenFault, type WebTokens, webTokenOf } from "./web-tokens.ts";
 
-/** `busy`: too many passwords wait to be checked. `elsewhere`: the token lists its databases, and the request names none of them. */
-export type Denial = "deny" | "busy" | "elsewhere" | TokenFault;
+/** `elsewhere`: the token lists its databases, and the request names none of them. */
+export type Denial = "deny" | Unchecked | "elsewhere" | TokenFault;
 
 /** The decision for a user who has the permissions, but for one database only. Code that knows no databases takes it for a denial. */
 export interface Binding {
@@ -138,7 +138,6 @@ function headerOf(user: User | undefined): string | null | "hashed" {
 }
 
 function decide(recognition: Recognition | "elsewhere", needed: readonly Permission[]): Decision {
-  if (recognition === "unknown") return "busy";
   if (recognition === "nobody") return "deny";
   if (typeof recognition === "string") return recognition;
   const { permissions, database } = recognition;

@@ -1,5 +1,5 @@
 import { sha256 } from "@noble/hashes/sha2.js";
-import { joinBytes } from "../base/mod.ts";
+import { isUnchecked, joinBytes, type Unchecked } from "../base/mod.ts";
 import { type BasicCredentials, bytesOf, byteText, textOfBytes } from "./basic-header.ts";
 import type { User } from "./credentials-file.ts";
 import type { PasswordChecks } from "./password-checks.ts";
@@ -10,8 +10,8 @@ import type { TokenFault } from "./web-tokens.ts";
 /** A recognised user. */
 export type Identity = Pick<User, "name" | "permissions" | "database"> & Pick<Claims, "namespaces">;
 
-/** `nobody`: wrong credentials; `unknown`: too many checks are waiting. */
-export type Recognition = Identity | TokenFault | "nobody" | "unknown";
+/** `nobody`: wrong credentials. */
+export type Recognition = Identity | TokenFault | "nobody" | Unchecked;
 
 const nothing = permissionsOf([]);
 /** The sender of a token without a user. Nobody can have this name. */
@@ -76,7 +76,7 @@ export class Credentials {
     const hash = (user ?? anyHashed)?.secret.text;
     if (hash === undefined) return "nobody";
     return this.#checks.check({ digest, password: textOfBytes(given.password), hash }, from).then((end) => {
-      if (end === "undone") return "unknown";
+      if (isUnchecked(end)) return end;
       if (end === "right" && user !== undefined) {
         this.#byDigest.delete(this.#matchedDigests.get(user) ?? "");
         this.#matchedDigests.set(user, digest);

@@ -1,4 +1,5 @@
-import type { Timers, WorkerHandle, Workers } from "../ports/mod.ts";
+import type { Unchecked } from "../base/mod.ts";
+import type { Logger, Timers, WorkerHandle, Workers } from "../ports/mod.ts";
 import type { CheckPassword, PasswordChecked } from "./password-program.ts";
 
 /** A password to compare with a hash. */
@@ -9,8 +10,7 @@ export interface PasswordCheck {
   readonly hash: string;
 }
 
-/** `undone`: too many checks are waiting, or the thread has failed. */
-export type CheckResult = "right" | "wrong" | "undone";
+export type CheckResult = "right" | "wrong" | Unchecked;
 
 interface QueuedCheck extends PasswordCheck {
   settle(end: CheckResult): void;
@@ -28,6 +28,7 @@ const idleMs = 60_000;
 export class PasswordChecks {
   readonly #workers: Workers;
   readonly #timers: Timers;
+  readonly #log: Logger;
   readonly #queues = new Map<string, QueuedCheck[]>();
   /** Checks in progress, by digest. Requests with equal credentials share one. */
   readonly #pending = new Map<string, Promise<CheckResult>>();
@@ -35,9 +36,10 @@ export class PasswordChecks {
   #current: QueuedCheck | null = null;
   #cancelIdleTimer: () => void = () => {};
 
-  constructor(workers: Workers, timers: Timers) {
+  constructor(workers: Workers, timers: Timers, log: Logger) {
     this.#workers = workers;
     this.#timers = timers;
+    this.#log = log;
   }
 
   /** `from` is the client's IP address. */
@@ -45,7 +47,7 @@ export class PasswordChecks {
     const same = this.#pending.get(check.digest);
     if (same !== undefined) return same;
     const queue = this.#queues.get(from) ?? [];
-    if (queue.length >= waitingMax.each || this.#pending.size >= waitingMax.all) return Promise.resolve("undone");
+    if (queue.length >= waitingMax.each || this.#pending.size >= waitingMax.all) return Promise.resolve("busy");
     const { promise, resolve } = Promise.withResolvers<CheckResult>();
     this.#pending.set(check.digest, promise);
     queue.push({ ...check, settle: resolve });
@@ -70,10 +72,11 @@ export class PasswordChecks {
   #start(): WorkerHandle {
     const thread = this.#workers.start("passwords", null, {
       message: (message) => this.#settle((message as PasswordChecked).matches ? "right" : "wrong"),
-      exit: () => {
+      exit: (error) => {
         if (this.#thread !== thread) return;
         this.#thread = null;
-        this.#settle("undone");
+        this.#log.log("auth", `the thread that checks passwords has failed: ${error}`);
+        this.#settle("broken");
       },
     });
     return thread;

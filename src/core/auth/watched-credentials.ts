@@ -37,7 +37,8 @@ export function watchCredentials(
   if (!first.ok) return failed(`failed to get credential store: ${first.error}`);
   warn(first.value);
   const { users, tokens } = first.value;
-  const store = new CredentialStore(users, tokens, joinAs, entropy, new PasswordChecks(workers, timers), usesDatabases);
+  const checks = new PasswordChecks(workers, timers, log);
+  const store = new CredentialStore(users, tokens, joinAs, entropy, checks, usesDatabases);
   if (store.own === "hashed")
     return failed(`-join-as needs the password of ${joinAs} itself, and ${authFile} has only a hash of it`);
   const listeners: (() => void)[] = [];

@@ -43,5 +43,6 @@ export { sameSecret } from "./same-secret.ts";
 export { takeOut } from "./take-out.ts";
 export { codeOf, isError, messageOf } from "./thrown.ts";
 export { batonOf, decodeContinuation, encodeContinuation, tokenOf } from "./transaction-token.ts";
+export { isUnchecked, type Unchecked, uncheckedTexts } from "./unchecked-password.ts";
 export { waitingPrefix } from "./waiting-table.ts";
 export { widen } from "./widen.ts";

@@ -28,6 +28,7 @@ const file = [
 class Gate {
   readonly store: CredentialStore;
   readonly world = new Loopback();
+  readonly logged: string[] = [];
   checks = 0;
   threads = 0;
   breaks = false;
@@ -53,7 +54,9 @@ class Gate {
       },
     };
     const entropy = { fill: (into: Uint8Array) => crypto.getRandomValues(into) };
-    const checks = new PasswordChecks(workers, this.world.timers);
+    const checks = new PasswordChecks(workers, this.world.timers, {
+      log: (_part, line) => void this.logged.push(line),
+    });
     this.store = new CredentialStore(this.users(users), null, ownName, entropy, checks, () => true);
   }
 
@@ -184,7 +187,8 @@ describe("a password against a bcrypt hash", () => {
     const gate = new Gate();
     expect(gate.threads).toBe(0);
     gate.breaks = true;
-    expect(await gate.answer(gate.ask(basic("bea:secret")))).toBe("busy");
+    expect(await gate.answer(gate.ask(basic("bea:secret")))).toBe("broken");
+    expect(gate.logged).toEqual(["the thread that checks passwords has failed: broken"]);
     gate.threads = 0;
     gate.breaks = false;
     expect(await gate.answer(gate.ask(basic("bea:secret")))).toBe("allow");

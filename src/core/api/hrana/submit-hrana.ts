@@ -1,4 +1,4 @@
-import { done, failed, type Outcome } from "../../base/mod.ts";
+import { done, failed, isUnchecked, type Outcome, uncheckedTexts } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import type { HranaError, HranaFormat } from "../../sql/results/mod.ts";
@@ -68,7 +68,7 @@ export async function accessOf(context: HranaContext): Promise<Outcome<Access, A
   if (entry.ok) return done({ endpoint: "query", parameters: entry.value });
   const decision = entry.error;
   if (typeof decision === "object") return failed(errorAnswer(401, boundText(decision)));
-  if (decision === "busy") return failed(errorAnswer(503, "too many passwords to check"));
+  if (isUnchecked(decision)) return failed(errorAnswer(503, uncheckedTexts[decision]));
   if (decision !== "deny") return failed(errorAnswer(401, tokenFaults[decision], tokenCode(decision)));
   const message = "unauthorized: the token must be name:password of a user with the permission query";
   return failed(errorAnswer(401, message, refusalCode(context.caller.authorization)));

@@ -1,5 +1,5 @@
 import type { Binding, Decision, Permission, TokenFault } from "../../auth/mod.ts";
-import { andThen, done, failed, type Outcome } from "../../base/mod.ts";
+import { andThen, done, failed, isUnchecked, type Outcome, uncheckedTexts } from "../../base/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import { type Answer, textError } from "./answers.ts";
 import type { HttpConfig } from "./config.ts";
@@ -63,7 +63,7 @@ export const tokenFaults: Readonly<Record<TokenFault | "elsewhere", string>> = {
 /** Returns the answer to a caller who is not allowed to go on. */
 export function deniedAnswer(decision: Refused, permissions: readonly Permission[]): Answer {
   if (typeof decision === "object") return textError(401, boundText(decision));
-  if (decision === "busy") return textError(503, "too many passwords to check");
+  if (isUnchecked(decision)) return textError(503, uncheckedTexts[decision]);
   if (decision !== "deny") return textError(401, tokenFaults[decision]);
   const needed = permissions.join(" and ");
   return textError(401, `unauthorized: this takes the name and password of a user with the permission ${needed}`);

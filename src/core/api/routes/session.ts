@@ -7,6 +7,7 @@ import {
   isAboutData,
   webTokenOf,
 } from "../../auth/mod.ts";
+import { isUnchecked } from "../../base/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
@@ -77,7 +78,7 @@ async function describe(c: ApiContext, authorization: string | null): Promise<Re
   const origin = { authorization, remoteAddress: caller.remoteAddress };
   const methods = authorizer === null ? [] : ["password", ...(config.takesTokens ? ["token"] : [])];
   const decision = authorizer === null ? "allow" : await admit(authorizer, origin);
-  if (decision === "busy") return send(c, deniedAnswer(decision, []));
+  if (isUnchecked(decision)) return send(c, deniedAnswer(decision, []));
   if (decision !== "allow") return c.json({ login: "needed", methods }, 200, notStored);
   const user = await config.userOf(origin);
   const permissions: string[] = [];

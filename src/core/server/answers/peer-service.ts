@@ -1,5 +1,5 @@
 import type { Authorizer, Decision } from "../../auth/mod.ts";
-import { andThen, nodeId } from "../../base/mod.ts";
+import { andThen, isUnchecked, nodeId, uncheckedTexts } from "../../base/mod.ts";
 import type { Founder, NodeHost } from "../../cluster/host/mod.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
@@ -103,8 +103,7 @@ export class PeerService {
   }
 
   #judged<N extends CallName>(decision: Decision, name: N, call: IncomingCall<N>): Promise<OutgoingAnswer<N>> {
-    if (decision === "busy")
-      return Promise.resolve(failed({ type: "refused", message: "too many passwords to check" }));
+    if (isUnchecked(decision)) return Promise.resolve(failed({ type: "refused", message: uncheckedTexts[decision] }));
     if (!isAllowed(decision, name, call.args)) return Promise.resolve(failed({ type: "unauthorized" }));
     const isWrite = name === "statements" || name === "pipeline" || name === "databases" || name === "load";
     if ((!needsNoStore.has(name) && !this.#options.host.isOpen) || (isWrite && this.#options.isRestoring()))

@@ -1,4 +1,5 @@
 import type { Authorizer, Decision, FindUser, RequestOrigin } from "../../auth/mod.ts";
+import { isUnchecked } from "../../base/mod.ts";
 import { Deferred } from "../../base/streams/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { isPlainRead, outlineOfWork } from "../../requests/local/mod.ts";
@@ -67,7 +68,7 @@ export class RemoteUsers {
     return (
       decisions.get(key) ??
       this.#link.call("authorize", { ...originOf(origin), permissions, database }).then(({ decision }) => {
-        if (decision !== "busy" && decisions.size < decisionsMax) decisions.set(key, decision);
+        if (!isUnchecked(decision) && decisions.size < decisionsMax) decisions.set(key, decision);
         return decision;
       })
     );

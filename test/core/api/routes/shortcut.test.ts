@@ -73,7 +73,7 @@ async function compare(
 
 describe("the shortcut answers as Hono does", () => {
   test.each(Object.entries(replies))("%s", (_name, submit) => compare(submit, null));
-  test.each(["allow", "deny", "busy"] as const)("to callers whose permissions say %s", async (decision) => {
+  test.each(["allow", "deny", "busy", "broken"] as const)("to callers whose permissions say %s", async (decision) => {
     const submit = replies["results at once"] ?? (() => ({ type: "no-leader" }));
     await compare(submit, decision);
     await compare(submit, Promise.resolve(decision));
