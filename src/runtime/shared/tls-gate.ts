@@ -18,6 +18,7 @@ export class TlsGate {
   readonly server: TlsServer;
   readonly #keys: PeerKeys;
   readonly #events: TlsGateEvents;
+  readonly #alpn: { readonly ALPNProtocols?: string[] };
   #tls: ServerTls;
   #isClosed = false;
 
@@ -26,13 +27,14 @@ export class TlsGate {
     this.#keys = new PeerKeys(calls);
     this.#events = events;
     this.#tls = tls;
+    this.#alpn = protocols.length > 0 ? { ALPNProtocols: [...protocols] } : {};
     const options = {
       ...tcpOptions,
       ...this.#keys.accepting(tls),
       requestCert: tls.verifiesClients,
       rejectUnauthorized: tls.verifiesClients,
       handshakeTimeout: handshakeTimeoutMs,
-      ...(protocols.length > 0 && { ALPNProtocols: [...protocols] }),
+      ...this.#alpn,
     };
     this.server = calls.tls.createServer(options, (socket) => this.#judge(socket));
     // A failed connection no longer has its remote address.
@@ -54,7 +56,8 @@ export class TlsGate {
    * then.
    */
   secure(tls: ServerTls): void {
-    this.server.setSecureContext(this.#keys.accepting(tls));
+    // Bun 1.4.0 forgets the protocols unless it gets them again.
+    this.server.setSecureContext({ ...this.#keys.accepting(tls), ...this.#alpn });
     this.#tls = tls;
   }
 
