@@ -5,7 +5,7 @@ import { connect } from "node:tls";
 import { describe, expect, test } from "vitest";
 import { workspace } from "../process/node-fixture.ts";
 import type { MemberProcess } from "../support/cluster-process.ts";
-import { runtimesFor } from "../support/tier.ts";
+import { runtimesFor, usesOldestRuntimes } from "../support/tier.ts";
 import { eventually, idleCluster, refusedStart } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 
@@ -53,6 +53,8 @@ function shownBy({ ports }: MemberProcess): Promise<readonly [commonName: string
 describe.each(runtimesFor("bun"))("HTTPS for clients on %s", (runtime) => {
   test("with certificates on both sides, renewed without a pause, and told to others as https", {
     tags: "gate",
+    // Deno before 2.8 refuses -http-verify-client, which old-deno.test.ts checks.
+    skip: runtime === "deno" && usesOldestRuntimes,
   }, async () => {
     const folder = workspace();
     const [cert, key] = [join(folder, "cert.pem"), join(folder, "key.pem")];

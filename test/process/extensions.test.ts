@@ -1,8 +1,8 @@
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { ServerProcess } from "../support/server-process.ts";
-import { runtimesFor } from "../support/tier.ts";
+import { runtimesFor, usesOldestRuntimes } from "../support/tier.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 
 test.each(runtimesFor("deno"))(
@@ -54,13 +54,14 @@ test.each(runtimesFor("node"))("extensions in files are loaded, on %s", async (r
     copyFileSync(`test/fixtures/extensions/${name}`, join(folder, name));
   const [, module = ""] = /```js\n(.*?)```/s.exec(readFileSync("docs/extensions.md", "utf8")) ?? [];
   writeFileSync(join(folder, "slug.mjs"), module);
+  const [endless, type] = runtime === "node" && usesOldestRuntimes ? ["endless.mjs", ""] : ["endless.ts", ": any"];
   writeFileSync(
-    join(folder, "endless.ts"),
-    "export const register = (db: any): void => db.function('endless', () => { for (;;); });",
+    join(folder, endless),
+    `export const register = (db${type}) => db.function('endless', () => { for (;;); });`,
   );
   const { url } = await startNode(runtime, join(home, "data"), ["-extensions-path", folder]);
   expect(await (await fetch(`${url}/status?key=extensions`)).json()).toEqual({
-    names: ["crashes.wasm", "endless.ts", "rot13.wasm", "slug.mjs"],
+    names: ["crashes.wasm", endless, "rot13.wasm", "slug.mjs"],
   });
   await post(url, "/db/execute", ["CREATE TABLE t(a, b AS (rot13(a)), c AS (slug(a)))"]);
   for (const text of ["Hello you", "world"])
@@ -92,6 +93,21 @@ test.each(runtimesFor("node"))("extensions in files are loaded, on %s", async (r
   await post(url, "/db/execute", ["DROP TABLE t", "DROP TABLE n"]);
   expect(await post(url, "/db/load", dump)).not.toContain("error");
   expect(await post(url, "/db/query", ["SELECT b FROM t LIMIT 1"])).toContain('"values":[["Uryyb lbh"]]');
+});
+
+test("a Node that can't load TypeScript says which version can", async () => {
+  const home = workspace();
+  const path = join(home, "typed.ts");
+  writeFileSync(path, "export const register = (): void => {};");
+  const under = ["env", "NODE_OPTIONS=--no-experimental-strip-types"];
+  const node = await ServerProcess.launch({
+    runtime: "node",
+    folder: join(home, "data"),
+    flags: ["-extensions-path", path],
+    under,
+  });
+  onTestFinished(async () => void (await node.end("SIGKILL")));
+  expect([await node.ended, node.said]).toEqual([1, expect.stringContaining("TypeScript needs Node 22.18 or newer")]);
 });
 
 test.each(runtimesFor("bun"))("a node stops at once while a module of its start loops, on %s", async (runtime) => {

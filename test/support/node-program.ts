@@ -5,6 +5,7 @@ import { buildPackage } from "../../scripts/build/build.ts";
 import { compiledProgram, compileIfOld, isFresh } from "../process/compiled-program.ts";
 import { installOldestRuntimes } from "./oldest-runtimes.ts";
 import { bundleProgram } from "./program-bundle.ts";
+import { usesOldestRuntimes } from "./tier.ts";
 
 /**
  * Builds the program of a node once for all slow tests: the npm package for Node, the executable for Bun, and a bundle for Deno.
@@ -24,7 +25,7 @@ export async function setup(): Promise<() => void> {
   process.env.NODE_COMPILE_CACHE = join(folder, "compiled");
   compileIfOld();
   // The executable contains the current Bun, so an older one runs the source.
-  if (process.env.QUOLITE_RUNTIMES === "oldest") process.env.QUOLITE_RUNTIMES_FOLDER = await installOldestRuntimes();
+  if (usesOldestRuntimes) process.env.QUOLITE_RUNTIMES_FOLDER = await installOldestRuntimes();
   else process.env.QUOLITE_BUN_PROGRAM = compiledProgram;
   process.env.QUOLITE_DENO_PROGRAM = await bundleProgram(join(import.meta.dirname, "../.."), "deno", folder);
   return () => rmSync(folder, { recursive: true, force: true });

@@ -1,9 +1,11 @@
 /** A real node as a child process. */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { freePort } from "./free-port.ts";
+import { usesOldestRuntimes } from "./tier.ts";
 
 export const runtimeNames = ["node", "bun", "deno", "compiled"] as const;
 export type RuntimeName = (typeof runtimeNames)[number];
@@ -32,7 +34,9 @@ export function commandFor(
   const built = isNode ? process.env[`QUOLITE_${runtime.toUpperCase()}_PROGRAM`] : undefined;
   const path = built ?? join(checkout, file);
   const modules = join(process.env.QUOLITE_RUNTIMES_FOLDER ?? root, "node_modules");
-  if (runtime === "node") return [join(modules, ".bin/node"), path];
+  const needsFlag = usesOldestRuntimes && path.endsWith(".ts");
+  const flags = needsFlag ? ["--experimental-strip-types", "--disable-warning=ExperimentalWarning"] : [];
+  if (runtime === "node") return [join(modules, ".bin/node"), ...flags, path];
   if (runtime === "bun") return built === undefined ? [join(modules, ".bin/bun"), path] : [built];
   const binary = join(modules, "deno/deno");
   return [existsSync(binary) ? binary : join(modules, ".bin/deno"), "run", "--allow-all", path];
