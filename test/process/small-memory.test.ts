@@ -7,7 +7,7 @@ import { skippedCode } from "../../scripts/check/steps.ts";
 import { Crowd } from "../support/crowd-clients.ts";
 import { MemoryGroup } from "../support/memory-group.ts";
 import { commandFor, type RuntimeName, ServerProcess } from "../support/server-process.ts";
-import { workspace } from "./node-fixture.ts";
+import { post, workspace } from "./node-fixture.ts";
 
 interface Started {
   readonly environment: string;
@@ -79,6 +79,24 @@ test("unfinished requests of a thousand clients don't end a small node on Deno",
   crowd.leave();
   expect(statuses[431]).toBeGreaterThan(0);
   expect((await fetch(`${server.url}/readyz`)).status).toBe(200);
+});
+
+test("the executable keeps 200 small transactions open with 128 MiB", async ({ skip }) => {
+  const group = MemoryGroup.create(128 * 1024 * 1024) ?? skip();
+  onTestFinished(() => group.remove());
+  const server = await ServerProcess.start({
+    runtime: "compiled",
+    folder: join(workspace(), "data"),
+    flags: ["-tx-idle-max=5m"],
+    under: group.under,
+  });
+  onTestFinished(async () => void (await server.end("SIGKILL")));
+  await post(server.url, "/db/execute", ["CREATE TABLE t(a)"]);
+  const requests = ["BEGIN CONCURRENT", "INSERT INTO t VALUES(1)"].map((sql) => ({ type: "execute", stmt: { sql } }));
+  for (let count = 0; count < 200; count++) {
+    const answer = await fetch(`${server.url}/v3/pipeline`, { method: "POST", body: JSON.stringify({ requests }) });
+    expect(await answer.json()).toMatchObject({ baton: expect.any(String), results: [{ type: "ok" }, { type: "ok" }] });
+  }
 });
 
 /** Returns the output of the script, or skips the test if this machine can't run it. */

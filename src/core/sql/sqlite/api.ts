@@ -336,6 +336,8 @@ export interface ConnectionOptions {
   readonly tenant?: () => Tenant;
   /** Set for a session's connection that serves one request after the other. It refuses temporary objects. */
   readonly isShared?: boolean;
+  /** False saves the 48 kB of SQLite's lookaside allocator, where hundreds of connections may be open. Default: true. */
+  readonly hasLookaside?: boolean;
   /** Returns the reason why a VACUUM may not run, or null. */
   readonly vacuumRefusal?: (connection: SqlConnection) => string | null;
 }

@@ -44,11 +44,15 @@ export const OpenFlag = {
 
 /** `SQLITE_DBCONFIG_*`. */
 export const DatabaseConfig = {
+  lookaside: 1001,
   foreignKeys: 1002,
   dqsInDml: 1013,
   dqsInDdl: 1014,
   views: 1015,
 } as const;
+
+/** `SQLITE_CONFIG_PAGECACHE`. */
+export const configPageCache = 7;
 
 /** `SQLITE_LIMIT_*`. */
 export const LimitId = { length: 0, sqlLength: 1, expressionDepth: 3, attached: 7, likePatternLength: 8 } as const;

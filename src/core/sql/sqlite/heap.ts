@@ -216,6 +216,9 @@ export class Heap {
   }
 }
 
+/** A buffer grows by at least this much, so that short texts of different lengths share one allocation. */
+const scratchSpareBytes = 1024;
+
 /** A reusable buffer in WASM memory. It grows as needed and shrinks again after a large use. */
 export class ScratchBuffer {
   readonly #heap: Heap;
@@ -233,7 +236,7 @@ export class ScratchBuffer {
     if (length <= this.#length && (this.#length <= this.#keptBytesMax || length > this.#keptBytesMax))
       return this.#pointer;
     this.free();
-    const wanted = Math.max(length, this.#keptBytesMax);
+    const wanted = Math.max(length, Math.min(2 * length + scratchSpareBytes, this.#keptBytesMax));
     this.#pointer = this.#heap.allocate(wanted);
     if (this.#pointer !== 0) this.#length = wanted;
     return this.#pointer;

@@ -13,7 +13,7 @@ import {
 } from "./api.ts";
 import { attachedMax } from "./attachments.ts";
 import { CSystem } from "./c-system.ts";
-import { DatabaseConfig, LimitId, OpenFlag, ResultCode } from "./codes.ts";
+import { configPageCache, DatabaseConfig, LimitId, OpenFlag, ResultCode } from "./codes.ts";
 import { Connection } from "./connection.ts";
 import { Heap, ScratchBuffer, stackBytes } from "./heap.ts";
 import type { InstanceState } from "./instance-state.ts";
@@ -64,10 +64,24 @@ export async function loadSqlite(wasm: unknown, ports: SqlitePorts): Promise<Sql
   };
   connectChecks(exports, heap.install("v()", abortIfOverdue));
   heap.exports.__wasm_call_ctors();
+  allocatePagesOnDemand(heap);
   const stack = heap.allocate(stackBytes);
   assert(stack !== 0, "WASM memory was just made");
   heap.exports._emscripten_stack_restore((stack + stackBytes) & -stackAlignment);
   return new Instance(heap, ports, memory);
+}
+
+/**
+ * Keeps each page cache from allocating 20 pages in advance, which is several times what a small transaction needs. It must be
+ * the first call into SQLite.
+ */
+function allocatePagesOnDemand({ exports, bytes }: Heap): void {
+  // The option takes three zeros, and the build exports only a wrapper that passes two. C reads variable arguments from the
+  // wrapper's stack frame, so the third is whatever that frame held before.
+  const stackTop = exports.emscripten_stack_get_current();
+  bytes.fill(0, stackTop - stackAlignment, stackTop);
+  const code = exports.sqlite3__wasm_config_ii(configPageCache, 0, 0);
+  assert(code === ResultCode.ok, `SQLite is not initialized yet: ${code}`);
 }
 
 const cachePragma = (bytes: number): string => `PRAGMA cache_size=-${Math.ceil(bytes / 1024)}`;
@@ -265,6 +279,8 @@ class Instance implements Sqlite {
       heap.rethrow();
       throw openingError(code, heap.string(heap.exports.sqlite3_errstr(code)));
     }
+    if (options.hasLookaside === false)
+      heap.exports.sqlite3__wasm_db_config_pii(database, DatabaseConfig.lookaside, 0, 0, 0);
     const free = this.#connections.indexOf(null);
     const number = free === -1 ? this.#connections.length : free;
     const connection = new Connection(this.#shared, database, number, isWriter, options);

@@ -131,6 +131,10 @@ export interface WasmExports {
   sqlite3_value_numeric_type(value: number): number;
   sqlite3_value_type(value: number): number;
   sqlite3_vfs_register(vfs: number, makeDefault: number): number;
+  /** `sqlite3_config` with two arguments. */
+  sqlite3__wasm_config_ii(option: number, first: number, second: number): number;
   /** `sqlite3_db_config` for options that take and return an int. */
   sqlite3__wasm_db_config_ip(database: number, option: number, value: number, result: number): number;
+  /** `sqlite3_db_config` for options that take a pointer and two ints. */
+  sqlite3__wasm_db_config_pii(database: number, option: number, pointer: number, first: number, second: number): number;
 }

@@ -4,9 +4,9 @@ import type { SqlConnection } from "../../sql/sqlite/mod.ts";
 import type { MemoryShare } from "../work/mod.ts";
 
 /** Memory of a session that has done nothing yet. */
-const connectionBytes = 128 * 1024;
-/** Enough for 32 small transactions, which may use the last memory of the process. */
-const ordinaryBytes = 32 * connectionBytes;
+const connectionBytes = 64 * 1024;
+/** Enough for 128 small transactions, which may use the last memory of the process. */
+const ordinaryBytes = 128 * connectionBytes;
 
 export const noSessionMemory: HranaError = {
   code: "TRANSACTION_BUSY",

@@ -46,7 +46,7 @@ export class SessionProgram {
     this.#view = view;
     this.#parts = parts;
     this.#memory = new SessionMemory(parts.memory, new MeasuredMemory(parts, parts.memory));
-    this.#below = new SnapshotConnections(view, SnapshotPages, Number.POSITIVE_INFINITY);
+    this.#below = new SnapshotConnections(view, SnapshotPages, Number.POSITIVE_INFINITY, { hasLookaside: false });
   }
 
   /** True if replacing the thread's instance of SQLite would only take more memory, because sessions keep the old one alive. */
@@ -206,7 +206,7 @@ export class SessionProgram {
     const observer = new RowCapture(rows, catalog);
     // With a small cache, changed pages soon move on to `PendingPages`.
     const cacheBytes = memory.sizes.readerSoftHeapBytes / 8;
-    const options = { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, observer, cacheBytes };
+    const options = { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, observer, cacheBytes, hasLookaside: false };
     const isNamed = pages instanceof NamedSession;
     const connection = isNamed
       ? sqlite.openSession(pages.main, {

@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { withSqliteChecks } from "../../../../src/core/sql/wasm/mod.ts";
+import { MemoryTransaction } from "./memory-store.ts";
 import { database, fixedPorts, rows, startSqlite, wasmBytes } from "./sqlite-fixture.ts";
 
 test("a compiled module does as well as its bytes, and instances share nothing", async () => {
@@ -76,4 +77,13 @@ test("opening a connection takes far less than a millisecond", async () => {
   expect((user + system) / 1000).toBeLessThan(500);
   for (const connection of readers) expect(rows(connection, "SELECT count(*) FROM t")).toEqual([[0]]);
   for (const connection of readers) connection.close();
+});
+
+test("the connection of a small transaction takes less than 48 KiB", async () => {
+  const sqlite = await startSqlite();
+  const { store, writer } = database(sqlite, "CREATE TABLE t(a)");
+  const before = writer.memoryUse().instanceBytes;
+  const session = sqlite.openSession(new MemoryTransaction(store), { foreignKeys: false, hasLookaside: false });
+  rows(session, "BEGIN; INSERT INTO t VALUES(1)");
+  expect(writer.memoryUse().instanceBytes - before).toBeLessThan(48 * 1024);
 });

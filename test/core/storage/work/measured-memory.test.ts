@@ -67,7 +67,7 @@ test("memory that another thread's statement has not filled yet counts for the b
   expect(thread().allows(2 * mib, 2 * mib)).toBe(false);
 });
 
-test("in a nearly full process, transactions spill, and only a few of each database begin", () => {
+test("in a nearly full process, transactions spill, and each database begins only so many", () => {
   const { all, use, thread } = smallNode();
   const sessions = new SessionMemory(all.share(), thread());
   const admitted = (database: string): number => {
@@ -76,9 +76,9 @@ test("in a nearly full process, transactions spill, and only a few of each datab
     return count;
   };
   use(100);
-  expect(admitted("ordinary")).toBe(32);
+  expect(admitted("ordinary")).toBe(128);
   use(115);
-  expect(admitted("late")).toBe(4);
+  expect(admitted("late")).toBe(8);
   expect(sessions.changes.reserve(mib, "late")).toBe(false);
 });
 
