@@ -128,8 +128,7 @@ export class Images implements Workload {
 }
 
 /** Returns whether a text says that nothing was done. */
-const isRefusal = (text: string): boolean =>
-  !text.includes("unknown") && !text.includes("leadership lost") && !text.includes("thread ended");
+const isRefusal = (text: string): boolean => !text.includes("unknown") && !text.includes("leadership lost");
 
 function chunksOf(bytes: Uint8Array<ArrayBuffer>): readonly Uint8Array<ArrayBuffer>[] {
   const chunks: Uint8Array<ArrayBuffer>[] = [];
