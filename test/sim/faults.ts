@@ -1,3 +1,4 @@
+import { type AmbushStep, ambushes } from "./ambushes.ts";
 import type { FaultRates } from "./swarm.ts";
 import type { Tides } from "./tides.ts";
 import type { Dice } from "./world/dice.ts";
@@ -10,6 +11,10 @@ export const rotReason = "of bit rot";
 const slotBytes = 4096;
 /** Most slots hold no more bytes. */
 const slotUsedBytes = 200;
+/** Every slot of the hard state holds at least so many. */
+const hardStateUsedBytes = 40;
+/** Mean time between the end of an ambush and the next one. */
+const ambushMs = 500;
 
 /** The faults of one machine, and the restarts of its node. */
 export class Faults {
@@ -22,6 +27,8 @@ export class Faults {
   pauseMostMs = 0;
   #isOver = false;
   #stopsAtCommit = false;
+  /** The remaining steps of the current ambush. */
+  #ambush: readonly AmbushStep[] = [];
   /** Whether an operator is handling the machine. Its node is not restarted then. */
   isHeld = false;
   /** Reasons for which the node may stop by itself or refuse to start. */
@@ -82,6 +89,22 @@ export class Faults {
       });
       this.#hit("serving thread crashed");
     });
+    const { ambush } = this.#rates;
+    if (ambush !== undefined)
+      this.#every(ambushMs, () => {
+        if (this.#ambush.length === 0) this.#ambush = ambushes[ambush];
+      });
+  }
+
+  /** Handles a call that is about to change the disk. If the ambush waits for this call, its fault happens in it. */
+  changing(call: string): void {
+    const [step] = this.#ambush;
+    const faults = this.#node.process?.faults;
+    if (this.#isOver || faults === undefined || step?.call.test(call) !== true) return;
+    this.#ambush = this.#ambush.slice(1);
+    if (step.fault === "I/O error") faults.callsUntilFault = 0;
+    else if (step.fault !== null)
+      Object.assign(faults, { callsUntilStop: 0, stopsAtSyncs: false, stopLosesPower: step.fault === "power loss" });
   }
 
   /** Raises the chance of a fault, because something delicate is about to happen. */
@@ -97,6 +120,12 @@ export class Faults {
   stallServing(): void {
     const { process } = this.#node;
     if (process !== null) process.servingPauseMs = this.#pauseOf([400]);
+  }
+
+  /** Pauses all reader threads, so that their messages pile up while the other threads go on. */
+  stallReaders(): void {
+    for (const thread of this.#node.process?.threads ?? [])
+      if (thread.name.includes("reader")) thread.pause(this.#pauseOf([2_000]));
   }
 
   /** Stops the node once it has committed another entry as leader. The answers to it are lost. */
@@ -191,15 +220,19 @@ export class Faults {
     const { disk, folder, name } = this.#node;
     const dice = this.#dice;
     const segments = disk.list(`${folder}/log`).filter((file) => file.endsWith(".log"));
-    const isLog = dice.chance(0.5);
+    const { rotsHardState = false } = this.#rates;
+    const isLog = !rotsHardState && dice.chance(0.5);
     const file = isLog
       ? `log/${segments[dice.below(segments.length)]}`
-      : dice.pick(["hard-state", "hard-state", "checkpoint", "snapshot", "truncation"]);
+      : dice.pick(
+          rotsHardState ? ["hard-state"] : ["hard-state", "hard-state", "checkpoint", "snapshot", "truncation"],
+        );
     const path = `${folder}/${file}`;
     if (!disk.exists(path)) return;
     const settled = disk.settledBytes(path);
     if (settled === 0 && isLog) return;
-    const position = isLog ? dice.below(settled) : dice.below(4) * slotBytes + dice.below(slotUsedBytes);
+    const usedBytes = rotsHardState ? hardStateUsedBytes : slotUsedBytes;
+    const position = isLog ? dice.below(settled) : dice.below(4) * slotBytes + dice.below(usedBytes);
     const rotten = { path, position, bits: 1 << dice.below(8) };
     if (position >= disk.bytes(path).length) return;
     disk.flip(rotten.path, rotten.position, rotten.bits);

@@ -39,6 +39,7 @@ export class Machine {
       exited: (code, words) => this.#exited(code, words),
       stopped: () => this.faults.restartLater(),
       ended: () => safety.ended(name),
+      changing: (what) => this.faults.changing(what),
       faulted: (what) => {
         world.coverage.hit("I/O error");
         this.faults.excuse(`I/O error: ${what}`);

@@ -25,6 +25,7 @@ import { Images } from "./workload/images.ts";
 import { type Action, Client, Lab, type Workload } from "./workload/lab.ts";
 import { Lists } from "./workload/lists.ts";
 import { Marks } from "./workload/marks.ts";
+import { OvertakenReads } from "./workload/overtaken-reads.ts";
 import { Queue } from "./workload/queue.ts";
 import { Registers } from "./workload/registers.ts";
 import { Serving } from "./workload/serving.ts";
@@ -217,11 +218,10 @@ class Run {
       audits: this.#audits,
       loaded: (epoch, span, by) => this.#registers.loaded(epoch, span, by),
     });
-    const tenants = world
-      .dice("named databases")
-      .pick(uses.includes("named databases") ? [2, 3, 5] : [0, 0, 0, 2, 3, 5]);
-    this.#tenants = new Tenants(lab, inspector, tenants);
-    this.#workloads = [...content, this.#images, this.#tenants];
+    const tenantCounts = uses.includes("named databases") ? ([2, 3, 5] as const) : ([0, 0, 0, 2, 3, 5] as const);
+    this.#tenants = new Tenants(lab, inspector, world.dice("named databases").pick<number>(tenantCounts));
+    const wished = uses.includes("overtaken reads") ? [new OvertakenReads(lab)] : [];
+    this.#workloads = [...content, this.#images, this.#tenants, ...wished];
     this.#actions = this.#workloads.flatMap(({ actions }) => actions);
     this.#weights = drawWeights(dice, this.#actions, wishes);
   }

@@ -1,5 +1,6 @@
 import { present } from "../../src/core/base/mod.ts";
 import type { NodeSizes } from "../../src/core/cluster/host/mod.ts";
+import type { AmbushName } from "./ambushes.ts";
 import { webhookFlag } from "./checks/webhook-receiver.ts";
 import type { OperatorRates } from "./operator.ts";
 import type { TickTiming } from "./tides.ts";
@@ -26,6 +27,10 @@ export interface FaultRates {
   readonly stopMs: number | null;
   /** Probability of bit rot while the node is down. */
   readonly rotChance: number;
+  /** Whether all bit rot hits the used bytes of the hard state. */
+  readonly rotsHardState?: boolean;
+  /** A sequence of faults at chosen disk accesses, which repeats as long as the faults last. */
+  readonly ambush?: AmbushName | undefined;
 }
 
 /** The members of the cluster, and how they form it. */
@@ -90,25 +95,35 @@ export interface Wishes {
   readonly opensOften?: boolean;
   /** Number of serving threads of every node. */
   readonly httpThreads?: number | null;
-  /** Features that every seed uses. Otherwise half of the seeds or more do without each. */
-  readonly uses?: readonly ("shipping" | "webhook" | "streams" | "live queries" | "named databases")[];
+  /** Features that every seed uses. Otherwise half of the seeds or more do without each, and all without overtaken reads. */
+  readonly uses?: readonly (
+    | "shipping"
+    | "webhook"
+    | "streams"
+    | "live queries"
+    | "named databases"
+    | "overtaken reads"
+  )[];
   /** Names of actions that clients choose much more often than others. */
   readonly favors?: readonly string[];
   /** A kind of fault that every seed has, and often. */
   readonly suffers?: keyof typeof frequentFaults;
+  /** Faults at chosen disk accesses. No seed has them otherwise. */
+  readonly ambush?: AmbushName;
 }
 
 const frequentFaults = {
   "power loss": { faults: { midCallMs: 400, powerMs: 3_000, killMs: 1_500 } },
-  "bit rot": { faults: { killMs: 500, rotChance: 0.8 } },
-  "I/O errors": { faults: { ioErrorMs: 500 } },
-  pauses: { faults: { pauseMs: 100 } },
+  "bit rot in the hard state": { faults: { killMs: 500, rotChance: 0.8, rotsHardState: true } },
+  "full disks": { faults: { fullDiskMs: 500 } },
+  "denied uploads": { store: { deniedChance: 0.3 } },
   isolation: { weather: { isolationMs: 4_000, lastsMs: 6_000 } },
 } satisfies Record<string, FrequentFault>;
 
 interface FrequentFault {
   readonly faults?: Partial<FaultRates>;
   readonly weather?: Partial<WeatherRates>;
+  readonly store?: Partial<StoreRates>;
 }
 
 /** About a third of the weights of all other actions. */
@@ -297,6 +312,7 @@ export function drawOptions(
       pauseMs: rate(0.3, [200, 2_000]),
       stopMs: rate(0.3, [2_000, 10_000]),
       rotChance: dice.pick([0, 0, 0.3]),
+      ambush: wishes.ambush,
       ...frequent.faults,
     },
     weather: {
@@ -331,6 +347,7 @@ export function drawOptions(
       ...(wishes.replacesOften ? oftenReplaced : {}),
     },
     ...shipping,
+    store: { ...shipping.store, ...frequent.store },
     tempo: {
       busyMs,
       calmMs: isCluster ? dice.pick([0, 0, 3 * electionMs, 3 * electionMs, longCalmMs * Math.min(1, pace)]) : 0,

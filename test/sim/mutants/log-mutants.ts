@@ -80,7 +80,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/storage/files/entry-log.ts",
     from: "clearAfterEnd(files, folder, hasher, last, last, this.#tail(last.segment, last.position));",
     to: "",
-    where: { ...three, suffers: "isolation" },
+    where: { ...three, suffers: "isolation", ambush: "kill after a truncation", favors: ["rewrite all", "mark"] },
     seedsMax: 80,
   },
   {
@@ -166,12 +166,12 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: "recycled-segment-believed",
-    about: "old entries in a segment that is used again pass for new ones",
+    about: "the old header of a recycled segment passes for its new one, so the log seems damaged after a crash",
     file: "src/core/storage/log/segment-header.ts",
     from: " || view.getUint32(at.id, true) !== id) return",
     to: ") return",
-    where: { ...alone, suffers: "power loss" },
-    seedsMax: 220,
+    where: { ...alone, ambush: "kill in a new segment", favors: ["blob", "snapshot"] },
+    seedsMax: 40,
   },
   {
     name: "part-shown",

@@ -1,4 +1,4 @@
-import { type Mutant, three } from "./mutant.ts";
+import { alone, type Mutant, three } from "./mutant.ts";
 
 /** Bugs in the shipping of the log. */
 export const shippingMutants: readonly Mutant[] = [
@@ -8,7 +8,7 @@ export const shippingMutants: readonly Mutant[] = [
     file: "src/core/backup/log/course.ts",
     from: "this.#changed.addSet(changed);",
     to: "",
-    where: { ...three, uses: ["shipping"] },
+    where: { ...alone, uses: ["shipping"], suffers: "denied uploads" },
     seedsMax: 80,
   },
   {

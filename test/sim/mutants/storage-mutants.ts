@@ -35,8 +35,8 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/files/recovery.ts",
     from: "  handle.dataSync();\n  markEnd(handle, hasher, marked);\n  handle.dataSync();",
     to: "  markEnd(handle, hasher, marked);",
-    where: { ...alone, suffers: "power loss" },
-    seedsMax: 200,
+    where: { ...alone, ambush: "power loss after a kill" },
+    seedsMax: 40,
   },
   {
     name: "recovery-forgets-parts",
@@ -71,8 +71,8 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/consensus/node/checkpoints.ts",
     from: "for (const released of this.#readers.values()) if (released < through) through = released;",
     to: "",
-    where: { ...alone, suffers: "pauses", favors: ["long read", "rewrite some"] },
-    seedsMax: 480,
+    where: { ...alone, uses: ["overtaken reads"] },
+    seedsMax: 80,
   },
   {
     name: "checkpoint-not-synced",
@@ -107,8 +107,8 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/files/checkpoint-file.ts",
     from: "  files.syncFolder(folder);\n  file.save({ ...record, base: databaseFile });",
     to: "  file.save({ ...record, base: databaseFile });",
-    where: { ...alone, suffers: "power loss", favors: ["load"] },
-    seedsMax: 300,
+    where: { ...alone, ambush: "power loss after an image's rename", favors: ["load"] },
+    seedsMax: 80,
   },
   {
     name: "upload-not-synced",
@@ -134,8 +134,8 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/files/slot-file.ts",
     from: "of slotPositions(slot.sequence)",
     to: "of slotPositions(slot.sequence).slice(1)",
-    where: { ...alone, suffers: "bit rot" },
-    seedsMax: 400,
+    where: { ...alone, suffers: "bit rot in the hard state" },
+    seedsMax: 40,
   },
   {
     name: "cut-pages-kept",
@@ -179,8 +179,8 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/writer/group-runner.ts",
     from: "    if (this.#storage.writerStore.isTouched) {",
     to: "    if (this.#storage.writerStore.isTouched && this.#storage.lastIndex < 0) {",
-    where: { ...alone, uses: ["named databases"], favors: ["undone group"] },
-    seedsMax: 240,
+    where: { ...alone, suffers: "full disks", favors: ["blob"] },
+    seedsMax: 80,
   },
   {
     name: "main-writes-untold",
@@ -215,7 +215,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/files/snapshot-pages.ts",
     from: "if (this.#prefetchedDrops !== this.#versions.drops) this.#prefetchedCount = 0;",
     to: "",
-    where: { ...alone, favors: ["long read", "rewrite some"] },
+    where: { ...alone, uses: ["overtaken reads"] },
     seedsMax: 80,
   },
   {
@@ -224,7 +224,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/requests/local/upload-task.ts",
     from: 'const isInLog = this.#step === "installing";',
     to: "const isInLog = false;",
-    where: { ...alone, suffers: "I/O errors", favors: ["load"] },
-    seedsMax: 2000,
+    where: { ...alone, ambush: "I/O error after an upload", favors: ["load", "scan"] },
+    seedsMax: 80,
   },
 ];

@@ -44,7 +44,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: "src/core/requests/local/transactions.ts",
     from: "const known = recent.find(keyOf(id));",
     to: "const known = recent.find(0n);",
-    where: three,
+    where: { ...three, opensOften: true, favors: ["transaction"] },
     seedsMax: 80,
   },
   {

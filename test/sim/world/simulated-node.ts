@@ -26,6 +26,8 @@ export interface NodeEvents {
   exited(code: number, words: string): void;
   /** The process was killed, or the power was lost, in the middle of a disk access. */
   stopped(): void;
+  /** A call is about to change the disk. */
+  changing(what: string): void;
   faulted(what: string): void;
   /** The process has ended for any reason. Called first. */
   ended(): void;
@@ -169,6 +171,7 @@ export class SimulatedNode {
         },
         changing: (thread, what) => {
           world.detail(thread, what);
+          this.#events.changing(what);
           if (/\/main$/.test(thread) && /^write \S+\/log\//.test(what))
             world.coverage.hit("main thread writes to the log");
           if (/^rename \S+\.log /.test(what)) world.coverage.hit("segment recycled");

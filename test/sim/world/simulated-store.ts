@@ -15,6 +15,8 @@ export interface StoreRates {
   /** Probability that a request does nothing, and that it is carried out but not answered. */
   readonly refusedChance: number;
   readonly lostChance: number;
+  /** Probability that an upload of changes gets the status 403. Unlike after the other faults, a node does not retry the request. */
+  readonly deniedChance?: number;
 }
 
 interface StoredObject {
@@ -123,6 +125,14 @@ export class SimulatedStore {
     const contentEnd = text.lastIndexOf("\r\n--");
     if (descriptionAt < 4 || contentAt < 4) throw new Violation("uploads fit into one request", text.slice(0, 200));
     const { name, metadata } = JSON.parse(text.slice(descriptionAt, descriptionEnd));
+    const { deniedChance } = this.#rates;
+    if (
+      deniedChance !== undefined &&
+      !this.areFaultsOver &&
+      name.includes("/ltx/0/") &&
+      this.#dice.chance(deniedChance)
+    )
+      return { status: 403, body: {} };
     if (isNew && this.objects.has(name)) {
       if (name.includes("/ltx/0/")) this.#world.coverage.hit("name of a file taken");
       return { status: 412, body: {} };

@@ -1,0 +1,41 @@
+/** One step of an ambush: it waits for a disk access, and then injects a fault into it or only lets the next step begin. */
+export interface AmbushStep {
+  readonly call: RegExp;
+  readonly fault: "kill" | "power loss" | "I/O error" | null;
+}
+
+const logSync = /^sync \S+\.log$/;
+const folderSync = /^sync folder /;
+
+/** Faults in windows of one or two disk accesses, which random faults hit only once in hundreds of seeds. */
+export const ambushes = {
+  /** The killed process leaves entries in the operating system's cache, and its successor writes behind them. */
+  "power loss after a kill": [
+    { call: logSync, fault: "kill" },
+    { call: logSync, fault: "power loss" },
+  ],
+  /** Once a checkpoint has made a loaded file the base, the next start renames it. */
+  "power loss after an image's rename": [
+    { call: /^sync \S+\/image-\d+\.sqlite$/, fault: null },
+    { call: /^sync \S+\/checkpoint$/, fault: "kill" },
+    { call: /^rename \S+\/image-\d+\.sqlite \S+\/db\.sqlite$/, fault: null },
+    { call: folderSync, fault: "power loss" },
+  ],
+  /** A recycled segment has its new name, but still its old header. */
+  "kill in a new segment": [
+    { call: /^rename \S+ \S+\.log$/, fault: null },
+    { call: folderSync, fault: "kill" },
+  ],
+  /** The node restarts before new entries or a checkpoint can hide what the truncation has left behind. */
+  "kill after a truncation": [
+    { call: /^sync \S+\/truncation$/, fault: null },
+    { call: logSync, fault: "kill" },
+  ],
+  /** The entry that installs the file may survive, although the node fails. */
+  "I/O error after an upload": [
+    { call: /^rename \S+\/upload-\d+\.tmp /, fault: null },
+    { call: logSync, fault: "I/O error" },
+  ],
+} as const satisfies Record<string, readonly AmbushStep[]>;
+
+export type AmbushName = keyof typeof ambushes;
