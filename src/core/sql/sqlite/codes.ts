@@ -98,3 +98,5 @@ export const Action = {
 
 /** SQLite's message, with the flag that sets the limit. */
 export const outOfMemory = "out of memory (-sql-memory-max)";
+/** `SQLITE_STATUS_MALLOC_COUNT`. */
+export const statusAllocations = 9;

@@ -2,6 +2,7 @@ import { assert } from "../../base/mod.ts";
 import type { MemoryUse } from "./api.ts";
 import {
   ResultCode,
+  statusAllocations,
   statusDeferredForeignKeys,
   statusMemoryBytes,
   statusSchemaBytes,
@@ -9,6 +10,9 @@ import {
 } from "./codes.ts";
 import { stackBytes } from "./heap.ts";
 import type { InstanceState } from "./instance-state.ts";
+
+/** The headers that SQLite and `malloc` add to each allocation. SQLite doesn't count them, and they are a quarter of a parsed schema. */
+const allocationHeaderBytes = 16;
 
 function counterOf({ heap, outPointer: out }: InstanceState, database: number, counter: number): number {
   const code = heap.exports.sqlite3_db_status(database, counter, out, out + 4, 0);
@@ -23,9 +27,12 @@ export const hasDeferredViolations = (instance: InstanceState, database: number)
 /** See `SqlConnection`. */
 export function memoryUse(instance: InstanceState, database: number): MemoryUse {
   const { heap, outPointer: out } = instance;
-  heap.exports.sqlite3_status(statusMemoryBytes, out, out + 4, 0);
+  const status = (counter: number): number => {
+    heap.exports.sqlite3_status(counter, out, out + 4, 0);
+    return heap.word(out);
+  };
   return {
-    instanceBytes: heap.word(out) - stackBytes,
+    instanceBytes: status(statusMemoryBytes) + allocationHeaderBytes * status(statusAllocations) - stackBytes,
     schemaBytes: () =>
       counterOf(instance, database, statusSchemaBytes) + counterOf(instance, database, statusStatementBytes),
   };
