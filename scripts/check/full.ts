@@ -66,6 +66,7 @@ const onOldest = [
     (name) => `test/process/${name}.test.ts`,
   ),
   ...["test/crash/", "test/cluster/https.test.ts", "test/cluster/runtimes.test.ts", "test/process/package.test.ts"],
+  "test/contract/library.test.ts",
 ];
 
 const mutantParts = 6;

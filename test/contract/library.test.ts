@@ -1,6 +1,6 @@
 // @module-tag gate
 import { test } from "vitest";
-import { runtimesFor } from "../support/tier.ts";
+import { runtimesFor, usesOldestRuntimes } from "../support/tier.ts";
 import { Child, runtimes } from "./child.ts";
 import { readVerdicts } from "./verdicts.ts";
 
@@ -13,7 +13,9 @@ test.concurrent.for([
   ...runtimesFor("node").map((runtime) => ({ runtime, place: "remote", count: 25 })),
 ])(
   "a program on $runtime whose database is $place, which ends by itself",
-  async ({ runtime, place, count }, { expect }) => {
+  async ({ runtime, place, count }, { expect, skip }) => {
+    // Some cases need what Deno 2.5 lacks: the event `exit` of a worker, and a `node:http` that can break a connection.
+    skip(runtime === "deno" && usesOldestRuntimes);
     const child = new Child(runtime, "library-fixture.ts", [runtime, place], watched);
     const code = await child.ended;
     const verdicts = readVerdicts(child.out);
