@@ -86,7 +86,7 @@ class Tenures {
 export function* eraseDropped(archive: RowArchive): Generator<void, void> {
   const tenures = new Tenures();
   for (const file of archive.files) {
-    // The changes that this node has missed may have dropped any database. Other members have the rest, too.
+    // The changes that this node has missed may have dropped any database. Readers turn to other members, or are told of a gap.
     if (!archive.visit(file, (piece) => tenures.note(file, piece))) archive.removeThrough(file);
     yield;
   }
