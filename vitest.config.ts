@@ -56,7 +56,8 @@ export default defineConfig({
         test: {
           ...common,
           name: "quick",
-          include: ["test/{core,console,fuzz,house,scenarios,sim,nemesis}/**/*.test.ts", `!${simulator}`],
+          include: ["test/{core,console,fuzz,house,scenarios,sim,nemesis}/**/*.test.ts"],
+          exclude: [simulator],
           globalSetup: "scripts/build/console-bundle.ts",
           setupFiles: "test/support/property-seed.ts",
           testTimeout: 120_000,
