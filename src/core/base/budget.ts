@@ -79,6 +79,11 @@ export class Reservation {
     return this.#bytes;
   }
 
+  /** All that its database holds of the budget. */
+  get databaseBytes(): number {
+    return this.#budget.heldBy(this.#database);
+  }
+
   /** Grows the reservation to at least `bytes`. Returns false if the budget refuses. */
   covers(bytes: number): boolean {
     return bytes <= this.#bytes || this.add(bytes - this.#bytes);

@@ -417,6 +417,8 @@ export interface SharedMemory {
 export interface MemoryUse {
   /** Total of all connections of the instance, without the stack. */
   readonly instanceBytes: number;
+  /** Returns the memory of the connection's page caches. */
+  cacheBytes(): number;
   /** Measures the connection's parsed schemas and prepared statements, by walking them. */
   schemaBytes(): number;
 }

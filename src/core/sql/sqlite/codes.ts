@@ -100,3 +100,5 @@ export const Action = {
 export const outOfMemory = "out of memory (-sql-memory-max)";
 /** `SQLITE_STATUS_MALLOC_COUNT`. */
 export const statusAllocations = 9;
+/** `SQLITE_DBSTATUS_CACHE_USED`. */
+export const statusCacheBytes = 1;

@@ -3,6 +3,7 @@ import type { MemoryUse } from "./api.ts";
 import {
   ResultCode,
   statusAllocations,
+  statusCacheBytes,
   statusDeferredForeignKeys,
   statusMemoryBytes,
   statusSchemaBytes,
@@ -33,6 +34,7 @@ export function memoryUse(instance: InstanceState, database: number): MemoryUse 
   };
   return {
     instanceBytes: status(statusMemoryBytes) + allocationHeaderBytes * status(statusAllocations) - stackBytes,
+    cacheBytes: () => counterOf(instance, database, statusCacheBytes),
     schemaBytes: () =>
       counterOf(instance, database, statusSchemaBytes) + counterOf(instance, database, statusStatementBytes),
   };

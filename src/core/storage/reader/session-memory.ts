@@ -7,6 +7,10 @@ import type { MemoryShare } from "../work/mod.ts";
 const connectionBytes = 64 * 1024;
 /** Enough for 128 small transactions, which may use the last memory of the process. */
 const ordinaryBytes = 128 * connectionBytes;
+/** The part of that which large sessions may use, because they take several times what is counted. */
+const ordinaryLargeBytes = ordinaryBytes / 2;
+/** Page cache that is part of `connectionBytes`. */
+const smallCacheBytes = 32 * 1024;
 
 export const noSessionMemory: HranaError = {
   code: "TRANSACTION_BUSY",
@@ -46,15 +50,23 @@ export class SessionMemory {
    */
   keep(kept: Reservation, connection: SqlConnection, otherBytes: number): boolean {
     let bytes = connectionBytes + otherBytes;
+    let cacheBytes = 0;
     // Measuring a connection takes time, so it waits until memory is short.
     if (this.check(connection) || this.isProcessShort) {
       connection.run("PRAGMA shrink_memory");
-      bytes += connection.memoryUse().schemaBytes();
+      const use = connection.memoryUse();
+      bytes += use.schemaBytes();
+      cacheBytes = Math.max(0, use.cacheBytes() - smallCacheBytes);
     }
     const hasGrown = bytes > Math.max(kept.bytes, modestBytes);
-    const fits = !hasGrown || (!this.check(connection) && kept.covers(bytes));
-    kept.resize(bytes);
+    const fits = !hasGrown || (!this.check(connection) && kept.covers(bytes) && this.#allowsLarge(kept));
+    // Changed pages in the cache never end a session, but they leave less room for further ones.
+    kept.resize(bytes + cacheBytes);
     return fits;
+  }
+
+  #allowsLarge({ databaseBytes }: Reservation): boolean {
+    return databaseBytes <= ordinaryLargeBytes || this.#processMemory.allows(0, databaseBytes);
   }
 
   /** Updates and returns `isInstanceFull`. `connection`: that of any session, or none if there is no session. */

@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
-import { Budget } from "../../../../src/core/base/mod.ts";
+import { Budget, present } from "../../../../src/core/base/mod.ts";
 import { WasmMemory } from "../../../../src/core/sql/sqlite/wasm-memory.ts";
 import { SessionMemory } from "../../../../src/core/storage/reader/session-memory.ts";
 import { MeasuredMemory, memorySizes, SqlMemory, ThreadMemory } from "../../../../src/core/storage/work/mod.ts";
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
 import { watchCollections } from "../../collected.ts";
+import { database, startSqlite } from "../../sql/sqlite/sqlite-fixture.ts";
 
 const mib = 1 << 20;
 
@@ -80,6 +81,15 @@ test("in a nearly full process, transactions spill, and each database begins onl
   use(115);
   expect(admitted("late")).toBe(8);
   expect(sessions.changes.reserve(mib, "late")).toBe(false);
+});
+
+test("in a nearly full process, large sessions get half of what small ones may have", async () => {
+  const { all, use, thread } = smallNode();
+  const sessions = new SessionMemory(all.share(), thread());
+  const { writer } = database(await startSqlite());
+  use(100);
+  const keepsLarge = (): boolean => sessions.keep(present(sessions.admit("acme"), "it is admitted"), writer, mib);
+  expect(Array.from({ length: 4 }, keepsLarge)).toEqual([true, true, true, false]);
 });
 
 test("an instance that transactions keep alive grows less, and is replaced only after a large value", () => {
