@@ -16,7 +16,9 @@ function blocksIn(language: string, name = "api.md"): readonly string[] {
 test("the commands of docs/api.md work", async () => {
   const { port } = await startNode("node");
   const folder = workspace();
-  const outputs = blocksIn("sh").map((block) =>
+  // `test/clients/openapi.test.ts` runs the generator, in a fixed version.
+  const commands = blocksIn("sh").filter((block) => !block.includes("openapi-typescript"));
+  const outputs = commands.map((block) =>
     execFileSync("sh", ["-ec", block.replaceAll("localhost:4001", `localhost:${port}`)], {
       cwd: folder,
       encoding: "utf8",
