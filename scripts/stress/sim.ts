@@ -8,6 +8,7 @@
  *   --voters V             number of voters in each cluster; --replicas R: number of read replicas
  *   --replace-often        replaces a member every few seconds, often with an empty disk
  *   --open-often           lets all clients keep most of their transactions open
+ *   --favor ACTION         lets clients choose this action much more often than others
  *   --http-threads N       number of serving threads of every node
  *   --jobs J               number of processes (1)
  *   --trace, --trace-all   prints the timeline; `all` includes every message and every disk access
@@ -38,6 +39,7 @@ const { values, positionals } = parseArgs({
     replicas: { type: "string" },
     "replace-often": { type: "boolean", default: false },
     "http-threads": { type: "string" },
+    favor: { type: "string", multiple: true, default: [] },
     "open-often": { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
     "trace-all": { type: "boolean", default: false },
@@ -54,6 +56,7 @@ const wishes = {
   replacesOften: values["replace-often"],
   httpThreads: values["http-threads"] === undefined ? null : Number(values["http-threads"]),
   opensOften: values["open-often"],
+  favors: values.favor,
 };
 const shows = values["trace-all"] ? "all" : values.trace ? "lines" : "nothing";
 

@@ -16,6 +16,10 @@ const freeSeeds = isFullTier ? 24 : 4;
 const seedsMax = 240;
 /** Wishes for the later seeds, one for each process. Nodes that move and members that lose their disks are rare otherwise. */
 const rareClusters: readonly Wishes[] = [2, 3].map((voters) => ({ voters, replicas: 0, replacesOften: true }));
+/** The watchdog only aborts a statement if every node has a coarse clock, which is rare in a cluster. */
+const runaways: Wishes = { voters: 1, replicas: 0, favors: ["runaway"] };
+const flagsOf = ({ voters, replacesOften, favors = [] }: Wishes): string =>
+  ` --voters ${voters} --replicas 0${replacesOften ? " --replace-often" : ""}${favors.map((name) => ` --favor ${name}`).join("")}`;
 /** Bugs that are found within seconds. The full tier hunts all mutants in steps of its own. */
 const sought = ["log-never-synced", "vote-not-persisted"];
 
@@ -33,13 +37,15 @@ test("clusters keep their promises through disasters, seed by seed", { timeout: 
   const program = await buildSimulator(null);
   const runSeeds = (seeds: Pick<SeedRange, "first" | "count" | "stride">, wishes: Wishes | null): Promise<void> =>
     runInProcess(program, { ...quietly, ...seeds, wishes: wishes ?? quietly.wishes }, (result) => {
-      const flags = wishes === null ? "" : ` --voters ${wishes.voters} --replicas 0 --replace-often`;
+      const flags = wishes === null ? "" : flagsOf(wishes);
       coverage.add(result.coverage);
       if (result.violation !== null)
         failed.push(`npm run sim -- --seed ${result.seed}${flags} --trace: ${result.violation.property}`);
-      return wishes !== null && missed().length === 0 ? "stop" : "go on";
+      const isDone = wishes === runaways ? coverage.count("statement aborted") > 0 : missed().length === 0;
+      return wishes !== null && isDone ? "stop" : "go on";
     });
   await runSeeds({ first: 1, count: freeSeeds, stride: 1 }, null);
+  if (isFullTier) await runSeeds({ first: 1, count: 40, stride: 1 }, runaways);
   const stride = rareClusters.length;
   const count = (seedsMax - freeSeeds) / stride;
   if (isFullTier)
