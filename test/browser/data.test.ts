@@ -333,7 +333,20 @@ describe.skipIf(!hasChromium)("the view Data", () => {
       `${numbers(10_000_000)} INSERT INTO huge SELECT i, i % 1000 FROM n`,
     );
     const tab = await open(at("data/huge"));
-    await tab.shows(".count", "10,000,000 rows");
+    // The console counts by itself only if that is quick.
+    await expect
+      .poll(
+        async () => {
+          if (await tab.button("Count").isVisible())
+            await tab
+              .button("Count")
+              .click({ timeout: 1_000 })
+              .catch(() => undefined);
+          return tab.page.locator(".count").textContent();
+        },
+        { interval: 2_000 },
+      )
+      .toContain("10,000,000 rows");
     await tab.cell(1, 1).hover();
     await tab.page.mouse.wheel(0, 900);
     await expect.poll(async () => (await tab.cell(31, 1).boundingBox())?.y).toBeLessThan(160);
