@@ -10,7 +10,7 @@ import type { ResponseWriter } from "./response-writer.ts";
 import type { ResultSink } from "./result-sink.ts";
 import { isUtf8 } from "./text-encoding.ts";
 import { formatTimeText, formatUnixTime } from "./time-text.ts";
-import { UntypedBlobs } from "./untyped-blobs.ts";
+import { heldBytesMax, UntypedBlobs } from "./untyped-blobs.ts";
 import { characterStart } from "./utf8.ts";
 
 const tooBig = statementFault("string or blob too big");
@@ -19,8 +19,6 @@ const noMemory = statementFault(outOfMemory);
 const infinite = (value: number): HranaError => statementFault(`json: unsupported value: ${value > 0 ? "+" : "-"}Inf`);
 /** Initial size of the buffer for names and types. Most fit. */
 const headBytes = 256;
-/** Most output that is held back while a column's type is undecided. A longer entry gets its types after its rows. */
-const heldBytesMax = 1024 * 1024;
 const nothing = new Uint8Array(0);
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
@@ -43,8 +41,8 @@ export class RowsWriter implements ResultSink {
   #order: readonly number[] = [];
   #keys: readonly Uint8Array[] = [];
   /**
-   * Untyped columns that began with a BLOB and have had no text so far, with the offset of their type in the output. Clients such as pyrqlite
-   * decode every string in a `blob` column as base64, so the type becomes `blob` only after the last row.
+   * Untyped columns that began with a BLOB and have had no text so far, with the offset of their type in the output. Clients such as
+   * pyrqlite decode every string in a `blob` column as base64, so the type becomes `blob` only after the last row.
    */
   readonly #binaryColumns = new Map<number, number>();
   /** Offsets of the member `types` and of the member with the rows. */
@@ -223,6 +221,7 @@ export class RowsWriter implements ResultSink {
       case StorageClass.text: {
         const bytes = statement.columnBytes(column);
         if (encoding === Encoding.untyped) this.#blobs.note(column, "text");
+        this.#blobs.beforeValue(bytes);
         if (this.#isTooLong(bytes)) return this.#start("text", bytes);
         if (encoding === Encoding.time && !exact && this.#time(formatTimeText(decoder.decode(bytes)))) return null;
         return output.string(bytes) ? null : this.#sizeFault;
@@ -242,11 +241,12 @@ export class RowsWriter implements ResultSink {
   #blob(bytes: Uint8Array, column: number, encoding: number): boolean {
     const output = this.#output;
     if (this.#options.exact) return output.exactBlob(bytes);
-    if (encoding === Encoding.textLike) return output.string(bytes);
-    if (encoding !== Encoding.untyped) return this.#binary(bytes);
-    if (isUtf8(bytes)) return this.#blobs.writeUtf8(column, bytes);
-    this.#blobs.note(column, "binary");
-    return this.#binary(bytes);
+    if (encoding === Encoding.untyped) {
+      if (isUtf8(bytes)) return this.#blobs.writeUtf8(column, bytes);
+      this.#blobs.note(column, "binary");
+    }
+    this.#blobs.beforeValue(bytes);
+    return encoding === Encoding.textLike ? output.string(bytes) : this.#binary(bytes);
   }
 
   #binary(bytes: Uint8Array): boolean {

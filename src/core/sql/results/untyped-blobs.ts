@@ -2,6 +2,8 @@ import type { JsonOutput } from "./json-output.ts";
 
 /** Flags for the kinds of strings that a column has had. */
 const Seen = { text: 1, binary: 2 } as const;
+/** Most output that is held back while a column's type or a BLOB's form is undecided. A longer entry gets its types after its rows. */
+export const heldBytesMax = 1024 * 1024;
 /** Most BLOBs whose form is kept open. */
 const undecidedMax = 16_384;
 const decoder = new TextDecoder();
@@ -43,7 +45,7 @@ export class UntypedBlobs {
     this.#isSettled = false;
   }
 
-  isBinary(column: number): boolean {
+  #isBinary(column: number): boolean {
     return this.#seen[column] === Seen.binary;
   }
 
@@ -55,10 +57,18 @@ export class UntypedBlobs {
     this.#seen[column] = (this.#seen[column] ?? 0) | Seen[kind];
   }
 
+  /** Call it before writing a string or BLOB. Encoding again copies the output behind a BLOB, so a large value must not get there. */
+  beforeValue({ length }: Uint8Array): void {
+    const from = this.undecidedFrom;
+    if (from !== null && this.#output.length + length - from > heldBytesMax) this.settle();
+  }
+
   /** Writes a BLOB that is valid UTF-8. Returns false if it is too big. */
   writeUtf8(column: number, bytes: Uint8Array): boolean {
     const output = this.#output;
-    if (this.#isSettled && this.isBinary(column)) return this.#writeBinary(bytes);
+    if (bytes.length > heldBytesMax) this.settle();
+    else this.beforeValue(bytes);
+    if (this.#isSettled && this.#isBinary(column)) return this.#writeBinary(bytes);
     const from = output.length;
     if (!output.string(bytes)) return false;
     this.#depth = output.depth;
@@ -67,18 +77,18 @@ export class UntypedBlobs {
     return true;
   }
 
-  /** Gives the BLOBs so far their final form. Call it between two rows. Later BLOBs go by the rows before them. */
+  /** Gives the BLOBs so far their final form. Call it between two rows or before a value. Later BLOBs go by the rows before them. */
   settle(): void {
     this.#isSettled = true;
     if (this.#undecided.length === 0) return;
     const isEncoded = this.#encodeAgain();
-    for (const { column } of this.#undecided) if (!isEncoded || !this.isBinary(column)) this.note(column, "text");
+    for (const { column } of this.#undecided) if (!isEncoded || !this.#isBinary(column)) this.note(column, "text");
     this.#undecided = [];
   }
 
   /** Replaces the strings in binary columns. Returns false, and changes nothing, if the output would get too big. */
   #encodeAgain(): boolean {
-    const values = this.#undecided.filter(({ column }) => this.isBinary(column));
+    const values = this.#undecided.filter(({ column }) => this.#isBinary(column));
     const start = values[0]?.from;
     if (start === undefined) return true;
     const output = this.#output;
