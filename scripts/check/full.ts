@@ -86,6 +86,11 @@ const steps: readonly Step[] = [
   files("core tests on deno", ["deno", "run", "--allow-all", ...quick], "test/core/"),
   files("oldest runtimes", ["env", "QUOLITE_RUNTIMES=oldest", ...slow], ...onOldest),
   files(
+    "disconnections on the oldest Deno",
+    ["env", "QUOLITE_RUNTIMES=oldest", ...slow, "--testNamePattern=old deno a client that leaves"],
+    "test/contract/http-server",
+  ),
+  files(
     "serving threads",
     ["env", "QUOLITE_HTTP_THREADS=3", ...slow],
     "test/contract/http-server",

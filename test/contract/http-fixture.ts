@@ -123,8 +123,9 @@ function silentStream(): HttpAnswer {
   return { status: 200, headers, body };
 }
 
-async function waitForLeaving(connection: ConnectionInfo): Promise<HttpAnswer> {
+async function waitForLeaving(connection: ConnectionInfo, firstCheckMs: number): Promise<HttpAnswer> {
   stats.waiting++;
+  if (firstCheckMs > 0) await later(firstCheckMs);
   for (let i = 0; i < 10_000 && !connection.isClosed(); i++) await later(5);
   if (connection.isClosed()) stats.gone++;
   return text("waited");
@@ -154,7 +155,7 @@ async function answer(request: HttpRequest, connection: ConnectionInfo): Promise
     case "/silent":
       return silentStream();
     case "/wait":
-      return waitForLeaving(connection);
+      return waitForLeaving(connection, number("ms"));
     case "/slow":
       stats.slow++;
       await later(number("ms"));

@@ -497,6 +497,14 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect((await until((now) => now.gone > before.gone)).gone).toBe(before.gone + 1);
   });
 
+  test("a client that leaves before the app first asks for it is noticed", async () => {
+    const before = await stats();
+    const connection = new RawConnection(port).send(requestText("/wait?ms=300"));
+    await until((now) => now.waiting > before.waiting);
+    connection.leave("reset");
+    expect((await until((now) => now.gone > before.gone)).gone).toBe(before.gone + 1);
+  });
+
   test("stdout is not the server's", () => {
     expect(child.out.split("\n").length).toBe(3);
   });

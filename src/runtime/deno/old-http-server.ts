@@ -56,7 +56,11 @@ export const serveHttp: ServeHttp = async (app, options) => {
         if (asksForWebSocket(request)) return upgrade(request, info.remoteAddr.hostname, webSockets);
         underWay++;
         info.completed.then(ended, ended);
-        return answerRequest(parting, request, new Connection(request, info));
+        const connection = new Connection(request, info);
+        const response = answerRequest(parting, request, connection);
+        // Deno never reports a disconnection from before the first check, and the client's statement would keep running.
+        if (response instanceof Promise) connection.isClosed();
+        return response;
       };
       const serve = (port: number): Server => {
         const server = Deno.serve(
