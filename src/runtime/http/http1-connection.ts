@@ -20,6 +20,8 @@ export interface Http1Parts {
   /** Takes over a connection that begins with the preface of HTTP/2. Null: such a connection is refused. */
   readonly acceptHttp2: ((socket: ClientSocket) => void) | null;
   readonly headerBytesMax: number;
+  /** The connections that hold a part of a longer body, and wait for its rest. */
+  readonly collecting: Set<Http1Connection>;
 }
 
 /** Longest head and longest body of the shortcut. The app counts the memory of longer bodies. */
@@ -27,6 +29,8 @@ const headBytesMax = 4096;
 const bodyBytesMax = 64 * 1024;
 /** Most received bytes that wait while the socket goes on receiving. */
 const waitingBytesMax = 4096;
+/** Most connections that collect more than `waitingBytesMax` for the shortcut. Further bodies go to the app, which can refuse them. */
+const collectingMax = 64;
 /** Time for the rest of a request that has begun. Then `node:http` waits for it, with its limits. */
 const restMsMax = 50;
 
@@ -124,10 +128,17 @@ export class Http1Connection implements GuardedResponse {
       this.#head = head;
       this.#bodyBytesLeft = head.text.length + head.bodyBytes - bytes.length;
       if (this.#bodyBytesLeft < 0) this.#giveUp();
-      else if (head.bodyBytes > bodyBytesMax) this.#pass(this.#takeHeld(), "library");
+      else if (head.bodyBytes > bodyBytesMax || !this.#mayCollect(bytes)) this.#pass(this.#takeHeld(), "library");
       else if (this.#bodyBytesLeft > 0) this.#awaitRest();
       else this.#tryShortcut(head, bytes);
     }
+  }
+
+  #mayCollect(bytes: Bytes): boolean {
+    const { collecting } = this.#parts;
+    if (this.#bodyBytesLeft === 0 || bytes.length <= waitingBytesMax) return true;
+    if (collecting.size < collectingMax) collecting.add(this);
+    return collecting.has(this);
   }
 
   #readHead({ buffer, byteOffset, length }: Bytes, lengthMax: number): ReturnType<typeof readPlainHead> {
@@ -213,6 +224,7 @@ export class Http1Connection implements GuardedResponse {
   #takeHeld(): Bytes | null {
     const held = this.#held;
     this.#held = null;
+    if (this.#cancelWait !== null) this.#parts.collecting.delete(this);
     this.#cancelWait?.();
     this.#cancelWait = null;
     return held;

@@ -90,6 +90,7 @@ export class Http1Server {
       library,
       connections,
       acceptHttp2,
+      collecting: new Set(),
       headerBytesMax: options.headerBytesMax,
     };
     this.#sharing = options.sharing;
