@@ -39,7 +39,9 @@ export class WasmMemory {
     if (shared !== null) {
       const sizeBytes = memory.buffer.byteLength + pages * pageBytes;
       const isOrdinary = sizeBytes <= ordinaryBytes || askedBytes <= smallAllocationBytes;
-      if (!isOrdinary && shared.growth?.admit(pages * pageBytes, this.sessions.size > 0) === false) return false;
+      // A large schema consists of small allocations. Sessions count theirs themselves.
+      const isMeasured = !isOrdinary || (sizeBytes > shared.keptBytes && this.sessions.size === 0);
+      if (isMeasured && shared.growth?.admit(pages * pageBytes, this.sessions.size > 0) === false) return false;
       const wantedBytes = Math.max(0, sizeBytes - shared.unsharedBytes) - this.#reservedBytes;
       if (wantedBytes > 0) {
         const database = this.runningDatabase?.() ?? null;
