@@ -193,6 +193,7 @@ const features: readonly Feature[] = [
         "interactive transactions, 1 client",
         repeated(interactiveTransaction),
         repeated((url) => post(`${url}/db/request?transaction`, JSON.stringify(transactionSql))),
+        6,
       ),
     ],
   },

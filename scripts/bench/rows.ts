@@ -83,16 +83,20 @@ export async function checkedRate(url: string, load: TurnLoad, expected: string)
   return requests / seconds;
 }
 
+/** Returns a statement for a random row. The parameter is a string, because JSON has no numbers with leading zeros. */
+const boundId = (sql: string): unknown => [`${sql} WHERE id = ?`, randomMark];
+const literalId = (sql: string): unknown => `${sql} WHERE id = ${randomMark}`;
+
 /** Runs a statement on random rows. */
-function byRandomId(name: string, clients: number, path: string, sql: string, expected: string): Row {
-  const body = JSON.stringify([`${sql} WHERE id = ${randomMark}`]);
+function byRandomId(name: string, clients: number, path: string, statement: unknown, expected: string): Row {
+  const body = JSON.stringify([statement]);
   const measure = async (subject: Subject): Promise<number> =>
     checkedRate(await leaderUrl(subject), { path, body, clients, randomMax: subject.tableRows }, expected);
   return { name, unit: "/s", measure };
 }
 
-const pointReads = (name: string, clients: number): Row =>
-  byRandomId(name, clients, "/db/query?level=weak", "SELECT * FROM items", `"values":[[1,`);
+const pointReads = (name: string, clients: number, withId = boundId): Row =>
+  byRandomId(name, clients, "/db/query?level=weak", withId("SELECT * FROM items"), `"values":[[1,`);
 
 export const loadRows: readonly Row[] = [
   { ...inserts("inserts, 64 clients", 64), warmUpTurns: 2 },
@@ -100,9 +104,16 @@ export const loadRows: readonly Row[] = [
   inserts("inserts, 1 client", 1),
   inserts("queued inserts, 64 clients", 64, "?queue"),
   inserts("inserts, 100 rows a transaction, 4 clients", 4, "?transaction", 100),
-  byRandomId("random updates, 64 clients", 64, "/db/execute", "UPDATE items SET n = n + 1", `"rows_affected":1`),
+  byRandomId(
+    "random updates, 64 clients",
+    64,
+    "/db/execute",
+    boundId("UPDATE items SET n = n + 1"),
+    `"rows_affected":1`,
+  ),
   { ...pointReads("point reads, 64 clients", 64), warmUpTurns: 1 },
   pointReads("point reads, 1 client", 1),
+  pointReads("point reads without parameters, 64 clients", 64, literalId),
 ];
 
 function longRead(name: string, sql: string): Row {
