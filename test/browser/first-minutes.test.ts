@@ -96,7 +96,9 @@ describe.skipIf(!hasChromium)("the console", () => {
     await hands.push(tab, "Start purchases");
 
     await hands.follow(tab, "Edit as query");
-    await tab.shows(".count", "60 rows");
+    // The table's view says "60 rows", too, and stays until the editor is loaded.
+    await tab.shows(".count", "60 rows in");
+    await tab.shows(".cm-content:focus", "customer");
     await tab.press("Control+a");
     await tab.page.keyboard.type(byCountry);
     await hands.run(tab);
