@@ -10,24 +10,20 @@ import { join } from "node:path";
 import { freePort } from "../../test/support/free-port.ts";
 import { execute, queryNumber } from "../../test/support/http-calls.ts";
 import { ServerProcess } from "../../test/support/server-process.ts";
-import { skippedCode } from "./steps.ts";
+import { skip } from "./steps.ts";
 
 const program = "qemu-aarch64-static";
 const libraries = "/usr/aarch64-linux-gnu";
-if (spawnSync(program, ["--version"]).error !== undefined || !existsSync(libraries)) {
-  console.log(`arm64: nothing was tested, because ${program} or ${libraries} is missing`);
-  process.exit(skippedCode);
-}
+if (spawnSync(program, ["--version"]).error !== undefined || !existsSync(libraries))
+  skip(`arm64: nothing was tested, because ${program} or ${libraries} is missing`);
 /** The Cortex-A53 of a Raspberry Pi 3 has the fewest instructions. */
 const emulator = { program, args: ["-cpu", "cortex-a53", "-L", libraries] };
 const compile = join(import.meta.dirname, "../build/compile.ts");
 const { status, stdout, stderr } = spawnSync(process.execPath, [compile, "--target", "linux-arm64"], {
   encoding: "utf8",
 });
-if (status !== 0 && stderr.includes("npm pack")) {
-  console.log(`arm64: nothing was tested, because Bun for arm64 can't be had here:\n${stderr}`);
-  process.exit(skippedCode);
-}
+if (status !== 0 && stderr.includes("npm pack"))
+  skip(`arm64: nothing was tested, because Bun for arm64 can't be had here:\n${stderr}`);
 assert.equal(status, 0, stderr);
 console.log(stdout.trimEnd());
 const home = mkdtempSync(join(tmpdir(), "quolite-arm64-"));

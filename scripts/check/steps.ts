@@ -29,6 +29,12 @@ export interface Step {
 /** The exit code of a script that this machine can't run, as in Automake and Meson. */
 export const skippedCode = 77;
 
+/** Ends a script that can't run on this machine, so that its step counts as skipped. */
+export function skip(reason: string): never {
+  console.log(reason);
+  process.exit(skippedCode);
+}
+
 /** Runs a program from the repository's root. Returns its exit code, if it has one, and the end of its output. */
 function run(output: Output, [program = "", ...args]: readonly string[]): Promise<[number | null, string]> {
   const env = { ...process.env, PATH: `${join(root, "node_modules/.bin")}${delimiter}${process.env.PATH ?? ""}` };

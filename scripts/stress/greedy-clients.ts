@@ -12,7 +12,7 @@ import { Crowd } from "../../test/support/crowd-clients.ts";
 import { execute, queryNumber } from "../../test/support/http-calls.ts";
 import { MemoryGroup } from "../../test/support/memory-group.ts";
 import { runtimeNamed, ServerProcess } from "../../test/support/server-process.ts";
-import { skippedCode } from "../check/steps.ts";
+import { skip } from "../check/steps.ts";
 import { numbers, tenantTrials } from "./greedy-tenants.ts";
 
 const { values } = parseArgs({
@@ -30,10 +30,7 @@ const memoryBytes = Number(values.memory) * 1024 * 1024;
 const only = values.only?.split(",");
 
 const group = MemoryGroup.create(memoryBytes);
-if (group === null) {
-  console.log("this machine can't limit a group's memory, so nothing was tried");
-  process.exit(skippedCode);
-}
+if (group === null) skip("this machine can't limit a group's memory, so nothing was tried");
 const home = mkdtempSync(join(tmpdir(), "quolite-greedy-"));
 const server = await ServerProcess.start({
   runtime,

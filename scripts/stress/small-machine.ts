@@ -11,7 +11,7 @@ import { countBytes, execute, queryNumber } from "../../test/support/http-calls.
 import { MemoryGroup } from "../../test/support/memory-group.ts";
 import { runtimeNamed, ServerProcess } from "../../test/support/server-process.ts";
 import { drive } from "../bench/load.ts";
-import { skippedCode } from "../check/steps.ts";
+import { skip } from "../check/steps.ts";
 
 const { values } = parseArgs({
   options: {
@@ -27,10 +27,7 @@ const rows = 300_000;
 const insertRows = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${rows}) INSERT INTO small(id, text) SELECT i, printf('%0100d', i) FROM n`;
 
 const group = MemoryGroup.create(Number(values.memory) * 1024 * 1024);
-if (group === null) {
-  console.log("this machine can't limit a group's memory, so nothing was tried");
-  process.exit(skippedCode);
-}
+if (group === null) skip("this machine can't limit a group's memory, so nothing was tried");
 const home = mkdtempSync(join(tmpdir(), "quolite-small-"));
 const server = await ServerProcess.start({
   runtime,

@@ -49,11 +49,10 @@ export class Http2Server {
   #timed(listener: HttpListener, limitMs: number): GuardedListener {
     return (incoming, outgoing) => {
       if (limitMs > 0 && !incoming.complete) {
-        const timers = this.#timers;
-        let cancel = timers.after(limitMs, () => {
+        let cancel = this.#timers.after(limitMs, () => {
           if (!refuseSlow(incoming, outgoing)) return;
           // Otherwise the client could keep the stream half open for ever.
-          cancel = timers.after(refusalMs, () => void outgoing.destroy(new Error("request timeout")));
+          cancel = this.#timers.after(refusalMs, () => void outgoing.destroy(new Error("request timeout")));
         });
         outgoing.on("close", () => cancel());
       }

@@ -63,12 +63,8 @@ export class RowsWriter implements ResultSink {
     // The columns of RETURNING keep their names.
     const qualify = options.qualifyColumns && statement.readonly;
     const shape = qualify ? new ColumnShape(statement, true) : this.#shapeOf(statement);
-    this.#options = options;
+    this.#reset();
     this.#types = shape.types;
-    this.count = 0;
-    this.#areTypesDeferred = false;
-    this.#blobs.reset();
-    if (this.#binaryColumns.size > 0) this.#binaryColumns.clear();
     if (hasRow) shape.inferTypes(statement, options.exact);
     if (options.associative) this.#writeAssociativeHead(shape);
     else if (shape.count > 0) this.#writeHead(shape, statement);
@@ -99,7 +95,7 @@ export class RowsWriter implements ResultSink {
     return this.#heldFrom !== null;
   }
 
-  /** Offset from which on the output may still change, or null. */
+  /** Offset of the first byte of the output that may still change, or null. */
   get #heldFrom(): number | null {
     return this.#binaryColumns.size > 0 && !this.#areTypesDeferred ? this.#rowsOffset : this.#blobs.undecidedFrom;
   }
@@ -123,12 +119,16 @@ export class RowsWriter implements ResultSink {
 
   /** Writes an entry whose text has no statement. */
   emptyEntry(): void {
+    this.#reset();
+    this.end();
+  }
+
+  #reset(): void {
     this.#options = this.#response.options;
     this.count = 0;
     this.#areTypesDeferred = false;
     this.#blobs.reset();
-    this.#binaryColumns.clear();
-    this.end();
+    if (this.#binaryColumns.size > 0) this.#binaryColumns.clear();
   }
 
   end(): void {
