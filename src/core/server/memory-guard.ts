@@ -74,7 +74,7 @@ export class MemoryGuard {
   readonly #waiting: WaitingRequest[] = [];
   /** WebSockets with a long incomplete message, which they may never complete. */
   readonly #piling = new Set<WebSocketPeer>();
-  /** Those of the waiting request that has begun last. */
+  /** Credentials of the last waiting request that was admitted, so that another user can go next. */
   #lastCredentials: string | null = null;
   #isLooking = false;
   #isFull = false;

@@ -134,6 +134,7 @@ export class Http1Connection implements GuardedResponse {
     }
   }
 
+  /** Returns whether this connection may buffer an incomplete body, and takes one of the `collectingMax` slots if it needs one. */
   #mayCollect(bytes: Bytes): boolean {
     const { collecting } = this.#parts;
     if (this.#bodyBytesLeft === 0 || bytes.length <= waitingBytesMax) return true;
@@ -242,7 +243,7 @@ export class Http1Connection implements GuardedResponse {
     const { socket } = this;
     const { acceptHttp2, guard, http } = this.#parts;
     if (acceptHttp2 === null || this.#feed !== null || !beginsWith(bytes, http2Preface)) return false;
-    // Nothing begins on a connection whose way stays "shortcut".
+    // Staying in this state for good keeps the HTTP/1.1 parser away from the connection.
     this.#way = "shortcut";
     http.rewind?.(socket, bytes);
     if (guard.upgraded(socket, arrived)) acceptHttp2(socket);

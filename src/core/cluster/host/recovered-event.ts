@@ -17,7 +17,7 @@ export interface KnownConfiguration {
   readonly configuration: Configuration;
   /** It replaces membership entries up to here. */
   readonly index: LogIndex;
-  /** An operator has forced it: it replaces all membership entries with `raft/peers.json`. */
+  /** True if an operator has forced it with `raft/peers.json`. It then replaces all membership entries. */
   readonly isForced: boolean;
 }
 

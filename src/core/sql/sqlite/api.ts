@@ -389,7 +389,7 @@ export interface Sqlite {
   abandon(): void;
 }
 
-/** The last check before an instance grows for a large value. */
+/** The last check before an instance grows for a large value or schema. */
 export interface GrowthCheck {
   /** Returns false if the process has no room for `bytes` more. `isKept`: they outlast the statement. */
   admit(bytes: number, isKept: boolean): boolean;

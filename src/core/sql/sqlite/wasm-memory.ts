@@ -3,7 +3,10 @@ import type { SharedMemory } from "./api.ts";
 
 /** Size up to which an instance may always grow. Its stack alone has 16 MiB, and is mostly untouched. */
 const ordinaryBytes = 32 * 1024 * 1024;
-/** Only the budgets limit allocations of up to this size, because every database needs them for its connections and pages. */
+/**
+ * Allocations of up to this size skip the check of the process's memory, because every database needs them for its connections and
+ * pages. The exception is an instance of a small node that has outgrown `keptBytes`.
+ */
 const smallAllocationBytes = 1024 * 1024;
 
 /** Limits the growth of one instance's WASM memory by reservations in the shared memory. */
@@ -39,7 +42,7 @@ export class WasmMemory {
     if (shared !== null) {
       const sizeBytes = memory.buffer.byteLength + pages * pageBytes;
       const isOrdinary = sizeBytes <= ordinaryBytes || askedBytes <= smallAllocationBytes;
-      // A large schema consists of small allocations. Sessions count theirs themselves.
+      // A large schema consists of small allocations. Those of open transactions are counted by `SessionMemory` instead.
       const isMeasured = !isOrdinary || (sizeBytes > shared.keptBytes && this.sessions.size === 0);
       if (isMeasured && shared.growth?.admit(pages * pageBytes, this.sessions.size > 0) === false) return false;
       const wantedBytes = Math.max(0, sizeBytes - shared.unsharedBytes) - this.#reservedBytes;

@@ -109,7 +109,7 @@ export class ReaderProgram {
   receive(message: ToReader): unknown {
     if ("frames" in message) this.#view.add(message.frames);
     const work = handleMessage(this.#handlers, message);
-    if (!this.#sessions.needsInstance)
+    if (!this.#sessions.mustKeepInstance)
       this.#recycler.check((sqlite) => this.#view.renew(sqlite), this.#isInstanceUnused);
     return work;
   }

@@ -50,7 +50,7 @@ export class SessionProgram {
   }
 
   /** True if replacing the thread's instance of SQLite would only take more memory, because sessions keep the old one alive. */
-  get needsInstance(): boolean {
+  get mustKeepInstance(): boolean {
     const { sqlite } = this.#view;
     return this.#memory.isInstanceFull || (sqlite.isLarge && this.uses(sqlite) && this.#memory.isProcessShort);
   }
