@@ -150,6 +150,10 @@ export type ImportData = string | Uint8Array | Blob | ReadableStream<Uint8Array>
 export interface ImportOptions extends CallOptions {
   /** Whether the first row has the names of the columns. */
   readonly header?: boolean | undefined;
+  /** The number of lines, or rows of a sheet, above the table. */
+  readonly skip?: number | undefined;
+  /** For each column of the file, the name to store it under, or null to leave it out. */
+  readonly columns?: readonly (string | null)[] | undefined;
   /** One character. */
   readonly separator?: string | undefined;
   readonly decimal?: "." | "," | undefined;

@@ -14,11 +14,12 @@ const codes: Readonly<Record<number, string>> = {
 export function importPath(table: string, data: ImportData, { signal: _, ...choices }: ImportOptions): string {
   if (typeof table !== "string") throw failure("ARGS_INVALID", "the first argument must be the name of a table");
   // Otherwise a path would become the name of a column.
-  const isText = typeof data === "string" && /[\r\n]|^\{/.test(data);
+  const isText = typeof data === "string" && /[\r\n]|^\{|^\[\s*\{/.test(data);
   if (!(isText || data instanceof Uint8Array || data instanceof Blob || data instanceof ReadableStream))
     throw failure("ARGS_INVALID", "the data must be the content of a file, such as await readFile(path)");
   const query = new URLSearchParams({ table });
-  for (const [name, value] of Object.entries(choices)) if (value !== undefined) query.append(name, String(value));
+  for (const [name, value] of Object.entries(choices))
+    if (value !== undefined) query.append(name, name === "columns" ? JSON.stringify(value) : String(value));
   return `/db/import?${query}`;
 }
 

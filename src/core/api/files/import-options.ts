@@ -36,6 +36,27 @@ function typeOf(word: string): ColumnType | undefined {
   return type;
 }
 
+function skipOf(text: string | null): number | undefined {
+  if (text !== null && !/^\d{1,9}$/.test(text))
+    throw new FileFault("skip must be the number of lines above the table, such as 4");
+  return text === null ? undefined : Number(text);
+}
+
+function columnsOf(json: string | null): Choices["columns"] {
+  if (json === null) return undefined;
+  try {
+    const columns: unknown = JSON.parse(json);
+    const names = Array.isArray(columns) ? columns.filter((name) => name !== null) : [];
+    const distinct = new Set(names.filter((name) => /^[^\0]+$/.test(name)).map((name) => name.toLowerCase()));
+    if (Array.isArray(columns) && names.length > 0 && distinct.size === names.length) return columns;
+  } catch {
+    // The message below also covers bad JSON and items that are not strings.
+  }
+  throw new FileFault(
+    'columns must be a JSON array such as ["day",null,"amount"]: a distinct name or null for each column, and at least one name',
+  );
+}
+
 /** Returns the choices in the query string of an import. Throws a `FileFault` for a wrong one. */
 export function choicesOf(query: URLSearchParams): Choices {
   const separator = query.get("separator");
@@ -46,6 +67,8 @@ export function choicesOf(query: URLSearchParams): Choices {
         : chosen(query, "separator", { comma: ",", semicolon: ";", tab: "\t", bar: "|" }),
     mark: markOf(query),
     hasHead: chosen(query, "header", { "": true, true: true, false: false }),
+    skip: skipOf(query.get("skip")),
+    columns: columnsOf(query.get("columns")),
     dates: chosen(query, "dates", { dmy: "dmy", mdy: "mdy", keep: "keep" } as const),
     encoding: encodingOf(query.get("encoding")),
     types: query.get("types")?.split(",").map(typeOf),

@@ -60,6 +60,8 @@ export const parameters = {
   decimal: query(choice("point", "comma"), "The decimal mark in CSV."),
   table: needed(query({ ...string, minLength: 1 }, "The table. It is created if it is missing.")),
   header: query(boolean, "Whether the first row has the columns' names."),
+  skip: query({ ...upTo(1e9 - 1), minimum: 0 }, "The number of lines, or rows of a sheet, above the table."),
+  columns: query(string, 'A JSON array with a name for each column, or null to leave it out: `["day",null]`.'),
   separator: query(string, "`comma`, `semicolon`, `tab`, `bar`, or one punctuation character."),
   dates: query(choice("dmy", "mdy", "keep"), "How to read dates such as `1/2/2026`."),
   encoding: query(string, "The text encoding, such as `windows-1250`."),

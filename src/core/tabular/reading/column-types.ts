@@ -1,6 +1,7 @@
 /** The types of a file's columns, guessed from their texts. */
 import { DateTally } from "./dates.ts";
 import type { Field } from "./lines.ts";
+import { Warnings } from "./warnings.ts";
 
 /** The types that a column may get. */
 export const columnTypes = ["INTEGER", "REAL", "TEXT"] as const;
@@ -94,6 +95,7 @@ class NumberTally {
 export class ColumnTally {
   readonly numbers = { ".": new NumberTally("."), ",": new NumberTally(",") };
   readonly dates = new DateTally();
+  readonly warnings = new Warnings();
   isEmpty = true;
   /** The first value with a point or a comma. */
   marked: string | null = null;

@@ -17,6 +17,8 @@ export interface FileBytes {
 export interface TypedField {
   readonly type: "INTEGER" | "REAL" | "TEXT" | null;
   readonly text: string;
+  /** The loss in reading it, as a kind of `Warnings`. `text` is the example, so a NULL may have one. */
+  readonly loss?: string;
 }
 
 /** A value of a file. The type of a plain text is guessed. */

@@ -61,14 +61,19 @@ const plain = (name: string): string =>
     .replace(/[^\p{L}\p{N}]/gu, "");
 
 /** Returns the plan for a table that exists. Columns are matched by their names, or in a file without names by their order. */
-export function planFor({ sheet, columns, mark }: Reading, table: string, existing: readonly TableColumn[]): Plan {
+export function planFor(
+  { sheet, columns, mark, used }: Reading,
+  table: string,
+  existing: readonly TableColumn[],
+): Plan {
   const listed = existing
     .map(({ name }) => name)
     .join(", ")
     .slice(0, 500);
+  const hasNames = sheet.hasHead || used.columns !== undefined;
   const width = (columns.at(-1)?.place ?? 0) + 1;
   const inOrder = width < existing.length && existing[0]?.isKey === true ? existing.slice(1) : existing;
-  if (!sheet.hasHead && width !== inOrder.length)
+  if (!hasNames && width !== inOrder.length)
     throw new FileFault(`This file has ${width} columns without names, but ${table} has these: ${listed}.`);
   const byName = new Map([
     ...existing.map((own) => [plain(own.name), own] as const),
@@ -76,7 +81,7 @@ export function planFor({ sheet, columns, mark }: Reading, table: string, existi
   ]);
   const taken = new Set<TableColumn>();
   const matched = columns.map((column): TargetColumn => {
-    const own = sheet.hasHead
+    const own = hasNames
       ? (byName.get(column.name.toLowerCase()) ?? byName.get(plain(column.name) || column.name))
       : inOrder[column.place];
     if (own === undefined || taken.has(own))

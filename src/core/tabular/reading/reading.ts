@@ -22,6 +22,10 @@ export interface Choices {
   readonly separator?: Separator | undefined;
   readonly mark?: DecimalMark | undefined;
   readonly hasHead?: boolean | undefined;
+  /** The number of physical lines, or rows of a sheet, before the header, or before the first row if there is none. */
+  readonly skip?: number | undefined;
+  /** For each column of the file, the name to store it under, or null to leave it out. */
+  readonly columns?: readonly (string | null)[] | undefined;
   readonly dates?: DateOrder | "keep" | undefined;
   /** The types of the columns in their order. */
   readonly types?: readonly (ColumnType | undefined)[] | undefined;
@@ -82,14 +86,13 @@ const sampleBytes = 100_000;
 const firstRowsMax = 6;
 
 function* openSheet(source: Source, choices: Choices, lengthMax: number): Work<readonly [Sheet, Choices]> {
-  const hasHead = choices.hasHead ?? null;
-  if (isWorkbook(source)) return [sheetOf(() => source[choices.page ?? 0]?.lines() ?? [], hasHead), { mark: "." }];
+  if (isWorkbook(source)) return [sheetOf(() => source[choices.page ?? 0]?.lines() ?? [], choices), { mark: "." }];
   const encoding = choices.encoding ?? (yield* guessEncoding(source));
   const start = startOf(source, sampleBytes, encoding);
   const pieces = (): Generator<string> => textPieces(source, encoding);
   if (isNdjson(start)) return [ndjsonSheet(pieces, lengthMax), { encoding, mark: "." }];
   const separator = choices.separator ?? guessSeparator(start);
-  return [sheetOf(() => csvLines(pieces(), separator, lengthMax), hasHead), { encoding, separator }];
+  return [sheetOf(() => csvLines(pieces(), separator, lengthMax), choices), { encoding, separator }];
 }
 
 /** Returns a remark about a column that stays text though it looks like numbers, or that has dates. */
@@ -122,9 +125,13 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
   for (const row of sheet.rows()) {
     yield;
     if (row === null) continue;
-    if (rowCount === 0) idPlace = sheet.heads.findIndex((name) => name.toLowerCase() === "id");
+    if (rowCount === 0) idPlace = (choices.columns ?? sheet.heads).findIndex((name) => name?.toLowerCase() === "id");
     if (rowCount++ < firstRowsMax) firstRows.push(row);
-    for (const [place, field] of row.fields.entries()) if (field !== "") tallyAt(place).add(field);
+    for (const [place, field] of row.fields.entries()) {
+      if (field !== "") tallyAt(place).add(field);
+      if (typeof field === "object" && field.loss !== undefined)
+        tallyAt(place).warnings.add(field.loss, row.number, field.text);
+    }
     key.add(textIn(row.fields[idPlace]));
     if (shortLine === 0 && sheet.heads[row.fields.length]) shortLine = row.number;
   }
@@ -135,18 +142,22 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
   if (places.length >= columnsMax) throw new FileFault(`This file has more than ${columnsMax - 1} columns.`);
   if ((choices.types?.length ?? 0) > places.length)
     throw new FileFault(`This file has ${places.length} columns, but there are more types.`);
+  if (choices.columns !== undefined && choices.columns.length !== places.length)
+    throw new FileFault(`This file has ${places.length} columns, but columns has ${choices.columns.length} items.`);
   const chosen = used.mark ?? choices.mark;
   // Spreadsheets take semicolons in the countries with a decimal comma.
   const { mark, doubt } =
     chosen === undefined
       ? guessMark(places.map(tallyAt), used.separator === ";" ? "," : ".")
       : { mark: chosen, doubt: null };
-  const names = distinctNames(places.map((place, at) => sheet.heads[place] || `column_${at + 1}`));
-  const columns = places.map((place, at): Column => {
+  const names = choices.columns ?? distinctNames(places.map((place, at) => sheet.heads[place] || `column_${at + 1}`));
+  const columns = places.flatMap((place, at): readonly Column[] => {
+    const name = names[at];
+    if (typeof name !== "string") return [];
     const { numbers, dates } = tallyAt(place);
-    const isKey = place === idPlace && key.isKey;
+    const isKey = place === idPlace && name.toLowerCase() === "id" && key.isKey;
     const type = choices.types?.[at] ?? numbers[mark].type;
-    return { name: names[at] ?? "", place, type, dates: dates.order(choices.dates), isKey };
+    return [{ name, place, type, dates: dates.order(choices.dates), isKey }];
   });
   const remarks = [
     sheet.skipped.length > 0 && `Left out: ${sheet.skipped.join(" · ").slice(0, 200)}`,
@@ -157,6 +168,7 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
       used.encoding === "windows-1252" &&
       "This file is not in UTF-8. Check letters such as é and ü.",
     ...columns.flatMap((column) => columnRemark(column, tallyAt(column.place), mark) ?? []).slice(0, 5),
+    ...columns.flatMap(({ name, place }) => tallyAt(place).warnings.about(name)),
   ].filter((remark) => remark !== false);
   return {
     sheet,

@@ -1,9 +1,9 @@
 /** The table within the lines of a file: its heads and its rows. */
 import { numberIn, withoutUnit } from "./column-types.ts";
 import { commonest } from "./csv.ts";
-import { FileFault, type Line, type Sheet } from "./lines.ts";
+import { type Field, FileFault, type Line, type Sheet, textIn } from "./lines.ts";
 
-const isFilled = (text: string): boolean => text.trim() !== "";
+const isFilled = (field: Field): boolean => textIn(field).trim() !== "";
 const filledIn = (record: readonly string[]): number => record.filter(isFilled).length;
 const isNumeric = (text: string): boolean => numberIn(text, ".") !== null || numberIn(text, ",") !== null;
 
@@ -13,9 +13,9 @@ const isHead = (record: readonly string[]): boolean =>
   !record.every(isNumeric);
 
 /** Returns whether a last record is a sum, or the end of a block of Markdown. */
-const isFooter = ([first = "", ...others]: readonly string[]): boolean =>
-  /^(?:```|(?:grand )?total:?|summe?:?|gesamt(?:summe|ergebnis)?:?)$/i.test(first.trim()) &&
-  others.every((text) => !isFilled(text) || isNumeric(withoutUnit(text)));
+const isFooter = ([first = "", ...others]: readonly Field[]): boolean =>
+  /^(?:```|(?:grand )?total:?|summe?:?|gesamt(?:summe|ergebnis)?:?)$/i.test(textIn(first).trim()) &&
+  others.every((text) => !isFilled(text) || isNumeric(withoutUnit(textIn(text))));
 
 const titleLinesMax = 10;
 
@@ -23,11 +23,12 @@ const sampleLinesMax = 200;
 /** Lines that are searched for the sample, empty ones included. */
 const searchedLinesMax = 20_000;
 
-function sampleOf(lines: Iterable<Line<string>>): readonly Line<string>[] {
+function sampleOf(lines: Iterable<Line>, skip: number): readonly Line<string>[] {
   const sample: Line<string>[] = [];
   for (const line of lines) {
-    if (line.fields.some(isFilled)) sample.push(line);
-    if (sample.length === sampleLinesMax || (sample.length === 0 && line.number > searchedLinesMax)) break;
+    if (line.number <= skip) continue;
+    if (line.fields.some(isFilled)) sample.push({ number: line.number, fields: line.fields.map(textIn) });
+    if (sample.length === sampleLinesMax || (sample.length === 0 && line.number > skip + searchedLinesMax)) break;
     if (line.number - (sample[0]?.number ?? line.number) > searchedLinesMax) break;
   }
   return sample;
@@ -47,12 +48,18 @@ function tableStart(sample: readonly Line<string>[]): number {
   );
 }
 
-const shown = ({ fields }: Line<string>): string => fields.filter(isFilled).join(" ");
+const shown = ({ fields }: Line): string => fields.filter(isFilled).map(textIn).join(" ");
 
-/** Finds the table. `headChoice` tells whether its first row has the names; null: guess. Throws if there is no table. */
-export function sheetOf(lines: () => Iterable<Line<string>>, headChoice: boolean | null): Sheet {
-  const sample = sampleOf(lines());
-  const start = headChoice === false ? 0 : tableStart(sample);
+/** The user's choices about the start of the table. */
+interface StartChoices {
+  readonly hasHead?: boolean | undefined;
+  readonly skip?: number | undefined;
+}
+
+/** Finds the table. Throws if there is none. */
+export function sheetOf(lines: () => Iterable<Line>, { hasHead: headChoice, skip }: StartChoices): Sheet {
+  const sample = sampleOf(lines(), skip ?? 0);
+  const start = headChoice === false || skip !== undefined ? 0 : tableStart(sample);
   if (sample[start] === undefined) throw new FileFault("This file is empty.");
   const { number: firstNumber, fields: first } = sample[start];
   const hasHead = headChoice ?? isHead(first);
@@ -61,15 +68,18 @@ export function sheetOf(lines: () => Iterable<Line<string>>, headChoice: boolean
   const skipped = sample.slice(0, start).map(shown);
   const mayHaveFooter = headChoice !== false && sample.length > 2;
 
-  function rowOf({ number, fields }: Line<string>): Line | null {
+  function rowOf({ number, fields }: Line): Line | null {
     if (hasHead && fields.length > first.length && fields.slice(first.length).some(isFilled))
       throw new FileFault(
         `Line ${number} has ${fields.length} values for ${first.length} columns. Choose another separator, or put values that contain it in quotes.`,
       );
     // Joined files repeat their head.
-    const mayBeHead = hasHead && (number === firstNumber || (first.length > 1 && fields[0] === first[0]));
-    if (mayBeHead && fields.join() === first.join()) return null;
-    return { number, fields: isSpaced ? fields.map((text) => text.trim()) : fields };
+    const mayBeHead = hasHead && (number === firstNumber || (first.length > 1 && textIn(fields[0]) === first[0]));
+    if (mayBeHead && fields.map(textIn).join() === first.join()) return null;
+    return {
+      number,
+      fields: isSpaced ? fields.map((field) => (typeof field === "string" ? field.trim() : field)) : fields,
+    };
   }
 
   return {
@@ -77,7 +87,7 @@ export function sheetOf(lines: () => Iterable<Line<string>>, headChoice: boolean
     hasHead,
     skipped,
     *rows() {
-      let footer: Line<string> | null = null;
+      let footer: Line | null = null;
       for (const line of lines()) {
         if (line.number < firstNumber || !line.fields.some(isFilled)) {
           yield null;

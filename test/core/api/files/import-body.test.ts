@@ -77,6 +77,15 @@ test("types replace the guesses for some columns", async () => {
   expect(await values("SELECT a, typeof(b), typeof(c) FROM typed")).toEqual([["1.50", "integer", "real"]]);
 });
 
+test("skip names the header's line, and columns renames columns or leaves them out", async () => {
+  await db.import("picked", "a,b,c\n\nno,note,sum\n7,x,1.5\n", { skip: 2, columns: ["id", null, "amount"] });
+  await db.import("picked", "title\n2.5,y\n", { skip: 1, header: false, columns: ["amount", null] });
+  expect(await db.query("SELECT * FROM picked")).toEqual([
+    { id: 7, amount: 1.5 },
+    { id: 8, amount: 2.5 },
+  ]);
+});
+
 describe("a file that is larger than a request may be", async () => {
   const small = await open({ memory: true, httpBodyMax: 100_000 });
   afterAll(() => small.close());
@@ -141,6 +150,10 @@ test("an Excel file is read", async () => {
 test.each<[string, () => string | Uint8Array, string]>([
   ["table=", () => "a\n1\n", "the parameter table is missing"],
   ["table=no&dates=soon", () => "a\n1\n", "dates must be one of dmy, mdy, keep"],
+  ["table=no&skip=-1", () => "a\n1\n", "skip must be the number of lines"],
+  ['table=no&columns=["a","A"]', () => "a,b\n1,2\n", "columns must be a JSON array"],
+  ["table=no&columns=[1]", () => "a\n1\n", "columns must be a JSON array"],
+  ['table=no&columns=["a"]', () => "a,b\n1,2\n", "This file has 2 columns, but columns has 1 items."],
   ["table=no&encoding=klingon", () => "a\n1\n", "encoding must be"],
   ["table=sqlite_no", () => "a\n1\n", "object name reserved for internal use"],
   ["table=no", () => "", "This file is empty."],

@@ -1,0 +1,34 @@
+/** The guesses and losses of an import, by column and kind. */
+
+/** The values of one kind: how many there are, and the first of them. */
+export class Occurrences {
+  count = 0;
+  line = 0;
+  example = "";
+
+  add(line: number, example: string): void {
+    if (this.count++ === 0) [this.line, this.example] = [line, example.trim().slice(0, 40)];
+  }
+
+  /** Returns a sentence about them, followed by their count and their first line. `{}` stands for the first value. */
+  warning(sentence: string, noun = "value"): string {
+    const where = this.count === 1 ? `1 ${noun}, in` : `${this.count} ${noun}s, the first in`;
+    return `${sentence.replace("{}", () => this.example)} (${where} line ${this.line})`;
+  }
+}
+
+/** The warnings about one column. A kind is the rest of a sentence that begins with the column's name. */
+export class Warnings {
+  readonly #kinds = new Map<string, Occurrences>();
+
+  /** @example warnings.add("has errors such as {}, which become NULL.", 7, "#DIV/0!") */
+  add(kind: string, line: number, example: string): void {
+    const found = this.#kinds.get(kind) ?? new Occurrences();
+    if (found.count === 0) this.#kinds.set(kind, found);
+    found.add(line, example);
+  }
+
+  about(column: string): readonly string[] {
+    return [...this.#kinds].map(([kind, found]) => `${column} ${found.warning(kind)}`);
+  }
+}
