@@ -26,16 +26,19 @@ interface CsvForm {
 }
 
 /** Throws a `FileFault` for a wrong parameter. */
-function csvFormOf(query: URLSearchParams): CsvForm {
+function csvFormOf(query: URLSearchParams, isLossless: boolean): CsvForm {
   const separator = chosen(query, "separator", { comma: ",", semicolon: ";" } as const);
-  const mark = markOf(query);
-  return { start: query.has("bom") ? "\ufeff" : "", lineOf: (row) => csvLine(row, separator, mark) };
+  const format = { separator, mark: markOf(query), isLossless };
+  if (isLossless && (format.mark ?? ".") !== ".")
+    throw new FileFault("a lossless file has decimal points, so leave out decimal");
+  return { start: query.has("bom") ? "\ufeff" : "", lineOf: (row) => csvLine(row, format) };
 }
 
 /** Yields the text of the file in pieces, as NDJSON without `csv`. Throws the query's error. */
 async function* piecesOf(
   json: ReadableStreamDefaultReader<Uint8Array>,
   csv: CsvForm | null,
+  isLossless: boolean,
 ): AsyncGenerator<string, void> {
   const [splitter, decoder] = [new ResultSplitter(), new TextDecoder()];
   let lineOf: ((row: Row) => string) | null = null;
@@ -45,7 +48,7 @@ async function* piecesOf(
     if (columns === null || rows.length === 0) continue;
     const head = csv !== null && lineOf === null ? csv.start + csv.lineOf(columns) : "";
     if (lineOf === null) {
-      const objectOf = jsonObjects(columns);
+      const objectOf = jsonObjects(columns, "", isLossless);
       lineOf = csv?.lineOf ?? ((row) => `${objectOf(row)}\n`);
     }
     yield head + rows.map(lineOf).join("");
@@ -63,8 +66,11 @@ export async function exportRows(
   run: (context: RouteContext) => Answer | Promise<Answer>,
 ): Promise<Answer> {
   let csv: CsvForm | null = null;
+  let isLossless: boolean;
   try {
-    if (context.parameters.rowFormat === "csv") csv = csvFormOf(new URLSearchParams(context.target.rawQuery ?? ""));
+    const query = new URLSearchParams(context.target.rawQuery ?? "");
+    isLossless = chosen(query, "lossless", { "": true, true: true, false: false }) ?? false;
+    if (context.parameters.rowFormat === "csv") csv = csvFormOf(query, isLossless);
   } catch (error) {
     if (!(error instanceof FileFault)) throw error;
     return textError(400, error.message);
@@ -73,7 +79,7 @@ export async function exportRows(
   if (answer.status !== 200) return answer;
   const { body } = answer;
   const json = (body instanceof ReadableStream ? body : new Blob([body ?? ""]).stream()).getReader();
-  const pieces = piecesOf(json, csv);
+  const pieces = piecesOf(json, csv, isLossless);
   const type = csv !== null ? "text/csv; charset=utf-8" : contentTypes.ndjson;
   const headers = { ...answer.headers, "Content-Type": type, "X-Content-Type-Options": "nosniff" };
   let first = "";

@@ -1,3 +1,4 @@
+import { tableNameOf } from "../../tabular/writing/mod.ts";
 import { type Command, needed, wordsOf } from "./command.ts";
 import { CommandError, type Session } from "./session.ts";
 import { upload } from "./shell-files.ts";
@@ -17,8 +18,9 @@ const switches: ReadonlyMap<string, string> = new Map([
   ["tsv", "separator=tab"],
   ["header", "header=true"],
   ["noheader", "header=false"],
+  ["lossless", "lossless"],
 ]);
-const valued = ["separator", "decimal", "dates", "encoding", "sheet", "types"];
+const valued = ["skip", "separator", "decimal", "dates", "encoding", "sheet", "types"];
 
 /** Returns the parameters of the URL, and the other words. */
 function readArgument(argument: string): readonly [parameters: string[], words: string[]] {
@@ -30,20 +32,15 @@ function readArgument(argument: string): readonly [parameters: string[], words: 
     if (name === undefined) others.push(word);
     else if (switches.has(name)) parameters.push(switches.get(name) ?? "");
     else if (valued.includes(name)) parameters.push(`${name}=${encodeURIComponent(value())}`);
-    // sqlite3 needs this for a header.
-    else if (name === "skip" && value() === "1") parameters.push("header=true");
-    else
-      throw new CommandError(`the options of .import are --${[...switches.keys(), "skip 1", ...valued].join(", --")}`);
+    else throw new CommandError(`the options of .import are --${[...switches.keys(), ...valued].join(", --")}`);
   }
-  return [parameters, others];
+  // For sqlite3, `--skip 1` is the way to say that a file has a header.
+  const hasHeaderOption = parameters.some((parameter) => parameter.startsWith("header="));
+  return [parameters.map((own) => (own === "skip=1" && !hasHeaderOption ? "header=true" : own)), others];
 }
 
-/** Returns the name of a file without its folder and endings, as a name that needs no quotes. */
-const tableOf = (file: string): string =>
-  file.replace(/^.*[\\/]|(?:\.\w+)?(?:\.gz)?$/g, "").replace(/[^\p{L}\p{N}]+/gu, "_");
-
 async function importFile(session: Session, argument: string): Promise<void> {
-  const [parameters, [file = "", table = tableOf(file), extra]] = readArgument(argument);
+  const [parameters, [file = "", table = tableNameOf(file), extra]] = readArgument(argument);
   if (extra !== undefined) throw new CommandError("write .import FILE TABLE, and put names with spaces in quotes");
   const { separator } = session.look;
   // The first value of a parameter counts.
@@ -62,6 +59,6 @@ async function importFile(session: Session, argument: string): Promise<void> {
 /** `.import`: the node reads the file, and makes all guesses. */
 export const importCommand: Command = {
   argument: "[OPTIONS] FILE [TABLE]",
-  sentence: "Add the rows of a CSV, TSV, NDJSON or Excel file to a table, or create it",
+  sentence: "Add the rows of a CSV, TSV, JSON or Excel file to a table, or create it",
   run: importFile,
 };

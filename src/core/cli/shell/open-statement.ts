@@ -60,6 +60,10 @@ const write =
 /** Returns whether a statement changes rows or the schema. */
 export const isWrite = (statement: string): boolean => write.test(outerWords(unquoted(statement)));
 
+/** Returns whether a statement is an `INSERT`, `UPDATE` or `DELETE`. */
+export const changesRows = (statement: string): boolean =>
+  !/^\s*(?:create|drop|alter)\b/i.test(codeOf(statement)) && isWrite(statement);
+
 /** Returns whether the text ends, without a semicolon, in a statement that would do harm if its next line were left out. */
 export function endsInWrite(sql: string): boolean {
   if (sql.startsWith(".") || /;\s*$/.test(unquoted(sql))) return false;

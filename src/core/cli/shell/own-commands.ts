@@ -27,12 +27,15 @@ const listing = (
   },
 });
 
-/** Sets the mode by its name. `insert` may have the name of a table after it. */
+/** Sets the mode by its name. `insert` may have the name of a table after it, and `csv` the option `--lossless`. */
 export function setMode(session: Session, argument: string): void {
   const [name, table = "table"] = wordsOf(argument);
   const mode = allModes.find((known) => known === name);
   if (mode === undefined) throw new CommandError(`invalid mode '${argument}'. Use ${allModes.join(", ")}`);
+  const isLossless = /^--?lossless$/.test(table);
+  if (isLossless && mode !== "csv") throw new CommandError("--lossless is an option of the mode csv only");
   session.settings.mode = mode;
+  session.look.isLossless = isLossless;
   session.look.table = table;
 }
 
@@ -128,6 +131,19 @@ export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Read
     sentence: rqlite.output?.sentence ?? "",
     run: (session, argument) => rqlite.output?.run(session, outputPath(argument)),
   },
+  print: {
+    argument: "[TEXT …]",
+    sentence: "Print a line of text where the results go",
+    run(session, argument) {
+      // As in sqlite3, double quotes have escapes and single quotes have none.
+      const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
+      const words = Array.from(
+        argument.matchAll(/"((?:\\.|[^"\\])*)"|'([^']*)'|\S+/g),
+        ([plain, double, single]) => double?.replace(/\\(.)/g, (_, own) => escapes[own] ?? own) ?? single ?? plain,
+      );
+      session.result(`${words.join(" ")}\n`);
+    },
+  },
   schema: listing(
     rqlite.schema,
     "[PATTERN]",
@@ -136,7 +152,7 @@ export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Read
   ),
   separator: {
     argument: "TEXT",
-    sentence: "Set the separator for .import and the mode list; nothing sets it back",
+    sentence: "Set the separator for .import and the modes list and quote; nothing sets it back",
     run({ look }, argument) {
       look.separator = wordsOf(argument)[0] ?? null;
     },

@@ -101,6 +101,8 @@ async function converse(
           ? "list"
           : "column");
   session.look.headers = work.headers;
+  session.look.separator = work.separator;
+  if (work.mode === "csv") session.csvSeparator = work.separator ?? ",";
   completion = new Completion(session);
   const isGreeting = isRqlite || terminal.isInteractive;
   // rqlite prints prompts into pipes, too, but not for a script whose output is a terminal.

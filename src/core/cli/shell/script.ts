@@ -1,6 +1,5 @@
 import { codeOf, statementsOf } from "./open-statement.ts";
 import type { Session } from "./session.ts";
-import { isObject } from "./verbatim-json.ts";
 
 /** Limits for the writes of one request, outside of transactions. */
 const writesMax = 1000;
@@ -11,7 +10,6 @@ const commit = /^(?:commit|end)\b/i;
 const rollback = /^rollback\b(?!.*\bto\b)/is;
 const release = /^release\s+(?:savepoint\s+)?(\S+)/i;
 const write = /^(?:insert|replace|update|delete|create|drop|alter)\b/i;
-const schemaChange = /^\s*(?:create|drop|alter)\b/i;
 const returnsRows = /^(?:select|with|values|explain|pragma(?!.*=))\b|\breturning\b/is;
 /** A write that a node may take for a query. Of a text that begins with a query, only the last statement runs. */
 const queryLike = /\breturning\b|^(?:create|drop)\s+trigger\s+if\b/i;
@@ -104,7 +102,7 @@ export class Script {
     if (begun !== null) this.#transaction = { statements: [text], savepoint: savepointOf(begun[1]) ?? null };
     else if (name !== undefined) {
       this.#settings = new Map([...this.#settings, [name, text]]);
-      this.#session.printResult({});
+      this.#session.printResult({}, text);
     } else if (ownTable.test(code)) await this.#runText([text], "load");
     else if ((await this.#run([text])) && /^attach\b/i.test(code))
       this.#session.note("The node has detached it again. Write ATTACH and its statements between BEGIN and COMMIT.");
@@ -139,29 +137,22 @@ export class Script {
     const session = this.#session;
     const settings = [...this.#settings.values()];
     const endpoint = session.settings.forcewrites ? "execute" : "request";
-    return this.#print(async () => {
-      const results = (await session.run(endpoint, [...settings, ...statements], parameters)).slice(settings.length);
-      if (session.ownMode === null) return results;
-      // As in rqlite, a change of the schema repeats the count of the write before it.
-      return results.map((result, at) =>
-        isObject(result) && schemaChange.test(codeOf(statements[at] ?? ""))
-          ? { ...result, rows_affected: null }
-          : result,
-      );
-    });
+    return this.#print(statements, async () =>
+      (await session.run(endpoint, [...settings, ...statements], parameters)).slice(settings.length),
+    );
   }
 
   /** Sends statements as one text, which ends at its first error. Returns the same as `#print`. */
   #runText(statements: readonly string[], endpoint: "execute" | "load"): Promise<boolean | null> {
     // A statement may end with a comment.
     const text = [...this.#settings.values(), ...statements].join("\n;");
-    return this.#print(() => this.#session.run(endpoint, [text]));
+    return this.#print([text], () => this.#session.run(endpoint, [text]));
   }
 
   /** Returns whether all statements have worked, or null if the request has failed as a whole. */
-  async #print(ask: () => ReturnType<Session["run"]>): Promise<boolean | null> {
+  async #print(texts: readonly string[], ask: () => ReturnType<Session["run"]>): Promise<boolean | null> {
     try {
-      return (await ask()).map((result) => this.#session.printResult(result)).every(Boolean);
+      return (await ask()).map((result, at) => this.#session.printResult(result, texts[at] ?? "")).every(Boolean);
     } catch (error) {
       this.#session.sayError(error);
       return null;

@@ -1,7 +1,7 @@
 import { type FileHandle, type Files, type HttpClientResponse, readResponse, type Terminal } from "../../ports/mod.ts";
 import { csvLine, jsonParts } from "../../tabular/writing/mod.ts";
 import type { ApiClient, ApiRequest } from "./api-client.ts";
-import { isWrite, statementsOf } from "./open-statement.ts";
+import { changesRows, isWrite, statementsOf } from "./open-statement.ts";
 import { type Mode, modes, type Rows, rowsText } from "./result-text.ts";
 import { Script } from "./script.ts";
 import { openOutput } from "./shell-files.ts";
@@ -70,7 +70,15 @@ export class Session {
   readonly client: ApiClient;
   readonly files: Files;
   readonly manner: Manner;
-  readonly look: Look = { headers: null, nullText: null, separator: null, widths: [], table: "table", rowsMax: null };
+  readonly look: Look = {
+    headers: null,
+    nullText: null,
+    separator: null,
+    widths: [],
+    table: "table",
+    isLossless: false,
+    rowsMax: null,
+  };
   readonly settings: SessionSettings = {
     blobarray: false,
     changes: false,
@@ -79,6 +87,8 @@ export class Session {
     mode: "column",
     timer: false,
   };
+  /** The separator of exported CSV, which only `-separator` changes. */
+  csvSeparator = ",";
   readonly script = new Script(this);
   /** Name of the file that results go to; null: stdout. */
   outputName: string | null = null;
@@ -165,14 +175,21 @@ export class Session {
   /** Whether the next result has the form of an exported file. */
   get #isExport(): boolean {
     const { mode } = this.settings;
-    return (mode === "csv" || mode === "json") && (this.#once !== null || this.manner.exports);
+    return (mode === "csv" || mode === "json") && (this.#once !== null || this.manner.exports || this.look.isLossless);
   }
 
   #exportText({ columns, values }: Rows, hasHeaders: boolean): string {
     const rows = values.map((row) => row.map(exactValue));
     if (this.settings.mode === "json") return jsonParts(columns, rows).join("");
-    const { nullText } = this.look;
-    const lines = [...(hasHeaders ? [columns] : []), ...rows].map((row) => csvLine(row.map((own) => own ?? nullText)));
+    const { isLossless } = this.look;
+    const nullText = isLossless ? null : this.look.nullText;
+    const format = { isLossless, separator: this.csvSeparator };
+    const lines = [...(hasHeaders ? [columns] : []), ...rows].map((row) =>
+      csvLine(
+        row.map((own) => own ?? nullText),
+        format,
+      ),
+    );
     // The next program in a pipe expects plain line ends.
     return (this.#once === null ? lines.map((line) => `${line.slice(0, -2)}\n`) : lines).join("");
   }
@@ -240,8 +257,8 @@ export class Session {
     return resultsOf(answer);
   }
 
-  /** Prints the result of a statement. Returns false if it is an error. */
-  printResult(result: Json): boolean {
+  /** Prints the result of the statements in `sql`. Returns false if it is an error. */
+  printResult(result: Json, sql: string): boolean {
     const { settings } = this;
     const error = textOf(result, "error");
     if (error !== null) {
@@ -250,10 +267,12 @@ export class Session {
     }
     const seconds = isObject(result) && isNumber(result.time ?? null) ? secondsOf(result.time ?? null) : null;
     const rows = rowsOf(result);
-    if (rows !== null) {
-      this.printRows(rows);
+    // rqlite's shell prints a count for every statement, and scripts that get its output rely on that.
+    const hasCount = (this.ownMode === null && !this.manner.exports) || statementsOf(sql).some(changesRows);
+    if (rows !== null || !hasCount) {
+      if (rows !== null) this.printRows(rows);
       if (isObject(result) && result.more === true)
-        this.note(`The first ${rows.values.length} rows: .maxrows off shows all`);
+        this.note(`The first ${rows?.values.length} rows: .maxrows off shows all`);
       if (seconds !== null) this.#report(`Run Time: ${seconds} seconds`);
       return true;
     }

@@ -4,6 +4,7 @@ import { allModes } from "./session.ts";
 
 /** Option of the shell. The names, defaults and ways to write them are rqlite's. */
 interface ShellOption {
+  /** Empty if the option has only its long name. */
   readonly short: string;
   /** Null: a flag without a value. */
   readonly initial: string | null;
@@ -53,6 +54,12 @@ const options = {
     sentence: "How results are printed; also as -csv, -json, -box and so on.",
     choices: allModes,
   },
+  separator: {
+    short: "",
+    initial: "",
+    placeholder: "TEXT",
+    sentence: "Separator for .import and the modes list, quote and csv; also as -separator.",
+  },
   bail: {
     short: "b",
     initial: null,
@@ -69,7 +76,7 @@ type OptionName = keyof typeof options;
 
 const table: readonly (readonly [OptionName, ShellOption])[] = Object.entries(options) as [OptionName, ShellOption][];
 
-const ownNames: readonly OptionName[] = ["mode", "bail", "database"];
+const ownNames: readonly OptionName[] = ["mode", "separator", "bail", "database"];
 const rqliteTable = table.filter(([name]) => !ownNames.includes(name));
 const withoutCert = table.filter(([name]) => name !== "client-cert");
 type Table = typeof table;
@@ -80,6 +87,7 @@ export interface ShellWork {
   readonly lines: readonly string[];
   readonly mode: (typeof allModes)[number] | null;
   readonly headers: boolean | null;
+  readonly separator: string | null;
   readonly bails: boolean;
   /** Null: the first database. */
   readonly database: string | null;
@@ -133,7 +141,11 @@ export function readShellOptions(
       headers = word.startsWith("h");
       continue;
     }
-    const long = allModes.some((mode) => mode === word) ? `--mode=${word}` : word === "bail" ? "--bail" : token;
+    const long = allModes.some((mode) => mode === word)
+      ? `--mode=${word}`
+      : /^(?:bail$|separator(?:=|$))/.test(word)
+        ? `--${word}`
+        : token;
     const found = long.startsWith("--")
       ? readLong(long, known)
       : readShort(token, isDatabaseShort ? withoutCert : known);
@@ -169,10 +181,13 @@ export function readShellOptions(
   const database = given.get("database") ?? null;
   const nameFault = database === null ? null : databaseNameFault(database);
   if (nameFault !== null) return failed(`ERR! ${nameFault}`);
+  const separator = given.get("separator")?.replace(/^\\t$/, "\t") ?? null;
+  if (mode === "csv" && separator !== null && !/^[^\w"'.+\-\r\n]$/.test(separator))
+    return failed("ERR! the separator of CSV must be one character such as ; or |");
   const alternatives = value("alternatives").split(",");
   return done({
     type: "run",
-    work: { lines, mode, headers, bails: isOn("bail") || lines.length > 0, database },
+    work: { lines, mode, headers, separator, bails: isOn("bail") || lines.length > 0, database },
     settings: {
       hosts: [
         joinHostPort(place.host ?? value("host"), port),
@@ -242,7 +257,10 @@ export const shellOptions = listed(table);
 function listed(known: Table): readonly ListedOption[] {
   return known.map(([name, { short, initial, placeholder, ...rest }]) => ({
     ...rest,
-    names: [...(known.findLast(([, other]) => other.short === short)?.[0] === name ? [`-${short}`] : []), `--${name}`],
+    names: [
+      ...(short !== "" && known.findLast(([, other]) => other.short === short)?.[0] === name ? [`-${short}`] : []),
+      `--${name}`,
+    ],
     placeholder: initial === null ? null : (placeholder ?? "VALUE"),
     initialText: initial ?? "",
   }));

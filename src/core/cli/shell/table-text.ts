@@ -3,7 +3,7 @@ import { literal, quoted, textOf, type Value } from "../../tabular/writing/mod.t
 import { displayWidth, type Rows, visible } from "./result-text.ts";
 import { goText, isNumber, isObject, type Json } from "./verbatim-json.ts";
 
-export const ownModes = ["box", "table", "markdown", "insert", "list", "tabs"] as const;
+export const ownModes = ["box", "table", "markdown", "insert", "list", "tabs", "quote"] as const;
 export type OwnMode = (typeof ownModes)[number];
 
 /** Settings for results that rqlite's shell lacks. Null: as the mode has it. */
@@ -15,6 +15,8 @@ export interface Look {
   widths: readonly number[];
   /** The table that the mode `insert` names. */
   table: string;
+  /** Whether the mode `csv` writes a file that `.import --lossless` reads back exactly. */
+  isLossless: boolean;
   /** Rows of a box or table in a terminal. Null: as many as fit. 0: all, and nothing is cut. */
   rowsMax: number | null;
 }
@@ -110,6 +112,11 @@ export function tableText(rows: Rows, mode: OwnMode, look: Look, windowWidth: nu
       const names = look.headers === true ? `(${columns.map(quoted).join()})` : "";
       const start = `INSERT INTO ${quoted(look.table)}${names} VALUES`;
       return values.map((row) => `${start}(${row.map((value) => literal(exactValue(value))).join()});\n`).join("");
+    }
+    case "quote": {
+      const cell = (value: Json): string => literal(exactValue(value)).replace(/^x'/, "X'");
+      const lines = [...(look.headers === true ? [columns] : []), ...values];
+      return lines.map((row) => `${row.map(cell).join(look.separator ?? ",")}\n`).join("");
     }
     case "list":
     case "tabs": {

@@ -1,44 +1,67 @@
 /** Results as text for other programs. */
+import { literal } from "./quoting.ts";
 import { isBlob, isNumber, type Row, textOf, type Value } from "./values.ts";
 
-/** By separator, the places in a CSV field at which a spreadsheet with another one begins a cell. It ignores the field's quotes. */
-const innerFormulas: Readonly<Record<string, RegExp>> = {
-  ",": /[;\t\r\n](?=[ "]*[=+\-@])/g,
-  ";": /[,;\t\r\n](?=[ "]*[=+\-@])/g,
-};
-
-/** Returns a field for a spreadsheet. An apostrophe keeps a text from running as a formula there. */
-function field(value: Value, separator: string, mark: string): string {
-  const inner = innerFormulas[separator];
-  const plain = isNumber(value) ? textOf(value).replace(".", mark) : textOf(value);
-  const text = inner === undefined ? plain : plain.replace(inner, "$&'");
-  const safe = !isNumber(value) && /^[\s"]*[=+\-@]|^[\t\r]/.test(text) ? `'${text}` : text;
-  // Quotes tell the empty text from NULL.
-  return value === "" || /["\r\n;\t]/.test(safe) || safe.includes(separator) ? `"${safe.replaceAll('"', '""')}"` : safe;
+/** How a CSV file is written. A `lossless` one quotes every text and has no guards, so that an import needs no guess. */
+export interface CsvFormat {
+  readonly separator?: string | undefined;
+  readonly mark?: "." | "," | undefined;
+  readonly isLossless?: boolean;
 }
 
-const line = (row: Row, separator: string, mark = "."): string =>
-  row.map((value) => field(value, separator, mark)).join(separator);
+/**
+ * Text that a spreadsheet would run as a formula: at the start of a field, or after a character that it may take for the
+ * separator, in which case it ignores the field's quotes. Apostrophes in front count too, so that `unguarded` is exact.
+ */
+const leadingFormula = /^'*(?:[\s"]*[=+\-@]|[\t\r])/;
+const innerFormula = /([,;\t\r\n])('*)(?=[ "]*[=+\-@])/g;
+
+const isBreak = (character: string, separator: string): boolean =>
+  separator !== "\t" && (character !== "," || separator !== ",");
+
+/** Returns a text with an apostrophe in front of whatever a spreadsheet would run as a formula. */
+function guarded(text: string, separator: string): string {
+  const inner = text.replace(innerFormula, (all, character) => (isBreak(character, separator) ? `${all}'` : all));
+  return leadingFormula.test(inner) ? `'${inner}` : inner;
+}
+
+/** Returns the text that an export has guarded against spreadsheets. */
+export function unguarded(text: string, separator: string): string {
+  const inner = text.startsWith("'") && leadingFormula.test(text) ? text.slice(1) : text;
+  return inner.replace(innerFormula, (all, character, guards) =>
+    isBreak(character, separator) ? character + guards.slice(1) : all,
+  );
+}
+
+function field(value: Value, { separator = ",", mark = ".", isLossless = false }: CsvFormat): string {
+  const plain = isNumber(value) ? (isLossless ? literal(value) : textOf(value)).replace(".", mark) : textOf(value);
+  const text = isLossless || isNumber(value) ? plain : guarded(plain, separator);
+  // Quotes tell the empty text from NULL.
+  const isQuoted = (isLossless && typeof value === "string") || value === "" || /["\r\n;\t]/.test(text);
+  return isQuoted || text.includes(separator) ? `"${text.replaceAll('"', '""')}"` : text;
+}
+
+const line = (row: Row, format: CsvFormat): string =>
+  row.map((value) => field(value, format)).join(format.separator ?? ",");
 
 /** Returns a line of a CSV file, with its end. */
-export const csvLine = (row: Row, separator: "," | ";" = ",", mark: "." | "," = "."): string =>
-  `${line(row, separator, mark)}\r\n`;
+export const csvLine = (row: Row, format: CsvFormat = {}): string => `${line(row, format)}\r\n`;
 
 /** Returns the parts of a CSV file. Excel needs its first character to read UTF-8. */
-export const csvParts = (columns: readonly string[], rows: readonly Row[]): string[] => [
+export const csvParts = (columns: readonly string[], rows: readonly Row[], format: CsvFormat = {}): string[] => [
   "\ufeff",
-  ...[columns, ...rows].map((row) => csvLine(row)),
+  ...[columns, ...rows].map((row) => csvLine(row, format)),
 ];
 
 /** Returns cells for the clipboard. A single value stays as it is. */
 export const tabbed = (rows: readonly Row[]): string =>
   rows.length === 1 && rows[0]?.length === 1
     ? textOf(rows[0][0] ?? null)
-    : rows.map((row) => line(row, "\t")).join("\n");
+    : rows.map((row) => line(row, { separator: "\t" })).join("\n");
 
-function json(value: Value): string {
+function json(value: Value, isLossless: boolean): string {
   if (isNumber(value)) return textOf(value).replace("Infinity", "9e999");
-  return JSON.stringify(isBlob(value) ? value.blob : value);
+  return JSON.stringify(isBlob(value) && !isLossless ? value.blob : value);
 }
 
 /** Returns names without doubles, whatever their case: a second `id` becomes `id_2`. */
@@ -52,10 +75,10 @@ export function distinctNames(names: readonly string[]): readonly string[] {
   });
 }
 
-/** Returns a function that writes a row as a JSON object. Integers keep all digits, and BLOBs are base64. */
-export function jsonObjects(columns: readonly string[], space = ""): (row: Row) => string {
+/** Returns a function that writes a row as a JSON object. Integers keep all digits. A BLOB is base64, or `{"blob":…}` if `isLossless`. */
+export function jsonObjects(columns: readonly string[], space = "", isLossless = false): (row: Row) => string {
   const names = distinctNames(columns).map((name) => JSON.stringify(name));
-  return (row) => `{${row.map((value, at) => `${names[at]}:${space}${json(value)}`).join(`,${space}`)}}`;
+  return (row) => `{${row.map((value, at) => `${names[at]}:${space}${json(value, isLossless)}`).join(`,${space}`)}}`;
 }
 
 /** Returns the parts of a JSON array with an object for each row. */

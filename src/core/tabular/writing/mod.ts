@@ -1,6 +1,15 @@
 /** tabular/writing: values and rows as CSV, JSON and SQL text. The console uses it, too. */
-export { csvLine, csvParts, distinctNames, jsonObjects, jsonParts, tabbed } from "./export-text.ts";
-export { literal, quoted } from "./quoting.ts";
+export {
+  type CsvFormat,
+  csvLine,
+  csvParts,
+  distinctNames,
+  jsonObjects,
+  jsonParts,
+  tabbed,
+  unguarded,
+} from "./export-text.ts";
+export { literal, quoted, tableNameOf } from "./quoting.ts";
 export {
   affinityOf,
   type BlobValue,

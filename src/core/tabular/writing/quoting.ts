@@ -14,6 +14,15 @@ const reserved = new Set(
 export const quoted = (name: string): string =>
   /^[a-z_]\w*$/i.test(name) && !reserved.has(name.toLowerCase()) ? name : `"${name.replaceAll('"', '""')}"`;
 
+/** Returns the name of the table for a file: `Sales (2026).csv.gz` goes into `sales_2026`. */
+export const tableNameOf = (path: string): string =>
+  path
+    .replace(/^.*[\\/]|(?:\.\w+)?(?:\.gz)?$/gi, "")
+    .normalize()
+    .toLowerCase()
+    .replace(/[^\p{L}\p{M}\p{N}]+/gu, "_")
+    .replace(/^(?:(?:sqlite)?_)+|_$/g, "") || "import";
+
 /** Returns an expression for a whole value. */
 export function literal(value: Value): string {
   if (value === null) return "NULL";

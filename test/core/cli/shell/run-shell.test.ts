@@ -66,6 +66,10 @@ test.each([
   [["-csv", ".headers off"], "1,Rex | it's,2.0\n20,'=日本,\n"],
   [["-json"], `[\n  {"id": 1, "name": "Rex | it's", "x": 2.0},\n  {"id": 20, "name": "=日本", "x": null}\n]\n`],
   [[".head on", ".sep ;"], "id;name;x\n1;Rex | it's;2.0\n20;=日本;\n"],
+  [["-header", "-separator", ";"], "id;name;x\n1;Rex | it's;2.0\n20;=日本;\n"],
+  [["-noheader", "-csv", "--separator=|"], `1|"Rex | it's"|2.0\n20|'=日本|\n`],
+  [[".mode csv --lossless"], `"id","name","x"\n1,"Rex | it's",2.0\n20,"=日本",\n`],
+  [["-header", ".mode quote"], "'id','name','x'\n1,'Rex | it''s',2.0\n20,'=日本',NULL\n"],
   [[".mode insert copy"], "INSERT INTO copy VALUES(1,'Rex | it''s',2.0);\nINSERT INTO copy VALUES(20,'=日本',NULL);\n"],
   [
     ["-markdown"],
@@ -103,13 +107,21 @@ test(".dump without a file prints the database, and .import names a file that is
   expect((await run([`.import ${folder} t`])).error).toContain("is a pipe or a folder");
 });
 
-test("a change of the schema affects no rows", async () => {
+test(".print and .mode quote print as in sqlite3", async () => {
+  expect(await printed(String.raw`.print a  'b\t c' "d\te"`, ".print")).toBe("a b\\t c d\te\n\n");
+  expect(await printed("-quote", "SELECT x'00ff', 'x'")).toBe("X'00ff','x'\n");
+});
+
+test("only statements that change rows print a count", async () => {
   const { error } = await run([
     "CREATE TABLE two(a)",
     "INSERT INTO two VALUES(1), (2)",
     "CREATE INDEX on_two ON two(a)",
+    "PRAGMA foreign_keys = ON",
+    "BEGIN; CREATE TABLE three(a); DROP TABLE three; COMMIT",
+    "CREATE TABLE three(a); INSERT INTO three VALUES(1)",
   ]);
-  expect(error).toBe("0 row affected\n2 rows affected\n0 row affected\n");
+  expect(error).toBe("2 rows affected\n1 row affected\n");
 });
 
 test("the schema is listed by patterns", async () => {
@@ -120,7 +132,7 @@ test("the schema is listed by patterns", async () => {
 });
 
 test(".import tells its guesses or the wrong line, and .once writes one result for spreadsheets", async () => {
-  const [file, out] = [join(folder, "my prices.csv"), join(folder, "out.csv")];
+  const [file, out] = [join(folder, "My Prices!.csv"), join(folder, "out.csv")];
   writeFileSync(file, "\ufeffid;price\r\n1;1.234\r\n", "utf16le");
   expect(await run([`.import "${file}"`, "SELECT * FROM my_prices"])).toEqual({
     code: 0,

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { csvLine, csvParts, jsonParts, tabbed } from "../../../../src/core/tabular/writing/mod.ts";
+import { csvLine, csvParts, jsonParts, tabbed, unguarded } from "../../../../src/core/tabular/writing/mod.ts";
 
 describe("an export", () => {
   test("runs no formulas in a spreadsheet, and keeps numbers", () => {
@@ -17,6 +17,18 @@ describe("an export", () => {
       fc.property(fc.array(text, { minLength: 1 }), (row) => {
         expect(csvLine(row)).not.toMatch(/(?:^|[;\t\r\n])[ "]*[=+\-@]/);
       }),
+    );
+  });
+
+  test("guards text in a way that an import can undo", () => {
+    const text = fc.string({ unit: fc.constantFrom(..."a=+-@;,\t\r\n \"'") });
+    fc.assert(
+      fc.property(text, fc.constantFrom(",", ";", "\t", "|"), (value, separator) => {
+        const field = csvLine([value], { separator }).slice(0, -2);
+        const read = field.startsWith('"') ? field.slice(1, -1).replaceAll('""', '"') : field;
+        expect(unguarded(read, separator)).toBe(value);
+      }),
+      { seed: 1, numRuns: 5000 },
     );
   });
 
