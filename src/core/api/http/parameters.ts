@@ -102,6 +102,8 @@ export const knownNames = [
   "types",
   "seq",
   "sheet",
+  "skip",
+  "columns",
   "since",
   "sync",
   "table",
