@@ -28,7 +28,7 @@ const markedFigures = /(?<=<!-- npm run bench writes from here -->\n\n).*(?=\n\n
 /** Formats a number with three significant digits, because further ones would be noise. */
 export const short = (value: number): string => value.toLocaleString("en-US", { maximumSignificantDigits: 3 });
 
-function median(values: readonly number[]): number {
+export function median(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b);
   const middle = (sorted.length - 1) / 2;
   return ((sorted[Math.floor(middle)] ?? Number.NaN) + (sorted[Math.ceil(middle)] ?? Number.NaN)) / 2;

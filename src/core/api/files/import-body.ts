@@ -45,7 +45,7 @@ async function store(
   const plan = created ? { ...reading, table } : planFor(reading, table, existing);
   // Another import may create the table meanwhile.
   const creation = created ? creationOf(plan).replace("TABLE", "TABLE IF NOT EXISTS") : null;
-  if (created || reading.rowCount > 0) await writer.store(plan, creation);
+  if (created || reading.rowCount > 0) await writer.store(plan, creation, file.length);
   const types = new Map(existing.map(({ name, type }) => [name, type]));
   const all = [...(created ? addedKey(plan) : []), ...plan.columns];
   const columns = all.map(({ name, type }) => ({ name, type: types.get(name) ?? type }));

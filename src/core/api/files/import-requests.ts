@@ -36,6 +36,11 @@ export class ImportRequests {
     this.#timeoutMs = timeoutMs;
   }
 
+  /** Whether the rows go into a named database, whose size may be limited. */
+  get hasQuota(): boolean {
+    return this.#context.parameters.database !== null;
+  }
+
   /** Returns the rows of a query whose values are all texts. */
   async read(sql: string): Promise<readonly (readonly string[])[]> {
     const body = encoder.encode(JSON.stringify({ stmt: { sql } }));

@@ -17,11 +17,20 @@ const partsMax = 1000;
 /** Age at which a waiting table counts as left behind by a node that died. */
 const waitingMsMax = 24 * 3600 * 1000;
 
+/** The rows so far, divided by the size of the next waiting table. The database grows by one such table more than the rows need. */
+const waitingShare = 16;
+
+/** A table with the rows of some lines, which are its key. Its columns have no types, so values stay as they are. */
+interface WaitingTable {
+  readonly name: string;
+  span: Span;
+}
+
 /** Adds the statements that store all rows. With `suspects` those lines get several statements, and later ones none. */
 type AddRows = (suspects: Span | null) => Promise<void> | void;
 
 /**
- * Stores the rows of a file with one transaction, in one request. Rows that are too many for that go into a waiting table first, in
+ * Stores the rows of a file with one transaction, in one request. Rows that are too many for that go into waiting tables first, in
  * many short writes. An open transaction would hold all its pages in memory, and end after `-tx-lock-max` on a busy database.
  */
 export class TableWriter {
@@ -50,28 +59,26 @@ export class TableWriter {
     }));
   }
 
-  /** Stores all rows or none. Throws a `FileFault` that names the line which SQLite refuses. */
-  async store(plan: Plan, creation: string | null): Promise<void> {
+  /** Stores all rows of a file of `fileBytes`, or none. Throws a `FileFault` that names the line which SQLite refuses. */
+  async store(plan: Plan, creation: string | null, fileBytes: number): Promise<void> {
     const requests = this.#requests;
     if (creation !== null) requests.add(creation);
-    if (await this.#addValues(plan, null))
+    if (fileBytes <= this.#requestBytesMax && (await this.#addValues(plan, null)))
       return this.#commit(creation, async (suspects) => void (await this.#addValues(plan, suspects)));
     requests.clear();
-    const waiting = `${waitingPrefix}${Math.floor(this.#config.clock.nowMs())}_${randomHex(this.#config.entropy, 4)}`;
-    const drop = `DROP TABLE IF EXISTS ${waiting}`;
+    const tables: WaitingTable[] = [];
     try {
-      const all = await this.#fill(waiting, plan).catch((error: unknown) => {
+      await this.#fill(tables, plan).catch((error: unknown) => {
         // Even a write with an unknown outcome has left the user's table alone.
         if (!(error instanceof ImportEnd && error.answer.status === 500)) throw error;
         throw new ImportEnd(textError(503, "the import was interrupted, and has stored no row"));
       });
       if (creation !== null) requests.add(creation);
-      this.#addCopies(waiting, plan, all, null);
-      requests.add(drop);
-      await this.#commit(creation, (suspects) => this.#addCopies(waiting, plan, all, suspects));
+      this.#addCopies(tables, plan, null);
+      await this.#commit(creation, (suspects) => this.#addCopies(tables, plan, suspects));
     } catch (error) {
       requests.clear();
-      requests.add(drop);
+      for (const { name } of tables) requests.add(`DROP TABLE IF EXISTS ${name}`);
       await requests.send(true).catch(() => null);
       throw error;
     }
@@ -90,41 +97,55 @@ export class TableWriter {
     return true;
   }
 
-  /** Creates the waiting table, with the numbers of the lines as its key. Its columns have no types, so values stay as they are. */
-  async #fill(waiting: string, plan: Plan): Promise<Span> {
+  /** Writes all rows to waiting tables, which it adds to `tables`. */
+  async #fill(tables: WaitingTable[], plan: Plan): Promise<void> {
     const requests = this.#requests;
-    const oldest = `${waitingPrefix}${Math.floor(this.#config.clock.nowMs()) - waitingMsMax}`;
+    const { clock, entropy } = this.#config;
+    const oldest = `${waitingPrefix}${Math.floor(clock.nowMs()) - waitingMsMax}`;
     const names = `SELECT name FROM sqlite_schema WHERE type = 'table' AND name > '${waitingPrefix}' AND name < '${oldest}'`;
     for (const [name = ""] of await requests.read(names))
       if (/^[a-z_]+_\d{13}_[\da-f]{8}$/.test(name)) requests.add(`DROP TABLE IF EXISTS ${name}`);
-    requests.add(`CREATE TABLE ${waiting} (line INTEGER PRIMARY KEY, ${placesOf(plan)})`);
     const send = async (): Promise<void> => {
       const failure = await requests.send();
       if (failure !== null) throw faultOf({ ...failure, span: null }, requests);
     };
-    let lastLine = 0;
+    let [length, fullLength] = [0, 0];
     for (const rows of rowsOf(plan, { isNumbered: true })) {
       if (this.#budget.isPauseDue) await this.#budget.pause();
       if (rows === null) continue;
       if (requests.bytes > this.#requestBytesMax) await send();
-      requests.add(`INSERT INTO ${waiting} VALUES ${rows.values}`);
-      lastLine = rows.lastLine;
+      let table = tables.at(-1);
+      if (table === undefined || length >= fullLength) {
+        const name = `${waitingPrefix}${Math.floor(clock.nowMs())}_${randomHex(entropy, 4)}`;
+        table = { name, span: [rows.firstLine, 0] };
+        tables.push(table);
+        requests.add(`CREATE TABLE ${name} (line INTEGER PRIMARY KEY, ${placesOf(plan)})`);
+        fullLength = length + Math.max(requestBytesMax, length / waitingShare);
+      }
+      requests.add(`INSERT INTO ${table.name} VALUES ${rows.values}`);
+      table.span = [table.span[0], rows.lastLine];
+      length += rows.values.length;
     }
     await send();
-    return [1, lastLine];
   }
 
-  /** Adds `INSERT`s that copy from the waiting table. Copied rows are deleted at once, so that the next ones take their pages. */
-  #addCopies(waiting: string, plan: Plan, all: Span, suspects: Span | null): void {
-    const start = `${insertOf(plan)} SELECT ${placesOf(plan)} FROM ${waiting} WHERE line <=`;
-    const [first, last] = suspects ?? all;
-    const parts = Math.max(2, Math.min(partsMax, Math.floor(this.#requestBytesMax / (start.length + 100))));
+  /**
+   * Adds `INSERT`s that copy from the waiting tables. Each table is dropped at once, so that the next rows take its pages. Deleting
+   * the copied rows doubles the time, so that is done only where a quota may have no room for a table more.
+   */
+  #addCopies(tables: readonly WaitingTable[], plan: Plan, suspects: Span | null): void {
+    const start = `${insertOf(plan)} SELECT ${placesOf(plan)} FROM`;
+    const [first, last] = suspects ?? [1, tables.at(-1)?.span[1] ?? 0];
+    const parts = Math.max(2, Math.min(partsMax, Math.floor(this.#requestBytesMax / (start.length + 200))));
     const step = Math.ceil((last - first + 1) / parts);
-    for (let from = suspects === null ? first : 0; from <= last; ) {
-      const to = from < first ? first - 1 : Math.min(last, from + step - 1);
-      this.#requests.add(`${start} ${to} ORDER BY line`, [from, to]);
-      this.#requests.add(`DELETE FROM ${waiting} WHERE line <= ${to}`);
-      from = to + 1;
+    for (const { name, span } of tables) {
+      for (let from = span[0]; from <= Math.min(last, span[1]); ) {
+        const to = Math.min(last, span[1], from < first ? first - 1 : from + step - 1);
+        this.#requests.add(`${start} ${name} WHERE line BETWEEN ${from} AND ${to} ORDER BY line`, [from, to]);
+        if (this.#requests.hasQuota) this.#requests.add(`DELETE FROM ${name} WHERE line <= ${to}`);
+        from = to + 1;
+      }
+      this.#requests.add(`DROP TABLE IF EXISTS ${name}`);
     }
   }
 
@@ -148,7 +169,7 @@ export class TableWriter {
   }
 }
 
-/** Returns the names of the waiting table's columns. */
+/** Returns the names of a waiting table's columns. */
 const placesOf = ({ columns }: Plan): string => columns.map((_, at) => `c${at}`).join();
 
 const isAboutRow = ({ message }: Failure): boolean => !noRoom.test(message) && !stopped.test(message);

@@ -8,57 +8,90 @@ export type Separator = string;
 /** Excel's way to name the separator. */
 const hint = /^"?sep=(.)"?[,;\t]*(?:\r\n?|\n)/i;
 
-/** Returns the place of the quote that ends a field, or -1. Two quotes in a row are a part of the field. */
-function closingQuote(text: string, from: number): number {
-  let at = text.indexOf('"', from);
-  while (at >= 0 && text[at + 1] === '"') at = text.indexOf('"', at + 2);
-  return at;
-}
-
 /** Excel has 16,384 columns, and may save the empty ones. */
 const fieldsMax = 16_384;
 
-interface Parsed {
-  readonly fields: readonly string[];
-  /** The place behind the line's end. */
-  readonly next: number;
-  /** Line ends within quotes. */
-  readonly breaks: number;
+/** Returns the place of a character, or the length of the text. */
+function placeOf(text: string, character: string, from: number): number {
+  const at = text.indexOf(character, from);
+  return at < 0 ? text.length : at;
 }
 
-/** Parses the record at `from`. Returns null if it may go on behind the text, and the text is not the file's rest. */
-function recordAt(text: string, from: number, separator: Separator, isRest: boolean, line: number): Parsed | null {
-  const separatorCode = separator.charCodeAt(0);
-  const endFrom = (start: number): number => {
-    let end = start;
-    for (; end < text.length; end++) {
-      const code = text.charCodeAt(end);
-      if (code === separatorCode || code === 0x0a || code === 0x0d) break;
-    }
-    return end;
-  };
-  const fields: string[] = [];
-  let breaks = 0;
-  for (let at = from; fields.length <= fieldsMax; ) {
-    let start = at;
-    while (text[start] === " ") start++;
-    const close = text[start] === '"' ? closingQuote(text, start + 1) : null;
-    if (close === -1) {
-      if (isRest) throw new FileFault(`The quote in line ${line + breaks} is never closed.`);
-      return null;
-    }
-    let end = endFrom(close ?? at);
-    if (!isRest && end >= text.length - 1) return null;
-    // A quote with more text after it is a part of the value, as in `"Tea" for two`.
-    const isQuoted = close !== null && text.slice(close + 1, end).trim() === "";
-    if (!isQuoted && close !== null) end = endFrom(at);
-    const field = isQuoted ? text.slice(start + 1, close).replaceAll('""', '"') : text.slice(at, end);
-    if (isQuoted) breaks += field.match(/\r\n?|\n/g)?.length ?? 0;
-    fields.push(field);
-    at = end + (text.startsWith("\r\n", end) ? 2 : 1);
-    if (text[end] !== separator) return { fields, next: at, breaks };
+/** Reads the records of a text in order. It searches with `indexOf`, which takes half the time of a loop over the characters. */
+class RecordScanner {
+  readonly #text: string;
+  readonly #separator: Separator;
+  readonly #isRest: boolean;
+  /** The next place of each character that ends a field. Remembering them keeps the work linear if one is rare. */
+  #separatorAt = -1;
+  #feedAt = -1;
+  #returnAt = -1;
+  /** The place and the line of the next record. */
+  at: number;
+  line: number;
+
+  /** `isRest`: the file ends with this text. */
+  constructor(text: string, separator: Separator, isRest: boolean, at: number, line: number) {
+    this.#text = text;
+    this.#separator = separator;
+    this.#isRest = isRest;
+    this.at = at;
+    this.line = line;
   }
-  throw new FileFault(`Line ${line} has more than ${fieldsMax} values.`);
+
+  /** Returns the next record. Returns null at the end of the text, or if the record may go on behind it. */
+  next(): Line<string> | null {
+    const text = this.#text;
+    if (this.at >= text.length) return null;
+    const fields: string[] = [];
+    let breaks = 0;
+    for (let at = this.at; fields.length <= fieldsMax; ) {
+      let end = this.#endFrom(at);
+      let start = at;
+      while (start < text.length && text.charCodeAt(start) === 0x20) start++;
+      let field: string | null = null;
+      if (start < text.length && text.charCodeAt(start) === 0x22) {
+        const firstQuote = text.indexOf('"', start + 1);
+        let close = firstQuote;
+        // Two quotes in a row are a part of the field.
+        while (close >= 0 && text.charCodeAt(close + 1) === 0x22) close = text.indexOf('"', close + 2);
+        if (close < 0 && this.#isRest) throw new FileFault(`The quote in line ${this.line + breaks} is never closed.`);
+        if (close < 0) return null;
+        let after = close + 1;
+        while (!this.#isEnd(after) && text[after]?.trim() === "") after++;
+        if (!this.#isRest && after >= text.length - 1) return null;
+        // A quote with more text after it is a part of the value, as in `"Tea" for two`.
+        if (this.#isEnd(after)) {
+          field = text.slice(start + 1, close);
+          if (close !== firstQuote) field = field.replaceAll('""', '"');
+          if (Math.min(this.#feedAt, this.#returnAt) < close) breaks += field.match(/\r\n?|\n/g)?.length ?? 0;
+          end = after;
+        }
+      }
+      if (!this.#isRest && end >= text.length - 1) return null;
+      fields.push(field ?? text.slice(at, end));
+      at = end + 1;
+      if (end < text.length && text[end] === this.#separator) continue;
+      const number = this.line;
+      this.at = text.startsWith("\r\n", end) ? end + 2 : at;
+      this.line += 1 + breaks;
+      return { number, fields };
+    }
+    throw new FileFault(`Line ${this.line} has more than ${fieldsMax} values.`);
+  }
+
+  #isEnd(at: number): boolean {
+    const character = at < this.#text.length ? this.#text[at] : "\n";
+    return character === this.#separator || character === "\n" || character === "\r";
+  }
+
+  /** Returns the place of the next separator or line end. */
+  #endFrom(from: number): number {
+    if (this.#separatorAt < from) this.#separatorAt = placeOf(this.#text, this.#separator, from);
+    if (this.#feedAt < from) this.#feedAt = placeOf(this.#text, "\n", from);
+    if (this.#returnAt < from) this.#returnAt = placeOf(this.#text, "\r", from);
+    return Math.min(this.#separatorAt, this.#feedAt, this.#returnAt);
+  }
 }
 
 /** Yields the records of a text that comes in pieces. Throws if a quote is never closed, since it would swallow all lines after it. */
@@ -68,23 +101,19 @@ export function* csvLines(pieces: Iterator<string>, separator: Separator, length
     text = text.slice(at);
     if (text.length > lengthMax)
       throw new FileFault(`Line ${number} has more than ${lengthMax} characters. Is a quote in it never closed?`);
-    // Doubling keeps the work for a long record linear.
+    // Doubling keeps the work for a long record linear. Unlike `+`, `join` makes a flat string, which is faster to read.
     for (const wanted = text.length * 2 + 16; text.length < wanted && !isRest; ) {
       const piece = pieces.next();
       if (piece.done) isRest = true;
-      else text += piece.value;
+      else text = [text, piece.value].join("");
     }
     // DOS ends a file with Ctrl+Z.
     if (isRest && text.endsWith("\x1a")) text = text.slice(0, -1);
     at = number === 1 ? (hint.exec(text)?.[0].length ?? 0) : 0;
     if (at > 0) number++;
-    while (at < text.length) {
-      const record = recordAt(text, at, separator, isRest, number);
-      if (record === null) break;
-      yield { number, fields: record.fields };
-      number += 1 + record.breaks;
-      at = record.next;
-    }
+    const scanner = new RecordScanner(text, separator, isRest, at, number);
+    for (let record = scanner.next(); record !== null; record = scanner.next()) yield record;
+    [at, number] = [scanner.at, scanner.line];
   }
 }
 

@@ -16,9 +16,19 @@ const pieceBytes = 64 * 1024;
 
 /** Yields the text of bytes in pieces, without a byte order mark. */
 export function* textPieces(bytes: FileBytes, encoding: string, fatal = false): Generator<string> {
-  const decoder = new TextDecoder(encoding, { fatal });
-  for (let at = 0; at < bytes.length; at += pieceBytes)
-    yield decoder.decode(bytes.subarray(at, at + pieceBytes), { stream: true });
+  const isUtf8 = new TextDecoder(encoding).encoding === "utf-8";
+  const decoder = new TextDecoder(encoding, { fatal, ignoreBOM: isUtf8 });
+  for (let at = 0; at < bytes.length; ) {
+    const piece = bytes.subarray(at, at + pieceBytes);
+    // UTF-8 is cut between characters, because a decoder is several times slower with `stream`.
+    let end = piece.length;
+    if (isUtf8 && at + end < bytes.length)
+      do end--;
+      while (end > pieceBytes - 4 && (piece[end] ?? 0) >> 6 === 0b10);
+    const text = decoder.decode(piece.subarray(0, end), { stream: !isUtf8 });
+    yield isUtf8 && at === 0 ? text.replace(/^\ufeff/, "") : text;
+    at += end;
+  }
   yield decoder.decode();
 }
 
