@@ -33,8 +33,6 @@ export function thirdParties(root: string, bundles: readonly Metafile[]): readon
       if (folder !== undefined) folders.add(folder);
     }
   }
-  // This package contains a copy of the other one.
-  if (folders.has("node_modules/read-excel-file")) folders.add("node_modules/saxen");
   return Array.from(folders, (folder) => read(join(root, folder))).sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 

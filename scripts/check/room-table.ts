@@ -46,7 +46,7 @@ export const table: Readonly<Record<string, Room>> = {
     types: ["ports"],
   },
   "tabular/writing": { rooms: [] },
-  "tabular/excel": { rooms: [], packages: ["fflate", "read-excel-file"] },
+  "tabular/excel": { rooms: [], packages: ["fflate", "saxen"] },
   "tabular/reading": { rooms: ["tabular/writing", "tabular/excel"] },
   "consensus/outline": { rooms: ["base"] },
   "consensus/raft": { rooms: ["base", "consensus/outline"] },

@@ -82,9 +82,12 @@ export function pageOf(
 ): { readonly page: number; readonly remarks: readonly string[] } {
   if (!isWorkbook(source)) return { page: 0, remarks: [] };
   const names = source.map((page) => page.name);
-  const listed = names.join(", ").slice(0, 500);
-  if (name === null)
-    return { page: 0, remarks: names.length > 1 ? [`Only the first of these sheets is read: ${listed}.`] : [] };
+  const listed = source
+    .map((page) => (page.isHidden ? `${page.name} (hidden)` : page.name))
+    .join(", ")
+    .slice(0, 500);
+  const isGuess = names.length > 1 || source[0]?.isHidden === true;
+  if (name === null) return { page: 0, remarks: isGuess ? [`Only the first of these sheets is read: ${listed}.`] : [] };
   const page = names.findIndex((own) => own.toLowerCase() === name.toLowerCase());
   if (page < 0) throw new FileFault(`This file has no such sheet. Those with cells are: ${listed}.`);
   return { page, remarks: [] };

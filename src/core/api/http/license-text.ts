@@ -71,7 +71,6 @@ asn1                                        MIT           Copyright (c) 2011 Mar
 bcrypt-pbkdf                                BSD-3-Clause  Copyright 1997 Niels Provos
 bcryptjs                                    BSD-3-Clause  Copyright (c) 2012 Nevins Bartolomeo
 fflate                                      MIT           Copyright (c) 2023 Arjun Barrett
-fflate                                      MIT           Copyright (c) 2026 Arjun Barrett
 hono                                        MIT           Copyright (c) 2021 - present, Yusuke Wada and Hono contributors
 lodash.camelcase                            MIT           Copyright jQuery Foundation and other contributors
 long                                        Apache-2.0
@@ -79,7 +78,6 @@ msgpackr                                    MIT           Copyright (c) 2020 Kri
 preact                                      MIT           Copyright (c) 2015-present Jason Miller
 protobufjs                                  BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
 re2js                                       MIT           Copyright (c) 2023 Oleksii Vasyliev
-read-excel-file                             MIT           Copyright (c) 2018 gitlab.com/catamphetamine
 safer-buffer                                MIT           Copyright (c) 2018 Nikita Skovoroda
 saxen                                       MIT           Copyright (c) 2012 Vopilovskii Konstantin
 ssh2                                        MIT           Copyright Brian White.

@@ -1,124 +1,183 @@
 /** Reads the sheets of an Excel file. */
-import { Unzip, UnzipInflate, zipSync } from "fflate";
-import readSheets, { readSheet } from "read-excel-file/universal";
-import { sharedStringsOf, slicesOf } from "./slices.ts";
+
+import { type Allowance, type Archive, type ArchiveBytes, archiveOf } from "./archive.ts";
+import { type Cell, type Epoch, isoCell, losses, numberCell, type TypedCell, textCell } from "./cells.ts";
+import { builtInFormats, type Format, formatOf } from "./number-formats.ts";
+import { decoded, visit } from "./xml.ts";
 
 /** A sheet of a workbook. Its lines have the numbers of its rows. */
 export interface Page {
   readonly name: string;
-  lines(): Iterable<{ readonly number: number; readonly fields: readonly string[] }>;
+  readonly isHidden: boolean;
+  lines(): Iterable<{ readonly number: number; readonly fields: readonly Cell[] }>;
 }
 
-/** The host's say in the reading of a file. */
-export interface Allowance {
-  /** Is called before more memory is taken. Throws if there is none. */
-  take(bytes: number): void;
-  /** Lets other work run. */
-  pause(): Promise<void>;
+/** The parts of a workbook that all its sheets refer to. */
+interface Book {
+  readonly strings: Cell[];
+  /** The number format of each cell style. */
+  readonly formats: Format[];
+  epoch: Epoch;
+  /** Whether Excel is told to compute all formulas on opening. Libraries set this, and store 0 as each result. */
+  isUncomputed: boolean;
 }
 
-/** The bytes of an Excel file, in memory or on a disk. */
-interface Archive {
-  readonly length: number;
-  subarray(from: number, to: number): Uint8Array;
+/** A cell as the XML has it. */
+interface RawCell {
+  readonly attributes: Readonly<Record<string, string>>;
+  formula?: string;
+  value?: string;
+  inline?: string;
 }
 
-/** Packed bytes that are unpacked at once. They become a thousand times as many at most. */
-const packedBytesMax = 2048;
-/** A sheet is held as bytes and as text. Its cells count by themselves. */
-const memoryPerXmlByte = 3;
-const [memoryPerRow, memoryPerCell] = [64, 16];
-/** The library parses this much in one piece. */
-const sliceLength = 60_000;
+const [memoryPerRow, memoryPerCell, memoryPerFormatSign] = [64, 16, 32];
+const [rowsMax, placesMax] = [9_999_999, 16_384];
 
-function textOf(cell: unknown): string {
-  if (typeof cell === "boolean") return cell ? "1" : "0";
-  if (!(cell instanceof Date)) return String(cell ?? "");
-  // Excel keeps times as fractions of days, which miss the second by a little.
-  const date = new Date(Math.round(cell.getTime() / 1000) * 1000);
-  if (Number.isNaN(date.getTime())) return "";
-  const [day = "", time = ""] = date.toISOString().split(/[T.]/);
-  return day < "1900" ? time : time === "00:00:00" ? day : `${day} ${time}`;
-}
+const isTrue = (flag = ""): boolean => /^(?:1|true|on)$/i.test(flag.trim());
+/** Replaces the escapes for characters that XML can't hold. */
+const unescaped = (text: string): string =>
+  text.replace(/_x([\da-fA-F]{4})_/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 16)));
 
-/** Unpacks the XML of an archive. The sizes that an archive states may be wrong, so the bytes are counted. */
-async function partsOf(bytes: Archive, allowance: Allowance): Promise<Map<string, string>> {
-  const parts = new Map<string, Uint8Array<ArrayBuffer>[]>();
-  let [unpackedBytes, failure] = [0, null as Error | null];
-  const archive = new Unzip((file) => {
-    const chunks: Uint8Array<ArrayBuffer>[] = [];
-    const isNeeded = /^xl\/.*\.(?:xml|rels)$/.test(file.name) && !/pivot|calcChain|drawing|chart/.test(file.name);
-    if (isNeeded) parts.set(file.name, chunks);
-    unpackedBytes += file.name.length + 100;
-    if (!isNeeded) return;
-    file.ondata = (error, chunk) => {
-      failure ??= error;
-      if (error !== null) return;
-      unpackedBytes += chunk.length;
-      chunks.push(new Uint8Array(chunk));
-    };
-    file.start();
+/** Returns the type and the path of each part that the part at `path` refers to, by the ID of the relationship. */
+async function relationsOf(parts: Archive, path: string, allowance: Allowance) {
+  const relations = new Map<string, { readonly type: string; readonly path: string }>();
+  const chunks = parts.get(path.replace(/[^/]*$/, "_rels/$&.rels"))?.();
+  if (chunks === undefined) return relations;
+  await visit(chunks, allowance, {
+    open(name, attributes) {
+      const { Id = "", Type = "", Target, TargetMode } = attributes();
+      if (name !== "Relationship" || TargetMode === "External") return;
+      const { pathname } = new URL(decoded(Target).toLowerCase(), `file:///${path}`);
+      relations.set(Id, { type: Type.slice(Type.lastIndexOf("/") + 1), path: decodeURI(pathname.slice(1)) });
+    },
   });
-  archive.register(UnzipInflate);
-  for (let at = 0; at < bytes.length; at += packedBytesMax) {
-    // The archive keeps what it can't unpack yet, so it gets a copy.
-    archive.push(new Uint8Array(bytes.subarray(at, at + packedBytesMax)), at + packedBytesMax >= bytes.length);
-    if (failure !== null) throw failure;
-    allowance.take(unpackedBytes * memoryPerXmlByte);
-    unpackedBytes = 0;
-    await allowance.pause();
-  }
-  const texts = new Map<string, string>();
-  for (const [name, chunks] of parts) texts.set(name, await new Blob(chunks.splice(0)).text());
-  return texts;
+  return relations;
 }
 
-/** Returns an archive without compression: the library unpacks large parts in workers, which the console's policy forbids. */
-function archiveOf(parts: readonly (readonly [path: string, xml: string])[]): Blob {
-  const files = Object.fromEntries(parts.map(([path, xml]) => [path, new TextEncoder().encode(xml)]));
-  return new Blob([zipSync(files, { level: 0 }) as Uint8Array<ArrayBuffer>]);
+function readStyles(chunks: Iterable<Uint8Array>, { formats }: Book, allowance: Allowance): Promise<void> {
+  const known = new Map(builtInFormats);
+  return visit(chunks, allowance, {
+    open(name, attributes, parent) {
+      const { numFmtId = 0, formatCode = "" } = attributes();
+      if (name === "xf" && parent === "cellXfs") formats.push(known.get(Number(numFmtId)) ?? []);
+      if (name !== "numFmt" || parent !== "numFmts") return;
+      allowance.take(formatCode.length * memoryPerFormatSign);
+      known.set(Number(numFmtId), formatOf(decoded(formatCode)));
+    },
+  });
 }
 
-/** Returns the sheets that have cells, with numbers and dates as SQLite writes them. */
-export async function readExcel(bytes: Archive, allowance: Allowance): Promise<readonly Page[]> {
-  const parts = await partsOf(bytes, allowance);
-  const frame = [...parts].filter(([path]) => /(?:workbook\.xml(?:\.rels)?|styles\d*\.xml)$/i.test(path));
-  const strings: string[] = [];
-  for (const text of sharedStringsOf([...parts].find(([path]) => /sharedStrings\d*\.xml$/i.test(path))?.[1] ?? "")) {
-    allowance.take(memoryPerRow);
-    if (strings.push(text) % 1024 === 0) await allowance.pause();
+function readStrings(chunks: Iterable<Uint8Array>, { strings }: Book, allowance: Allowance): Promise<void> {
+  let string = "";
+  return visit(chunks, allowance, {
+    close(name, text) {
+      if (name === "t") string += unescaped(text);
+      if (name !== "si") return;
+      allowance.take(memoryPerRow);
+      strings.push(textCell(string));
+      string = "";
+    },
+  });
+}
+
+function cellOf({ attributes: { t: type, s: style }, formula, value, inline }: RawCell, book: Book): Cell {
+  if (inline !== undefined) return textCell(inline);
+  if (value !== undefined && (type === "str" || type === "inlineStr")) return textCell(unescaped(value));
+  const content = value?.trim() ?? "";
+  if (content === "") return formula === undefined ? "" : { type: null, text: `=${formula}`, loss: losses.noResult };
+  if (type === "e") return { type: null, text: content, loss: losses.error };
+  if (type === "b") return { type: "INTEGER", text: isTrue(content) ? "1" : "0" };
+  if (book.isUncomputed && formula !== undefined && content === "0" && type !== "s")
+    return { type: "INTEGER", text: content, loss: losses.placeholder };
+  const format = book.formats[Number(style ?? 0)] ?? [];
+  const cell =
+    type === "s" ? book.strings[Number(content)] : (type === "d" ? isoCell : numberCell)(content, format, book.epoch);
+  if (cell === undefined) throw new Error(`the shared string ${content} is missing`);
+  return cell;
+}
+
+/** Returns the rows that have cells, by their numbers. A row or cell without an address follows the one before it. */
+async function rowsOf(chunks: Iterable<Uint8Array>, book: Book, allowance: Allowance) {
+  const rows = new Map<number, Cell[]>();
+  let [number, place] = [0, 0];
+  let raw: RawCell = { attributes: {} };
+  function store(cell: TypedCell): void {
+    if (!Number.isInteger(number) || number < 0 || number > rowsMax || place > placesMax)
+      throw new Error("a cell is outside the sheet");
+    const fields = rows.get(number) ?? [];
+    const added = Math.max(0, place - fields.length) * memoryPerCell + (fields.length === 0 ? memoryPerRow : 0);
+    allowance.take(added + cell.text.length);
+    while (fields.length < place) fields.push("");
+    fields[place - 1] = cell;
+    rows.set(number, fields);
   }
-  // Each sheet is replaced by its place, so that the library tells which part has which name.
-  const sheets = [...parts].filter(([, xml]) => /<(?:\w+:)?worksheet[\s>]/.test(xml.slice(0, 2000)));
-  const stub = (at: number): string =>
-    `<worksheet><sheetData><row r="1"><c r="A1"><v>${at}</v></c></row></sheetData></worksheet>`;
-  const named = await readSheets(archiveOf([...frame, ...sheets.map(([path], at) => [path, stub(at)] as const)]));
-  // The frame is parsed again with each slice.
-  const length = Math.max(sliceLength, frame.reduce((sum, [, xml]) => sum + xml.length, 0) / 2);
-  const pages: Page[] = [];
-  // A sheet with only a chart has no data.
-  for (const { sheet: name, data = [] } of named) {
-    const [path = "", xml = ""] = sheets[Number(data[0]?.[0])] ?? [];
-    const lines: { number: number; fields: string[] }[] = [];
-    let width = 0;
-    for (const slice of slicesOf(xml, strings, length)) {
-      await allowance.pause();
-      if (slice === null) continue;
-      for (const [at, row] of (await readSheet(archiveOf([...frame, [path, slice.xml]]), name)).entries()) {
-        const fields = row.map(textOf);
-        allowance.take(fields.reduce((sum, text) => sum + memoryPerCell + text.length, memoryPerRow));
-        lines.push({ number: slice.numbers[at] ?? 0, fields });
-        width = Math.max(width, fields.length);
+  await visit(chunks, allowance, {
+    open(name, attributes, parent) {
+      if ((name === "row" || name === "c") && parent === "c") throw new Error("a cell is within another one");
+      if (name === "row" && parent === "sheetData") [number, place] = [Number(attributes().r ?? number + 1), 0];
+      if (name !== "c" || parent !== "row") return;
+      raw = { attributes: attributes() };
+      const [, letters, digits = number] = /^([A-Z]{1,3})(\d+)?$/.exec(raw.attributes.r?.toUpperCase() ?? "") ?? [];
+      place =
+        letters === undefined ? place + 1 : [...letters].reduce((sum, sign) => sum * 26 + sign.charCodeAt(0) - 64, 0);
+      number = Number(digits);
+    },
+    close(name, text, parent) {
+      if (name === "v") raw.value = text;
+      else if (name === "f") raw.formula = text;
+      else if (name === "t") raw.inline = (raw.inline ?? "") + unescaped(text);
+      const cell = name === "c" && parent === "row" ? cellOf(raw, book) : "";
+      if (cell !== "") store(cell);
+    },
+  });
+  return rows;
+}
+
+function pageOf(name: string, isHidden: boolean, rows: ReadonlyMap<number, readonly Cell[]>): Page {
+  const numbers = Uint32Array.from(rows.keys()).sort();
+  const width = numbers.reduce((most, number) => Math.max(most, rows.get(number)?.length ?? 0), 0);
+  return {
+    name,
+    isHidden,
+    *lines() {
+      for (const number of numbers) {
+        const fields = rows.get(number) ?? [];
+        yield { number, fields: fields.concat(Array(width - fields.length).fill("")) };
       }
-    }
-    if (lines.length === 0) continue;
-    pages.push({
-      name,
-      *lines() {
-        for (const { number, fields } of lines)
-          yield { number, fields: fields.concat(Array(width - fields.length).fill("")) };
-      },
-    });
+    },
+  };
+}
+
+/** Returns the sheets that have cells, the visible ones first. */
+export async function readExcel(bytes: ArchiveBytes, allowance: Allowance): Promise<readonly Page[]> {
+  const parts = await archiveOf(bytes, allowance);
+  const roots = [...(await relationsOf(parts, "", allowance)).values()];
+  const path = roots.find(({ type }) => type === "officeDocument")?.path ?? "xl/workbook.xml";
+  const relations = await relationsOf(parts, path, allowance);
+  const book: Book = { strings: [], formats: [], epoch: 1900, isUncomputed: false };
+  const sheets: Readonly<Record<string, string>>[] = [];
+  await visit(parts.get(path)?.() ?? [], allowance, {
+    open(name, attributes, parent) {
+      if (name === "workbookPr" && isTrue(attributes().date1904)) book.epoch = 1904;
+      if (name === "calcPr") book.isUncomputed = isTrue(attributes().fullCalcOnLoad);
+      if (name !== "sheet" || parent !== "sheets") return;
+      allowance.take(memoryPerRow);
+      sheets.push(attributes());
+    },
+  });
+  if (sheets.length === 0) throw new Error("the archive has no sheets");
+  for (const [kind, read] of Object.entries({ styles: readStyles, sharedStrings: readStrings })) {
+    const named = [...relations.values()].find(({ type }) => type === kind)?.path ?? "";
+    const part = parts.get(named) ?? parts.get(`xl/${kind.toLowerCase()}.xml`);
+    if (part !== undefined) await read(part(), book, allowance);
   }
-  return pages;
+  const pages: Page[] = [];
+  for (const sheet of sheets) {
+    const relation = relations.get(Object.entries(sheet).find(([key]) => /(?:^|:)id$/.test(key))?.[1] ?? "");
+    // Sheets with a chart, a dialog or macros have no data.
+    if (relation?.type !== "worksheet") continue;
+    const rows = await rowsOf(parts.get(relation.path)?.() ?? [], book, allowance);
+    if (rows.size > 0) pages.push(pageOf(unescaped(decoded(sheet.name)), /hidden/i.test(sheet.state ?? ""), rows));
+  }
+  return pages.sort((a, b) => Number(a.isHidden) - Number(b.isHidden));
 }

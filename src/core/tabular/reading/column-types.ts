@@ -105,7 +105,9 @@ export class ColumnTally {
 
   add(field: Field): void {
     if (typeof field !== "string") {
-      if (field.type !== null) this.numbers["."].widen(field.type, field.text);
+      this.isEmpty &&= field.text.trim() === "";
+      if (field.type === null || (field.raw !== undefined && isMissing(field.text))) return;
+      for (const tally of [this.numbers["."], this.numbers[","]]) tally.widen(field.type, field.text);
       return;
     }
     this.isEmpty &&= field.trim() === "";

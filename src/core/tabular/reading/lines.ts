@@ -19,6 +19,8 @@ export interface TypedField {
   readonly text: string;
   /** The loss in reading it, as a kind of `Warnings`. `text` is the example, so a NULL may have one. */
   readonly loss?: string;
+  /** Of a spreadsheet's text or code: the text to convert if the user chooses a numeric type or an order of dates. */
+  readonly raw?: string;
 }
 
 /** A value of a file. The type of a plain text is guessed. */

@@ -31,9 +31,9 @@ export function fieldSql(
   { type, dates, isRequired }: TargetColumn,
   mark: DecimalMark,
 ): string {
-  if (typeof field === "object")
+  if (typeof field === "object" && (field.raw === undefined || (type === "TEXT" && dates === null)))
     return field.type === null ? "NULL" : field.type === "TEXT" || type === "TEXT" ? literal(field.text) : field.text;
-  const text = field ?? "";
+  const text = typeof field === "object" ? (field.raw ?? "") : (field ?? "");
   if (dates !== null) return isMissing(text) ? "NULL" : literal(dateIn(text, dates) ?? text);
   if (type === "TEXT") return text === "" && isRequired !== true ? "NULL" : literal(text);
   const number = numberIn(text, mark) ?? (isMoney(text) ? numberIn(withoutUnit(text), mark) : null);

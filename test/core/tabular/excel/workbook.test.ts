@@ -2,11 +2,12 @@ import fc from "fast-check";
 import { unzipSync, zipSync } from "fflate";
 import { expect, test } from "vitest";
 import { readExcel } from "../../../../src/core/tabular/excel/mod.ts";
+import { textIn } from "../../../../src/core/tabular/reading/lines.ts";
 import { workbook } from "../workbook.ts";
 
 async function linesOf(bytes: Uint8Array) {
   const [page] = await readExcel(bytes, { take: () => undefined, pause: async () => undefined });
-  return [...(page?.lines() ?? [])];
+  return [...(page?.lines() ?? [])].map(({ number, fields }) => ({ number, fields: fields.map(textIn) }));
 }
 
 test("a sheet of many slices keeps its rows and their numbers", async () => {
