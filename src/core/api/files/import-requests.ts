@@ -16,6 +16,8 @@ export interface Failure {
   readonly message: string;
 }
 
+const spareBytesMax = 64 * 1024 * 1024;
+
 const fullDatabase = "database or disk is full";
 /** Errors that say nothing about a row. */
 export const noRoom = new RegExp(`^(?:out of memory|${fullDatabase}|the disk is full|no room for the log)`);
@@ -39,6 +41,22 @@ export class ImportRequests {
   /** Whether the rows go into a named database, whose size may be limited. */
   get hasQuota(): boolean {
     return this.#context.parameters.database !== null;
+  }
+
+  /**
+   * Bytes by which a request may grow to avoid waiting tables. They are a small part of the memory for bodies, and concurrent
+   * imports share them. Named databases get none, so that many tenants can't take all.
+   */
+  get spareBytes(): number {
+    const { bodyMemory, config } = this.#context;
+    if (this.hasQuota || config.processMemory?.allows(0, spareBytesMax) === false) return 0;
+    return Math.min(spareBytesMax, config.bodiesBytesMax / 16) - bodyMemory.heldBy(null);
+  }
+
+  /** Returns whether this node leads. Another leader may have less memory than this node. */
+  async isLeader(): Promise<boolean> {
+    const reply = await this.#context.service.leader({ timeoutMs: 0, retries: 0 });
+    return reply.type === "leader" && reply.node.id === this.#context.config.nodeId;
   }
 
   /** Returns the rows of a query whose values are all texts. */

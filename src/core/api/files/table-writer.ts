@@ -12,6 +12,8 @@ const stopped = /^(?:execute timeout|interrupted|disk I\/O)/;
 const undoing = "INSERT INTO";
 
 const requestBytesMax = 4 * 1024 * 1024;
+/** Usual growth from a CSV file to its SQL, by quotes and brackets. */
+const sqlPerFileByte = 1.15;
 /** Parts into which a span is cut to find its wrong line. */
 const partsMax = 1000;
 /** Age at which a waiting table counts as left behind by a node that died. */
@@ -62,9 +64,11 @@ export class TableWriter {
   /** Stores all rows of a file of `fileBytes`, or none. Throws a `FileFault` that names the line which SQLite refuses. */
   async store(plan: Plan, creation: string | null, fileBytes: number): Promise<void> {
     const requests = this.#requests;
+    const isLarge = fileBytes > this.#requestBytesMax;
+    const mayFit = !isLarge || (fileBytes * sqlPerFileByte < requests.spareBytes && (await requests.isLeader()));
     if (creation !== null) requests.add(creation);
-    if (fileBytes <= this.#requestBytesMax && (await this.#addValues(plan, null)))
-      return this.#commit(creation, async (suspects) => void (await this.#addValues(plan, suspects)));
+    if (mayFit && (await this.#addValues(plan, null, isLarge)))
+      return this.#commit(creation, async (suspects) => void (await this.#addValues(plan, suspects, isLarge)));
     requests.clear();
     const tables: WaitingTable[] = [];
     try {
@@ -84,15 +88,17 @@ export class TableWriter {
     }
   }
 
-  /** Adds `INSERT`s with the values themselves. Returns false if they are too many for one request. */
-  async #addValues(plan: Plan, suspects: Span | null): Promise<boolean> {
+  /** Adds `INSERT`s with the values themselves. Returns false if they are too many for one request. `isLarge` allows spare memory. */
+  async #addValues(plan: Plan, suspects: Span | null, isLarge: boolean): Promise<boolean> {
+    const requests = this.#requests;
     const start = `${insertOf(plan)} VALUES `;
     for (const rows of rowsOf(plan, { isAlone: (line) => suspects !== null && line >= suspects[0] })) {
       if (this.#budget.isPauseDue) await this.#budget.pause();
       if (rows === null) continue;
-      if (suspects === null && this.#requests.bytes > this.#requestBytesMax) return false;
       if (suspects !== null && rows.firstLine > suspects[1]) break;
-      this.#requests.add(start + rows.values, [rows.firstLine, rows.lastLine]);
+      if (suspects === null && requests.bytes > this.#requestBytesMax && !(isLarge && requests.spareBytes > 0))
+        return false;
+      requests.add(start + rows.values, [rows.firstLine, rows.lastLine]);
     }
     return true;
   }

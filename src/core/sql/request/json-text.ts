@@ -11,6 +11,9 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 /** Integers of up to this length are exact as doubles. */
 const safeDigitsMax = 15;
 
+/** Bytes without an escape from which on `indexOf` and `copyWithin` are faster than a loop. */
+const shortRunBytes = 128;
+
 /** Returns a table with the place of each byte among the characters, or -1. */
 const placesIn = (characters: string): Int8Array =>
   Int8Array.from({ length: 256 }, (_, byte) => characters.indexOf(String.fromCharCode(byte)));
@@ -41,9 +44,15 @@ export function escapeLength(bytes: Uint8Array, at: number): 0 | 2 | 6 {
 export function decodeEscapes(bytes: Uint8Array): number {
   let length = 0;
   for (let at = 0, end = bytes.length; at < end; ) {
-    const byte = bytes[at++] ?? 0;
-    if (byte !== 0x5c) bytes[length++] = byte;
-    else if (bytes[at] !== 0x75) bytes[length++] = shortEscapes[bytes[at++] ?? 0] ?? 0;
+    const shortEnd = Math.min(end, at + shortRunBytes);
+    while (at < shortEnd && bytes[at] !== 0x5c) bytes[length++] = bytes[at++] ?? 0;
+    if (at === shortEnd) {
+      const found = at < end ? bytes.indexOf(0x5c, at) : end;
+      const runEnd = found < 0 ? end : found;
+      if (runEnd > at) bytes.copyWithin(length, at, runEnd);
+      length += runEnd - at;
+      at = runEnd;
+    } else if (bytes[++at] !== 0x75) bytes[length++] = shortEscapes[bytes[at++] ?? 0] ?? 0;
     else {
       let code = hexNumber(bytes, at + 1, 4);
       at += 5;

@@ -27,6 +27,7 @@ export const tableNameOf = (path: string): string =>
 export function literal(value: Value): string {
   if (value === null) return "NULL";
   if (typeof value !== "string") return textOf(value).replace("Infinity", "9e999");
+  if (!/['\0]/.test(value)) return `'${value}'`;
   // SQLite ends a statement at a NUL.
   if (value.includes("\0")) return `CAST(x'${hexOf(new TextEncoder().encode(value))}' AS TEXT)`;
   return `'${value.replaceAll("'", "''")}'`;

@@ -1,24 +1,27 @@
-/** Tests imports whose rows need several waiting tables. */
-import { afterAll, expect, test } from "vitest";
+/** Tests the two ways of a large import: in one request if the node has memory to spare, and else through waiting tables. */
+import { expect, onTestFinished, test } from "vitest";
 import { open } from "../../this-runtime.ts";
-
-const db = await open({ memory: true });
-afterAll(() => db.close());
 
 const rowCount = 9000;
 const lines = Array.from({ length: rowCount }, (_, at) => `${at + 1},${"x".repeat(1000)}\n`);
-const tables = async (): Promise<unknown[]> =>
-  (await db.query("SELECT name FROM sqlite_schema")).map(({ name }) => name);
 
-test("a wrong line in a later waiting table is named, and the corrected file arrives in order", async () => {
+test.each([
+  { way: "in one request", httpBodyMax: 256_000_000, waitingCount: 0 },
+  { way: "through waiting tables", httpBodyMax: 16_000_000, waitingCount: 3 },
+])("$way, a wrong line is named, and the corrected file arrives in order", async ({ httpBodyMax, waitingCount }) => {
+  const db = await open({ memory: true, httpBodyMax });
+  onTestFinished(() => db.close());
+  const schemaChanges = async (): Promise<number> =>
+    Number((await db.query("PRAGMA schema_version"))[0]?.schema_version);
   await db.exec("CREATE TABLE notes(n INTEGER CHECK (n > 0), note TEXT)");
   await expect(db.import("notes", `n,note\n${lines.with(6000, "0,wrong\n").join("")}`)).rejects.toThrow(
     "Line 6002: CHECK constraint failed",
   );
-  expect(await tables()).toEqual(["notes"]);
+  const before = await schemaChanges();
   await db.import("notes", `n,note\n${lines.join("")}`);
+  expect(await schemaChanges()).toBe(before + 2 * waitingCount);
   expect(await db.query("SELECT count(*) AS rows, sum(n = rowid) AS ordered FROM notes")).toEqual([
     { rows: rowCount, ordered: rowCount },
   ]);
-  expect(await tables()).toEqual(["notes"]);
+  expect(await db.query("SELECT name FROM sqlite_schema")).toEqual([{ name: "notes" }]);
 });
