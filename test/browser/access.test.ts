@@ -23,6 +23,28 @@ const users = [
 describe.skipIf(!hasChromium)("the console", () => {
   const open = sharedBrowser();
 
+  test.runIf(isFullTier).each([
+    ["sees the members", ["all"]],
+    ["can't see the members", ["ui", "query", "execute", "join", "ready"]],
+  ])("offers the node's copy without a majority to a user who %s", async (_, perms) => {
+    const file = join(workspace(), "users");
+    writeFileSync(file, JSON.stringify([{ username: "*", perms }, users[0]]));
+    const cluster = await startCluster(["bun", "bun"], ["-auth", file]);
+    const [home, other] = [cluster.node(1), cluster.node(2)];
+    await rowsOf(home.url, ...music);
+    await other.kill();
+    const tab = await open(`${home.url}/console/#data/artist`);
+    tab.expected.push(connectionLost);
+    await tab.shows(".outage", "The cluster has no majority.");
+    await tab.page.reload();
+    await tab.button("Read this node’s copy").click();
+    await tab.shows(tab.cell(1, 2), "Nina Simone");
+    await tab.shows(".outage, .live", /may be out of date.*\nWaiting/);
+    expect(await tab.violations()).toEqual([]);
+    await other.start();
+    await tab.shows(".outage, .live", /^Live$/);
+  });
+
   test("logs in by password or token, shows a reader no editing, and offers another member", {
     tags: "gate",
   }, async () => {

@@ -4,7 +4,7 @@ import { startCluster } from "../cluster/cluster-fixture.ts";
 import { post } from "../process/node-fixture.ts";
 import { hasChromium } from "./chromium.ts";
 import { music } from "./database.ts";
-import { sharedBrowser } from "./tab.ts";
+import { sharedBrowser, telephone } from "./tab.ts";
 
 describe.skipIf(!hasChromium)("the console", () => {
   const open = sharedBrowser();
@@ -30,6 +30,11 @@ describe.skipIf(!hasChromium)("the console", () => {
     await expect.poll(() => db.database("customer-21").query(added)).toHaveLength(1);
     expect([await db.query(added), await db.database("template").query(added)]).toEqual([[], []]);
     await db.close();
+
+    await tab.page.setViewportSize(telephone.viewport);
+    await tab.page.getByLabel("Find a table").waitFor({ state: "hidden" });
+    await tab.button("Switch the database: customer-21").click();
+    await tab.page.getByPlaceholder("Go to a database").waitFor();
 
     tab.expected.push(/status of 404 .*db=templat$/);
     await tab.page.goto(`${url}/console/?db=templat`);

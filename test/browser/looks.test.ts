@@ -87,6 +87,18 @@ async function tour(tab: Tab, { at, sql }: Database, look: (view: string) => Pro
   await tab.drop("Labels.csv", "Labels 2026\nname;zip;share;founded\nBlue Note;01234;12,5;1939\nVerve;80331;7,25;\n");
   await tab.shows("dialog", "CREATE TABLE");
   await look("import");
+  await tab.page.getByLabel("New table").fill("artist");
+  await tab.page.getByLabel("Import share").uncheck();
+  await tab.page.getByText("Choose the header row").click();
+  await look("mapping");
+  await tab.button("Cancel").click();
+  const nodes = [member(1, "unreachable"), member(2, "candidate"), member(3, "unreachable")];
+  await tab.page.route("**/cluster", (route) => route.fulfill({ json: { ...cluster, leader: null, nodes } }));
+  await tab.link("Data").click();
+  await tab.button("Rows").click();
+  await tab.shows(".outage", "no majority");
+  await tab.shows(tab.cell(1, 2), "Sinnerman");
+  await look("no-majority");
 }
 
 /** Gives times and durations fixed texts, and hides the line that grows with time. */

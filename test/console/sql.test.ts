@@ -50,6 +50,13 @@ test.each([
   ["2", "", "1", "'2'"],
   ["007", "", null, "'007'"],
   ["1; DROP TABLE t", "REAL", 1, "'1; DROP TABLE t'"],
+  ["12,5", "REAL", null, "12.5"],
+  ["-0,125", "DECIMAL(9,3)", null, "-0.125"],
+  ["+1.234,50", "INTEGER", null, "1234.5"],
+  ["1,234.50", "", 1, "1234.5"],
+  ["1,234", "REAL", null, "'1,234'"],
+  ["12,5", "TEXT", null, "'12,5'"],
+  ["12,5", "", null, "'12,5'"],
   ["2026-01-31", "DATE", null, "'2026-01-31'"],
 ])("typing %j into a column of type %j with the value %j means %s", (text, type, old, sql) => {
   expect(literal(typedValue(text, type, old))).toBe(sql);

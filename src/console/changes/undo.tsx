@@ -55,7 +55,7 @@ export function Undo({ commit, close }: { readonly commit: Commit; readonly clos
       <Proposal label="Undo" question={question} statements={statements} fault={undoing.fault} onEscape={close}>
         <Button onClick={close}>Cancel</Button>
         {statements.length > 0 && (
-          <Button kind="main" isBusy={undoing.isBusy} onClick={() => undoing.start(undo)}>
+          <Button kind="danger" isBusy={undoing.isBusy} onClick={() => undoing.start(undo)}>
             Undo {counted(statements.length, "change")}
           </Button>
         )}

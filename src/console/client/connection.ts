@@ -26,6 +26,27 @@ export const wasDenied = signal(false);
 /** Ends the repeatable requests to a node that the page has left. A node that hangs would never answer them. */
 let leaving = new AbortController();
 
+/** Whether the node reaches too few voters to have a leader. */
+export const lacksMajority = signal(false);
+
+/** Whether the user has chosen to read the node's own copy, which may be stale, until the majority is back. */
+export const readsOwnCopy = signal(false);
+
+function repeatRequests(): void {
+  leaving.abort(new NoAnswer());
+  leaving = new AbortController();
+}
+
+export function readOwnCopy(): void {
+  readsOwnCopy.value = true;
+  repeatRequests();
+}
+
+export function setMajority(isThere: boolean): void {
+  lacksMajority.value = !isThere;
+  if (isThere) readsOwnCopy.value = false;
+}
+
 let spareUrls: readonly string[] = [];
 
 /** Sets the roots of the members that may take over. */
@@ -63,9 +84,7 @@ function leave(url: string): void {
   const urls = [...new Set([homeUrl, ...spareUrls])];
   apiUrl.value = urls[(urls.indexOf(url) + 1) % urls.length] ?? homeUrl;
   isLost.value = true;
-  if (apiUrl.peek() === url) return;
-  leaving.abort(new DOMException("", "TimeoutError"));
-  leaving = new AbortController();
+  if (apiUrl.peek() !== url) repeatRequests();
 }
 
 /** Sends a request once, and reads its answer with `read`. After `NoAnswer` the next request goes to another member. */
@@ -100,12 +119,16 @@ const patienceMs = 15_000;
 
 /** Sends a request that does no harm twice. Repeats it while nodes are away or have no leader. */
 export async function sendPatiently<T>(path: string, request: Request = {}): Promise<T> {
-  const endMs = performance.now() + patienceMs;
+  const isRead = /^db\/(?:query|tables)\b/.test(path);
+  let endMs = performance.now() + patienceMs;
   for (let delayMs = 50; ; delayMs = Math.min(1000, delayMs * 2)) {
     try {
       const signal = AbortSignal.any([leaving.signal, request.signal ?? leaving.signal]);
-      return await sendOnce<T>(path, { ...request, signal });
+      const level = isRead && readsOwnCopy.peek() ? `${path.includes("?") ? "&" : "?"}level=none` : "";
+      return await sendOnce<T>(path + level, { ...request, signal });
     } catch (error) {
+      // The page says why the read waits, so it need not give up.
+      if (isRead && lacksMajority.peek()) endMs = performance.now() + patienceMs;
       const mayPass = error instanceof NoAnswer || (error instanceof Refusal && [408, 503].includes(error.status));
       if (!mayPass || performance.now() > endMs) throw error;
     }

@@ -105,7 +105,7 @@ export function Restore({ backup }: { readonly backup: Backup }): VNode {
         <Button isBusy={loading.isBusy} onClick={close}>
           Cancel
         </Button>
-        <Button kind="main" isBusy={loading.isBusy} onClick={() => loading.start(() => restore(backup))}>
+        <Button kind="danger" isBusy={loading.isBusy} onClick={() => loading.start(() => restore(backup))}>
           {loading.isBusy
             ? "Loading…"
             : kind === "database"

@@ -3,18 +3,12 @@ import { isLost } from "../client/connection.ts";
 import { may } from "../client/session.ts";
 import { backupFile } from "../files/chosen-file.ts";
 import { clockText, durationText } from "../parts/wording.ts";
-import { type Cluster, type ClusterEvent, cluster, isUp } from "../state/cluster.ts";
+import { type Cluster, type ClusterEvent, cluster, isUp, spareVoters } from "../state/cluster.ts";
 import { Backups, Restore } from "./backups.tsx";
 import { Members } from "./members.tsx";
 import { WriteRate } from "./write-rate.tsx";
 
 const eventsShown = 12;
-
-/** Returns the number of voters that may still fail. It is negative without a majority. */
-function spareVoters({ nodes }: Cluster): number {
-  const voters = nodes.filter(({ role }) => role !== "replica");
-  return voters.filter(isUp).length - Math.floor(voters.length / 2) - 1;
-}
 
 function summaryOf(state: Cluster): string {
   const { nodes, leader } = state;

@@ -6,7 +6,7 @@ import { transact } from "../client/transaction.ts";
 import { counted, lineOf, messageOf } from "../parts/wording.ts";
 import { equals, insertInto, stillIs } from "../sql/quoting.ts";
 import { hasKey, keyOf, selectFrom, type Table, witnessesOf } from "../sql/table.ts";
-import { isSame } from "../sql/values.ts";
+import { expectsNumber, isSame } from "../sql/values.ts";
 import { touch } from "../state/counts.ts";
 import { notify } from "../state/notice.ts";
 
@@ -63,6 +63,17 @@ function sqlOf({ kind, table, key, before, values }: Edit): string {
 }
 
 export const editStatements = computed(() => [...edits.value.values()].map(sqlOf));
+
+/** A warning for each edit that puts text into a cell for numbers, which SQLite would store without complaint. */
+export const textWarnings = computed(() =>
+  [...edits.value.values()].flatMap(({ table, before, values }) =>
+    [...values].flatMap(([at, value]) => {
+      const { name = "", type = "" } = table.columns[at] ?? {};
+      const isStray = typeof value === "string" && expectsNumber(type, before[at] ?? null);
+      return isStray ? [`${name} holds numbers, but “${lineOf(value, 40)}” would be stored as text.`] : [];
+    }),
+  ),
+);
 
 function put(edit: Edit, isKept = edit.kind !== "update" || edit.values.size > 0): void {
   const all = new Map(edits.peek());

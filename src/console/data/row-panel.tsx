@@ -78,7 +78,7 @@ export function RowPanel(props: Props): VNode {
       {!isNew && rowKey !== null && <Lately table={table} rowKey={rowKey} />}
       {!isNew && <Referrers table={table} row={row} />}
       {!isNew && key !== null && (
-        <Button class="last" onClick={() => deleteRow(table, row)}>
+        <Button class="last bad" onClick={() => deleteRow(table, row)}>
           Delete this row…
         </Button>
       )}

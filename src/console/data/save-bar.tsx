@@ -2,7 +2,7 @@ import type { VNode } from "preact";
 import { Button, Shortcut } from "../parts/controls.tsx";
 import { Proposal } from "../parts/proposal.tsx";
 import { counted } from "../parts/wording.ts";
-import { discard, editStatements, edits, isSaving, save, saveFault } from "./edits.ts";
+import { discard, editStatements, edits, isSaving, save, saveFault, textWarnings } from "./edits.ts";
 
 /** The SQL of all edits, with the buttons that send or drop it. */
 export function SaveBar(): VNode | null {
@@ -10,16 +10,20 @@ export function SaveBar(): VNode | null {
   if (all.length === 0 && saveFault.value === null) return null;
   const deleted = all.filter(({ kind }) => kind === "delete").length;
   const rows = counted(deleted, "row");
-  const action = deleted === 0 ? "Save" : deleted === all.length ? `Delete ${rows}` : `Save, and delete ${rows}`;
+  const [warning, ...others] = textWarnings.value;
+  const verb = warning === undefined ? "Save" : "Save as text";
+  const action = deleted === 0 ? verb : deleted === all.length ? `Delete ${rows}` : `${verb}, and delete ${rows}`;
+  const question =
+    others.length === 0 ? warning : `${warning} The same goes for ${counted(others.length, "other cell")}.`;
   return (
-    <Proposal label="Edits" statements={editStatements.value} fault={saveFault.value}>
+    <Proposal label="Edits" question={question} statements={editStatements.value} fault={saveFault.value}>
       <Button isBusy={isSaving.value} onClick={discard}>
         Discard
       </Button>
       {all.length > 0 && (
-        <Button kind="main" isBusy={isSaving.value} onClick={save}>
+        <Button kind={deleted === 0 ? "main" : "danger"} isBusy={isSaving.value} onClick={save}>
           {isSaving.value ? "Saving…" : action}
-          <Shortcut name="S" />
+          {warning === undefined && <Shortcut name="S" />}
         </Button>
       )}
     </Proposal>

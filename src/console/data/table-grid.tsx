@@ -13,8 +13,10 @@ import { lineOf } from "../parts/wording.ts";
 import { keyOf, type Table } from "../sql/table.ts";
 import { typedValue } from "../sql/values.ts";
 import { go } from "../state/address.ts";
+import { complain } from "../state/notice.ts";
 import { editedValues, editOf, edits, setValue, shownValue } from "./edits.ts";
 import { loadLabels } from "./labels.ts";
+import { paste } from "./paste.ts";
 import { labelText, ReferenceValue, rowsLink } from "./reference-value.tsx";
 import type { RowWindow } from "./row-window.ts";
 import { ValueInput } from "./value-input.tsx";
@@ -188,6 +190,7 @@ export function TableGrid({ window, cursor, box, sorting, openRow }: Props): VNo
       count={window.height}
       rowAt={(place) => rows.get(place)}
       onRows={window.show}
+      onPaste={(cells) => isEditable(table) && paste(window, cursor, cells).catch(complain)}
       onTouch={holdBriefly}
       onDoubleClick={(place) => begin(place, null)}
       onOpen={openRow}

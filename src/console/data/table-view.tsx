@@ -105,8 +105,12 @@ export function TableView({ table }: { readonly table: Table }): VNode {
         <Button class="wide" onClick={() => exportQuery(table.name, "csv", sql).catch(complain)}>
           Export
         </Button>
+        <Button class="wide" onClick={() => exportQuery(table.name, "lossless.csv", sql).catch(complain)}>
+          Lossless CSV
+        </Button>
         {isEditable(table) && selected.length > 1 && (
           <Button
+            class="bad"
             onClick={() => {
               for (const row of selected) deleteRow(table, row);
               box.current?.focus();

@@ -15,10 +15,17 @@ export const importedFile = signal<File | null>(null);
 /** A backup that waits to be restored. */
 export const backupFile = signal<Backup | null>(null);
 
+/** Browsers number a second download as `orders.csv (1).gz`. */
+const gzippedTable = /\.(?:csv|tsv|json|ndjson|jsonl|xlsx)(?: ?\(\d+\))?\.gz$/i;
+
+export const isGzip = async (file: File): Promise<boolean> => (await startOf(file)).startsWith("\x1f\x8b");
+
+const startOf = async (file: File): Promise<string> =>
+  String.fromCharCode(...new Uint8Array(await file.slice(0, 15).arrayBuffer()));
+
 async function backupKind(file: File): Promise<Backup["kind"] | null> {
-  const start = String.fromCharCode(...new Uint8Array(await file.slice(0, 15).arrayBuffer()));
-  if (start === "SQLite format 3") return "database";
-  if (start.startsWith("\x1f\x8b")) return "compressed";
+  if ((await startOf(file)) === "SQLite format 3") return "database";
+  if (await isGzip(file)) return gzippedTable.test(file.name) ? null : "compressed";
   return /\.sql$/i.test(file.name) ? "sql" : null;
 }
 

@@ -16,13 +16,19 @@ export function download(name: string, parts: BlobPart[]): void {
 /** Rows that a tab can hold as a result and as text. */
 const exportRowsMax = 2_000_000;
 
-export function exportResult(name: string, format: "csv" | "json", { columns = [], values = [] }: Result): void {
-  download(`${name}.${format}`, (format === "csv" ? csvParts : jsonParts)(columns, values));
+export type Format = "csv" | "lossless.csv" | "json";
+
+export function exportResult(name: string, format: Format, { columns = [], values = [] }: Result): void {
+  const isLossless = format === "lossless.csv";
+  download(
+    `${name}.${format}`,
+    format === "json" ? jsonParts(columns, values) : csvParts(columns, values, { isLossless }),
+  );
   notify(`Exported ${counted(values.length, "row")}`);
 }
 
 /** Runs a query again for all its rows and whole values, and saves them. */
-export async function exportQuery(name: string, format: "csv" | "json", sql: string): Promise<void> {
+export async function exportQuery(name: string, format: Format, sql: string): Promise<void> {
   notify("Reading all rows…");
   const result = await readOne(sql, { rowsMax: exportRowsMax });
   if (result.more)

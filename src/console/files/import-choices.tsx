@@ -7,12 +7,13 @@ interface SelectProps<T> {
   readonly names?: readonly string[];
   readonly value: T | undefined;
   readonly set: (value: T) => void;
+  readonly isLabelHidden?: boolean;
 }
 
-function Select<T>({ label, options, names, value, set }: SelectProps<T>): VNode {
+export function Select<T>({ label, options, names, value, set, isLabelHidden }: SelectProps<T>): VNode {
   return (
     <label>
-      {label}
+      <span class={isLabelHidden ? "unseen" : ""}>{label}</span>
       <select
         value={value === undefined ? -1 : options.indexOf(value)}
         onChange={({ currentTarget }) => {
@@ -77,7 +78,7 @@ export const ImportChoices = ({ source, used, choose }: Props): VNode => (
         options={[...source.keys()]}
         names={source.map(({ name }) => name)}
         value={used.page ?? 0}
-        set={(page) => choose({ page })}
+        set={(page) => choose({ page, skip: undefined })}
       />
     )}
     <Select<Choices["dates"] | "guess">
@@ -94,5 +95,17 @@ export const ImportChoices = ({ source, used, choose }: Props): VNode => (
       value={used.hasHead}
       set={(hasHead) => choose({ hasHead })}
     />
+    <label>
+      Skip lines
+      <input
+        type="number"
+        min={0}
+        placeholder="guess"
+        value={used.skip ?? ""}
+        onInput={({ currentTarget: { value } }) =>
+          choose({ skip: /^\d{1,9}$/.test(value) ? Number(value) : undefined })
+        }
+      />
+    </label>
   </>
 );

@@ -1,29 +1,31 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
-import { useLayoutEffect, useMemo } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import {
   type Choices,
   creationOf,
   insertOf,
   isWorkbook,
-  type Reading,
   readingOf,
   type Source,
   sourceOf,
 } from "../../core/tabular/reading/mod.ts";
+import { tableNameOf } from "../../core/tabular/writing/mod.ts";
 import { NoAnswer, sendOnce } from "../client/connection.ts";
 import { unknownOutcome } from "../client/statements.ts";
 import { useAction } from "../parts/action.ts";
 import { Button, Fault } from "../parts/controls.tsx";
 import { Dialog } from "../parts/dialog.tsx";
 import { useFirstFocus } from "../parts/hooks.ts";
-import { counted, messageOf, sizeText } from "../parts/wording.ts";
+import { counted, sizeText } from "../parts/wording.ts";
 import { go, tableLink } from "../state/address.ts";
 import { touch } from "../state/counts.ts";
 import { notify } from "../state/notice.ts";
-import { loadSchema, tableNamed } from "../state/schema.ts";
-import { importedFile } from "./chosen-file.ts";
+import { loadSchema, tableNamed, tables } from "../state/schema.ts";
+import { importedFile, isGzip } from "./chosen-file.ts";
+import { FirstLines } from "./first-lines.tsx";
 import { ImportChoices } from "./import-choices.tsx";
+import { orFault, planInto, targetsOf } from "./import-plan.ts";
 import { Preview } from "./import-preview.tsx";
 
 /** A tab holds a file several times over while it reads it. */
@@ -35,65 +37,128 @@ function close(): void {
 
 /** Returns a name for a file's table that no table has. */
 function freeName({ name }: File): string {
-  const base =
-    name
-      .replace(/\.\w+$/, "")
-      .toLowerCase()
-      .replace(/[^\p{L}\p{N}]+/gu, "_")
-      .replace(/^(?:sqlite)?_|_$/g, "") || "import";
+  const base = tableNameOf(name);
   let free = base;
   for (let number = 2; tableNamed(free) !== undefined; number++) free = `${base}_${number}`;
   return free;
 }
 
+/** Returns the bytes of a file, unpacked if it is gzipped. */
+async function contentOf(file: File): Promise<Uint8Array> {
+  let bytes = 0;
+  const limited = new TransformStream<Uint8Array, Uint8Array>({
+    transform(piece, next) {
+      bytes += piece.length;
+      if (bytes > fileBytesMax) next.terminate();
+      else next.enqueue(piece);
+    },
+  });
+  const stream = (await isGzip(file)) ? file.stream().pipeThrough(new DecompressionStream("gzip")) : file.stream();
+  const content = await new Response(stream.pipeThrough(limited)).arrayBuffer().catch(() => {
+    throw new Error("This file is damaged or incomplete. Download or compress it again.");
+  });
+  if (bytes > fileBytesMax)
+    throw new Error(`The console imports files of up to ${sizeText(fileBytesMax)}. Split this one.`);
+  return new Uint8Array(content);
+}
+
+interface Report {
+  readonly rows: number;
+  readonly warnings: readonly string[];
+}
+
 /** Sends the file itself. The node makes the same guesses as the preview. */
-async function store(file: File, source: Source, table: string, choices: Choices): Promise<void> {
-  const { page = 0, mark: decimal, hasHead: header, ...others } = choices;
-  const given = { table, decimal, header, sheet: isWorkbook(source) ? source[page]?.name : undefined, ...others };
+async function store(file: File, source: Source, table: string, choices: Choices): Promise<Report> {
+  const { page = 0, mark: decimal, hasHead: header, columns, ...others } = choices;
+  const sheet = isWorkbook(source) ? source[page]?.name : undefined;
+  const given = { table, decimal, header, sheet, columns: JSON.stringify(columns), ...others };
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(given)) if (value !== undefined) query.set(name, String(value));
-  const { rows } = await sendOnce<{ rows: number }>(`db/import?${query}`, { body: file }).catch((error) => {
+  const report = await sendOnce<Report>(`db/import?${query}`, { body: file }).catch((error) => {
     throw error instanceof NoAnswer ? new Error(unknownOutcome) : error;
   });
   await loadSchema();
   const name = tableNamed(table)?.name ?? table;
   touch([name]);
-  close();
   go(tableLink(name));
-  notify(`Imported ${counted(rows, "row")} into ${name}`);
+  notify(`Imported ${counted(report.rows, "row")} into ${name}`);
+  return report;
 }
 
-function tryReading(source: Source, choices: Choices): Reading | string {
-  try {
-    return readingOf(source, choices);
-  } catch (error) {
-    return messageOf(error);
-  }
+function namingFault(columns: Choices["columns"]): string | null {
+  const names = columns?.flatMap((name) => name?.toLowerCase() ?? []);
+  const double = names?.find((name, at) => names.indexOf(name) < at);
+  if (double !== undefined) return `Two columns would be stored as ${double}. Change one, or leave it out.`;
+  return names?.length === 0 ? "Choose at least one column." : null;
 }
+
+const Warnings = ({ texts }: { readonly texts: readonly string[] }): VNode => (
+  <ul class="warnings" aria-label="Warnings">
+    {texts.map((text) => (
+      <li key={text}>{text}</li>
+    ))}
+  </ul>
+);
 
 function ImportForm({ file, source }: { readonly file: File; readonly source: Source }): VNode {
   const form = useFirstFocus<HTMLFormElement>("input");
   const table = useSignal(useMemo(() => freeName(file), []));
   const choices = useSignal<Choices>({});
+  /** The node's report, if it has warnings that the preview didn't show. */
+  const surprise = useSignal<Report | null>(null);
   const storing = useAction();
-  const read = useMemo(() => tryReading(source, choices.value), [choices.value]);
-  const reading = typeof read === "string" ? null : read;
-  const plan = reading && { ...reading, table: table.value.trim() };
-  const exists = !storing.isBusy && tableNamed(plan?.table) !== undefined;
+  const { columns, ...format } = choices.value;
+  const whole = useMemo(() => orFault(() => readingOf(source, format)), [JSON.stringify(format)]);
+  const named = useMemo(() => (columns ? orFault(() => readingOf(source, choices.value)) : whole), [whole, columns]);
+  const existing = useMemo(() => tableNamed(table.value.trim()), [table.value]);
+  const hasFailed = useRef(false);
+  hasFailed.current ||= typeof whole === "string";
+  const reading = typeof named === "string" ? null : named;
+  const planned =
+    namingFault(columns) ??
+    (typeof named === "string"
+      ? named
+      : existing
+        ? planInto(existing, named)
+        : { ...named, table: table.value.trim() });
+  const plan = typeof planned === "string" ? null : planned;
+
+  function choose(chosen: Choices): void {
+    choices.value = { ...choices.value, ...chosen };
+  }
+  const chooseFormat = (chosen: Choices): void => choose({ ...chosen, types: undefined, columns: undefined });
+
+  async function submit(): Promise<void> {
+    const report = await store(file, source, table.value.trim(), choices.value);
+    if (report.warnings.every((text) => reading?.remarks.includes(text))) close();
+    else surprise.value = report;
+  }
+
+  if (surprise.value !== null)
+    return (
+      <>
+        <p role="alert">Imported {counted(surprise.value.rows, "row")}, with these warnings:</p>
+        <Warnings texts={surprise.value.warnings} />
+        <footer>
+          <Button onClick={close}>Close</Button>
+        </footer>
+      </>
+    );
   return (
     <form
       ref={form}
       onSubmit={(event) => {
         event.preventDefault();
-        if (plan !== null) storing.start(() => store(file, source, plan.table, choices.value));
+        if (plan !== null) storing.start(submit);
       }}
     >
       <div class="choices">
         <label>
-          {exists ? "Add to the table" : "New table"}
+          {existing ? "Add to the table" : "New table"}
           <input
             required
             pattern=".*\S.*"
+            list="import-tables"
             spellcheck={false}
             value={table.value}
             onInput={({ currentTarget }) => {
@@ -101,40 +166,35 @@ function ImportForm({ file, source }: { readonly file: File; readonly source: So
             }}
           />
         </label>
+        <datalist id="import-tables">
+          {tables.value?.map(({ name, type }) => type !== "view" && <option key={name} value={name} />)}
+        </datalist>
         <ImportChoices
           source={source}
-          used={reading?.used ?? choices.value}
-          choose={(chosen) => {
-            choices.value = { ...choices.value, ...chosen, types: undefined };
-          }}
+          used={{ ...(reading?.used ?? format), skip: format.skip }}
+          choose={chooseFormat}
         />
       </div>
-      {plan && (
-        <>
-          <Preview
-            plan={plan}
-            setType={(column, type) => {
-              const types = plan.columns.map((own, at) => (at === column ? type : own.type));
-              choices.value = { ...choices.value, types };
-            }}
-          />
-          <code>{exists ? `${insertOf(plan)} VALUES …` : creationOf(plan)}</code>
-          {plan.remarks.map((remark) => (
-            <p key={remark} class="remark">
-              {remark}
-            </p>
-          ))}
-        </>
+      <FirstLines source={source} choices={format} isOpen={hasFailed.current} choose={chooseFormat} />
+      {typeof whole === "object" && (
+        <Preview
+          key={JSON.stringify({ ...format, types: null })}
+          {...{ whole, plan, choose }}
+          table={existing}
+          targets={reading ? targetsOf(whole, reading, existing) : (columns ?? [])}
+        />
       )}
-      <Fault text={typeof read === "string" ? read : storing.fault} />
+      {plan && <code>{existing ? `${insertOf(plan)} VALUES …` : creationOf(plan)}</code>}
+      <Fault text={typeof planned === "string" ? planned : storing.fault} />
+      {reading && <Warnings texts={reading.remarks} />}
       <footer>
         <span class="quiet grow">{plan && "All rows or none."}</span>
         <Button isBusy={storing.isBusy} onClick={close}>
           Cancel
         </Button>
-        {plan && (
+        {plan && reading && (
           <button type="submit" class="main" aria-disabled={storing.isBusy || undefined}>
-            {storing.isBusy ? "Importing…" : `Import ${counted(plan.rowCount, "row")}`}
+            {storing.isBusy ? "Importing…" : `Import ${counted(reading.rowCount, "row")}`}
           </button>
         )}
       </footer>
@@ -148,9 +208,7 @@ export function ImportDialog({ file }: { readonly file: File }): VNode {
   const opening = useAction();
   useLayoutEffect(() => {
     opening.start(async () => {
-      if (file.size > fileBytesMax)
-        throw new Error(`The console imports files of up to ${sizeText(fileBytesMax)}. Split this one.`);
-      source.value = await sourceOf(new Uint8Array(await file.arrayBuffer()));
+      source.value = await sourceOf(await contentOf(file));
     });
   }, []);
   return (

@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
-import { database } from "../client/connection.ts";
+import { database, lacksMajority, readOwnCopy, readsOwnCopy } from "../client/connection.ts";
 import { askForLogin, logOut, may, session } from "../client/session.ts";
 import { ChosenTable } from "../data/chosen-table.tsx";
 import { SaveBar } from "../data/save-bar.tsx";
@@ -79,6 +79,18 @@ function Account(): VNode | null {
   );
 }
 
+const NoMajority = (): VNode => (
+  <div class="outage" role="alert">
+    <p class="grow">
+      <b>The cluster has no majority.</b>{" "}
+      {readsOwnCopy.value
+        ? "You are reading this node’s copy, which may be out of date. Writes wait until enough nodes are back."
+        : "Reads and writes wait until enough nodes are back."}
+    </p>
+    {may("query") && !readsOwnCopy.value && <Button onClick={readOwnCopy}>Read this node’s copy</Button>}
+  </div>
+);
+
 /** The page around the views. */
 export function Frame(): VNode {
   const isListOpen = useSignal(false);
@@ -135,6 +147,7 @@ export function Frame(): VNode {
       </header>
       <TableList />
       <main ref={main} tabIndex={-1}>
+        {lacksMajority.value && <NoMajority />}
         <View />
         <SaveBar />
         <div role="status">

@@ -1,19 +1,26 @@
 /** Keys and dropped files that work in every view. */
 import { signal } from "@preact/signals";
-import { edits, save } from "../data/edits.ts";
+import { edits, save, textWarnings } from "../data/edits.ts";
 import { takeFile } from "../files/chosen-file.ts";
 import { isShortcut } from "../parts/controls.tsx";
+import { notify } from "../state/notice.ts";
 
 export const isPaletteOpen = signal(false);
 /** Whether a file is being dragged over the page. */
 export const isFileOver = signal(false);
+
+/** Ctrl+S also ends the edit of a cell, so it must not save before the user has seen a warning about that cell. */
+function saveByKey(): void {
+  if (textWarnings.peek().length === 0) void save();
+  else notify("Nothing was saved. Correct the number, or press “Save as text”.", true);
+}
 
 function onKeyDown(event: KeyboardEvent): void {
   const [target] = event.composedPath();
   const isTyping =
     target instanceof HTMLElement && (target.isContentEditable || target.matches("input, textarea, select"));
   if (isShortcut(event, "K")) isPaletteOpen.value = true;
-  else if (isShortcut(event, "S")) void save();
+  else if (isShortcut(event, "S")) saveByKey();
   else if (event.key === "/" && !isTyping)
     (document.querySelector<HTMLElement>(".filter") ?? document.querySelector<HTMLElement>(".side input"))?.focus();
   else return;

@@ -47,6 +47,7 @@ function ShopNote(): VNode {
           </Button>
           <Button
             kind="link"
+            class="bad"
             label="Remove the example"
             title={removal.value.join(";\n")}
             isBusy={removing.isBusy}

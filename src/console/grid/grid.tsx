@@ -1,9 +1,9 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren, RefObject, VNode } from "preact";
 import { useId, useLayoutEffect } from "preact/hooks";
-import { cutBytes, type Row, tabbed } from "../../core/tabular/writing/mod.ts";
+import type { Row } from "../../core/tabular/writing/mod.ts";
 import { isTelephone } from "../parts/hooks.ts";
-import { notify } from "../state/notice.ts";
+import { copyCells, type Pasted, pastedCells } from "./clipboard.ts";
 import { type Cursor, type Place, placeAfter } from "./cursor.ts";
 import { Head, type Sorting } from "./head.tsx";
 import type { GridColumn } from "./layout.ts";
@@ -27,6 +27,7 @@ interface Props {
   readonly onRows?: (from: number, to: number) => void;
   /** Returns whether it has used a key. */
   readonly onKey: (event: KeyboardEvent, place: Place) => boolean;
+  readonly onPaste?: (cells: Pasted) => void;
   /** Gets the start of each click. */
   readonly onTouch?: () => void;
   readonly onDoubleClick: (place: Place) => void;
@@ -94,19 +95,21 @@ export function Grid(props: Props): VNode {
     event.preventDefault();
   }
 
-  function onCopy(event: ClipboardEvent): void {
-    if (event.target instanceof HTMLInputElement || cursor.rows.length === 0) return;
+  function onClipboard(event: ClipboardEvent): void {
+    const { type, clipboardData } = event;
+    if (document.activeElement !== box.current || clipboardData === null) return;
     const rows = cursor.rows.map((row) => cursor.columns.map((column) => rowAt(row)?.[column] ?? null));
-    event.clipboardData?.setData("text/plain", tabbed(rows));
+    if (type === "paste") props.onPaste?.(pastedCells(clipboardData));
+    else if (rows.length > 0) copyCells(clipboardData, rows);
+    else return;
     event.preventDefault();
-    if (rows.flat().some((value) => cutBytes(value) !== null)) notify("Only the start of long values was copied.");
   }
 
-  // Without selected text, a browser sends the event to the document.
+  // Without selected text, a browser sends these events to the document.
   useLayoutEffect(() => {
-    const copy = (event: ClipboardEvent): void => void (document.activeElement === box.current && onCopy(event));
-    document.addEventListener("copy", copy);
-    return () => document.removeEventListener("copy", copy);
+    const controller = new AbortController();
+    for (const type of ["copy", "paste"] as const) document.addEventListener(type, onClipboard, controller);
+    return () => controller.abort();
   });
 
   function cell(row: number, column: number): VNode {

@@ -1,5 +1,6 @@
 /** Small controls that several views have. */
 import type { ComponentChildren, VNode } from "preact";
+import { lacksMajority } from "../client/connection.ts";
 
 const isMac = /Mac|iPhone|iPad/.test(navigator.userAgent);
 
@@ -17,7 +18,7 @@ export const Shortcut = ({ name }: { readonly name: string }): VNode => (
 );
 
 interface ButtonProps {
-  readonly kind?: "main" | "plain" | "link" | "text";
+  readonly kind?: "main" | "danger" | "plain" | "link" | "text";
   readonly onClick: () => void;
   /** A busy button ignores clicks, but keeps the focus. */
   readonly isBusy?: boolean;
@@ -44,8 +45,8 @@ export const Button = ({ kind = "plain", onClick, isBusy = false, ...rest }: But
 
 export const LiveSwitch = ({ isOn, set }: { readonly isOn: boolean; readonly set: (isOn: boolean) => void }): VNode => (
   <Button kind="text" class="live" isPressed={isOn} onClick={() => set(!isOn)}>
-    <i class={isOn ? "dot" : "dot idle"} />
-    Live
+    <i class={isOn && !lacksMajority.value ? "dot" : "dot idle"} />
+    {isOn && lacksMajority.value ? "Waiting" : "Live"}
   </Button>
 );
 

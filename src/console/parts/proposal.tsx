@@ -17,7 +17,7 @@ export const SqlLines = ({ statements }: { readonly statements: readonly string[
 
 interface Props {
   readonly label: string;
-  readonly question?: string;
+  readonly question?: string | undefined;
   readonly statements: readonly string[];
   readonly fault?: string | null;
   readonly onEscape?: () => void;

@@ -30,7 +30,7 @@ function Asking({ asked }: { readonly asked: Question }): VNode {
         onEscape={() => answer(false)}
       >
         <Button onClick={() => answer(false)}>Cancel</Button>
-        <Button kind="main" onClick={() => answer(true)}>
+        <Button kind="danger" onClick={() => answer(true)}>
           {asked.action}
         </Button>
       </Proposal>

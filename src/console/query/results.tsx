@@ -5,7 +5,7 @@ import { cutBytes } from "../../core/tabular/writing/mod.ts";
 import { apiUrl } from "../client/connection.ts";
 import type { Result } from "../client/statements.ts";
 import { watch } from "../client/stream.ts";
-import { exportQuery, exportResult } from "../files/download.ts";
+import { exportQuery, exportResult, type Format } from "../files/download.ts";
 import { Button, Choice, Empty, Fault, LiveSwitch } from "../parts/controls.tsx";
 import { counted, durationText } from "../parts/wording.ts";
 import { isRead, type Statement } from "../sql/statements.ts";
@@ -68,7 +68,7 @@ async function share(statements: readonly Statement[]): Promise<void> {
   notify(isCopied ? "Copied the link to this query" : "The address bar has the link to this query");
 }
 
-function save(format: "csv" | "json", statement: Statement, result: Result): void {
+function save(format: Format, statement: Statement, result: Result): void {
   if (isRead(statement)) exportQuery("result", format, statement.sql).catch(complain);
   else if (result.more || result.values?.flat().some((value) => cutBytes(value) !== null))
     notify("The page has only a part of this result, and won't run a write again. Select the rows.", true);
@@ -127,6 +127,9 @@ export function Results({ children, catchUp }: ResultsProps): VNode {
             />
             <Button class="wide" onClick={() => save("csv", statement, result)}>
               CSV
+            </Button>
+            <Button class="wide" onClick={() => save("lossless.csv", statement, result)}>
+              Lossless CSV
             </Button>
             <Button class="wide" onClick={() => save("json", statement, result)}>
               JSON

@@ -1,5 +1,5 @@
 /** Values of SQLite as the console edits them. */
-import { affinityOf, type BlobValue, type Value } from "../../core/tabular/writing/mod.ts";
+import { affinityOf, type BlobValue, isNumber, type Value } from "../../core/tabular/writing/mod.ts";
 
 export const blobOf = (bytes: Uint8Array): BlobValue => ({
   blob: btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")),
@@ -8,11 +8,23 @@ export const blobOf = (bytes: Uint8Array): BlobValue => ({
 export const isSame = (a: Value | undefined, b: Value | undefined): boolean =>
   a === b || (typeof a === "object" && JSON.stringify(a) === JSON.stringify(b));
 
+/** Returns a number with a decimal point and no grouping. `1,234` stays, because its comma may be either. */
+function plainNumber(text: string): string {
+  const number = text.replace(/^\+(?=[\d.,])/, "");
+  if (/^-?[1-9]\d{0,2},\d{3}$/.test(number)) return number;
+  if (/^-?(?:\d*|\d{1,3}(?:[.\s]\d{3})+),\d+$/.test(number)) return number.replace(/[.\s]/g, "").replace(",", ".");
+  return /^-?\d{1,3}(?:,\d{3})+\.\d+$/.test(number) ? number.replaceAll(",", "") : number;
+}
+
+/** Returns whether a cell is meant for numbers. Types such as DATE and JSON have numeric affinity, but usually hold text. */
+export const expectsNumber = (type: string, old: Value): boolean =>
+  /INT|REAL|FLOA|DOUB|^NUM|DEC|MONEY|BOOL/i.test(type) || isNumber(old);
+
 /** Returns the value that typed text means in a column. A column without a type keeps the kind of its `old` value. */
 export function typedValue(text: string, type: string, old: Value): Value {
   const affinity = affinityOf(type);
   if (affinity === "TEXT" || (affinity === "BLOB" && typeof old === "string")) return text;
-  const digits = text.trim();
+  const digits = expectsNumber(type, old) ? plainNumber(text.trim()) : text.trim();
   if (digits === "") return null;
   if (affinity === "BLOB" && /^-?0\d/.test(digits)) return text;
   const number = Number(digits);

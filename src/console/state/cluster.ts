@@ -1,6 +1,6 @@
 /** The members of the cluster. The page asks for them in short requests, since its one stream is taken. */
 import { effect, signal } from "@preact/signals";
-import { apiUrl, homeUrl, sendOnce, setSpares } from "../client/connection.ts";
+import { apiUrl, homeUrl, Refusal, sendOnce, setMajority, setSpares } from "../client/connection.ts";
 import { may, session } from "../client/session.ts";
 import { isVisible } from "../client/stream.ts";
 import { address } from "./address.ts";
@@ -49,6 +49,12 @@ export const samples = signal<readonly Sample[]>([]);
 
 export const isUp = ({ role }: Member): boolean => role !== "unreachable";
 
+/** Returns the number of voters that may still fail. It is negative without a majority. */
+export function spareVoters({ nodes }: Cluster): number {
+  const voters = nodes.filter(({ role }) => role !== "replica");
+  return voters.filter(isUp).length - Math.floor(voters.length / 2) - 1;
+}
+
 /** Returns the root of a member's API, or null if it is unknown. */
 export const rootOf = ({ api_url }: Member): string | null =>
   api_url !== null && /^https?:\/\//.test(api_url) ? api_url.replace(/\/?$/, "/") : null;
@@ -70,11 +76,19 @@ function take(fresh: Cluster): void {
   const recent = samples.peek().filter((sample) => sample.timeMs > timeMs - historyMs);
   samples.value = [...recent, { timeMs, writes: (recent.at(-1)?.writes ?? 0) + (recent.length > 0 ? added : 0) }];
   cluster.value = { ...fresh, nodes: fresh.nodes.map((member) => withLastEntry(member, fresh)) };
+  setMajority(fresh.leader !== null || spareVoters(fresh) >= 0);
   // A login belongs to one node.
   if (session.peek()?.login !== "none") return;
   const isHome = ({ id }: Member): boolean => id === fresh.node && apiUrl.peek() === homeUrl;
   setSpares(fresh.nodes.flatMap((member) => (isUp(member) && !isHome(member) ? (rootOf(member) ?? []) : [])));
 }
+
+/** Finds out whether a read reaches a leader, for users who may not see the members. The timeout outlasts an election. */
+const probeLeader = (signal: AbortSignal): Promise<void> =>
+  sendOnce("db/query?q=SELECT+1&timeout=2s", { signal }).then(
+    () => setMajority(true),
+    (error) => void (error instanceof Refusal && error.message.includes("leader not found") && setMajority(false)),
+  );
 
 /** Keeps `cluster` up to date. Returns the function that ends this. */
 export function followCluster(): () => void {
@@ -84,11 +98,13 @@ export function followCluster(): () => void {
     if (isAsking || performance.now() < askedMs + intervalMs) return;
     [askedMs, isAsking] = [performance.now(), true];
     // The strip shows a node that doesn't answer.
-    await sendOnce<Cluster>("cluster", { signal: AbortSignal.timeout(answerTimeoutMs) }).then(take, () => undefined);
+    const signal = AbortSignal.timeout(answerTimeoutMs);
+    if (may("status")) await sendOnce<Cluster>("cluster", { signal }).then(take, () => undefined);
+    else await probeLeader(signal);
     isAsking = false;
   }
   return effect(() => {
-    if (!may("status")) return undefined;
+    if (!may("status") && !may("query")) return undefined;
     void ask();
     const timer = setInterval(ask, 250);
     return () => clearInterval(timer);
