@@ -128,7 +128,7 @@ export function ValueInput({ text, reference, onText, onKey, onPick, onLeave, at
               id={`${id}-${at}`}
               role="option"
               tabIndex={-1}
-              aria-selected={at === chosen.value}
+              aria-selected={at === chosen.value && found.value?.search === search.value}
               onMouseDown={(event) => {
                 event.preventDefault();
                 pick(row);
