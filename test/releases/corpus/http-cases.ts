@@ -166,6 +166,9 @@ const files: readonly HttpCase[] = [
     Buffer.from("K\xf6ln;1,5;1/2/2026\n", "latin1"),
   ),
   post("/db/import?table=sheets&sheet=First", "a,b\n1,2\n"),
+  post("/db/import?table=sheets&skip=1&columns=%5B%22z%22,null%5D", "Title\nx,y\n3,4\n", {
+    name: "an import with skip and columns",
+  }),
   post("/db/import", "a\n1\n"),
   post(
     "/db/query",

@@ -49,7 +49,7 @@ async function store(
   const types = new Map(existing.map(({ name, type }) => [name, type]));
   const all = [...(created ? addedKey(plan) : []), ...plan.columns];
   const columns = all.map(({ name, type }) => ({ name, type: types.get(name) ?? type }));
-  const report = { table, created, rows: reading.rowCount, columns, warnings: [...remarks, ...reading.remarks] };
+  const report = { table, created, rows: reading.rowCount, columns, warnings: [...remarks, ...plan.remarks] };
   return jsonAnswer(JSON.stringify(report, null, parameters.pretty ? 4 : 0));
 }
 

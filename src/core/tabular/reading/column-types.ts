@@ -1,133 +1,311 @@
-/** The types of a file's columns, guessed from their texts. */
-import { DateTally } from "./dates.ts";
-import type { Field } from "./lines.ts";
-import { Warnings } from "./warnings.ts";
+/** The types of a file's columns, guessed from their texts, and the warnings about the values that a type changes. */
+import { type DateOrder, DateTally } from "./dates.ts";
+import type { Field, TypedField } from "./lines.ts";
+import {
+  type DecimalMark,
+  isGroupedCode,
+  isRounded,
+  mayBeNumber,
+  plainScale,
+  typeOfNumber,
+  type WrittenNumber,
+  writtenNumber,
+} from "./numbers.ts";
+import { Occurrences, Warnings } from "./warnings.ts";
 
 /** The types that a column may get. */
 export const columnTypes = ["INTEGER", "REAL", "TEXT"] as const;
 export type ColumnType = (typeof columnTypes)[number];
 
-export type DecimalMark = "." | ",";
-
 /** Words that stand for a missing number. Among texts they stay: NA is also Namibia. */
 const missing = /^(?:|null|none|nan|n\/?a|#n\/a|\\N|[-–—])$/i;
 
-const patterns = {
-  ".": /^[-−]?(?:(?:0|[1-9]\d*|[1-9]\d{0,2}(?:[,'’ \u00a0\u202f]\d{3})+)(?:\.\d+)?|\.\d+)(?:[eE][+-]\d+|(?<=\.\d+)[eE]\d+)?$/,
-  ",": /^[-−]?(?:0|[1-9]\d*|[1-9]\d{0,2}(?:[.'’ \u00a0\u202f]\d{3})+)(?:,\d+)?(?:[eE][+-]\d+)?$/,
-};
-
-const withUnit = /^ ?-?(?:\p{Sc} ?-?\d[\d.,]{0,20}|\d[\d.,]{0,20}\s?[\p{Sc}%]) ?$/u;
-
-const shortInteger = /^(?:0|-?[1-9]\d{0,17})$/;
-
-/** Returns a number as SQL writes it, or null if the text is none. Codes like `0123` and `+4930` are none. */
-export function numberIn(text: string, mark: DecimalMark): string | null {
-  if (shortInteger.test(text)) return text;
+/** Returns whether a text is empty, or a word for a missing value. */
+export function isMissing(text: string): boolean {
   const trimmed = text.trim();
-  if (!patterns[mark].test(trimmed)) return null;
-  return trimmed
-    .replace("−", "-")
-    .replace(mark === "." ? /[^\d.eE+-]/g : /[^\d,eE+-]/g, "")
-    .replace(",", ".");
+  return trimmed.length <= 4 && missing.test(trimmed);
 }
-
-/** Returns an amount such as `-$1.50` or `5 %` without its unit, and other texts as they are. */
-export const withoutUnit = (text: string): string => (withUnit.test(text) ? text.replace(/[\p{Sc}%\s]/gu, "") : text);
-
-/** Returns whether a text has a currency sign. Its number is its value, whereas `5%` may be meant as 5 or as 0.05. */
-export const isMoney = (text: string): boolean => /\p{Sc}/u.test(text);
-
-export const isMissing = (text: string): boolean => missing.test(text.trim());
-
-/** Returns the type of a number in SQL. An integer beyond 64 bits is text, since a REAL would lose its digits. */
-export function typeOfNumber(number: string): ColumnType {
-  if (!/^-?\d+$/.test(number)) return "REAL";
-  const fits = number.length <= 18 || (number.length <= 20 && BigInt.asIntN(64, BigInt(number)) === BigInt(number));
-  return fits ? "INTEGER" : "TEXT";
-}
-
-/** Values of a text column that are searched for numbers. */
-const textsCheckedMax = 1000;
 
 /** The values of a column so far, read with one decimal mark. */
 class NumberTally {
   readonly #mark: DecimalMark;
-  #type: ColumnType | null = null;
-  #count = 0;
-  #others = 0;
-  #outlier: string | null = null;
-  /** The first integer whose digits a REAL would change. */
-  #long: string | null = null;
+  /** The length of the text of each of the first numbers. Two lengths for one number show that the texts differ. */
+  readonly #lengths = new Map<number, number>();
+  readonly #comparedMax: number;
+  #scaleMin = Number.POSITIVE_INFINITY;
+  #paddedScaleMax = 0;
+  #hasFraction = false;
+  #hasPlus = false;
+  /** Whether a value is clearly a quantity, so that the doubtful ones are quantities too. */
+  #isProven = false;
+  count = 0;
+  readonly texts = new Occurrences();
+  /** Digits that a number would not keep: those with leading zeros, or beyond 64 bits. */
+  readonly #codes = new Occurrences();
+  /** Numbers that may be codes: `+4930`, `(1)`, `192.168.100.200`. */
+  readonly #doubtful = new Occurrences();
+  readonly #money = new Occurrences();
+  readonly #percents = new Occurrences();
+  readonly #grouped = new Occurrences();
+  /** Integers and fractions whose digits a REAL would change. */
+  readonly #long = new Occurrences();
+  readonly #rounded = new Occurrences();
+  /** Fractions that end in a zero. */
+  readonly #padded = new Occurrences();
+  readonly #merged = new Occurrences();
 
-  constructor(mark: DecimalMark) {
+  constructor(mark: DecimalMark, comparedMax: number) {
     this.#mark = mark;
+    this.#comparedMax = comparedMax;
   }
 
-  add(text: string): void {
-    if (this.#type === "TEXT" && this.#count > textsCheckedMax) return;
-    this.#count++;
-    const number = numberIn(text, this.#mark);
-    this.widen(number === null ? "TEXT" : typeOfNumber(number), number ?? text);
-    if (number !== null) return;
-    this.#others++;
-    if (!/^\s*\+?\d+\s*$/.test(text)) this.#outlier ??= text;
+  /** Adds a number that SQL writes with these digits, and with `scale` decimals. */
+  addPlain(digits: string, scale: number, line: number, text = digits): void {
+    if (scale > 0) this.#hasFraction = true;
+    if (digits === text && (scale > 0 || text.charCodeAt(0) === 0x2d)) this.#isProven = true;
+    if (scale < this.#scaleMin) this.#scaleMin = scale;
+    if (scale > 0 && digits.charCodeAt(digits.length - 1) === 0x30) {
+      this.#padded.add(line, text);
+      this.#paddedScaleMax = Math.max(this.#paddedScaleMax, scale);
+    }
+    if (this.count++ >= this.#comparedMax || (scale === 0 && digits.length > 15)) return;
+    const value = Number(digits.replace(",", "."));
+    if ((this.#lengths.get(value) ?? digits.length) === digits.length) this.#lengths.set(value, digits.length);
+    else this.#merged.add(line, text);
   }
 
-  widen(type: ColumnType, text: string): void {
-    if (type === "INTEGER" && text.length > 15 && String(Number(text)) !== text) this.#long ??= text;
-    if (this.#type === null || this.#type === "INTEGER" || type === "TEXT") this.#type = type;
+  add(text: string, line: number): void {
+    const number = writtenNumber(text, this.#mark);
+    const type = number === null ? "TEXT" : typeOfNumber(number.sql);
+    if (number === null || type === "TEXT") (/^\s*[-+]?\d+\s*$/.test(text) ? this.#codes : this.texts).add(line, text);
+    else this.#addWritten(number, type, text.trim(), line);
+  }
+
+  #addWritten({ sql, signs, unit, isGrouped }: WrittenNumber, type: ColumnType, text: string, line: number): void {
+    if (unit !== "") (unit === "%" ? this.#percents : this.#money).add(line, text);
+    if (isGrouped) this.#grouped.add(line, text);
+    // Some registries write phone numbers as `+1.2025550123`.
+    const isCode =
+      type === "REAL"
+        ? /^\+\d{1,3}\.\d{7,}$/.test(text)
+        : signs === "n"
+          ? isGrouped && isGroupedCode(text)
+          : signs !== "-n";
+    const isProven = this.#isProven || (!isCode && (isGrouped || type === "REAL" || signs !== "n"));
+    if (isCode && unit === "") {
+      // Removing a plus needs no warning, unless it may begin a phone number.
+      if (signs === "+n" && (type === "REAL" || sql.length < 8)) this.#hasPlus = true;
+      else this.#doubtful.add(line, text);
+    }
+    this.#checkDigits(sql, type, line, text);
+    this.addPlain(sql, /\.(\d+)$/.exec(sql)?.[1]?.length ?? 0, line, text);
+    this.#isProven = isProven;
+  }
+
+  addTyped({ type, text }: TypedField, line: number): void {
+    if (type === "TEXT" && text !== "") this.texts.add(line, text);
+    if (type !== "INTEGER" && type !== "REAL") return;
+    this.count++;
+    this.#checkDigits(text, type, line, text);
+  }
+
+  #checkDigits(sql: string, type: ColumnType, line: number, text: string): void {
+    if (type === "REAL") this.#hasFraction = true;
+    if (type === "INTEGER" && sql.length > 15 && String(Number(sql)) !== sql) this.#long.add(line, text);
+    if (type === "REAL" && (sql.length > 15 || /e/i.test(sql)) && isRounded(sql)) this.#rounded.add(line, text);
+  }
+
+  /** Whether the numbers are more probably codes. A sign such as that of `(3)` is believed among ordinary numbers. */
+  get isCodes(): boolean {
+    const { count, example } = this.#doubtful;
+    return !this.#isProven && (this.#hasPlus || (count > 0 && (count === this.count || !/[-−–)]$/.test(example))));
+  }
+
+  /** Whether all values are numbers or amounts. */
+  get isComplete(): boolean {
+    return this.count > 0 && this.texts.count + this.#codes.count === 0;
   }
 
   /** The narrowest type that keeps all values. */
   get type(): ColumnType {
-    return this.#type === "REAL" && this.#long !== null ? "TEXT" : (this.#type ?? "TEXT");
+    if (!this.isComplete || this.isCodes || this.#money.count + this.#percents.count > 0) return "TEXT";
+    return this.#hasFraction ? (this.#long.count > 0 ? "TEXT" : "REAL") : "INTEGER";
   }
 
-  /** The first value that keeps a column of mostly numbers from being one of numbers. Codes don't count. */
-  get outlier(): string | null {
-    if (this.#type === "REAL") return this.#long;
-    return this.#others * 2 < this.#count ? this.#outlier : null;
+  /** Returns why a column that looks like numbers is text. Codes and phone numbers need no explanation. */
+  whyText(): readonly string[] {
+    const advice = this.isComplete ? " Choose the type real to compute with it." : "";
+    if (this.count <= this.texts.count + this.#codes.count) return [];
+    return [
+      this.texts.warning("is text because of “{}”."),
+      this.#percents.warning("is text because of the unit in “{}”."),
+      this.#money.warning(`is text because of the unit in “{}”.${advice}`),
+      this.#hasFraction ? this.#long.warning("is text because of “{}”.") : [],
+      this.isCodes && !this.#doubtful.example.startsWith("+")
+        ? this.#doubtful.warning(`is text because “{}” looks like a code.${advice}`)
+        : [],
+    ].flat();
   }
+
+  /** Returns what a column of numbers changes. */
+  changes(type: ColumnType, takesText: boolean): readonly string[] {
+    // Beyond the compared numbers, a mix of scales is the sign that is left.
+    const mayMerge = this.count > this.#comparedMax && this.#scaleMin < this.#paddedScaleMax;
+    return [
+      takesText && this.texts.count > this.count
+        ? []
+        : this.texts.warning("is a column of numbers, but has text such as “{}”."),
+      this.#percents.warning("is a column of numbers, but has percentages such as “{}”, which stay text."),
+      this.#codes.warning("has codes such as “{}”, whose digits a column of numbers doesn't keep."),
+      this.#doubtful.warning("has values such as “{}”, which were read as numbers but may be codes."),
+      this.#money.warning("has amounts such as “{}”, whose currency was removed."),
+      this.#grouped.warning("has numbers such as “{}”, whose grouping marks were removed."),
+      type === "REAL" ? this.#long.warning("has integers such as “{}”, which a REAL rounds.") : [],
+      this.#rounded.warning("has numbers such as “{}”, which a REAL rounds."),
+      this.#merged.count === 0 && mayMerge
+        ? this.#padded.warning(
+            "has numbers with and without trailing zeros, such as “{}”, so distinct texts may become one number.",
+          )
+        : this.#merged.warning(
+            "has distinct texts that become one number, such as “{}”. Choose the type text to keep them.",
+          ),
+    ].flat();
+  }
+}
+
+/** The way in which a column is stored. */
+export interface Storage {
+  readonly type: ColumnType;
+  /** The order in which its dates are converted. Null: its texts stay. */
+  readonly dates: DateOrder | null;
+  /** Whether a numeric column of a table has a type that is also meant for texts, such as DATE. */
+  readonly takesText?: boolean;
+}
+
+/** The choices that the user, or a table that exists, has made for a column. */
+interface ColumnChoices {
+  readonly type: ColumnType | undefined;
+  readonly dates: DateOrder | "keep" | undefined;
 }
 
 /** The values of a column so far. Its memory does not grow with them. */
 export class ColumnTally {
-  readonly numbers = { ".": new NumberTally("."), ",": new NumberTally(",") };
+  readonly numbers: Readonly<Record<DecimalMark, NumberTally>>;
+  readonly #point: NumberTally;
+  readonly #comma: NumberTally;
   readonly dates = new DateTally();
-  readonly warnings = new Warnings();
+  readonly losses = new Warnings();
+  /** Words for a missing value. */
+  readonly #missing = new Occurrences();
+  /** Possible numbers with a point or a comma. */
+  readonly #marked = new Occurrences();
+  /** Cells that a spreadsheet marks as text. They are converted only at the user's request. */
+  readonly textCells = new Occurrences();
   isEmpty = true;
-  /** The first value with a point or a comma. */
-  marked: string | null = null;
-  /** The first value, if all are numbers with a currency or a percent sign. Null: the column has no value yet. */
-  amount: string | false | null = null;
-  readonly #amounts = { ".": new NumberTally("."), ",": new NumberTally(",") };
 
-  add(field: Field): void {
-    if (typeof field !== "string") {
-      this.isEmpty &&= field.text.trim() === "";
-      if (field.type === null || (field.raw !== undefined && isMissing(field.text))) return;
-      for (const tally of [this.numbers["."], this.numbers[","]]) tally.widen(field.type, field.text);
-      return;
-    }
-    this.isEmpty &&= field.trim() === "";
-    if (isMissing(field)) return;
-    this.numbers["."].add(field);
-    this.numbers[","].add(field);
-    this.dates.add(field);
-    if (this.amount !== false) this.amount = withUnit.test(field) && (this.amount ?? field.trim());
-    if (this.amount) for (const tally of Object.values(this.#amounts)) tally.add(withoutUnit(field));
-    if (this.marked === null && /[.,]/.test(field)) this.marked = field.trim();
+  /** `width` is the number of columns, which share the memory for comparing numbers. */
+  constructor(width: number) {
+    const comparedMax = Math.min(1000, Math.ceil(20_000 / width));
+    this.#point = new NumberTally(".", comparedMax);
+    this.#comma = new NumberTally(",", comparedMax);
+    this.numbers = { ".": this.#point, ",": this.#comma };
   }
 
-  /** Returns whether all values are numbers with this mark, or all are amounts. */
-  suits(mark: DecimalMark): boolean {
-    return (this.amount ? this.#amounts : this.numbers)[mark].type !== "TEXT";
+  add(field: Field, line: number): void {
+    if (typeof field !== "string") {
+      this.#addTyped(field, line);
+      return;
+    }
+    const scale = plainScale(field);
+    if (scale < 0 && isMissing(field)) {
+      if (field.trim() === "") return;
+      this.#missing.add(line, field);
+    } else {
+      this.#addNumber(field, scale, line);
+      this.dates.add(field, line);
+    }
+    this.isEmpty = false;
+  }
+
+  #addTyped(field: TypedField, line: number): void {
+    if (field.loss !== undefined) this.losses.add(field.loss, line, field.text);
+    this.isEmpty &&= field.text.trim() === "";
+    if (field.raw !== undefined) {
+      if (!isMissing(field.raw)) this.textCells.add(line, field.text);
+      this.add(field.raw, line);
+      return;
+    }
+    this.#point.addTyped(field, line);
+    this.#comma.addTyped(field, line);
+  }
+
+  /** Returns the warnings about the column if it is stored in this way. Each is the rest of a sentence that begins with its name. */
+  remarks(
+    { type, dates, takesText = false }: Storage,
+    { mark, isDoubtful }: MarkGuess,
+    choices: ColumnChoices,
+  ): readonly string[] {
+    const [own, other] = mark === "." ? [this.#point, this.#comma] : [this.#comma, this.#point];
+    const remarks = [...this.losses.list()];
+    if (this.textCells.count === 0 || choices.dates !== undefined)
+      remarks.push(...this.dates.warnings(dates, choices.dates));
+    if (dates !== null || type !== "TEXT")
+      remarks.push(...this.#missing.warning("has words for a missing value, such as “{}”, which become NULL."));
+    if (dates !== null || (type === "TEXT" && choices.type === "TEXT")) return remarks;
+    if (type !== "TEXT") {
+      const doubt =
+        isDoubtful && own.count === other.count
+          ? this.#marked.warning("has numbers such as “{}”, which can be read in two ways. Check the decimal mark.")
+          : [];
+      return [...remarks, ...own.changes(type, takesText), ...doubt];
+    }
+    if (this.textCells.count > 0)
+      return this.textCells.count * 2 < own.count + own.texts.count
+        ? [...remarks, ...this.textCells.warning("is text because of the text cell “{}”.")]
+        : remarks;
+    return [
+      ...remarks,
+      ...(other.isComplete && !other.isCodes && !own.isComplete
+        ? own.texts.warning("is text because of the decimal mark in “{}”.")
+        : own.whyText()),
+    ];
+  }
+
+  #addNumber(text: string, scale: number, line: number): void {
+    if (scale === 0) {
+      this.#point.addPlain(text, 0, line);
+      this.#comma.addPlain(text, 0, line);
+    } else if (scale > 0) {
+      const isPoint = text.charCodeAt(text.length - scale - 1) === 0x2e;
+      const other = isPoint ? this.#comma : this.#point;
+      (isPoint ? this.#point : this.#comma).addPlain(text, scale, line);
+      this.#marked.add(line, text);
+      // Three decimals may be a group of digits, until a value rules the other mark out.
+      if (scale === 3 && other.texts.count <= other.count) other.add(text, line);
+      else other.texts.add(line, text);
+    } else if (mayBeNumber(text)) {
+      this.#point.add(text, line);
+      this.#comma.add(text, line);
+      if (text.includes(".") || text.includes(",")) this.#marked.add(line, text);
+    } else {
+      this.#point.texts.add(line, text);
+      this.#comma.texts.add(line, text);
+    }
+  }
+
+  /** Returns the only mark with which all values are numbers, or else with `isLenient` the one with which more of them are. */
+  vote(isLenient: boolean): DecimalMark | null {
+    const [point, comma] = [this.#point, this.#comma];
+    if (point.isCodes || comma.isCodes || point.count === comma.count) return null;
+    const best = point.count > comma.count ? "." : ",";
+    const { isComplete, count, texts } = this.numbers[best];
+    return isComplete || (isLenient && count >= texts.count) ? best : null;
   }
 }
 
 /** Keys that are kept to find a double one. Longer columns must ascend. */
 const keysMax = 100_000;
+const shortInteger = /^(?:0|-?[1-9]\d{0,17})$/;
 
 /** Tells whether all values of a column are distinct integers. */
 export class KeyTally {
@@ -137,7 +315,7 @@ export class KeyTally {
 
   add(text: string): void {
     if (!this.isKey) return;
-    const key = shortInteger.test(text.trim()) ? Number(text) : Number.NaN;
+    const key = plainScale(text) === 0 || shortInteger.test(text.trim()) ? Number(text) : Number.NaN;
     const hasRoom = this.#seen.size < keysMax;
     this.isKey = key > this.#highest || (hasRoom && !Number.isNaN(key) && !this.#seen.has(key));
     this.#highest = Math.max(this.#highest, key);
@@ -147,18 +325,16 @@ export class KeyTally {
 
 export interface MarkGuess {
   readonly mark: DecimalMark;
-  /** A value such as `1.234` that the other mark reads otherwise, if nothing in the file decides between them. */
-  readonly doubt: string | null;
+  /** Whether no column proves the mark, or one contradicts it. */
+  readonly isDoubtful: boolean;
 }
 
 /** Returns the decimal mark with which more columns are numbers, or else `usual`. */
 export function guessMark(columns: readonly ColumnTally[], usual: DecimalMark): MarkGuess {
-  const [points = [], commas = []] = ([".", ","] as const).map((mark) =>
-    columns.filter((column) => column.suits(mark)),
-  );
-  if (points.length !== commas.length) return { mark: points.length > commas.length ? "." : ",", doubt: null };
-  return {
-    mark: usual,
-    doubt: (usual === "." ? points : commas).find(({ marked }) => marked !== null)?.marked ?? null,
-  };
+  for (const isLenient of [false, true]) {
+    const votes = columns.map((column) => column.vote(isLenient));
+    const [points = 0, commas = 0] = [".", ","].map((mark) => votes.filter((vote) => vote === mark).length);
+    if (points !== commas) return { mark: points > commas ? "." : ",", isDoubtful: isLenient || points * commas > 0 };
+  }
+  return { mark: usual, isDoubtful: true };
 }

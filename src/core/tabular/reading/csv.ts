@@ -6,7 +6,7 @@ export const separators = [",", ";", "\t", "|"] as const;
 export type Separator = string;
 
 /** Excel's way to name the separator. */
-const hint = /^"?sep=(.)"?[,;\t]*(?:\r\n?|\n)/i;
+export const hint = /^"?sep=(.)"?[,;\t]*(?:\r\n?|\n)/i;
 
 /** Excel has 16,384 columns, and may save the empty ones. */
 const fieldsMax = 16_384;
@@ -115,41 +115,4 @@ export function* csvLines(pieces: Iterator<string>, separator: Separator, length
     for (let record = scanner.next(); record !== null; record = scanner.next()) yield record;
     [at, number] = [scanner.at, scanner.line];
   }
-}
-
-/** Returns the most frequent number, and how often it occurs. Of equally frequent ones the largest wins. */
-export function commonest(numbers: readonly number[]): readonly [number: number, times: number] {
-  const times = new Map<number, number>();
-  for (const number of numbers) times.set(number, (times.get(number) ?? 0) + 1);
-  return [...times].sort(([a, aTimes], [b, bTimes]) => bTimes - aTimes || b - a)[0] ?? [0, 0];
-}
-
-/** Returns the numbers of fields in the first lines. A quote that is never closed ends them. */
-function widthsOf(text: string, separator: Separator): readonly number[] {
-  const widths: number[] = [];
-  try {
-    for (const { fields } of csvLines([text].values(), separator, text.length))
-      if (fields.join("").trim() !== "" && widths.push(fields.length) === 200) break;
-  } catch {
-    // The fault is reported when the file is read.
-    if (widths.length === 0 && text.includes('"')) return widthsOf(text.replaceAll('"', ""), separator);
-  }
-  return widths;
-}
-
-/** Returns the number of first lines that a separator splits into equally many fields. */
-function fitOf(text: string, separator: Separator): number {
-  const widths = widthsOf(text, separator);
-  const [width, times] = commonest(widths);
-  // Commas in a column of values are no separators if its head has none.
-  const isOneColumn =
-    width < 2 || (separator === "," && width === 2 && widths[0] === 1 && /^[^\n]*\n-?[\d.]+,\d+\s/.test(text));
-  return isOneColumn ? 0 : times;
-}
-
-/** Returns the separator that fits a file's start best. Commas also stand in numbers and sentences, so they lose a tie. */
-export function guessSeparator(text: string): Separator {
-  const named = hint.exec(text)?.[1];
-  const fits = (["\t", ";", ",", "|"] as const).map((separator) => ({ separator, fit: fitOf(text, separator) }));
-  return named ?? fits.reduce((best, other) => (other.fit > best.fit ? other : best)).separator;
 }

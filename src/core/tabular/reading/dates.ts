@@ -1,4 +1,5 @@
 /** Dates as people write them, and as SQLite sorts and computes them. */
+import { Occurrences } from "./warnings.ts";
 
 /** Day first or month first. */
 export type DateOrder = "dmy" | "mdy";
@@ -6,18 +7,22 @@ export type DateOrder = "dmy" | "mdy";
 const months = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 const iso = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d[\d:.Z+-]*)?$/;
 const withTime = /^(.{6,20}?)(?:,? (\d\d?):(\d\d)(?::(\d\d))?(?:\s?([ap])m)?)?$/i;
+const shortYear = /^\d\d?[./ -]\w+[./ -]\d\d\b|, \d\d\b(?!:)/;
+/** Forms that are just as often a version, a bank's sort code, or a date with the year first. */
+const unsure = /^(?:\d\d?-\d\d?-|\d\.\d\d?\.|\d\d\.\d\.)\d\d$/;
 
 const monthOf = (name = ""): number => months.indexOf(name.slice(0, 3).toLowerCase()) + 1;
 const twoDigits = (part: number | string): string => String(part).padStart(2, "0");
+/** Two digits are a year from 1969 to 2068, as in POSIX. */
+const yearOf = (text = ""): number => Number(text) + (text.length !== 2 ? 0 : text < "69" ? 2000 : 1900);
 
-/** Returns year, month and day. Years have four digits, and no country writes the month first with points. */
+/** Returns year, month and day. */
 function partsOf(text: string, order: DateOrder): readonly number[] {
-  const [, first = "", mark, second, third = ""] = /^(\d{1,4})([./-])(\d\d?)\2(\d{1,4})$/.exec(text) ?? [];
+  const [, first = "", , second, third = ""] = /^(\d{1,4})([./-])(\d\d?)\2(\d{1,4})$/.exec(text) ?? [];
   if (first.length === 4 && third.length <= 2) return [first, second, third].map(Number);
-  if (third.length === 4)
-    return (order === "dmy" || mark === "." ? [third, second, first] : [third, first, second]).map(Number);
-  const named = /^(?:(\d\d?)[ -]([a-z]{3,9})|([a-z]{3,9}) (\d\d?),?)[ -](\d{4})$/i.exec(text);
-  return named === null ? [] : [Number(named[5]), monthOf(named[2] ?? named[3]), Number(named[1] ?? named[4])];
+  if (first !== "") return [yearOf(third), ...(order === "dmy" ? [second, first] : [first, second]).map(Number)];
+  const named = /^(?:(\d\d?)[ -]([a-z]{3,9})|([a-z]{3,9}) (\d\d?),?)[ -](\d{4}|\d\d)$/i.exec(text);
+  return named === null ? [] : [yearOf(named[5]), monthOf(named[2] ?? named[3]), Number(named[1] ?? named[4])];
 }
 
 /** Returns a date as `2026-01-31` or `2026-01-31 14:05:00`, or null if the text is none. */
@@ -32,26 +37,68 @@ export function dateIn(text: string, order: DateOrder): string | null {
   return Number(hour) > 23 || Number(minute) > 59 ? null : `${start} ${twoDigits(hours)}:${minute}:${second}`;
 }
 
-/** The orders in which all values of a column so far are dates. */
+/** Surplus of other values after which a column is no longer searched for dates. */
+const othersMax = 100;
+
+/** The orders in which the values of a column so far are dates. */
 export class DateTally {
-  readonly fits = { dmy: true, mdy: true };
-  /** The first date that SQLite would not understand. */
-  example: string | null = null;
+  /** Dates that SQLite would not understand. */
+  readonly #written = new Occurrences();
+  readonly #misfits = { dmy: new Occurrences(), mdy: new Occurrences() };
+  #surplus = 0;
   /** Whether a value is a different date in each order. */
-  isAmbiguous = false;
+  #isAmbiguous = false;
 
-  add(text: string): void {
-    const { fits } = this;
-    if (!fits.dmy && !fits.mdy) return;
-    const [dmy, mdy] = [fits.dmy ? dateIn(text, "dmy") : null, fits.mdy ? dateIn(text, "mdy") : null];
-    [fits.dmy, fits.mdy] = [dmy !== null, mdy !== null];
-    if ((dmy ?? mdy ?? text) !== text) this.example ??= text.trim();
-    this.isAmbiguous = dmy !== null && mdy !== null && (this.isAmbiguous || dmy !== mdy);
+  add(text: string, line: number): void {
+    if (this.#surplus > othersMax) return;
+    const isIso = iso.test(text);
+    const dmy = isIso ? text : dateIn(text, "dmy");
+    const mdy = isIso ? text : dateIn(text, "mdy");
+    this.#surplus += (dmy ?? mdy) === null ? 1 : -1;
+    if (dmy === null) this.#misfits.dmy.add(line, text);
+    if (mdy === null) this.#misfits.mdy.add(line, text);
+    if ((dmy ?? mdy ?? text) !== text) this.#written.add(line, text);
+    this.#isAmbiguous ||= dmy !== null && mdy !== null && dmy !== mdy;
   }
 
-  /** Returns the order in which the column is converted. Null: it stays as it is. */
-  order(chosen: DateOrder | "keep" | undefined): DateOrder | null {
-    if (this.example === null || chosen === "keep" || (chosen === undefined && this.isAmbiguous)) return null;
-    return (chosen === undefined ? (["dmy", "mdy"] as const) : [chosen]).find((order) => this.fits[order]) ?? null;
+  get #fitting(): readonly DateOrder[] {
+    return (["dmy", "mdy"] as const).filter((order) => this.#written.count > 0 && this.#misfits[order].count === 0);
   }
+
+  /** The only order in which all values are dates, or null. */
+  get proven(): DateOrder | null {
+    const [first = null, second] = this.#fitting;
+    return second === undefined && !unsure.test(this.#written.example) ? first : null;
+  }
+
+  /** Returns the order in which the column is converted. Null: it stays as it is. `settled` is what the file's other columns prove. */
+  order(chosen: DateOrder | "keep" | undefined, settled: DateOrder | null): DateOrder | null {
+    const { example } = this.#written;
+    if (chosen !== undefined) return this.#fitting.find((order) => order === chosen) ?? null;
+    if (unsure.test(example)) return null;
+    if (this.#fitting.length < 2 || !this.#isAmbiguous) return this.#fitting[0] ?? null;
+    // Countries that write dates with points put the day first.
+    return settled ?? (example.includes(".") ? "dmy" : null);
+  }
+
+  /** Returns the warnings for a column that is converted in `order`. */
+  warnings(order: DateOrder | null, chosen: DateOrder | "keep" | undefined): readonly string[] {
+    const { example, count } = this.#written;
+    const century = shortYear.test(example) ? " Years with two digits are read as 1969 to 2068." : "";
+    if (order !== null) return this.#written.warning(`has dates: {} becomes ${dateIn(example, order)}.${century}`);
+    if (count === 0 || this.#surplus > 0 || chosen === "keep") return [];
+    if (chosen === undefined && this.#fitting.length > 0)
+      return this.#written.warning("keeps dates like {}. Choose whether the day or the month is first.");
+    const { dmy, mdy } = this.#misfits;
+    const tried = chosen ?? (dmy.count <= mdy.count ? "dmy" : "mdy");
+    return this.#misfits[tried].warning(
+      `keeps dates like ${example}, because “{}” is not a date in the order ${tried}.`,
+    );
+  }
+}
+
+/** Returns the order that some columns prove and none contradicts, or null. */
+export function settledOrder(columns: readonly DateTally[]): DateOrder | null {
+  const [first = null, second] = new Set(columns.flatMap(({ proven }) => proven ?? []));
+  return second === undefined ? first : null;
 }

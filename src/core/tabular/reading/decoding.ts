@@ -1,5 +1,5 @@
 /** The text of a file whose encoding nobody states. */
-import type { FileBytes, Work } from "./lines.ts";
+import { type FileBytes, FileFault, type Work } from "./lines.ts";
 
 /** Returns the kind of UTF-16 that a byte order mark or the zeros in Latin text show, or null. */
 function utf16Of(bytes: FileBytes): string | null {
@@ -36,15 +36,48 @@ export function* textPieces(bytes: FileBytes, encoding: string, fatal = false): 
 export const startOf = (bytes: FileBytes, count: number, encoding = utf16Of(bytes) ?? "utf-8"): string =>
   [...textPieces(bytes.subarray(0, count), encoding)].join("");
 
-/** Finds the encoding. Text that is neither UTF-16 nor UTF-8 counts as that of a western Windows. */
+/** Finds the encoding. Text without a byte order mark that is neither UTF-16 nor UTF-8 counts as that of a western Windows. */
 export function* guessEncoding(bytes: FileBytes): Work<string> {
   const utf16 = utf16Of(bytes);
   if (utf16 !== null) return utf16;
+  if (bytes.subarray(0, 3).join() === "239,187,191") return "utf-8";
   try {
     for (const _ of textPieces(bytes, "utf-8", true)) yield;
     return "utf-8";
   } catch (error) {
     if (!(error instanceof TypeError)) throw error;
     return "windows-1252";
+  }
+}
+
+/** Yields the physical lines of a text with their numbers. */
+export function* textLines(pieces: Iterable<string>, lengthMax: number): Generator<readonly [number, string]> {
+  let [rest, number] = ["", 1];
+  let isAfterReturn = false;
+  for (const piece of pieces) {
+    const [first, ...others] = piece.slice(isAfterReturn && piece.startsWith("\n") ? 1 : 0).split(/\r\n?|\n/);
+    isAfterReturn = piece.endsWith("\r");
+    rest += first;
+    if (rest.length > lengthMax) throw new FileFault(`Line ${number} has more than ${lengthMax} characters.`);
+    for (const next of others) {
+      yield [number++, rest];
+      rest = next;
+    }
+  }
+  yield [number, rest];
+}
+
+/** Yields a text with its first `count` lines emptied, so that their quotes mean nothing and the other lines keep their numbers. */
+export function* withoutLines(pieces: Iterable<string>, count: number): Generator<string> {
+  let [left, isAfterReturn] = [count, false];
+  for (const piece of pieces) {
+    const rest = piece.slice(isAfterReturn && piece.startsWith("\n") ? 1 : 0);
+    const before = left;
+    const lineEnd = /\r\n?|\n/g;
+    while (left > 0 && lineEnd.test(rest)) left--;
+    isAfterReturn = before > 0 && rest.endsWith("\r") && (left > 0 || lineEnd.lastIndex === rest.length);
+    // Spaces stand for a long line, so that the limit for lines still ends it.
+    yield "\n".repeat(before - left) +
+      (left === 0 ? rest.slice(lineEnd.lastIndex) : before === left ? " ".repeat(rest.length) : "");
   }
 }

@@ -34,13 +34,13 @@ export interface Line<F extends Field = Field> {
   readonly fields: readonly F[];
 }
 
-/** The table of a file. `heads` and `skipped` are complete once all rows have been read. */
+/** The table of a file. `heads` and `remarks` are complete once all rows have been read. */
 export interface Sheet {
   /** Names as the file has them. They may be empty, double or missing. */
   readonly heads: readonly string[];
   readonly hasHead: boolean;
-  /** Lines above and below the table that are left out, such as a title or a sum. */
-  readonly skipped: readonly string[];
+  /** Returns the warnings about the header, and about lines that are left out, such as a title or a sum. */
+  remarks(): readonly string[];
   /** Reads the file from its start. Yields null for a line without a row. */
   rows(): Iterable<Line | null>;
 }

@@ -1,6 +1,7 @@
-/** Reads files with a JSON object on each line. */
-import { typeOfNumber } from "./column-types.ts";
+/** Reads JSON objects, one on each line or in an array. */
+import { textLines } from "./decoding.ts";
 import { columnsMax, FileFault, type Sheet, type TypedField } from "./lines.ts";
+import { typeOfNumber } from "./numbers.ts";
 
 const absent: TypedField = { type: null, text: "" };
 
@@ -33,7 +34,9 @@ function membersOf(text: string, number: number): readonly (readonly [string, Ty
   } catch {
     // The runtimes' own messages differ.
   }
-  throw new FileFault(`Line ${number} is no JSON object. NDJSON has a whole object on each line.`);
+  throw new FileFault(
+    `Line ${number} is no JSON object. Expected a whole object on each line, or an array of objects.`,
+  );
 }
 
 /** A comment, or the fence of a block of Markdown. */
@@ -41,35 +44,55 @@ const aside = "(?:#|//|```)";
 const isAside = new RegExp(`^\\s*${aside}`);
 const start = new RegExp(`^(?:\\s*${aside}[^\\r\\n]*[\\r\\n])*\\s*\\{\\s*["}]`);
 
-/** Returns whether the start of a file is NDJSON. */
-export const isNdjson = (text: string): boolean => start.test(text);
+const arrayStart = /^\s*\[\s*(?:\{|\]\s*$)/;
 
-function* textLines(pieces: Iterable<string>, lengthMax: number): Generator<readonly [number, string]> {
-  let [rest, number] = ["", 1];
-  let isAfterReturn = false;
+/** Returns whether the start of a file is NDJSON or an array of objects. */
+export const isJson = (text: string): boolean => start.test(text) || arrayStart.test(text);
+
+/** Yields the objects of a JSON array with their lines, and an empty text for each piece so that the caller can pause. */
+function* arrayItems(pieces: Iterable<string>, lengthMax: number): Generator<readonly [number, string]> {
+  let [item, line, itemLine, depth, expected] = ["", 1, 1, 0, "["];
+  let [isInString, isEscaped] = [false, false];
   for (const piece of pieces) {
-    const [first, ...others] = piece.slice(isAfterReturn && piece.startsWith("\n") ? 1 : 0).split(/\r\n?|\n/);
-    isAfterReturn = piece.endsWith("\r");
-    rest += first;
-    if (rest.length > lengthMax) throw new FileFault(`Line ${number} has more than ${lengthMax} characters.`);
-    for (const next of others) {
-      yield [number++, rest];
-      rest = next;
+    let from = 0;
+    for (let at = 0; at < piece.length; at++) {
+      const sign = piece[at] ?? "";
+      if (sign === "\n") line++;
+      if (isInString) {
+        isInString = isEscaped || sign !== '"';
+        isEscaped = !isEscaped && sign === "\\";
+      } else if (depth > 0) {
+        isInString = sign === '"';
+        depth += sign === "{" ? 1 : sign === "}" ? -1 : 0;
+        if (depth === 0) yield [itemLine, item + piece.slice(from, at + 1)];
+      } else if (sign.trim() !== "") {
+        if (!expected.includes(sign))
+          throw new FileFault(
+            `Line ${line} has “${sign}” where a JSON array of objects has ${[...expected].join(" or ") || "ended"}.`,
+          );
+        expected = { "[": "{]", "{": ",]", ",": "{" }[sign] ?? "";
+        if (sign === "{") [item, itemLine, from, depth] = ["", line, at, 1];
+      }
     }
+    if (depth > 0) item += piece.slice(from);
+    if (item.length > lengthMax)
+      throw new FileFault(`The object in line ${itemLine} has more than ${lengthMax} characters.`);
+    yield [line, ""];
   }
-  yield [number, rest];
+  if (expected !== "") throw new FileFault(`The JSON array is cut off in line ${line}.`);
 }
 
 /** Returns the table with a column for each name that any line has. */
-export function ndjsonSheet(pieces: () => Iterable<string>, lengthMax: number): Sheet {
+export function jsonSheet(pieces: () => Iterable<string>, start: string, lengthMax: number): Sheet {
+  const objectsOf = arrayStart.test(start) ? arrayItems : textLines;
   const heads: string[] = [];
   const places = new Map<string, number>();
   return {
     heads,
     hasHead: true,
-    skipped: [],
+    remarks: () => [],
     *rows() {
-      for (const [number, text] of textLines(pieces(), lengthMax)) {
+      for (const [number, text] of objectsOf(pieces(), lengthMax)) {
         if (text.trim() === "" || isAside.test(text)) {
           yield null;
           continue;

@@ -1,8 +1,9 @@
 /** The SQL that stores the table of a file. */
 import { affinityOf, literal, quoted } from "../writing/mod.ts";
-import { type DecimalMark, isMissing, isMoney, numberIn, typeOfNumber, withoutUnit } from "./column-types.ts";
+import { isMissing } from "./column-types.ts";
 import { dateIn } from "./dates.ts";
 import { type Field, FileFault, type Line } from "./lines.ts";
+import { type DecimalMark, numberIn } from "./numbers.ts";
 import type { Column, Reading } from "./reading.ts";
 
 /** A column of a file with its place in a table. */
@@ -12,7 +13,7 @@ export interface TargetColumn extends Column {
 }
 
 /** A reading with all choices that its import needs. */
-export interface Plan extends Pick<Reading, "sheet" | "mark"> {
+export interface Plan extends Pick<Reading, "sheet" | "mark" | "remarks"> {
   readonly table: string;
   readonly columns: readonly TargetColumn[];
 }
@@ -36,9 +37,7 @@ export function fieldSql(
   const text = typeof field === "object" ? (field.raw ?? "") : (field ?? "");
   if (dates !== null) return isMissing(text) ? "NULL" : literal(dateIn(text, dates) ?? text);
   if (type === "TEXT") return text === "" && isRequired !== true ? "NULL" : literal(text);
-  const number = numberIn(text, mark) ?? (isMoney(text) ? numberIn(withoutUnit(text), mark) : null);
-  if (number !== null && typeOfNumber(number) !== "TEXT") return number;
-  return isMissing(text) ? "NULL" : literal(text);
+  return numberIn(text, mark) ?? (isMissing(text) ? "NULL" : literal(text));
 }
 
 /** Returns the key that a new table gets if the file has no `id`. */
@@ -62,7 +61,7 @@ const plain = (name: string): string =>
 
 /** Returns the plan for a table that exists. Columns are matched by their names, or in a file without names by their order. */
 export function planFor(
-  { sheet, columns, mark, used }: Reading,
+  { sheet, columns, mark, used, remarksFor }: Reading,
   table: string,
   existing: readonly TableColumn[],
 ): Plan {
@@ -90,10 +89,11 @@ export function planFor(
       );
     taken.add(own);
     const affinity = affinityOf(own.type);
-    const type = affinity === "BLOB" ? column.type : affinity === "TEXT" ? "TEXT" : "REAL";
-    return { ...column, name: own.name, type, isRequired: own.isRequired };
+    const type = affinity === "BLOB" ? column.type : affinity === "NUMERIC" ? "INTEGER" : affinity;
+    const takesText = affinity === "NUMERIC" && !/NUM|DEC|MONEY/i.test(own.type);
+    return { ...column, name: own.name, type, takesText, isRequired: own.isRequired };
   });
-  return { sheet, mark, table, columns: matched };
+  return { sheet, mark, table, columns: matched, remarks: remarksFor(matched) };
 }
 
 /** Returns an `INSERT` without its values. */

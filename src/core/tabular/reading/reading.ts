@@ -2,13 +2,16 @@
 
 import type { Allowance, Page } from "../excel/mod.ts";
 import { distinctNames } from "../writing/mod.ts";
-import { ColumnTally, type ColumnType, type DecimalMark, guessMark, isMoney, KeyTally } from "./column-types.ts";
-import { csvLines, guessSeparator, type Separator } from "./csv.ts";
-import { type DateOrder, dateIn } from "./dates.ts";
-import { guessEncoding, startOf, textPieces } from "./decoding.ts";
+import { ColumnTally, type ColumnType, guessMark, KeyTally, type Storage } from "./column-types.ts";
+import { csvLines, hint, type Separator } from "./csv.ts";
+import { type DateOrder, settledOrder } from "./dates.ts";
+import { guessEncoding, startOf, textPieces, withoutLines } from "./decoding.ts";
 import { columnsMax, type FileBytes, FileFault, type Line, type Sheet, textIn, type Work } from "./lines.ts";
-import { isNdjson, ndjsonSheet } from "./ndjson.ts";
+import { isJson, jsonSheet } from "./ndjson.ts";
+import type { DecimalMark } from "./numbers.ts";
+import { guessSeparator, sampleText } from "./separator.ts";
 import { sheetOf } from "./sheet.ts";
+import { Occurrences } from "./warnings.ts";
 
 /** The bytes of a text file, or the sheets of an Excel file. */
 export type Source = FileBytes | readonly Page[];
@@ -32,13 +35,10 @@ export interface Choices {
 }
 
 /** A column of a file. */
-export interface Column {
+export interface Column extends Storage {
   readonly name: string;
   /** Its place among the fields of a line. */
   readonly place: number;
-  readonly type: ColumnType;
-  /** The order in which its dates are converted. Null: its texts stay. */
-  readonly dates: DateOrder | null;
   /** Whether it is named `id` and has distinct integers. */
   readonly isKey: boolean;
 }
@@ -54,6 +54,8 @@ export interface Reading {
   readonly used: Choices;
   /** Guesses that somebody should check. */
   readonly remarks: readonly string[];
+  /** Returns the remarks if the columns get the names and types of a table that exists. */
+  readonly remarksFor: (columns: readonly Column[]) => readonly string[];
 }
 
 const unlimited: Allowance = { take: () => undefined, pause: async () => undefined };
@@ -76,65 +78,100 @@ export async function sourceOf(bytes: FileBytes, allowance = unlimited): Promise
   const controls = text.replace(/[\t\r\n -\uffff]/g, "").length;
   if (start.startsWith("%PDF") || controls > 2 + text.length / 50)
     throw new FileFault("This file is neither CSV, NDJSON nor Excel.");
-  if (/^\s*(?:\[\s*[{["\d]|\{\s*\n\s*"|<[?!a-z])/i.test(text))
-    throw new FileFault("This file looks like JSON or XML. Save it as CSV, or as NDJSON with one object on each line.");
+  // A first field such as `<TICKER>` is a name.
+  if (/^\s*(?:\[\s*[["\d]|\{\s*\n\s*"|<[?!]|<[a-z](?![^<>]*>"?[,;\t|])(?:[^>]*=|[\s\S]*(?:<\/|\/>)))/i.test(text))
+    throw new FileFault("This file looks like JSON or XML. Save it as CSV, as NDJSON, or as a JSON array of objects.");
   return bytes;
 }
 
-/** Bytes from which the separator is guessed. */
+/** Bytes from which the format is guessed. */
 const sampleBytes = 100_000;
 const firstRowsMax = 6;
 
-function* openSheet(source: Source, choices: Choices, lengthMax: number): Work<readonly [Sheet, Choices]> {
-  if (isWorkbook(source)) return [sheetOf(() => source[choices.page ?? 0]?.lines() ?? [], choices), { mark: "." }];
-  const encoding = choices.encoding ?? (yield* guessEncoding(source));
-  const start = startOf(source, sampleBytes, encoding);
-  const pieces = (): Generator<string> => textPieces(source, encoding);
-  if (isNdjson(start)) return [ndjsonSheet(pieces, lengthMax), { encoding, mark: "." }];
-  const separator = choices.separator ?? guessSeparator(start);
-  return [sheetOf(() => csvLines(pieces(), separator, lengthMax), choices), { encoding, separator }];
+/** Opens the table of a file. `onPiece` sees the text before its rows are yielded. */
+function* openSheet(
+  source: Source,
+  choices: Choices,
+  lengthMax: number,
+  onPiece: (piece: string) => void,
+): Work<readonly [Sheet, Choices]> {
+  if (isWorkbook(source)) return [yield* sheetOf(() => source[choices.page ?? 0]?.lines() ?? [], choices), {}];
+  const bytes = source;
+  const encoding = choices.encoding ?? (yield* guessEncoding(bytes));
+  const start = startOf(bytes, sampleBytes, encoding);
+  function* pieces(): Generator<string> {
+    for (const piece of withoutLines(textPieces(bytes, encoding), choices.skip ?? 0)) {
+      onPiece(piece);
+      yield piece;
+    }
+  }
+  const sample = (yield* sampleText(pieces())) || start;
+  const jsonStart = choices.skip ? sample : start;
+  if (isJson(jsonStart)) return [jsonSheet(pieces, jsonStart, lengthMax), { encoding }];
+  const separator = choices.separator ?? hint.exec(start)?.[1] ?? (yield* guessSeparator(sample));
+  return [yield* sheetOf(() => csvLines(pieces(), separator, lengthMax), choices), { encoding, separator }];
 }
 
-/** Returns a remark about a column that stays text though it looks like numbers, or that has dates. */
-function columnRemark({ name, type, dates }: Column, tally: ColumnTally, mark: DecimalMark): string | null {
-  const { outlier } = tally.numbers[mark];
-  if (type === "TEXT" && outlier !== null) return `${name} is text because of “${outlier.slice(0, 40)}”.`;
-  if (type === "TEXT" && tally.amount) {
-    const advice = isMoney(tally.amount) && tally.suits(mark) ? " Choose the type real to compute with it." : "";
-    return `${name} is text because of the unit in “${tally.amount}”.${advice}`;
-  }
-  if (type === "TEXT" && !tally.suits(mark) && tally.suits(mark === "." ? "," : "."))
-    return `${name} is text because of the decimal mark in “${tally.marked?.slice(0, 40)}”.`;
-  const { example, isAmbiguous } = tally.dates;
-  if (example === null) return null;
-  if (dates !== null) return `${name} has dates: ${example} becomes ${dateIn(example, dates)}.`;
-  const advice = isAmbiguous
-    ? "Choose whether the day or the month is first."
-    : "SQLite sorts and computes only those like 2026-01-31.";
-  return `${name} keeps dates like ${example}. ${advice}`;
+/** Returns whether a quoted value has the separators and line ends of whole rows, as it does between two stray quotes. */
+function swallowsRows(text: string, place: number, width: number, separator: Separator): boolean {
+  const counts = text.split(/\r\n?|\n/).map((line) => line.split(separator).length);
+  return (
+    counts.length > 1 &&
+    width > 1 &&
+    counts[0] === width - place &&
+    counts.slice(1, -1).every((count) => count === width || count === 1) &&
+    (counts.at(-1) ?? 0) > place
+  );
 }
 
 /** Reads a whole file once to find its table. `lengthMax` limits the characters of a line. Throws a `FileFault`. */
 export function* survey(source: Source, choices: Choices, lengthMax: number): Work<Reading> {
-  const [sheet, used] = yield* openSheet(source, choices, lengthMax);
+  let isDamaged = false;
+  const [sheet, used] = yield* openSheet(source, choices, lengthMax, (piece) => {
+    isDamaged ||= piece.includes("\ufffd");
+  });
   const tallies: ColumnTally[] = [];
-  const tallyAt = (place: number): ColumnTally => (tallies[place] ??= new ColumnTally());
+  const tallyAt = (place: number): ColumnTally =>
+    (tallies[place] ??= new ColumnTally(Math.max(place + 1, sheet.heads.length)));
   const firstRows: Line[] = [];
   const key = new KeyTally();
-  let [rowCount, idPlace, shortLine] = [0, -1, 0];
+  const short = new Occurrences();
+  /** Looks for harm that the format has done to the texts of a row. */
+  function inspect({ number, fields }: Line): void {
+    for (const [place, text] of fields.map(textIn).entries()) {
+      if (text.includes("\ufffd"))
+        tallyAt(place).losses.add(`has bytes that are not valid in ${used.encoding}, as in “{}”.`, number, text);
+      if (
+        used.separator !== undefined &&
+        /[\r\n]/.test(text) &&
+        swallowsRows(text, place, Math.max(fields.length, sheet.heads.length), used.separator)
+      )
+        tallyAt(place).losses.add(
+          "has a value with separators and line ends. A stray quote may have joined rows.",
+          number,
+          text,
+        );
+    }
+  }
+  let [rowCount, idPlace] = [0, -1];
+  let previous: Line | null = null;
   for (const row of sheet.rows()) {
     yield;
     if (row === null) continue;
+    const { number, fields } = row;
     if (rowCount === 0) idPlace = (choices.columns ?? sheet.heads).findIndex((name) => name?.toLowerCase() === "id");
     if (rowCount++ < firstRowsMax) firstRows.push(row);
-    for (const [place, field] of row.fields.entries()) {
-      if (field !== "") tallyAt(place).add(field);
-      if (typeof field === "object" && field.loss !== undefined)
-        tallyAt(place).warnings.add(field.loss, row.number, field.text);
+    for (let place = 0; place < fields.length; place++) {
+      const field = fields[place] ?? "";
+      if (field !== "") tallyAt(place).add(field, number);
     }
-    key.add(textIn(row.fields[idPlace]));
-    if (shortLine === 0 && sheet.heads[row.fields.length]) shortLine = row.number;
+    if (idPlace >= 0) key.add(textIn(fields[idPlace]));
+    if (fields.length < sheet.heads.length && sheet.heads[fields.length]) short.add(number, "");
+    // Only a gap in the numbers can come from a row of several lines.
+    if (previous !== null && (isDamaged || number > previous.number + 1)) inspect(previous);
+    previous = row;
   }
+  if (previous !== null) inspect(previous);
   const places = Array.from({ length: Math.max(sheet.heads.length, tallies.length) }, (_, place) => place).filter(
     (place) => sheet.heads[place] || tallies[place]?.isEmpty === false,
   );
@@ -144,32 +181,40 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
     throw new FileFault(`This file has ${places.length} columns, but there are more types.`);
   if (choices.columns !== undefined && choices.columns.length !== places.length)
     throw new FileFault(`This file has ${places.length} columns, but columns has ${choices.columns.length} items.`);
-  const chosen = used.mark ?? choices.mark;
+  const surveyed = places.map(tallyAt);
   // Spreadsheets take semicolons in the countries with a decimal comma.
-  const { mark, doubt } =
-    chosen === undefined
-      ? guessMark(places.map(tallyAt), used.separator === ";" ? "," : ".")
-      : { mark: chosen, doubt: null };
+  const guess =
+    choices.mark === undefined
+      ? guessMark(surveyed, used.separator === ";" ? "," : ".")
+      : { mark: choices.mark, isDoubtful: false };
+  const { mark } = guess;
+  const settled = settledOrder(surveyed.map(({ dates }) => dates));
   const names = choices.columns ?? distinctNames(places.map((place, at) => sheet.heads[place] || `column_${at + 1}`));
   const columns = places.flatMap((place, at): readonly Column[] => {
     const name = names[at];
     if (typeof name !== "string") return [];
-    const { numbers, dates } = tallyAt(place);
+    const { numbers, dates, textCells } = tallyAt(place);
     const isKey = place === idPlace && name.toLowerCase() === "id" && key.isKey;
-    const type = choices.types?.[at] ?? numbers[mark].type;
-    return [{ name, place, type, dates: dates.order(choices.dates), isKey }];
+    const type = choices.types?.[at] ?? (textCells.count > 0 ? "TEXT" : numbers[mark].type);
+    const order = textCells.count > 0 && choices.dates === undefined ? null : dates.order(choices.dates, settled);
+    return [{ name, place, type, dates: order, isKey }];
   });
-  const remarks = [
-    sheet.skipped.length > 0 && `Left out: ${sheet.skipped.join(" · ").slice(0, 200)}`,
-    rowCount === 0 && "This file has only one line, which was read as the names of the columns.",
-    shortLine > 0 && `Line ${shortLine} has fewer values than there are columns.`,
-    doubt !== null && `${doubt} can be read in two ways. Check the decimal mark.`,
-    choices.encoding === undefined &&
-      used.encoding === "windows-1252" &&
-      "This file is not in UTF-8. Check letters such as é and ü.",
-    ...columns.flatMap((column) => columnRemark(column, tallyAt(column.place), mark) ?? []).slice(0, 5),
-    ...columns.flatMap(({ name, place }) => tallyAt(place).warnings.about(name)),
-  ].filter((remark) => remark !== false);
+  const remarksFor = (stored: readonly Column[], isDeclared = true): readonly string[] =>
+    [
+      ...sheet.remarks(),
+      rowCount === 0 && "This file has only one line, which was read as the names of the columns.",
+      ...short.warning("Some lines have fewer values than there are columns.", "line"),
+      choices.encoding === undefined &&
+        used.encoding === "windows-1252" &&
+        "This file is not in UTF-8. Check letters such as é and ü.",
+      sheet.heads.join().includes("\ufffd") && `The header has bytes that are not valid in ${used.encoding}.`,
+      ...stored.flatMap((column) => {
+        const type = isDeclared ? column.type : choices.types?.[places.indexOf(column.place)];
+        return tallyAt(column.place)
+          .remarks(column, guess, { type, dates: choices.dates })
+          .map((remark) => `${column.name} ${remark}`);
+      }),
+    ].filter((remark) => remark !== false);
   return {
     sheet,
     columns,
@@ -177,7 +222,8 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
     firstRows,
     mark,
     used: { ...choices, ...used, mark, hasHead: sheet.hasHead },
-    remarks,
+    remarks: remarksFor(columns, false),
+    remarksFor,
   };
 }
 

@@ -1,54 +1,15 @@
 /** The table within the lines of a file: its heads and its rows. */
-import { numberIn, withoutUnit } from "./column-types.ts";
-import { commonest } from "./csv.ts";
-import { type Field, FileFault, type Line, type Sheet, textIn } from "./lines.ts";
+import { type Field, FileFault, type Line, type Sheet, textIn, type Work } from "./lines.ts";
+import { footerTest, hasGap, isHead, isValue, nearMax, tableStart } from "./table-start.ts";
+import { Occurrences } from "./warnings.ts";
 
 const isFilled = (field: Field): boolean => textIn(field).trim() !== "";
-const filledIn = (record: readonly string[]): number => record.filter(isFilled).length;
-const isNumeric = (text: string): boolean => numberIn(text, ".") !== null || numberIn(text, ",") !== null;
+const shown = ({ fields }: Line): string => fields.filter(isFilled).map(textIn).join(" ").slice(0, 200);
 
-/** Returns whether a record names the columns. Heads may be years, but no other numbers and no dates. */
-const isHead = (record: readonly string[]): boolean =>
-  !record.some((text) => (isNumeric(text) && !/^(?:19|20)\d\d$/.test(text.trim())) || /^\d{4}-\d\d-\d\d/.test(text)) &&
-  !record.every(isNumeric);
-
-/** Returns whether a last record is a sum, or the end of a block of Markdown. */
-const isFooter = ([first = "", ...others]: readonly Field[]): boolean =>
-  /^(?:```|(?:grand )?total:?|summe?:?|gesamt(?:summe|ergebnis)?:?)$/i.test(textIn(first).trim()) &&
-  others.every((text) => !isFilled(text) || isNumeric(withoutUnit(textIn(text))));
-
-const titleLinesMax = 10;
-
-const sampleLinesMax = 200;
-/** Lines that are searched for the sample, empty ones included. */
-const searchedLinesMax = 20_000;
-
-function sampleOf(lines: Iterable<Line>, skip: number): readonly Line<string>[] {
-  const sample: Line<string>[] = [];
-  for (const line of lines) {
-    if (line.number <= skip) continue;
-    if (line.fields.some(isFilled)) sample.push({ number: line.number, fields: line.fields.map(textIn) });
-    if (sample.length === sampleLinesMax || (sample.length === 0 && line.number > skip + searchedLinesMax)) break;
-    if (line.number - (sample[0]?.number ?? line.number) > searchedLinesMax) break;
-  }
-  return sample;
-}
-
-/** Returns the place of the first line that is no title. */
-function tableStart(sample: readonly Line<string>[]): number {
-  const lines = sample.length > 2 && isFooter(sample.at(-1)?.fields ?? []) ? sample.slice(0, -1) : sample;
-  const [usual] = commonest(lines.map(({ fields }) => filledIn(fields)));
-  const isTitle = ({ fields }: Line<string>): boolean =>
-    fields[0]?.startsWith("# ") ||
-    (filledIn(fields) === 1 && usual > 1 && (usual > 2 || isFilled(fields[0] ?? ""))) ||
-    filledIn(fields) * 2 < usual;
-  return Math.max(
-    0,
-    lines.slice(0, titleLinesMax).findIndex((line) => !isTitle(line)),
-  );
-}
-
-const shown = ({ fields }: Line): string => fields.filter(isFilled).map(textIn).join(" ");
+/** Size of the sample in which the table must begin, in characters and a share for each field. Leading comments don't count. */
+const sampleSizeMax = 1_000_000;
+/** Lines at the end of a file that may be a footer. */
+const footerLinesMax = 10;
 
 /** The user's choices about the start of the table. */
 interface StartChoices {
@@ -56,48 +17,90 @@ interface StartChoices {
   readonly skip?: number | undefined;
 }
 
+function* sampleOf(lines: Iterable<Line>, skip: number, dropsComments: boolean): Work<readonly Line<string>[]> {
+  const sample: Line<string>[] = [];
+  let size = 0;
+  for (const { number, fields } of lines) {
+    yield;
+    if (number <= skip || !fields.some(isFilled)) continue;
+    const texts = fields.map(textIn);
+    if (dropsComments && sample.length === 1 && sample[0]?.fields[0]?.startsWith("# ")) [sample.length, size] = [0, 0];
+    sample.push({ number, fields: texts });
+    size += texts.reduce((sum, text) => sum + text.length + 8, 50);
+    if (size > sampleSizeMax && sample.length > 2) break;
+  }
+  return sample;
+}
+
 /** Finds the table. Throws if there is none. */
-export function sheetOf(lines: () => Iterable<Line>, { hasHead: headChoice, skip }: StartChoices): Sheet {
-  const sample = sampleOf(lines(), skip ?? 0);
-  const start = headChoice === false || skip !== undefined ? 0 : tableStart(sample);
-  if (sample[start] === undefined) throw new FileFault("This file is empty.");
+export function* sheetOf(lines: () => Iterable<Line>, { hasHead: headChoice, skip }: StartChoices): Work<Sheet> {
+  const guessesStart = headChoice !== false && skip === undefined;
+  const sample = yield* sampleOf(lines(), skip ?? 0, guessesStart);
+  const start = guessesStart ? yield* tableStart(sample) : 0;
+  if (sample[start] === undefined)
+    throw new FileFault(
+      skip ? `This file has nothing below line ${skip}. Choose a smaller skip.` : "This file is empty.",
+    );
   const { number: firstNumber, fields: first } = sample[start];
-  const hasHead = headChoice ?? isHead(first);
+  const below = sample.slice(start + 1, start + 1 + nearMax).map(({ fields }) => fields);
+  const hasHead = headChoice ?? isHead(first, below);
   // A space after each separator of the head is no part of the values either.
   const isSpaced = first.length > 1 && first.slice(1).every((text) => text.startsWith(" "));
-  const skipped = sample.slice(0, start).map(shown);
-  const mayHaveFooter = headChoice !== false && sample.length > 2;
+  const isFooter =
+    headChoice !== false && below.length > 1 ? footerTest(below.slice(0, Math.max(1, below.length >> 1))) : () => false;
+  const isSure =
+    headChoice !== undefined ||
+    (hasHead &&
+      first.every((text) => !isValue(text) || (/^(?:19|20)\d\d$/.test(text) && first.filter(isValue).length > 1)));
+  const guess = `Line ${firstNumber} has numbers or dates, ${hasHead ? "but was read as the names of the columns. If it is a row, choose no header" : "so the file was read without names. If they are names, choose a header"}.`;
+  let [skipped, skippedText] = [new Occurrences(), ""];
 
-  function rowOf({ number, fields }: Line): Line | null {
+  function leaveOut(line: Line): null {
+    skipped.add(line.number, "");
+    if (skippedText.length < 200) skippedText += (skippedText && " · ") + shown(line);
+    return null;
+  }
+
+  function rowOf(line: Line): Line | null {
+    const { number, fields } = line;
     if (hasHead && fields.length > first.length && fields.slice(first.length).some(isFilled))
       throw new FileFault(
-        `Line ${number} has ${fields.length} values for ${first.length} columns. Choose another separator, or put values that contain it in quotes.`,
+        `Line ${number} has ${fields.length} values for ${first.length} columns. Choose another separator, put values that contain it in quotes, or skip the lines above the table.`,
       );
     // Joined files repeat their head.
-    const mayBeHead = hasHead && (number === firstNumber || (first.length > 1 && textIn(fields[0]) === first[0]));
-    if (mayBeHead && fields.map(textIn).join() === first.join()) return null;
-    return {
-      number,
-      fields: isSpaced ? fields.map((field) => (typeof field === "string" ? field.trim() : field)) : fields,
-    };
+    if (hasHead && first.length > 1 && textIn(fields[0]) === first[0] && fields.map(textIn).join() === first.join())
+      return leaveOut(line);
+    if (fields.length < first.length && headChoice !== false && textIn(fields[0]).startsWith("# "))
+      return leaveOut(line);
+    return isSpaced
+      ? { number, fields: fields.map((field) => (typeof field === "string" ? field.trim() : field)) }
+      : line;
+  }
+
+  /** Returns the place among the last lines from which all are a footer. */
+  function footerStart(last: readonly Line[]): number {
+    const texts = last.map(({ number, fields }) => ({ number, fields: fields.map(textIn) }));
+    const startsFooter = (at: number): boolean =>
+      texts.slice(at).every((line, more) => isFooter(line.fields, more > 0 || hasGap(texts[at - 1], line)));
+    const from = texts.findIndex((_, at) => at > 0 && startsFooter(at));
+    return from < 0 ? last.length : from;
   }
 
   return {
     heads: hasHead ? first.map((text) => text.replace(/\s+/g, " ").replaceAll("\0", "").trim()) : [],
     hasHead,
-    skipped,
+    remarks: () => [...skipped.warning(`Left out: ${skippedText.slice(0, 200)}`, "line"), ...(isSure ? [] : [guess])],
     *rows() {
-      let footer: Line | null = null;
+      [skipped, skippedText] = [new Occurrences(), ""];
+      const last: Line[] = [];
       for (const line of lines()) {
-        if (line.number < firstNumber || !line.fields.some(isFilled)) {
-          yield null;
-          continue;
-        }
-        if (footer !== null) yield rowOf(footer);
-        footer = mayHaveFooter && isFooter(line.fields) ? line : null;
-        if (footer === null) yield rowOf(line);
+        const isRow = line.number >= firstNumber + (hasHead ? 1 : 0) && line.fields.some(isFilled);
+        if (line.number < firstNumber && guessesStart && line.fields.some(isFilled)) leaveOut(line);
+        const row = isRow && last.push(line) > footerLinesMax ? last.shift() : undefined;
+        yield row === undefined ? null : rowOf(row);
       }
-      if (footer !== null) skipped[start] = shown(footer);
+      const end = footerStart(last);
+      for (const [at, line] of last.entries()) yield at < end ? rowOf(line) : leaveOut(line);
     },
   };
 }

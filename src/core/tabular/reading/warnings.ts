@@ -10,10 +10,10 @@ export class Occurrences {
     if (this.count++ === 0) [this.line, this.example] = [line, example.trim().slice(0, 40)];
   }
 
-  /** Returns a sentence about them, followed by their count and their first line. `{}` stands for the first value. */
-  warning(sentence: string, noun = "value"): string {
-    const where = this.count === 1 ? `1 ${noun}, in` : `${this.count} ${noun}s, the first in`;
-    return `${sentence.replace("{}", () => this.example)} (${where} line ${this.line})`;
+  /** Returns a sentence about them with their count and first line, or nothing if there are none. `{}` stands for the first value. */
+  warning(sentence: string, noun = "value"): readonly string[] {
+    const where = this.count === 1 ? `1 ${noun}, at` : `${this.count} ${noun}s, the first at`;
+    return this.count === 0 ? [] : [`${sentence.replace("{}", () => this.example)} (${where} line ${this.line})`];
   }
 }
 
@@ -28,7 +28,7 @@ export class Warnings {
     found.add(line, example);
   }
 
-  about(column: string): readonly string[] {
-    return [...this.#kinds].map(([kind, found]) => `${column} ${found.warning(kind)}`);
+  list(): readonly string[] {
+    return [...this.#kinds].flatMap(([kind, found]) => found.warning(kind));
   }
 }

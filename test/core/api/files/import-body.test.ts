@@ -35,7 +35,8 @@ test("a file becomes a table, and the answer tells the guesses", async () => {
     ],
     warnings: [
       "This file is not in UTF-8. Check letters such as é and ü.",
-      "Day has dates: 31.01.2026 becomes 2026-01-31.",
+      "Price has numbers such as “1.234,5”, whose grouping marks were removed. (1 value, at line 2)",
+      "Day has dates: 31.01.2026 becomes 2026-01-31. (2 values, the first at line 2)",
     ],
   });
   expect(await values('SELECT * FROM "my prices"')).toEqual([
@@ -62,6 +63,23 @@ test("a table that exists gets the columns by name or by order, and its types de
   expect(await post("table=people", "age\n1\n")).toMatch(
     /^400 people has no column for “age”. Its columns are id, first_name/,
   );
+});
+
+test("the warnings follow the types of a table that exists", async () => {
+  await db.exec("CREATE TABLE ledger(amount DECIMAL, code INTEGER, day DATE, version TEXT)");
+  const { warnings } = await db.import(
+    "ledger",
+    "amount,code,day,version\n($1.50),007,2026-01-05,1.10\nopen,8,2026-01-06,1.1\n",
+  );
+  expect(warnings).toEqual([
+    "amount is a column of numbers, but has text such as “open”. (1 value, at line 3)",
+    "amount has amounts such as “($1.50)”, whose currency was removed. (1 value, at line 2)",
+    "code has codes such as “007”, whose digits a column of numbers doesn't keep. (1 value, at line 2)",
+  ]);
+  expect(await values("SELECT amount, version FROM ledger")).toEqual([
+    [-1.5, "1.10"],
+    ["open", "1.1"],
+  ]);
 });
 
 test("a line that SQLite refuses is named, and no row stays", async () => {

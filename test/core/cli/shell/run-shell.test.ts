@@ -138,7 +138,7 @@ test(".import tells its guesses or the wrong line, and .once writes one result f
     code: 0,
     out: "1|1234\n",
     error:
-      "Created my_prices (id INTEGER, price INTEGER)\nwarning: 1.234 can be read in two ways. Check the decimal mark.\n1 row imported\n",
+      "Created my_prices (id INTEGER, price INTEGER)\nwarning: price has numbers such as “1.234”, whose grouping marks were removed. (1 value, at line 2)\nwarning: price has numbers such as “1.234”, which can be read in two ways. Check the decimal mark. (1 value, at line 2)\n1 row imported\n",
   });
   expect(await printed(`.import --csv --skip 1 --decimal point '${file}' other`, "SELECT * FROM other")).toBe(
     "1|1.234\n",

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { csvLines, guessSeparator } from "../../../../src/core/tabular/reading/csv.ts";
+import { csvLines } from "../../../../src/core/tabular/reading/csv.ts";
 import { dateIn } from "../../../../src/core/tabular/reading/dates.ts";
 import {
   type Choices,
@@ -74,17 +74,20 @@ describe("a CSV file", () => {
       ";id;name;price;\n\n;1;Tea, green;1234.5;\n;;;;\n;id;name;price;\n;2;Cup;7;\n",
     ],
   ])("with %s is read", (_, text) => {
-    expect(imported(text)).toEqual(usual);
+    expect(imported(text).slice(0, 2)).toEqual(usual);
   });
 
   test("loses its title and its sum, and says so", () => {
     const text = "Prices;;\nid;name;price\n1;Tea, green;1234.5\n2;Cup;7\nTotal;;1241.5\n";
-    expect(imported(text)).toEqual([...usual, "Left out: Prices · Total 1241.5"]);
+    expect(imported(text)).toEqual([...usual, "Left out: Prices · Total 1241.5 (2 lines, the first at line 1)"]);
   });
 
   test.each(["Summe", "Gesamt", "Gesamtergebnis"])("loses a last line %s with an amount of money", (word) => {
     const text = `a;b\nx;1.234,50 €\ny;0,50 €\n${word};1.235,00 €\n`;
-    expect(imported(text).slice(1, 3)).toEqual(["('x','1.234,50 €'),('y','0,50 €')", `Left out: ${word} 1.235,00 €`]);
+    expect(imported(text).slice(1, 3)).toEqual([
+      "('x','1.234,50 €'),('y','0,50 €')",
+      `Left out: ${word} 1.235,00 € (1 line, at line 4)`,
+    ]);
   });
 
   test.each([
@@ -100,7 +103,12 @@ describe("a CSV file", () => {
     ["0123\n456", "TEXT", "('0123'),('456')"],
     ["+4930\n+4940", "TEXT", "('+4930'),('+4940')"],
     ["12E4\n13E5", "TEXT", "('12E4'),('13E5')"],
-    ["9007199254740993\nn/a", "INTEGER", "(9007199254740993),(NULL)"],
+    ["9007199254740993\n-1", "INTEGER", "(9007199254740993),(-1)"],
+    ["+100\n-50", "INTEGER", "(100),(-50)"],
+    ["+2500.75\n(900.00)\n12.50-\n−1\n3.5+", "REAL", "(2500.75),(-900.00),(-12.50),(-1),(3.5)"],
+    ["+49 30 1234\n+34 601 234 567", "TEXT", "('+49 30 1234'),('+34 601 234 567')"],
+    ["18+\n65+", "TEXT", "('18+'),('65+')"],
+    ["0.10000000000000001\n1.000000000000000056e-01", "REAL", "(0.10000000000000001),(1.000000000000000056e-01)"],
     ["9223372036854775808\n1", "TEXT", "('9223372036854775808'),('1')"],
     ["1,5\n2,25", "REAL", "(1.5),(2.25)"],
     ["NA\nx'00'", "TEXT", "('NA'),('x''00''')"],
@@ -108,16 +116,70 @@ describe("a CSV file", () => {
     expect(imported(`a\n${values}\n`)).toEqual([`id INTEGER PRIMARY KEY, a ${type}`, stored]);
   });
 
-  test.each([
-    ["a;b\nx;1.234\n", "1.234 can be read in two ways. Check the decimal mark."],
-    ["a,b\nx,1\ny,2\nz,(3)\n", "b is text because of “(3)”."],
-    ["a,b\nx,$1.50\ny,$2\n", "b is text because of the unit in “$1.50”. Choose the type real to compute with it."],
-    ["a,b\nx,5%\n", "b is text because of the unit in “5%”."],
-    ['a,b,c\n1.5,2.5,"3,5"\n', "c is text because of the decimal mark in “3,5”."],
-    ["prices.csv", "This file has only one line, which was read as the names of the columns."],
-    ["a,b\nx,01/02/2024\n", "b keeps dates like 01/02/2024. Choose whether the day or the month is first."],
-  ])("like %j gets a remark", (text, remark) => {
-    expect(imported(text).at(-1)).toBe(remark);
+  test.each<[string, RegExp, Choices?]>([
+    ["a;b\nx;1.234\n", /^b .*“1.234”, which can be read in two ways.* \(1 value, at line 2\)$/],
+    ["a,b\nx,1\ny,2\nz,(3)\n", /^b .*“\(3\)”, which were read as numbers/],
+    ["a,b\nx,1\ny,2\nz,many\n", /^b is text because of “many”. \(1 value, at line 4\)$/],
+    ["a,b\nx,$1.50\ny,$2\n", /^b is text because of the unit in “\$1.50”. Choose the type real/],
+    ["a,b\nx,5%\n", /^b is text because of the unit in “5%”. \(/],
+    ['a,b,c\n1.5,2.5,"3,5"\n', /^c is text because of the decimal mark in “3,5”/],
+    ["prices.csv", /^This file has only one line/],
+    ["a,b\nx,01/02/2024\n", /^b keeps dates like 01\/02\/2024. Choose whether the day or the month is first/],
+    ["a,b\nx,13.02.2024\n", /^b keeps .* not a date in the order mdy/, { dates: "mdy" }],
+    ["a,b\nx,12/22/25\n", /^b has dates: 12\/22\/25 becomes 2025-12-22. Years with two digits/],
+    ["a,b\nx,1\ny,n/a\n", /^b .*“n\/a”, which become NULL/],
+    ["a,b\nx,1.10\ny,1.1\n", /^b has distinct texts that become one number.* line 3\)$/],
+    ["a,b\nx,0.12345678901234567890123\n", /^b .* which a REAL rounds/],
+    ["a,b\nx,9007199254740993\n", /^b .* which a REAL rounds/, { types: [undefined, "REAL"] }],
+    ["a;b\nx;192.168.100.200\ny;10.200.100.100\n", /^b is text because “192.168.100.200” looks like a code/],
+    ["a;b\nx;601 234 567\n", /^b is text because “601 234 567” looks like a code/],
+    ['a,b\nx,"101,102"\ny,103\n', /^b is text because “101,102” looks like a code/],
+    ['a,b\nx,"1,23,456.78"\n', /^b .* grouping marks were removed/],
+    ['a\tb\n"Big\t5\nPipe 3"\t6\nOther\t7\n', /^a .* A stray quote may have joined rows. \(1 value, at line 2\)$/],
+    ["a,b\n1,2\na,b\n3,4\n", /^Left out: a b \(1 line, at line 3\)$/],
+  ])("like %j gets a remark", (text, remark, choices = {}) => {
+    expect(imported(text, choices).at(-1)).toMatch(remark);
+  });
+
+  test("gets a remark about every column, and about values that come late", () => {
+    const remarks = imported(`a,b,c,d,e,f,g\n${"1,1,1,1,1,1,1.1\n".repeat(9000)}x,x,x,x,x,x,1.10\n`, {
+      types: ["INTEGER"],
+    });
+    expect(remarks.slice(-7).map((remark) => remark.replace(/ .*\(/, " ("))).toEqual(
+      [..."abcdefg"].map((name) => `${name} (1 value, at line 9002)`),
+    );
+  });
+
+  const notes = (line: string): string => `${line}\n`.repeat(600);
+  test.each<[string, string, string, number, Choices?]>([
+    ["labels", "Account:;DE00\nBalance:;1.200,00\n\na;b;c\n05.01.2026;x;-9,00\n", "a b c", 1],
+    ["padded labels above texts", "Account:;DE00;\nPeriod:;May;\n;;\na;b;c\nx;y;z\n", "a b c", 1],
+    ["a summary above", "What,,Sum\nStart,,1.5\nEnd,,2.5\n\na,b,c,d\n1/13/2026,x,1,2\n", "a b c d", 1],
+    ["a summary below", "a,b\nx,1\ny,2\nz,3\n\nwhat,sum\nall,6\n", "a b", 5],
+    ["many comments", `${notes("# by, the, bank").repeat(30)}a;b\nx;y\n`, "a b", 1],
+    ["much prose", `${notes("Dear customer, hello")}a;b\nx;1\ny;2\n`, "a b", 2],
+    ["a skipped open quote", '"Title\r\nx,y,z\r\na;b\r\n1;2\r\n', "a b", 1, { skip: 2 }],
+    ["a text among numbers", "a,b\nx,unknown\ny,1\nz,2\n", "a b", 3],
+    ["an empty line among rows", "a,b\nx,y\nv,w\n\nz,u\nq,5\n", "a b", 4],
+    ["sizes as names", "colour,36,38,40\nred,1,2,3\nblue,4,5,6\n", "colour 36 38 40", 2],
+    ["dates as names", "item,2026-01-01,2026-02-01\ntea,1,2\n", "item 2026-01-01 2026-02-01", 1],
+    ["years as names", "2024,2025\n1,2\n", "2024 2025", 1],
+    ["angle brackets", "<TICKER>,<CLOSE>\nAAA,1.5\n", "<TICKER> <CLOSE>", 1],
+    ["commas in one column", "name\nSmith, Ann\nReed, Tom\nHolt, Mia\n", "name", 3],
+    ["payments only", "31.01.2026,Rent,-$5.00\n01.02.2026,Food,-$6.00\n", "column_1 column_2 column_3", 2],
+    ["years in all rows", "Ann,1990\nBob,1985\n", "column_1 column_2", 2],
+    ["labels above payments", "Account:;DE00\n\n31.01.2026;x;1\n01.02.2026;y;2\n", "column_1 column_2 column_3", 2],
+  ])("with %s has the right names and rows", async (_, text, names, rows, choices = {}) => {
+    const { columns, rowCount } = readingOf(await sourceOf(Buffer.from(text)), choices);
+    expect([columns.map(({ name }) => name).join(" "), rowCount]).toEqual([names, rows]);
+  });
+
+  test("with a byte order mark is UTF-8 despite a bad byte, whose line is named", () => {
+    const { columns, remarks } = readingOf(Buffer.from("\xef\xbb\xbfname\nZo\xc3\xab\nCaf\xe9\n", "latin1"));
+    expect([columns[0]?.name, ...remarks]).toEqual([
+      "name",
+      "name has bytes that are not valid in utf-8, as in “Caf\ufffd”. (1 value, at line 3)",
+    ]);
   });
 
   test("gets names for missing and double heads", () => {
@@ -127,6 +189,7 @@ describe("a CSV file", () => {
     expect(imported("a,1\nb,2")).toEqual([
       "id INTEGER PRIMARY KEY, column_1 TEXT, column_2 INTEGER",
       "('a',1),('b',2)",
+      "Line 1 has numbers or dates, so the file was read without names. If they are names, choose a header.",
     ]);
   });
 
@@ -136,7 +199,7 @@ describe("a CSV file", () => {
   });
 
   test("with semicolons in a column of sentences has commas", () => {
-    expect(guessSeparator("a,b\n1,x; y\n2,z\n")).toBe(",");
+    expect(readingOf(Buffer.from("a,b\n1,x; y\n2,z\n")).used.separator).toBe(",");
   });
 
   test.each([
@@ -154,7 +217,8 @@ test.each([
   ["\xd0\xcf\x11\xe0", "of the old kind"],
   ["PK\x03\x04rest", "no Excel file"],
   ["\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01", "neither CSV, NDJSON nor Excel"],
-  ['[{"a":1}]', "looks like JSON"],
+  ["[[1,2]]", "looks like JSON"],
+  ["<rows><row>1</row>", "looks like JSON or XML"],
 ])("a file that begins with %j is refused", async (start, message) => {
   await expect(sourceOf(Buffer.from(start, "latin1"))).rejects.toThrow(message);
 });
@@ -168,7 +232,7 @@ describe("dates", () => {
         const [y, m, d] = iso.split("-").map(Number);
         const name = date.toUTCString().slice(8, 11);
         for (const text of [
-          `${d}.${m}.${y}`,
+          `${m}.${d}.${y}`,
           `${m}/${d}/${y}`,
           `${y}/${m}/${d}`,
           `${d} ${name} ${y}`,
@@ -185,11 +249,38 @@ describe("dates", () => {
     ["01/02/2024\n02/13/2024", {}, "('2024-01-02'),('2024-02-13')"],
     ["01/02/2024\n03/02/2024", {}, "('01/02/2024'),('03/02/2024')"],
     ["01/02/2024\n03/02/2024", { dates: "dmy" }, "('2024-02-01'),('2024-02-03')"],
+    ["12/22/25\n3/1/99", {}, "('2025-12-22'),('1999-03-01')"],
+    ["05.01.26\n05-Jan-26", {}, "('2026-01-05'),('2026-01-05')"],
+    ["20-11-05\n30-12-99", {}, "('20-11-05'),('30-12-99')"],
+    ["1.2.10\n1.3.11", {}, "('1.2.10'),('1.3.11')"],
+    ["01.02.2026\n02.03.2026", {}, "('2026-02-01'),('2026-03-02')"],
+    ["01.02.2026\n02.03.2026", { dates: "mdy" }, "('2026-01-02'),('2026-02-03')"],
     ["13.02.2024", { dates: "keep" }, "('13.02.2024')"],
     ["13.02.2024\n30.02.2024", {}, "('13.02.2024'),('30.02.2024')"],
   ])("like %j with %j are converted only if the whole column allows one reading", (values, choices, stored) => {
     expect(imported(`day\n${values}\n`, choices)[1]).toBe(stored);
   });
+});
+
+test("a column that proves the order of day and month settles it for the file, unless another contradicts it", () => {
+  expect(imported("a,b\n01/02/2024,01/13/2024\n")[1]).toBe("('2024-01-02','2024-01-13')");
+  expect(imported("a,b,c\n01/02/2024,01/13/2024,13/01/2024\n")[1]).toBe("('01/02/2024','2024-01-13','2024-01-13')");
+});
+
+describe("a JSON array of objects", () => {
+  test("is read like NDJSON, wherever its pieces end", () => {
+    const rows = Array.from({ length: 4000 }, (_, id) => ({ id, text: '\\"},{'.repeat(id % 7), more: [{ id }] }));
+    expect(imported(JSON.stringify(rows, null, 1))).toEqual(
+      imported(rows.map((row) => JSON.stringify(row)).join("\n")),
+    );
+  });
+
+  test.each([
+    ['[{"a":1},\n{"a":2}', "cut off in line 2"],
+    ['[{"a":1},\n2]', "Line 2 has “2” where"],
+    ['[{"a":1}]\n[{"a":2}]', "Line 2 has “[” where"],
+    ['[\n{"a":}]', "Line 2 is no JSON object"],
+  ])("like %j is refused", (text, message) => expect(() => imported(text)).toThrow(message));
 });
 
 describe("an NDJSON file", () => {

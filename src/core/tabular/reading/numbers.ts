@@ -1,0 +1,107 @@
+/** Numbers as people and banks write them. */
+
+export type DecimalMark = "." | ",";
+
+const grouped = (mark: string): string => {
+  const gap = `[${mark}'’ \u00a0\u2009\u202f]`;
+  // India groups by two digits, except for the last three.
+  return `(?:0|[1-9]\\d*|([1-9]\\d{0,2}(?:${gap}\\d{3})+|[1-9]\\d?(?:,\\d\\d)+,\\d{3}(?![,\\d])))`;
+};
+const magnitudes = {
+  ".": new RegExp(`^(?:${grouped(",")}(?:\\.\\d+)?|\\.\\d+)(?:[eE][+-]\\d+|(?<=\\.\\d+)[eE]\\d+)?$`),
+  ",": new RegExp(`^(?!.*,.*,)${grouped(".")}(?:,\\d+)?(?:[eE][+-]\\d+)?$`),
+};
+
+/** A list, because any three letters would also match codes such as `INV 123`. */
+const currencies =
+  `AED ARS AUD BGN BRL CAD CHF CLP CNY COP CZK DKK EGP EUR GBP HKD HUF IDR ILS INR ISK JPY KES KRW MXN MYR NGN NOK NZD
+  PHP PKR PLN RON RSD RUB SAR SEK SGD THB TRY TWD UAH USD VND ZAR Fr Ft Kč kr lei Rp Rs TL zł 円 元`.split(/\s+/);
+const unit = `(?:([A-Z]{0,2}\\p{Sc}|%|(?:${currencies.join("|")})\\.??)\\s?)?`;
+const [opening, closing] = ["(?:([-+−–(])\\s?)?", "(?:([-+−–)])\\s?)?"];
+const parts = new RegExp(
+  `^${opening}${unit}${opening}(\\.?\\d(?:[\\d.,'’\\s]*\\d)?(?:[eE][+-]?\\d+)?)\\s?${closing}${unit}${closing}$`,
+  "u",
+);
+
+/** Returns the number of decimals in a text such as `-12` or `0,50`, or -1 for other texts and beyond 15 characters. */
+export function plainScale(text: string): number {
+  const { length } = text;
+  if (length === 0 || length > 15) return -1;
+  const start = text.charCodeAt(0) === 0x2d ? 1 : 0;
+  let markAt = length;
+  for (let at = start; at < length; at++) {
+    const code = text.charCodeAt(at);
+    if (code >= 0x30 && code <= 0x39) continue;
+    if ((code !== 0x2e && code !== 0x2c) || markAt < length || at === length - 1) return -1;
+    markAt = at;
+  }
+  if (markAt === start || (markAt > start + 1 && text.charCodeAt(start) === 0x30)) return -1;
+  return markAt === length ? 0 : length - markAt - 1;
+}
+
+/** Returns false for most words and for ISO dates, which saves them the regular expressions. */
+export function mayBeNumber(text: string): boolean {
+  if (text.length > 400 || (text.length > 9 && text[4] === "-" && text[7] === "-")) return false;
+  let letters = 0;
+  let hasDigit = false;
+  for (let at = 0; at < text.length && letters <= 3; at++) {
+    const code = text.charCodeAt(at);
+    if (code >= 0x61 && code <= 0x7a) letters++;
+    else if (code >= 0x30 && code <= 0x39) hasDigit = true;
+  }
+  return hasDigit && letters <= 3;
+}
+
+/** A number with the form in which a file has it. */
+export interface WrittenNumber {
+  readonly sql: string;
+  /** The signs around the digits, for which `n` stands: `n`, `-n`, `+n`, `n-`, `n+` or `(n)`. */
+  readonly signs: string;
+  /** A currency, `%` or nothing. */
+  readonly unit: string;
+  readonly isGrouped: boolean;
+}
+
+/** Returns the number in a text, or null. Codes such as `0123` and ages such as `18+` are not numbers. */
+export function writtenNumber(text: string, mark: DecimalMark): WrittenNumber | null {
+  const found = mayBeNumber(text) ? parts.exec(text.trim()) : null;
+  if (found === null) return null;
+  const [, a = "", before, b = "", digits = "", c = "", after, d = ""] = found;
+  const signs = `${a}${b}n${c}${d}`.replace(/[−–]/, "-");
+  const magnitude = magnitudes[mark].exec(digits);
+  if (magnitude === null || !/^(?:[-+]?n|n[-+]|\(n\))$/.test(signs)) return null;
+  if (signs === "n+" && !digits.includes(mark)) return null;
+  const sql = digits.replace(mark === "." ? /[^\d.eE+-]/g : /[^\d,eE+-]/g, "").replace(",", ".");
+  const isGrouped = magnitude[1] !== undefined;
+  return { sql: /[-(]/.test(signs) ? `-${sql}` : sql, signs, unit: after ?? before ?? "", isGrouped };
+}
+
+/** Returns the type of a number in SQL. An integer beyond 64 bits is text, since a REAL would lose its digits. */
+export function typeOfNumber(number: string): "INTEGER" | "REAL" | "TEXT" {
+  if (!/^-?\d+$/.test(number)) return "REAL";
+  const fits = number.length <= 18 || (number.length <= 20 && BigInt.asIntN(64, BigInt(number)) === BigInt(number));
+  return fits ? "INTEGER" : "TEXT";
+}
+
+/** Returns a number or an amount of money as SQL, or null. `5%` is null, because it may mean 5 or 0.05. */
+export function numberIn(text: string, mark: DecimalMark): string | null {
+  const scale = plainScale(text);
+  if (scale === 0) return text;
+  if (scale > 0 && text[text.length - scale - 1] === mark) return mark === "." ? text : text.replace(",", ".");
+  const number = writtenNumber(text, mark);
+  return number === null || number.unit === "%" || typeOfNumber(number.sql) === "TEXT" ? null : number.sql;
+}
+
+const significantDigits = (number: string): string => number.replace(/e.*|\D/gi, "").replace(/^0+|0+$/g, "");
+
+/** Returns whether a REAL would change the digits of a number. */
+export function isRounded(sql: string): boolean {
+  if (String(Number(sql)) === sql) return false;
+  const digits = significantDigits(sql);
+  return digits !== "" && digits !== significantDigits(Number(sql).toPrecision(Math.min(100, digits.length)));
+}
+
+/** Returns whether digits in groups look like an IP address, a phone number, or a list of close codes such as `101,102`. */
+export const isGroupedCode = (text: string): boolean =>
+  /^(?:(?:[01]?\d?\d|2[0-4]\d|25[0-5])(?:\.|$)){4}$|^\d{3}(?:\s\d{3}){2,3}$/.test(text) ||
+  (/^(\d)\d\d(?:,\1\d\d)+$/.test(text) && text === [...new Set(text.split(","))].sort().join());
