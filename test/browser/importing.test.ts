@@ -48,6 +48,25 @@ describe.skipIf(!hasChromium)("the import dialog", () => {
     await tab.shows("dialog .fault", "damaged or incomplete");
   });
 
+  test("shows the first lines of a file that it can't read, and takes the chosen header row", async () => {
+    const tab = await drop("bank.csv", 'Account,"Main\n\nDate,Text,Amount\n2026-01-05,Rent,-900\n');
+    await tab.shows("dialog .fault", "never closed");
+    await tab.page.getByRole("radio", { name: "3 Date,Text,Amount" }).check();
+    expect(await tab.page.getByLabel("Skip lines").inputValue()).toBe("2");
+    expect(await tab.violations()).toEqual([]);
+    await finish(tab, "Import 1 row");
+    expect(await sql("SELECT Date, Text, Amount FROM bank")).toEqual([["2026-01-05", "Rent", -900]]);
+  });
+
+  test("takes the console's own JSON export", async () => {
+    await sql(...music);
+    const tab = await open(at("query"));
+    await tab.run("SELECT * FROM track");
+    await tab.drop("copy.json.gz", gzipSync(await tab.download(tab.button("JSON"))));
+    await finish(tab, "Import 4 rows");
+    expect(await sql("SELECT * FROM copy")).toEqual(await sql("SELECT * FROM track"));
+  });
+
   test("skips a typed number of lines, and shows warnings before it imports", async () => {
     const tab = await drop("list.csv", "a,b\nc,d\nday,n\n31.01.2026,2\n");
     await tab.page.getByLabel("Skip lines").fill("2");
@@ -58,14 +77,15 @@ describe.skipIf(!hasChromium)("the import dialog", () => {
 
   test("maps columns to those of an existing table", async () => {
     await sql(...music);
-    const tab = await drop("new.csv", "Song,PRICE,Shop\nBlue,2.5,x\n");
+    const tab = await drop("new.csv", "Song,PRICE,Shop\nBlue,2.5,x\nRed,free,y\n");
     await tab.page.getByLabel("New table").fill("track");
     await tab.shows("dialog .fault", "track has no column for “Song”");
     await tab.page.getByLabel("Column for Song").selectOption("→ title");
     await tab.page.getByLabel("Import Shop").uncheck();
     await tab.shows("form > code", "INSERT INTO track (title, price) VALUES");
+    await tab.shows(".warnings", /price .*free/);
     expect(await tab.violations()).toEqual([]);
-    await finish(tab, "Import 1 row");
+    await finish(tab, "Import 2 rows");
     expect(await sql("SELECT title, price FROM track WHERE id = 5")).toEqual([["Blue", 2.5]]);
   });
 });

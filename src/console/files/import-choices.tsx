@@ -76,7 +76,7 @@ export const ImportChoices = ({ source, used, choose }: Props): VNode => (
       <Select
         label="Sheet"
         options={[...source.keys()]}
-        names={source.map(({ name }) => name)}
+        names={source.map(({ name, isHidden }) => (isHidden ? `${name} (hidden)` : name))}
         value={used.page ?? 0}
         set={(page) => choose({ page, skip: undefined })}
       />

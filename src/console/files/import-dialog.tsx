@@ -62,27 +62,22 @@ async function contentOf(file: File): Promise<Uint8Array> {
   return new Uint8Array(content);
 }
 
-interface Report {
-  readonly rows: number;
-  readonly warnings: readonly string[];
-}
-
 /** Sends the file itself. The node makes the same guesses as the preview. */
-async function store(file: File, source: Source, table: string, choices: Choices): Promise<Report> {
+async function store(file: File, source: Source, table: string, choices: Choices): Promise<void> {
   const { page = 0, mark: decimal, hasHead: header, columns, ...others } = choices;
   const sheet = isWorkbook(source) ? source[page]?.name : undefined;
   const given = { table, decimal, header, sheet, columns: JSON.stringify(columns), ...others };
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(given)) if (value !== undefined) query.set(name, String(value));
-  const report = await sendOnce<Report>(`db/import?${query}`, { body: file }).catch((error) => {
+  const { rows } = await sendOnce<{ rows: number }>(`db/import?${query}`, { body: file }).catch((error) => {
     throw error instanceof NoAnswer ? new Error(unknownOutcome) : error;
   });
   await loadSchema();
   const name = tableNamed(table)?.name ?? table;
   touch([name]);
+  close();
   go(tableLink(name));
-  notify(`Imported ${counted(report.rows, "row")} into ${name}`);
-  return report;
+  notify(`Imported ${counted(rows, "row")} into ${name}`);
 }
 
 function namingFault(columns: Choices["columns"]): string | null {
@@ -92,20 +87,10 @@ function namingFault(columns: Choices["columns"]): string | null {
   return names?.length === 0 ? "Choose at least one column." : null;
 }
 
-const Warnings = ({ texts }: { readonly texts: readonly string[] }): VNode => (
-  <ul class="warnings" aria-label="Warnings">
-    {texts.map((text) => (
-      <li key={text}>{text}</li>
-    ))}
-  </ul>
-);
-
 function ImportForm({ file, source }: { readonly file: File; readonly source: Source }): VNode {
   const form = useFirstFocus<HTMLFormElement>("input");
   const table = useSignal(useMemo(() => freeName(file), []));
   const choices = useSignal<Choices>({});
-  /** The node's report, if it has warnings that the preview didn't show. */
-  const surprise = useSignal<Report | null>(null);
   const storing = useAction();
   const { columns, ...format } = choices.value;
   const whole = useMemo(() => orFault(() => readingOf(source, format)), [JSON.stringify(format)]);
@@ -128,28 +113,12 @@ function ImportForm({ file, source }: { readonly file: File; readonly source: So
   }
   const chooseFormat = (chosen: Choices): void => choose({ ...chosen, types: undefined, columns: undefined });
 
-  async function submit(): Promise<void> {
-    const report = await store(file, source, table.value.trim(), choices.value);
-    if (report.warnings.every((text) => reading?.remarks.includes(text))) close();
-    else surprise.value = report;
-  }
-
-  if (surprise.value !== null)
-    return (
-      <>
-        <p role="alert">Imported {counted(surprise.value.rows, "row")}, with these warnings:</p>
-        <Warnings texts={surprise.value.warnings} />
-        <footer>
-          <Button onClick={close}>Close</Button>
-        </footer>
-      </>
-    );
   return (
     <form
       ref={form}
       onSubmit={(event) => {
         event.preventDefault();
-        if (plan !== null) storing.start(submit);
+        if (plan !== null) storing.start(() => store(file, source, plan.table, choices.value));
       }}
     >
       <div class="choices">
@@ -186,7 +155,11 @@ function ImportForm({ file, source }: { readonly file: File; readonly source: So
       )}
       {plan && <code>{existing ? `${insertOf(plan)} VALUES …` : creationOf(plan)}</code>}
       <Fault text={typeof planned === "string" ? planned : storing.fault} />
-      {reading && <Warnings texts={reading.remarks} />}
+      <ul class="warnings" aria-label="Warnings">
+        {(plan ?? reading)?.remarks.map((text) => (
+          <li key={text}>{text}</li>
+        ))}
+      </ul>
       <footer>
         <span class="quiet grow">{plan && "All rows or none."}</span>
         <Button isBusy={storing.isBusy} onClick={close}>
