@@ -63,13 +63,6 @@ export const ImportChoices = ({ source, used, choose }: Props): VNode => (
           value={used.separator}
           set={(separator) => choose({ separator })}
         />
-        <Select
-          label="Decimal mark"
-          options={[".", ","] as const}
-          names={["point", "comma"]}
-          value={used.mark}
-          set={(mark) => choose({ mark })}
-        />
         <Select label="Encoding" options={encodings} value={used.encoding} set={(encoding) => choose({ encoding })} />
       </>
     ) : (
@@ -81,6 +74,13 @@ export const ImportChoices = ({ source, used, choose }: Props): VNode => (
         set={(page) => choose({ page, skip: undefined })}
       />
     )}
+    <Select
+      label="Decimal mark"
+      options={[".", ","] as const}
+      names={["point", "comma"]}
+      value={used.mark}
+      set={(mark) => choose({ mark })}
+    />
     <Select<Choices["dates"] | "guess">
       label="Dates"
       options={["guess", "dmy", "mdy", "keep"] as const}
@@ -89,9 +89,9 @@ export const ImportChoices = ({ source, used, choose }: Props): VNode => (
       set={(dates) => choose({ dates: dates === "guess" ? undefined : dates })}
     />
     <Select
-      label="First row"
+      label="Header"
       options={[true, false]}
-      names={["names", "values"]}
+      names={["first row", "none"]}
       value={used.hasHead}
       set={(hasHead) => choose({ hasHead })}
     />
