@@ -26,6 +26,8 @@ class RecordScanner {
   #separatorAt = -1;
   #feedAt = -1;
   #returnAt = -1;
+  /** Number of fields in the last record. An array of the right length is faster than a growing one. */
+  #width = 0;
   /** The place and the line of the next record. */
   at: number;
   line: number;
@@ -43,37 +45,43 @@ class RecordScanner {
   next(): Line<string> | null {
     const text = this.#text;
     if (this.at >= text.length) return null;
-    const fields: string[] = [];
+    const lastEnd = this.#isRest ? text.length : text.length - 2;
+    const fields = new Array<string>(this.#width);
+    let lineEnd = this.#lineEndFrom(this.at);
     let breaks = 0;
-    for (let at = this.at; fields.length <= fieldsMax; ) {
-      let end = this.#endFrom(at);
+    for (let at = this.at, count = 0; count <= fieldsMax; ) {
       let start = at;
-      while (start < text.length && text.charCodeAt(start) === 0x20) start++;
+      while (start < lineEnd && text.charCodeAt(start) === 0x20) start++;
       let field: string | null = null;
-      if (start < text.length && text.charCodeAt(start) === 0x22) {
+      let end = at;
+      if (start < lineEnd && text.charCodeAt(start) === 0x22) {
         const firstQuote = text.indexOf('"', start + 1);
         let close = firstQuote;
         // Two quotes in a row are a part of the field.
         while (close >= 0 && text.charCodeAt(close + 1) === 0x22) close = text.indexOf('"', close + 2);
         if (close < 0 && this.#isRest) throw new FileFault(`The quote in line ${this.line + breaks} is never closed.`);
         if (close < 0) return null;
-        let after = close + 1;
-        while (!this.#isEnd(after) && text[after]?.trim() === "") after++;
-        if (!this.#isRest && after >= text.length - 1) return null;
+        for (end = close + 1; !this.#isEnd(end) && text[end]?.trim() === ""; ) end++;
+        if (end > lastEnd) return null;
         // A quote with more text after it is a part of the value, as in `"Tea" for two`.
-        if (this.#isEnd(after)) {
-          field = text.slice(start + 1, close);
-          if (close !== firstQuote) field = field.replaceAll('""', '"');
-          if (Math.min(this.#feedAt, this.#returnAt) < close) breaks += field.match(/\r\n?|\n/g)?.length ?? 0;
-          end = after;
+        if (this.#isEnd(end)) field = text.slice(start + 1, close);
+        if (field !== null && close !== firstQuote) field = field.replaceAll('""', '"');
+        if (field !== null && lineEnd < close) {
+          breaks += field.match(/\r\n?|\n/g)?.length ?? 0;
+          lineEnd = this.#lineEndFrom(end);
         }
       }
-      if (!this.#isRest && end >= text.length - 1) return null;
-      fields.push(field ?? text.slice(at, end));
+      if (field === null) {
+        if (this.#separatorAt < at) this.#separatorAt = placeOf(text, this.#separator, at);
+        end = Math.min(this.#separatorAt, lineEnd);
+        if (end > lastEnd) return null;
+      }
+      fields[count++] = field ?? text.slice(at, end);
       at = end + 1;
-      if (end < text.length && text[end] === this.#separator) continue;
+      if (end < lineEnd) continue;
+      if (count !== this.#width) fields.length = this.#width = count;
       const number = this.line;
-      this.at = text.startsWith("\r\n", end) ? end + 2 : at;
+      this.at = end === this.#returnAt && at === this.#feedAt ? at + 1 : at;
       this.line += 1 + breaks;
       return { number, fields };
     }
@@ -81,16 +89,14 @@ class RecordScanner {
   }
 
   #isEnd(at: number): boolean {
-    const character = at < this.#text.length ? this.#text[at] : "\n";
-    return character === this.#separator || character === "\n" || character === "\r";
+    const code = at < this.#text.length ? this.#text.charCodeAt(at) : 0x0a;
+    return code === this.#separator.charCodeAt(0) || code === 0x0a || code === 0x0d;
   }
 
-  /** Returns the place of the next separator or line end. */
-  #endFrom(from: number): number {
-    if (this.#separatorAt < from) this.#separatorAt = placeOf(this.#text, this.#separator, from);
+  #lineEndFrom(from: number): number {
     if (this.#feedAt < from) this.#feedAt = placeOf(this.#text, "\n", from);
     if (this.#returnAt < from) this.#returnAt = placeOf(this.#text, "\r", from);
-    return Math.min(this.#separatorAt, this.#feedAt, this.#returnAt);
+    return Math.min(this.#feedAt, this.#returnAt);
   }
 }
 

@@ -6,6 +6,8 @@ export type DateOrder = "dmy" | "mdy";
 
 const months = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 const iso = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d[\d:.Z+-]*)?$/;
+/** The usual forms in long exports: `31.01.2026` and `01/31/2026 14:05:00`. */
+const padded = /^\d\d([./-])\d\d\1[1-9]\d{3}(?: (?:[01]\d|2[0-3]):[0-5]\d:\d\d)?$/;
 const withTime = /^(.{6,20}?)(?:,? (\d\d?):(\d\d)(?::(\d\d))?(?:\s?([ap])m)?)?$/i;
 const shortYear = /^\d\d?[./ -]\w+[./ -]\d\d\b|, \d\d\b(?!:)/;
 /** Forms that are just as often a version, a bank's sort code, or a date with the year first. */
@@ -13,6 +15,8 @@ const unsure = /^(?:\d\d?-\d\d?-|\d\.\d\d?\.|\d\d\.\d\.)\d\d$/;
 
 const monthOf = (name = ""): number => months.indexOf(name.slice(0, 3).toLowerCase()) + 1;
 const twoDigits = (part: number | string): string => String(part).padStart(2, "0");
+const twoDigitsAt = (text: string, at: number): number =>
+  (text.charCodeAt(at) - 0x30) * 10 + text.charCodeAt(at + 1) - 0x30;
 /** Two digits are a year from 1969 to 2068, as in POSIX. */
 const yearOf = (text = ""): number => Number(text) + (text.length !== 2 ? 0 : text < "69" ? 2000 : 1900);
 
@@ -25,8 +29,19 @@ function partsOf(text: string, order: DateOrder): readonly number[] {
   return named === null ? [] : [yearOf(named[5]), monthOf(named[2] ?? named[3]), Number(named[1] ?? named[4])];
 }
 
+/** Converts a text that matches `padded`, several times faster than the general way. `dayAt` is the place of its day. */
+function paddedDate(text: string, dayAt: 0 | 3): string | null {
+  const monthAt = 3 - dayAt;
+  const day = twoDigitsAt(text, dayAt);
+  const month = twoDigitsAt(text, monthAt);
+  if (day < 1 || month < 1 || month > 12) return null;
+  if (day > 28 && new Date(Date.UTC(Number(text.slice(6, 10)), month - 1, day)).getUTCDate() !== day) return null;
+  return `${text.slice(6, 10)}-${text.slice(monthAt, monthAt + 2)}-${text.slice(dayAt, dayAt + 2)}${text.slice(10)}`;
+}
+
 /** Returns a date as `2026-01-31` or `2026-01-31 14:05:00`, or null if the text is none. */
 export function dateIn(text: string, order: DateOrder): string | null {
+  if (padded.test(text)) return paddedDate(text, order === "dmy" ? 0 : 3);
   if (iso.test(text)) return text;
   const [, date = "", hour, minute, second = "00", half] = withTime.exec(text.trim()) ?? [];
   const [year = 0, month = 0, day = 0] = partsOf(date, order);

@@ -39,17 +39,11 @@ export function plainScale(text: string): number {
   return markAt === length ? 0 : length - markAt - 1;
 }
 
-/** Returns false for most words and for ISO dates, which saves them the regular expressions. */
+/** Returns false for most words and dates, which saves them the regular expressions for numbers. */
 export function mayBeNumber(text: string): boolean {
-  if (text.length > 400 || (text.length > 9 && text[4] === "-" && text[7] === "-")) return false;
-  let letters = 0;
-  let hasDigit = false;
-  for (let at = 0; at < text.length && letters <= 3; at++) {
-    const code = text.charCodeAt(at);
-    if (code >= 0x61 && code <= 0x7a) letters++;
-    else if (code >= 0x30 && code <= 0x39) hasDigit = true;
-  }
-  return hasDigit && letters <= 3;
+  return (
+    text.length <= 400 && !/[a-z](?:[^a-z]*[a-z]){3}|[/:@]|^\d{4}-\d\d-|^\d\d?\.\d\d?\.\d/.test(text) && /\d/.test(text)
+  );
 }
 
 /** A number with the form in which a file has it. */

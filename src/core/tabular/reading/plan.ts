@@ -121,8 +121,11 @@ export function* rowsOf(
   { sheet, columns, mark }: Plan,
   { isAlone, isNumbered }: RowsForm = {},
 ): Generator<Rows | null> {
-  const valuesOf = ({ number, fields }: Line): string =>
-    `(${isNumbered ? `${number},` : ""}${columns.map((column) => fieldSql(fields[column.place], column, mark)).join()})`;
+  const valuesOf = ({ number, fields }: Line): string => {
+    let sql = isNumbered ? `${number}` : "";
+    for (const column of columns) sql += (sql === "" ? "" : ",") + fieldSql(fields[column.place], column, mark);
+    return sql;
+  };
   let [values, firstLine, lastLine] = ["", 0, 0];
   for (const row of sheet.rows()) {
     if (row === null) {
@@ -134,7 +137,7 @@ export function* rowsOf(
       values = "";
     }
     if (values === "") firstLine = row.number;
-    values += values === "" ? valuesOf(row) : `,${valuesOf(row)}`;
+    values += `${values === "" ? "(" : ",("}${valuesOf(row)})`;
     lastLine = row.number;
   }
   if (values !== "") yield { values, firstLine, lastLine };
