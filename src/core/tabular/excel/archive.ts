@@ -15,7 +15,7 @@ export interface ArchiveBytes {
   subarray(from: number, to: number): Uint8Array;
 }
 
-/** A function that unpacks each file, by its path in lower case. */
+/** A function that unpacks each file that is not empty, by its path in lower case. */
 export type Archive = ReadonlyMap<string, () => Iterable<Uint8Array>>;
 
 /** Packed bytes that are unpacked at once. They become a thousand times as many at most. */
@@ -30,6 +30,8 @@ function viewOf(bytes: ArchiveBytes, from: number, length: number): DataView {
   if (from < 0 || from + length > bytes.length) throw new Error("the archive is cut off");
   return new DataView(new Uint8Array(bytes.subarray(from, from + length)).buffer);
 }
+
+const pathIn = (name: DataView): string => new TextDecoder().decode(name).toLowerCase().replaceAll("\\", "/");
 
 function* unpack(bytes: ArchiveBytes, offset: number, length: number, crc: number): Generator<Uint8Array> {
   const head = viewOf(bytes, offset, 30);
@@ -69,10 +71,14 @@ export async function archiveOf(bytes: ArchiveBytes, allowance: Allowance): Prom
       wide += 8;
       return extra.getUint32(wide - 4, true);
     });
-    const [path, crc] = [new TextDecoder().decode(viewOf(bytes, at + 46, nameBytes)), head.getUint32(16, true)];
-    files.set(path.toLowerCase().replaceAll("\\", "/"), () => unpack(bytes, offset, length, crc));
+    const [path, crc] = [pathIn(viewOf(bytes, at + 46, nameBytes)), head.getUint32(16, true)];
+    // No checksum covers a name, and without its styles a workbook would seem to have no dates.
+    if (path !== pathIn(viewOf(bytes, offset + 30, nameBytes))) throw new Error("the directory is damaged");
+    if (crc !== 0 || head.getUint32(24, true) !== 0) files.set(path, () => unpack(bytes, offset, length, crc));
     at += 46 + nameBytes + extraBytes + commentBytes;
     await allowance.pause();
   }
+  if (![0x0605_4b50, 0x0606_4b50].includes(viewOf(bytes, at, 4).getUint32(0, true)))
+    throw new Error("the directory is damaged");
   return files;
 }

@@ -30,7 +30,7 @@ interface RawCell {
   inline?: string;
 }
 
-const [memoryPerRow, memoryPerCell, memoryPerFormatSign] = [64, 16, 32];
+const [memoryPerRow, memoryPerCell, memoryPerFormat] = [64, 16, 400];
 const [rowsMax, placesMax] = [9_999_999, 16_384];
 
 const isTrue = (flag = ""): boolean => /^(?:1|true|on)$/i.test(flag.trim());
@@ -41,14 +41,17 @@ const unescaped = (text: string): string =>
 /** Returns the type and the path of each part that the part at `path` refers to, by the ID of the relationship. */
 async function relationsOf(parts: Archive, path: string, allowance: Allowance) {
   const relations = new Map<string, { readonly type: string; readonly path: string }>();
-  const chunks = parts.get(path.replace(/[^/]*$/, "_rels/$&.rels"))?.();
+  const folder = path.slice(0, path.lastIndexOf("/") + 1);
+  const chunks = parts.get(`${folder}_rels/${path.slice(folder.length)}.rels`)?.();
   if (chunks === undefined) return relations;
   await visit(chunks, allowance, {
-    open(name, attributes) {
-      const { Id = "", Type = "", Target, TargetMode } = attributes();
-      if (name !== "Relationship" || TargetMode === "External") return;
+    open(_, attributes) {
+      const { Id = "", Type = "", Target } = attributes();
+      const [type] = /(?<=\/)(?:officeDocument|worksheet|styles|sharedStrings)$/.exec(Type) ?? [];
+      if (type === undefined) return;
+      allowance.take(memoryPerRow + path.length);
       const { pathname } = new URL(decoded(Target).toLowerCase(), `file:///${path}`);
-      relations.set(Id, { type: Type.slice(Type.lastIndexOf("/") + 1), path: decodeURI(pathname.slice(1)) });
+      relations.set(Id, { type, path: decodeURI(pathname.slice(1)) });
     },
   });
   return relations;
@@ -61,7 +64,7 @@ function readStyles(chunks: Iterable<Uint8Array>, { formats }: Book, allowance: 
       const { numFmtId = 0, formatCode = "" } = attributes();
       if (name === "xf" && parent === "cellXfs") formats.push(known.get(Number(numFmtId)) ?? []);
       if (name !== "numFmt" || parent !== "numFmts") return;
-      allowance.take(formatCode.length * memoryPerFormatSign);
+      allowance.take(memoryPerFormat + formatCode.length * memoryPerCell);
       known.set(Number(numFmtId), formatOf(decoded(formatCode)));
     },
   });

@@ -7,7 +7,7 @@ const parsedBytesMax = 32_768;
 /** The texts of cells keep the XML that they were cut from in memory. The cells count by themselves. */
 const memoryPerXmlByte = 3;
 /** The parser scans an unfinished tag or text again with each piece. Excel's longest text has 32,767 characters. */
-const tokenBytesMax = 1_100_000;
+const tokenLengthMax = 1_100_000;
 const depthMax = 100;
 
 function encodingOf(bytes: Uint8Array): string {
@@ -34,14 +34,14 @@ export interface Visitor {
 export async function visit(chunks: Iterable<Uint8Array>, allowance: Allowance, visitor: Visitor): Promise<void> {
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   const names: string[] = [];
-  let [text, rest, tokenBytes] = ["", "", 0];
+  let [text, rest, tokenLength] = ["", "", 0];
   const parser = new Parser()
     .on("openTag", (tag, attributes) => {
       const name = tag.slice(tag.indexOf(":") + 1);
       visitor.open?.(name, attributes, names.at(-1) ?? "");
       if (names.push(name) > depthMax) throw new Error("the elements are nested too deeply");
       text = "";
-      tokenBytes = 0;
+      tokenLength = 0;
     })
     .on("closeTag", () => {
       const name = names.pop() ?? "";
@@ -57,8 +57,8 @@ export async function visit(chunks: Iterable<Uint8Array>, allowance: Allowance, 
       const bytes = chunk.subarray(at, at + parsedBytesMax);
       decoder ??= new TextDecoder(encodingOf(bytes));
       const piece = decoder.decode(bytes, { stream: true });
-      tokenBytes += bytes.length;
-      if (tokenBytes > tokenBytesMax) throw new Error("a tag or text has no end");
+      tokenLength += piece.length;
+      if (tokenLength > tokenLengthMax) throw new Error("a tag or text has no end");
       // saxen takes a `>` in an unfinished attribute for the end of the tag, so it only gets whole tags.
       const end = piece.lastIndexOf("<");
       if (end >= 0) write(rest + piece.slice(0, end));
