@@ -66,7 +66,7 @@ export const parameters = {
   dates: query(choice("dmy", "mdy", "keep"), "How to read dates such as `1/2/2026`."),
   encoding: query(string, "The text encoding, such as `windows-1250`."),
   types: query(string, "`integer`, `real`, `text` or nothing for each column, such as `text,,real`."),
-  sheet: query(string, "The sheet of an Excel file; by default the first one with cells."),
+  sheet: query(string, "The sheet of an Excel file; by default the first visible one with cells."),
   tables: query(string, "Only these tables, separated by commas."),
   bytes: flag("Measures each table with its indexes, which reads all its pages."),
   "fmt.backup": query(

@@ -246,9 +246,7 @@ export class ColumnTally {
     choices: ColumnChoices,
   ): readonly string[] {
     const [own, other] = mark === "." ? [this.#point, this.#comma] : [this.#comma, this.#point];
-    const remarks = [...this.losses.list()];
-    if (this.textCells.count === 0 || choices.dates !== undefined)
-      remarks.push(...this.dates.warnings(dates, choices.dates));
+    const remarks = [...this.losses.list(), ...this.dates.warnings(dates, choices.dates)];
     if (dates !== null || type !== "TEXT")
       remarks.push(...this.#missing.warning("has words for a missing value, such as “{}”, which become NULL."));
     if (dates !== null || (type === "TEXT" && choices.type === "TEXT")) return remarks;
@@ -259,10 +257,11 @@ export class ColumnTally {
           : [];
       return [...remarks, ...own.changes(type, takesText), ...doubt];
     }
-    if (this.textCells.count > 0)
-      return this.textCells.count * 2 < own.count + own.texts.count
-        ? [...remarks, ...this.textCells.warning("is text because of the text cell “{}”.")]
-        : remarks;
+    if (this.textCells.count > 0) {
+      const advice = own.type === "TEXT" ? "" : ` Choose the type ${own.type.toLowerCase()} to compute with it.`;
+      if (advice === "" && this.textCells.count * 2 >= own.count + own.texts.count) return remarks;
+      return [...remarks, ...this.textCells.warning(`is text because the workbook has “{}” as text.${advice}`)];
+    }
     return [
       ...remarks,
       ...(other.isComplete && !other.isCodes && !own.isComplete

@@ -79,7 +79,9 @@ export function* sheetOf(lines: () => Iterable<Line>, { hasHead: headChoice, ski
 
   /** Returns the place among the last lines from which all are a footer. */
   function footerStart(last: readonly Line[]): number {
-    const texts = last.map(({ number, fields }) => ({ number, fields: fields.map(textIn) }));
+    // A total may be an error, or a formula without a result.
+    const valueIn = (field: Field): string => (typeof field === "object" && field.type === null ? "0" : textIn(field));
+    const texts = last.map(({ number, fields }) => ({ number, fields: fields.map(valueIn) }));
     const startsFooter = (at: number): boolean =>
       texts.slice(at).every((line, more) => isFooter(line.fields, more > 0 || hasGap(texts[at - 1], line)));
     const from = texts.findIndex((_, at) => at > 0 && startsFooter(at));

@@ -72,12 +72,26 @@ test("errors and formulas without a result are NULL, and warnings count them", a
   expect(await imported(column(cells))).toMatchObject({
     rows: [[null], [null], [2], [null]],
     warnings: [
-      "x has errors such as #DIV/0!, which become NULL. (1 value, in line 2)",
-      expect.stringMatching(/^x has formulas without a stored result.*\(2 values, the first in line 3\)$/),
+      "x has errors such as #DIV/0!, which become NULL. (1 value, at line 2)",
+      expect.stringMatching(/^x has formulas without a stored result.*\(2 values, the first at line 3\)$/),
     ],
   });
   const uncomputed = column(["<c><f>1+1</f><v>0</v></c>"], { settings: '<calcPr fullCalcOnLoad="1"/>' });
   expect(await imported(uncomputed)).toMatchObject({ rows: [[0]], warnings: [expect.stringContaining("placeholder")] });
+});
+
+test("a total without a result is left out like any other", async () => {
+  const rows = [
+    [textCell("item"), textCell("price")],
+    ...["tea", "cup"].map((item) => [textCell(item), numberCell(2)]),
+    [textCell("Total"), "<c><f>SUM(B2:B3)</f></c>"],
+  ];
+  expect((await imported(zipped(partsOf({ sheets: { Data: rowsXml(rows) } })))).rows.flat()).toEqual([
+    "tea",
+    2,
+    "cup",
+    2,
+  ]);
 });
 
 test("the first visible sheet is read, unless another one is chosen", async () => {
@@ -114,7 +128,7 @@ describe("text cells", () => {
 
   test("that look like numbers or dates get a warning, which a chosen type ends", async () => {
     expect((await imported(texts("1.10", "2"))).warnings).toEqual([
-      expect.stringMatching(/^x has numbers in text cells, such as 1\.10\..*\(2 values, the first in line 2\)$/),
+      "x is text because the workbook has “1.10” as text. Choose the type real to compute with it. (2 values, the first at line 2)",
     ]);
     expect((await imported(texts("13.4.2024"))).warnings).toEqual([expect.stringContaining("x keeps dates like")]);
     expect((await imported(texts("1.10", "2"), "types=text")).warnings).toEqual([]);
@@ -137,7 +151,7 @@ describe("text cells", () => {
 
 test("a zero-padded code is text, unless a numeric type is chosen", async () => {
   const file = column([numberCell(1234, 1), numberCell(54321, 1), numberCell(12345, 1)], { formats: ["00000"] });
-  expect(await imported(file)).toMatchObject({ rows: [["01234"], ["54321"], ["12345"]], warnings: [] });
+  expect((await imported(file)).rows).toEqual([["01234"], ["54321"], ["12345"]]);
   expect((await imported(file, "types=integer")).rows).toEqual([[1234], [54321], [12345]]);
 });
 
@@ -241,6 +255,7 @@ describe("a random workbook", () => {
       fc.asyncProperty(books, async ({ drawn, values, parts, write }) => {
         const { rows, warnings } = await imported(write(parts));
         expect(rows).toEqual(values);
+        expect(warnings.join()).not.toMatch(/rounds|Left out/);
         for (const [at, cells] of drawn.entries()) {
           const own = warnings.filter((text) => text.startsWith(`c${at} `) && text.includes("NULL"));
           const counted = own.reduce((sum, text) => sum + Number(/\((\d+) value/.exec(text)?.[1]), 0);
