@@ -5,6 +5,7 @@ import {
   type DecimalMark,
   isGroupedCode,
   isRounded,
+  mayBeList,
   mayBeNumber,
   plainScale,
   typeOfNumber,
@@ -24,6 +25,13 @@ const missing = /^(?:|null|none|nan|n\/?a|#n\/a|\\N|[-–—])$/i;
 export function isMissing(text: string): boolean {
   const trimmed = text.trim();
   return trimmed.length <= 4 && missing.test(trimmed);
+}
+
+/** Returns whether a number may just as well be a code. Some registries write phone numbers as `+1.2025550123`. */
+function mayBeCode(text: string, signs: string, isGrouped: boolean, type: ColumnType): boolean {
+  if (type === "REAL") return /^\+\d{1,3}\.\d{7,}$/.test(text);
+  if (signs === "n") return isGrouped && isGroupedCode(text);
+  return signs !== "-n" && (!isGrouped || /\s|\..*\./.test(text));
 }
 
 /** The values of a column so far, read with one decimal mark. */
@@ -62,7 +70,7 @@ class NumberTally {
   /** Adds a number that SQL writes with these digits, and with `scale` decimals. */
   addPlain(digits: string, scale: number, line: number, text = digits): void {
     if (scale > 0) this.#hasFraction = true;
-    if (digits === text && (scale > 0 || text.charCodeAt(0) === 0x2d)) this.#isProven = true;
+    if (digits === text && (scale > 0 || text.charCodeAt(0) === 0x2d || text === "0")) this.#isProven = true;
     if (scale < this.#scaleMin) this.#scaleMin = scale;
     if (scale > 0 && digits.charCodeAt(digits.length - 1) === 0x30) {
       this.#padded.add(line, text);
@@ -84,14 +92,9 @@ class NumberTally {
   #addWritten({ sql, signs, unit, isGrouped }: WrittenNumber, type: ColumnType, text: string, line: number): void {
     if (unit !== "") (unit === "%" ? this.#percents : this.#money).add(line, text);
     if (isGrouped) this.#grouped.add(line, text);
-    // Some registries write phone numbers as `+1.2025550123`.
-    const isCode =
-      type === "REAL"
-        ? /^\+\d{1,3}\.\d{7,}$/.test(text)
-        : signs === "n"
-          ? isGrouped && isGroupedCode(text)
-          : signs !== "-n";
-    const isProven = this.#isProven || (!isCode && (isGrouped || type === "REAL" || signs !== "n"));
+    const isCode = mayBeCode(text, signs, isGrouped, type);
+    const isProven =
+      this.#isProven || (!isCode && (type === "REAL" || signs !== "n" || (isGrouped && !mayBeList(text))));
     if (isCode && unit === "") {
       // Removing a plus needs no warning, unless it may begin a phone number.
       if (signs === "+n" && (type === "REAL" || sql.length < 8)) this.#hasPlus = true;
@@ -118,7 +121,11 @@ class NumberTally {
   /** Whether the numbers are more probably codes. A sign such as that of `(3)` is believed among ordinary numbers. */
   get isCodes(): boolean {
     const { count, example } = this.#doubtful;
-    return !this.#isProven && (this.#hasPlus || (count > 0 && (count === this.count || !/[-−–)]$/.test(example))));
+    return (
+      !this.#isProven &&
+      (this.#hasPlus ||
+        (count > 0 && (/[-−–)]$/.test(example) ? count === this.count : count * 2 >= this.#grouped.count)))
+    );
   }
 
   /** Whether all values are numbers or amounts. */
@@ -252,7 +259,7 @@ export class ColumnTally {
     if (dates !== null || (type === "TEXT" && choices.type === "TEXT")) return remarks;
     if (type !== "TEXT") {
       const doubt =
-        isDoubtful && own.count === other.count
+        (isDoubtful || other.isCodes) && own.count === other.count
           ? this.#marked.warning("has numbers such as “{}”, which can be read in two ways. Check the decimal mark.")
           : [];
       return [...remarks, ...own.changes(type, takesText), ...doubt];

@@ -16,7 +16,7 @@ const magnitudes = {
 const currencies =
   `AED ARS AUD BGN BRL CAD CHF CLP CNY COP CZK DKK EGP EUR GBP HKD HUF IDR ILS INR ISK JPY KES KRW MXN MYR NGN NOK NZD
   PHP PKR PLN RON RSD RUB SAR SEK SGD THB TRY TWD UAH USD VND ZAR Fr Ft Kč kr lei Rp Rs TL zł 円 元`.split(/\s+/);
-const unit = `(?:([A-Z]{0,2}\\p{Sc}|%|(?:${currencies.join("|")})\\.??)\\s?)?`;
+const unit = `(?:([A-Z]{0,2}\\p{Sc}|%|(?:${currencies.join("|")})\\.?)\\s?)?`;
 const [opening, closing] = ["(?:([-+−–(])\\s?)?", "(?:([-+−–)])\\s?)?"];
 const parts = new RegExp(
   `^${opening}${unit}${opening}(\\.?\\d(?:[\\d.,'’\\s]*\\d)?(?:[eE][+-]?\\d+)?)\\s?${closing}${unit}${closing}$`,
@@ -95,7 +95,11 @@ export function isRounded(sql: string): boolean {
   return digits !== "" && digits !== significantDigits(Number(sql).toPrecision(Math.min(100, digits.length)));
 }
 
+/** Returns whether a text has ascending groups of three digits between commas. */
+export const mayBeList = (text: string): boolean =>
+  /^\d{3}(?:,\d{3})+$/.test(text) && text === [...new Set(text.split(","))].sort().join();
+
 /** Returns whether digits in groups look like an IP address, a phone number, or a list of close codes such as `101,102`. */
 export const isGroupedCode = (text: string): boolean =>
   /^(?:(?:[01]?\d?\d|2[0-4]\d|25[0-5])(?:\.|$)){4}$|^\d{3}(?:\s\d{3}){2,3}$/.test(text) ||
-  (/^(\d)\d\d(?:,\1\d\d)+$/.test(text) && text === [...new Set(text.split(","))].sort().join());
+  (mayBeList(text) && (text.length > 7 || Number(text.slice(4)) - Number(text.slice(0, 3)) <= 20));

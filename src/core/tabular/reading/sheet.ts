@@ -70,8 +70,7 @@ export function* sheetOf(lines: () => Iterable<Line>, { hasHead: headChoice, ski
     // Joined files repeat their head.
     if (hasHead && first.length > 1 && textIn(fields[0]) === first[0] && fields.map(textIn).join() === first.join())
       return leaveOut(line);
-    if (fields.length < first.length && headChoice !== false && textIn(fields[0]).startsWith("# "))
-      return leaveOut(line);
+    if (fields.length < first.length && headChoice !== false && /^#\D/.test(textIn(fields[0]))) return leaveOut(line);
     return isSpaced
       ? { number, fields: fields.map((field) => (typeof field === "string" ? field.trim() : field)) }
       : line;

@@ -29,7 +29,8 @@ const isFilled = (text: string): boolean => text.trim() !== "";
 const isWord = (text = ""): boolean => !isMissing(text) && !isValue(text);
 const filledIn = (texts: Texts): number => texts.filter(isFilled).length;
 const extentOf = (texts: Texts): number => texts.findLastIndex(isFilled) + 1;
-const isLabeled = ([first = ""]: Texts): boolean => /^(?:#.|\/\/)|:\s*$/.test(first);
+const isLabeled = ([first = "", second = ""]: Texts): boolean =>
+  /^(?:#.|\/\/)|:\s*$/.test(first) && !second.endsWith(":");
 const isComment = ([first = ""]: Texts): boolean => /^(?:# |##[^#])/.test(first);
 
 /** Lines that are compared with a line above or below them. */
@@ -108,11 +109,17 @@ function endsPreamble(sample: readonly Line<string>[], start: number, at: number
     extentOf(texts) <= extent &&
     places.filter((place) => isValue(texts[place])).length * 2 > places.length;
   if (extent < commonest(rows.map(extentOf))[0] || !places.every((place) => isWord(line[place]))) return false;
-  if (!(isApart && isOtherWidth) && textsOf(Math.max(start, at - nearMax), at).some(isRow)) return false;
+  const recurs = (row: Texts): boolean => row.some(isValue) && line.some((text, place) => isFilled(text) && text === row[place]);
+  if (!isMarked && !isOtherWidth && (rows.some(recurs) || new Set(line.filter(isFilled)).size < extent - 1)) return false;
+  const isHeaded = !isLabeled(first) && !first.some(isValue);
+  if (
+    !(isApart && (isOtherWidth || (!isHeaded && at - start < nearMax))) &&
+    textsOf(Math.max(start, at - nearMax), at).some(isRow)
+  )
+    return false;
 
   // A summary below a table is not the table.
   const isLonger = sample.length - at > at - start;
-  const isHeaded = !isLabeled(first) && !first.some(isValue);
   const followsTable =
     isHeaded &&
     textsOf(start + 1, start + 3).every(
@@ -125,16 +132,15 @@ function endsPreamble(sample: readonly Line<string>[], start: number, at: number
   if (places.length === 0)
     return (
       (isMarked && isLabeled(first)) ||
-      (isApart
-        ? isOtherWidth && (isLonger || isWider)
-        : isWider && line.length > first.length && at - start > 1 && rows.length > 1)
+      (isApart ? (isOtherWidth || !isHeaded) && (isLonger || isWider) : isWider && at - start > 1 && rows.length > 1)
     );
+  const isAccount = /\d\d/.test(first.join()) && next.some((text) => kindOf(text) === "date");
   const isRepeated = places.some((place) => line[place] === previous[place]);
   return (
     isMarked ||
     isOtherWidth ||
     (isApart && isLonger) ||
-    (places.length > 1 && !isRepeated && (isApart || !isHeaded || at - start > 1))
+    (places.length > 1 && !isRepeated && (isApart || !isHeaded || at - start > 1 || isAccount))
   );
 }
 
@@ -166,7 +172,7 @@ export function footerTest(rows: readonly Texts[]): (line: Texts, isApart: boole
       return true;
     if (!startsWithValue || !isWord(first) || isValue(line[0])) return false;
     const isSum = /\btota|^sum|^gesamt|balance|saldo|solde|kontostand/i.test(first);
-    if (!isFilled(line[0] ?? "")) return isSum && filled < usual;
+    if (!isFilled(line[0] ?? "")) return isSum && filled < usual && rows.every((row) => isValue(row[0]));
     return (
       usual > 1 &&
       (isSum || isLabeled(line) || (filled < usual && (isApart || (filled === 1 && first.trim().includes(" ")))))
