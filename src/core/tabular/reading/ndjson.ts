@@ -51,7 +51,7 @@ export const isJson = (text: string): boolean => start.test(text) || arrayStart.
 
 /** Yields the objects of a JSON array with their lines, and an empty text for each piece so that the caller can pause. */
 function* arrayItems(pieces: Iterable<string>, lengthMax: number): Generator<readonly [number, string]> {
-  let [item, line, itemLine, depth, expected] = ["", 1, 1, 0, "["];
+  let [item, line, itemLine, depth, expected] = ["", 1, 0, 0, "["];
   let [isInString, isEscaped] = [false, false];
   for (const piece of pieces) {
     let from = 0;
@@ -71,7 +71,8 @@ function* arrayItems(pieces: Iterable<string>, lengthMax: number): Generator<rea
             `Line ${line} has “${sign}” where a JSON array of objects has ${[...expected].join(" or ") || "ended"}.`,
           );
         expected = { "[": "{]", "{": ",]", ",": "{" }[sign] ?? "";
-        if (sign === "{") [item, itemLine, from, depth] = ["", line, at, 1];
+        // Rows need distinct numbers, so objects that share a line count as a line each.
+        if (sign === "{") [item, itemLine, from, depth] = ["", Math.max(line, itemLine + 1), at, 1];
       }
     }
     if (depth > 0) item += piece.slice(from);

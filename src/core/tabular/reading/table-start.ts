@@ -109,8 +109,10 @@ function endsPreamble(sample: readonly Line<string>[], start: number, at: number
     extentOf(texts) <= extent &&
     places.filter((place) => isValue(texts[place])).length * 2 > places.length;
   if (extent < commonest(rows.map(extentOf))[0] || !places.every((place) => isWord(line[place]))) return false;
-  const recurs = (row: Texts): boolean => row.some(isValue) && line.some((text, place) => isFilled(text) && text === row[place]);
-  if (!isMarked && !isOtherWidth && (rows.some(recurs) || new Set(line.filter(isFilled)).size < extent - 1)) return false;
+  const recurs = (row: Texts): boolean =>
+    row.some(isValue) && line.some((text, place) => isFilled(text) && text === row[place]);
+  if (!isMarked && !isOtherWidth && (rows.some(recurs) || new Set(line.filter(isFilled)).size < extent - 1))
+    return false;
   const isHeaded = !isLabeled(first) && !first.some(isValue);
   if (
     !(isApart && (isOtherWidth || (!isHeaded && at - start < nearMax))) &&

@@ -7,7 +7,8 @@ export class Occurrences {
   example = "";
 
   add(line: number, example: string): void {
-    if (this.count++ === 0) [this.line, this.example] = [line, example.trim().slice(0, 40)];
+    // A copy, because a slice would keep its whole piece of the file in memory.
+    if (this.count++ === 0) [this.line, this.example] = [line, [...example.trim().slice(0, 40)].join("")];
   }
 
   /** Returns a sentence about them with their count and first line, or nothing if there are none. `{}` stands for the first value. */

@@ -136,6 +136,12 @@ describe("a file that is larger than a request may be", async () => {
     expect(text.match(/"table":"\w+"/g)).toEqual(Array(2000).fill('"table":"followed"'));
   });
 
+  test("may be a JSON array on one line, whose objects count as lines", async () => {
+    const json = JSON.stringify(Array.from({ length: 6000 }, (_, at) => ({ id: at + 1, name: `name ${at}` })));
+    expect(await small.import("array", json)).toMatchObject({ rows: 6000, warnings: [] });
+    await expect(small.import("array", '[{"id":0},{"id":7}]')).rejects.toThrow("Line 2: UNIQUE constraint failed");
+  });
+
   test("leaves nothing behind after a wrong line, and names it", async () => {
     await small.exec("CREATE TABLE keyed(id INTEGER PRIMARY KEY, name TEXT)");
     const before = await tables();
