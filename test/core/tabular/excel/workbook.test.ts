@@ -176,10 +176,27 @@ function streamed(parts: Parts): Uint8Array {
   return Buffer.concat(chunks);
 }
 
+/** Returns an archive whose directory has its place and the files' sizes and places in ZIP64 records. */
+function zip64(parts: Parts): Uint8Array {
+  const plain = Buffer.from(zipped(parts));
+  const words = (...values: number[]): Buffer => Buffer.from(Uint32Array.from(values).buffer);
+  const [start, end] = [plain.readUInt32LE(plain.length - 6), plain.length - 22];
+  const chunks: Buffer[] = [plain.subarray(0, start)];
+  for (let at = start; at < end; at += 46 + plain.readUInt16LE(at + 28)) {
+    const entry = plain.subarray(at, at + 46 + plain.readUInt16LE(at + 28));
+    chunks.push(entry, words(0x18_0001, ...[24, 20, 42].flatMap((field) => [entry.readUInt32LE(field), 0])));
+    entry.fill(0xff, 20, 28).fill(0xff, 42, 46).writeUInt16LE(28, 30);
+  }
+  const record = words(0x0606_4b50, 44, ...Array(10).fill(0), start, 0);
+  const locator = words(0x0706_4b50, 0, Buffer.concat(chunks).length, 0, 1);
+  return Buffer.concat([...chunks, record, locator, plain.subarray(end).fill(0xff, 8, 20)]);
+}
+
 /** The ways in which programs write the same workbook. */
 const dialects: readonly ((parts: Parts) => Uint8Array)[] = [
   zipped,
   streamed,
+  zip64,
   (parts) => zipped(parts, 0),
   (parts) => zipped(mapped(parts, (xml) => xml.replace(/<(\/?)(?=\w)/g, "<$1x:").replace(" r:id", " rel:id"))),
   (parts) => zipped(mapped(parts, (xml) => Buffer.from(`\ufeff${xml}`, "utf16le"))),
