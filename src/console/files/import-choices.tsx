@@ -64,6 +64,13 @@ export const ImportChoices = ({ source, used, choose }: Props): VNode => (
           set={(separator) => choose({ separator })}
         />
         <Select label="Encoding" options={encodings} value={used.encoding} set={(encoding) => choose({ encoding })} />
+        <Select
+          label="Values"
+          options={[false, true]}
+          names={["guess", "lossless"]}
+          value={used.isLossless ?? false}
+          set={(isLossless) => choose({ isLossless, mark: undefined, dates: undefined })}
+        />
       </>
     ) : (
       <Select
@@ -74,20 +81,24 @@ export const ImportChoices = ({ source, used, choose }: Props): VNode => (
         set={(page) => choose({ page, skip: undefined })}
       />
     )}
-    <Select
-      label="Decimal mark"
-      options={[".", ","] as const}
-      names={["point", "comma"]}
-      value={used.mark}
-      set={(mark) => choose({ mark })}
-    />
-    <Select<Choices["dates"] | "guess">
-      label="Dates"
-      options={["guess", "dmy", "mdy", "keep"] as const}
-      names={["guess", "day first", "month first", "keep"]}
-      value={used.dates ?? "guess"}
-      set={(dates) => choose({ dates: dates === "guess" ? undefined : dates })}
-    />
+    {!used.isLossless && (
+      <>
+        <Select
+          label="Decimal mark"
+          options={[".", ","] as const}
+          names={["point", "comma"]}
+          value={used.mark}
+          set={(mark) => choose({ mark })}
+        />
+        <Select<Choices["dates"] | "guess">
+          label="Dates"
+          options={["guess", "dmy", "mdy", "keep"] as const}
+          names={["guess", "day first", "month first", "keep"]}
+          value={used.dates ?? "guess"}
+          set={(dates) => choose({ dates: dates === "guess" ? undefined : dates })}
+        />
+      </>
+    )}
     <Select
       label="Header"
       options={[true, false]}

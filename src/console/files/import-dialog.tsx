@@ -64,9 +64,9 @@ async function contentOf(file: File): Promise<Uint8Array> {
 
 /** Sends the file itself. The node makes the same guesses as the preview. */
 async function store(file: File, source: Source, table: string, choices: Choices): Promise<void> {
-  const { page = 0, mark: decimal, hasHead: header, columns, ...others } = choices;
+  const { page = 0, mark: decimal, hasHead: header, isLossless: lossless, columns, ...others } = choices;
   const sheet = isWorkbook(source) ? source[page]?.name : undefined;
-  const given = { table, decimal, header, sheet, columns: JSON.stringify(columns), ...others };
+  const given = { table, decimal, header, lossless, sheet, columns: JSON.stringify(columns), ...others };
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(given)) if (value !== undefined) query.set(name, String(value));
   const { rows } = await sendOnce<{ rows: number }>(`db/import?${query}`, { body: file }).catch((error) => {

@@ -162,7 +162,9 @@ export interface ImportOptions extends CallOptions {
   /** A name that `TextDecoder` takes. */
   readonly encoding?: string | undefined;
   /** The types of the file's columns in their order. An undefined one is guessed. */
-  readonly types?: readonly ("integer" | "real" | "text" | undefined)[] | undefined;
+  readonly types?: readonly ("integer" | "real" | "text" | "blob" | undefined)[] | undefined;
+  /** Whether the file is a lossless export, whose values are stored exactly as they are. */
+  readonly lossless?: boolean | undefined;
   /** Name of an Excel file's sheet. By default, the first one with cells is read. */
   readonly sheet?: string | undefined;
 }

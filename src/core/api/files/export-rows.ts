@@ -2,7 +2,7 @@ import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
 import { FileFault } from "../../tabular/reading/mod.ts";
 import { csvLine, jsonObjects, type Row } from "../../tabular/writing/mod.ts";
 import { type Answer, contentTypes, type RouteContext, textError } from "../http/mod.ts";
-import { chosen, markOf } from "./import-options.ts";
+import { chosen, isLosslessIn, markOf } from "./import-options.ts";
 import { ResultSplitter } from "./result-splitter.ts";
 
 const encoder = new TextEncoder();
@@ -69,7 +69,7 @@ export async function exportRows(
   let isLossless: boolean;
   try {
     const query = new URLSearchParams(context.target.rawQuery ?? "");
-    isLossless = chosen(query, "lossless", { "": true, true: true, false: false }) ?? false;
+    isLossless = isLosslessIn(query);
     if (context.parameters.rowFormat === "csv") csv = csvFormOf(query, isLossless);
   } catch (error) {
     if (!(error instanceof FileFault)) throw error;

@@ -21,6 +21,9 @@ export function chosen<T>(query: URLSearchParams, name: string, meanings: Readon
 export const markOf = (query: URLSearchParams): DecimalMark | undefined =>
   chosen(query, "decimal", { point: ".", comma: "," } as const);
 
+export const isLosslessIn = (query: URLSearchParams): boolean =>
+  chosen(query, "lossless", { "": true, true: true, false: false }) ?? false;
+
 function encodingOf(name: string | null): string | undefined {
   try {
     return name === null ? undefined : new TextDecoder(name).encoding;
@@ -32,7 +35,9 @@ function encodingOf(name: string | null): string | undefined {
 function typeOf(word: string): ColumnType | undefined {
   const type = columnTypes.find((own) => own === word.trim().toUpperCase());
   if (type === undefined && word.trim() !== "")
-    throw new FileFault("types must be a list such as text,,real: integer, real, text or nothing for each column");
+    throw new FileFault(
+      "types must be a list such as text,,real: integer, real, text, blob or nothing for each column",
+    );
   return type;
 }
 
@@ -60,12 +65,16 @@ function columnsOf(json: string | null): Choices["columns"] {
 /** Returns the choices in the query string of an import. Throws a `FileFault` for a wrong one. */
 export function choicesOf(query: URLSearchParams): Choices {
   const separator = query.get("separator");
+  const isLossless = isLosslessIn(query);
+  const guess = ["decimal", "dates", "types", "sheet"].find((name) => isLossless && query.has(name));
+  if (guess !== undefined) throw new FileFault(`a lossless file states the type of each value, so leave out ${guess}`);
   return {
     separator:
       separator !== null && /^[^\w"\r\n]$/.test(separator)
         ? separator
         : chosen(query, "separator", { comma: ",", semicolon: ";", tab: "\t", bar: "|" }),
     mark: markOf(query),
+    isLossless,
     hasHead: chosen(query, "header", { "": true, true: true, false: false }),
     skip: skipOf(query.get("skip")),
     columns: columnsOf(query.get("columns")),

@@ -80,6 +80,7 @@ export const knownNames = [
   "interval",
   "key",
   "level",
+  "lossless",
   "limit",
   "mode",
   "noleader",

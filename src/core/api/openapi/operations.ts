@@ -61,9 +61,29 @@ const reading = ["level", "freshness", "freshness_strict", ...toLeader, "pretty"
 const ownRead = [...reading, "linearizable_timeout"] as const;
 const values = ["associative", "blob_array", "exact", "rows_max", "value_max"] as const;
 const running = ["db", "transaction", "tx", "seq", "db_timeout", ...values, "raft_index", "timings"] as const;
-const querying = [...running, ...ownRead, "qualify_columns", "fmt.rows", "separator.export", "decimal", "bom"] as const;
+const querying = [
+  ...running,
+  ...ownRead,
+  "qualify_columns",
+  "fmt.rows",
+  "separator.export",
+  "decimal",
+  "bom",
+  "lossless",
+] as const;
 const watching = ["db", "patch", "interval", "refresh", ...values, "qualify_columns", "Last-Event-ID"] as const;
-const guesses = ["header", "skip", "columns", "separator", "decimal", "dates", "encoding", "types", "sheet"] as const;
+const guesses = [
+  "header",
+  "skip",
+  "columns",
+  "separator",
+  "decimal",
+  "dates",
+  "encoding",
+  "types",
+  "sheet",
+  "lossless",
+] as const;
 const probing = ["timeout", "retries"] as const;
 const ending: Details = { takes: ["db", "tx.required", "seq.required", "timeout"], permissions: ["query"] };
 const streamNote = "`Accept` chooses between server-sent events and NDJSON.";

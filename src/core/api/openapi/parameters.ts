@@ -56,6 +56,9 @@ export const parameters = {
 
   "fmt.rows": query(choice("csv", "ndjson"), "Streams the rows of one statement as a file."),
   "separator.export": query(choice("comma", "semicolon"), "The separator of `fmt=csv`."),
+  lossless: flag(
+    "The file keeps the type of every value, has no guards against formulas, and is read without guesses.",
+  ),
   bom: flag("Begins `fmt=csv` with the byte order mark that Excel needs."),
   decimal: query(choice("point", "comma"), "The decimal mark in CSV."),
   table: needed(query({ ...string, minLength: 1 }, "The table. It is created if it is missing.")),
@@ -65,7 +68,7 @@ export const parameters = {
   separator: query(string, "`comma`, `semicolon`, `tab`, `bar`, or one punctuation character."),
   dates: query(choice("dmy", "mdy", "keep"), "How to read dates such as `1/2/2026`."),
   encoding: query(string, "The text encoding, such as `windows-1250`."),
-  types: query(string, "`integer`, `real`, `text` or nothing for each column, such as `text,,real`."),
+  types: query(string, "`integer`, `real`, `text`, `blob` or nothing for each column, such as `text,,real`."),
   sheet: query(string, "The sheet of an Excel file; by default the first visible one with cells."),
   tables: query(string, "Only these tables, separated by commas."),
   bytes: flag("Measures each table with its indexes, which reads all its pages."),

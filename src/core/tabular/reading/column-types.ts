@@ -1,6 +1,8 @@
 /** The types of a file's columns, guessed from their texts, and the warnings about the values that a type changes. */
+import { unguarded } from "../writing/mod.ts";
 import { type DateOrder, DateTally } from "./dates.ts";
 import type { Field, TypedField } from "./lines.ts";
+import { isBlobText } from "./lossless.ts";
 import {
   type DecimalMark,
   isGroupedCode,
@@ -15,7 +17,7 @@ import {
 import { Occurrences, Warnings } from "./warnings.ts";
 
 /** The types that a column may get. */
-export const columnTypes = ["INTEGER", "REAL", "TEXT"] as const;
+export const columnTypes = ["INTEGER", "REAL", "TEXT", "BLOB"] as const;
 export type ColumnType = (typeof columnTypes)[number];
 
 /** Words that stand for a missing number. Among texts they stay: NA is also Namibia. */
@@ -187,6 +189,8 @@ export interface Storage {
   readonly dates: DateOrder | null;
   /** Whether a numeric column of a table has a type that is also meant for texts, such as DATE. */
   readonly takesText?: boolean;
+  /** The file's separator, if the texts lose the apostrophes with which an export guards against formulas. */
+  readonly guardedFor?: string | undefined;
 }
 
 /** The choices that the user, or a table that exists, has made for a column. */
@@ -208,10 +212,17 @@ export class ColumnTally {
   readonly #marked = new Occurrences();
   /** Cells that a spreadsheet marks as text. They are converted only at the user's request. */
   readonly textCells = new Occurrences();
+  /** Texts that an export has written for a BLOB, or has guarded against formulas. */
+  readonly blobs = new Occurrences();
+  readonly guarded = new Occurrences();
+  /** The one type that all fields state, or BLOB, which SQLite leaves as they are, if they state several. */
+  statedType: ColumnType | null = null;
+  readonly #separator: string;
   isEmpty = true;
 
   /** `width` is the number of columns, which share the memory for comparing numbers. */
-  constructor(width: number) {
+  constructor(width: number, separator: string) {
+    this.#separator = separator;
     const comparedMax = Math.min(1000, Math.ceil(20_000 / width));
     this.#point = new NumberTally(".", comparedMax);
     this.#comma = new NumberTally(",", comparedMax);
@@ -237,6 +248,7 @@ export class ColumnTally {
   #addTyped(field: TypedField, line: number): void {
     if (field.loss !== undefined) this.losses.add(field.loss, line, field.text);
     this.isEmpty &&= field.text.trim() === "";
+    if (field.type !== null) this.statedType = (this.statedType ?? field.type) === field.type ? field.type : "BLOB";
     if (field.raw !== undefined) {
       if (!isMissing(field.raw)) this.textCells.add(line, field.text);
       this.add(field.raw, line);
@@ -248,12 +260,20 @@ export class ColumnTally {
 
   /** Returns the warnings about the column if it is stored in this way. Each is the rest of a sentence that begins with its name. */
   remarks(
-    { type, dates, takesText = false }: Storage,
+    { type, dates, takesText = false, guardedFor }: Storage,
     { mark, isDoubtful }: MarkGuess,
     choices: ColumnChoices,
   ): readonly string[] {
     const [own, other] = mark === "." ? [this.#point, this.#comma] : [this.#comma, this.#point];
     const remarks = [...this.losses.list(), ...this.dates.warnings(dates, choices.dates)];
+    if (guardedFor !== undefined && type === "TEXT")
+      remarks.push(
+        ...this.guarded.warning(
+          "has guards against formulas, as in “{}”, whose apostrophe was removed. Choose the type text to keep it.",
+        ),
+      );
+    if (type === "BLOB")
+      return [...remarks, ...this.blobs.warning("has values such as “{}”, which were read as BLOBs.")];
     if (dates !== null || type !== "TEXT")
       remarks.push(...this.#missing.warning("has words for a missing value, such as “{}”, which become NULL."));
     if (dates !== null || (type === "TEXT" && choices.type === "TEXT")) return remarks;
@@ -278,6 +298,11 @@ export class ColumnTally {
   }
 
   #addNumber(text: string, scale: number, line: number): void {
+    if (scale < 0 && text.includes("'")) {
+      if (isBlobText(text)) this.blobs.add(line, text);
+      // A last apostrophe shows that the first one is a quote.
+      else if (!text.endsWith("'") && unguarded(text, this.#separator) !== text) this.guarded.add(line, text);
+    }
     if (scale === 0) {
       this.#point.addPlain(text, 0, line);
       this.#comma.addPlain(text, 0, line);

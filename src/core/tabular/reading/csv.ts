@@ -1,5 +1,5 @@
 /** Reads CSV as spreadsheets and people write it. */
-import { FileFault, type Line } from "./lines.ts";
+import { type Field, FileFault, type Line } from "./lines.ts";
 
 export const separators = [",", ";", "\t", "|"] as const;
 /** One character. Those of `separators` are guessed. */
@@ -18,10 +18,11 @@ function placeOf(text: string, character: string, from: number): number {
 }
 
 /** Reads the records of a text in order. It searches with `indexOf`, which takes half the time of a loop over the characters. */
-class RecordScanner {
+class RecordScanner<F extends Field> {
   readonly #text: string;
   readonly #separator: Separator;
   readonly #isRest: boolean;
+  readonly #ofQuoted: (text: string) => F;
   /** The next place of each character that ends a field. Remembering them keeps the work linear if one is rare. */
   #separatorAt = -1;
   #feedAt = -1;
@@ -33,7 +34,15 @@ class RecordScanner {
   line: number;
 
   /** `isRest`: the file ends with this text. */
-  constructor(text: string, separator: Separator, isRest: boolean, at: number, line: number) {
+  constructor(
+    text: string,
+    separator: Separator,
+    isRest: boolean,
+    at: number,
+    line: number,
+    ofQuoted: (text: string) => F,
+  ) {
+    this.#ofQuoted = ofQuoted;
     this.#text = text;
     this.#separator = separator;
     this.#isRest = isRest;
@@ -42,11 +51,11 @@ class RecordScanner {
   }
 
   /** Returns the next record. Returns null at the end of the text, or if the record may go on behind it. */
-  next(): Line<string> | null {
+  next(): Line<F | string> | null {
     const text = this.#text;
     if (this.at >= text.length) return null;
     const lastEnd = this.#isRest ? text.length : text.length - 2;
-    const fields = new Array<string>(this.#width);
+    const fields = new Array<F | string>(this.#width);
     let lineEnd = this.#lineEndFrom(this.at);
     let breaks = 0;
     for (let at = this.at, count = 0; count <= fieldsMax; ) {
@@ -76,7 +85,7 @@ class RecordScanner {
         end = Math.min(this.#separatorAt, lineEnd);
         if (end > lastEnd) return null;
       }
-      fields[count++] = field ?? text.slice(at, end);
+      fields[count++] = field === null ? text.slice(at, end) : this.#ofQuoted(field);
       at = end + 1;
       if (end < lineEnd) continue;
       if (count !== this.#width) fields.length = this.#width = count;
@@ -101,7 +110,12 @@ class RecordScanner {
 }
 
 /** Yields the records of a text that comes in pieces. Throws if a quote is never closed, since it would swallow all lines after it. */
-export function* csvLines(pieces: Iterator<string>, separator: Separator, lengthMax: number): Generator<Line<string>> {
+export function* csvLines<F extends Field = string>(
+  pieces: Iterator<string>,
+  separator: Separator,
+  lengthMax: number,
+  ofQuoted: (text: string) => F | string = (text) => text,
+): Generator<Line<F | string>> {
   let [text, at, number, isRest] = ["", 0, 1, false];
   while (!isRest) {
     text = text.slice(at);
@@ -117,7 +131,7 @@ export function* csvLines(pieces: Iterator<string>, separator: Separator, length
     if (isRest && text.endsWith("\x1a")) text = text.slice(0, -1);
     at = number === 1 ? (hint.exec(text)?.[0].length ?? 0) : 0;
     if (at > 0) number++;
-    const scanner = new RecordScanner(text, separator, isRest, at, number);
+    const scanner = new RecordScanner(text, separator, isRest, at, number, ofQuoted);
     for (let record = scanner.next(); record !== null; record = scanner.next()) yield record;
     [at, number] = [scanner.at, scanner.line];
   }

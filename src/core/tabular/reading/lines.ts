@@ -13,9 +13,9 @@ export interface FileBytes {
   subarray(from: number, to: number): Uint8Array;
 }
 
-/** A value whose type the file states. Null: NULL. A number's text is SQL. */
+/** A value whose type the file states. Null: NULL. The text of a number or a BLOB is SQL. */
 export interface TypedField {
-  readonly type: "INTEGER" | "REAL" | "TEXT" | null;
+  readonly type: "INTEGER" | "REAL" | "TEXT" | "BLOB" | null;
   readonly text: string;
   /** The loss in reading it, as a kind of `Warnings`. `text` is the example, so a NULL may have one. */
   readonly loss?: string;

@@ -1,4 +1,5 @@
 /** Reads JSON objects, one on each line or in an array. */
+import { bytesOf, hexOf } from "../writing/mod.ts";
 import { textLines } from "./decoding.ts";
 import { columnsMax, FileFault, type Sheet, type TypedField } from "./lines.ts";
 import { typeOfNumber } from "./numbers.ts";
@@ -17,19 +18,21 @@ const keepNumber = (_key: string, value: unknown, context?: { readonly source?: 
   typeof value === "number" && context?.source !== undefined ? exactJson.rawJSON(context.source) : value;
 
 /** Returns a member as a field. Objects and arrays stay JSON. */
-function fieldOf(value: unknown): TypedField {
+function fieldOf(value: unknown, isLossless: boolean): TypedField {
   if (value === null) return absent;
   if (typeof value === "string") return { type: "TEXT", text: value };
   if (typeof value === "boolean") return { type: "INTEGER", text: value ? "1" : "0" };
   const text = JSON.stringify(value);
+  const blob = isLossless ? /^\{"blob":"([^"]*)"\}$/.exec(text)?.[1] : undefined;
+  if (blob !== undefined) return { type: "BLOB", text: `x'${hexOf(bytesOf({ blob }))}'` };
   return { type: /^[[{]/.test(text) ? "TEXT" : typeOfNumber(text), text };
 }
 
-function membersOf(text: string, number: number): readonly (readonly [string, TypedField])[] {
+function membersOf(text: string, number: number, isLossless: boolean): readonly (readonly [string, TypedField])[] {
   try {
     if (text.trimStart().startsWith("{"))
       return Object.entries(inexact.test(text) ? JSON.parse(text, keepNumber) : JSON.parse(text)).map(
-        ([name, value]) => [name, fieldOf(value)],
+        ([name, value]) => [name, fieldOf(value, isLossless)],
       );
   } catch {
     // The runtimes' own messages differ.
@@ -84,7 +87,7 @@ function* arrayItems(pieces: Iterable<string>, lengthMax: number): Generator<rea
 }
 
 /** Returns the table with a column for each name that any line has. */
-export function jsonSheet(pieces: () => Iterable<string>, start: string, lengthMax: number): Sheet {
+export function jsonSheet(pieces: () => Iterable<string>, start: string, lengthMax: number, isLossless = false): Sheet {
   const objectsOf = arrayStart.test(start) ? arrayItems : textLines;
   const heads: string[] = [];
   const places = new Map<string, number>();
@@ -99,7 +102,7 @@ export function jsonSheet(pieces: () => Iterable<string>, start: string, lengthM
           continue;
         }
         const fields = heads.map(() => absent);
-        for (const [name, field] of membersOf(text, number)) {
+        for (const [name, field] of membersOf(text, number, isLossless)) {
           const place = places.get(name) ?? heads.push(name.replaceAll("\0", "")) - 1;
           if (place >= columnsMax) throw new FileFault(`Line ${number} makes more than ${columnsMax} columns.`);
           places.set(name, place);

@@ -1,8 +1,9 @@
 /** The SQL that stores the table of a file. */
-import { affinityOf, literal, quoted } from "../writing/mod.ts";
+import { affinityOf, literal, quoted, unguarded } from "../writing/mod.ts";
 import { isMissing } from "./column-types.ts";
 import { dateIn } from "./dates.ts";
 import { type Field, FileFault, type Line } from "./lines.ts";
+import { isBlobText } from "./lossless.ts";
 import { type DecimalMark, numberIn } from "./numbers.ts";
 import type { Column, Reading } from "./reading.ts";
 
@@ -29,14 +30,20 @@ export interface TableColumn {
 /** Returns a field as SQL. An empty one is NULL. In a column of numbers, money loses its sign of currency, and other texts stay. */
 export function fieldSql(
   field: Field | undefined,
-  { type, dates, isRequired }: TargetColumn,
+  { type, dates, isRequired, guardedFor }: TargetColumn,
   mark: DecimalMark,
 ): string {
   if (typeof field === "object" && (field.raw === undefined || (type === "TEXT" && dates === null)))
-    return field.type === null ? "NULL" : field.type === "TEXT" || type === "TEXT" ? literal(field.text) : field.text;
+    return field.type === null
+      ? "NULL"
+      : field.type === "TEXT" || (type === "TEXT" && field.type !== "BLOB")
+        ? literal(field.text)
+        : field.text;
   const text = typeof field === "object" ? (field.raw ?? "") : (field ?? "");
   if (dates !== null) return isMissing(text) ? "NULL" : literal(dateIn(text, dates) ?? text);
+  if (type === "TEXT" && guardedFor !== undefined && text !== "") return literal(unguarded(text, guardedFor));
   if (type === "TEXT") return text === "" && isRequired !== true ? "NULL" : literal(text);
+  if (type === "BLOB") return text === "" ? "NULL" : isBlobText(text) ? text : literal(text);
   return numberIn(text, mark) ?? (isMissing(text) ? "NULL" : literal(text));
 }
 
@@ -89,7 +96,8 @@ export function planFor(
       );
     taken.add(own);
     const affinity = affinityOf(own.type);
-    const type = affinity === "BLOB" ? column.type : affinity === "NUMERIC" ? "INTEGER" : affinity;
+    const type =
+      affinity === "BLOB" ? (column.hasBlobs ? "BLOB" : column.type) : affinity === "NUMERIC" ? "INTEGER" : affinity;
     const takesText = affinity === "NUMERIC" && !/NUM|DEC|MONEY/i.test(own.type);
     return { ...column, name: own.name, type, takesText, isRequired: own.isRequired };
   });

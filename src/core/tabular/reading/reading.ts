@@ -6,7 +6,17 @@ import { ColumnTally, type ColumnType, guessMark, KeyTally, type Storage } from 
 import { csvLines, hint, type Separator } from "./csv.ts";
 import { type DateOrder, settledOrder } from "./dates.ts";
 import { guessEncoding, startOf, textPieces, withoutLines } from "./decoding.ts";
-import { columnsMax, type FileBytes, FileFault, type Line, type Sheet, textIn, type Work } from "./lines.ts";
+import {
+  columnsMax,
+  type Field,
+  type FileBytes,
+  FileFault,
+  type Line,
+  type Sheet,
+  textIn,
+  type Work,
+} from "./lines.ts";
+import { losslessSheet } from "./lossless.ts";
 import { isJson, jsonSheet } from "./ndjson.ts";
 import type { DecimalMark } from "./numbers.ts";
 import { guessSeparator, sampleText } from "./separator.ts";
@@ -25,6 +35,8 @@ export interface Choices {
   readonly separator?: Separator | undefined;
   readonly mark?: DecimalMark | undefined;
   readonly hasHead?: boolean | undefined;
+  /** Whether the file is a lossless export, whose values are stored as they are. */
+  readonly isLossless?: boolean | undefined;
   /** The number of physical lines, or rows of a sheet, before the header, or before the first row if there is none. */
   readonly skip?: number | undefined;
   /** For each column of the file, the name to store it under, or null to leave it out. */
@@ -41,6 +53,8 @@ export interface Column extends Storage {
   readonly place: number;
   /** Whether it is named `id` and has distinct integers. */
   readonly isKey: boolean;
+  /** Whether any of its texts is a BLOB as exports write it. */
+  readonly hasBlobs?: boolean;
 }
 
 /** The table of a file with all guesses about it. */
@@ -87,6 +101,8 @@ export async function sourceOf(bytes: FileBytes, allowance = unlimited): Promise
 /** Bytes from which the format is guessed. */
 const sampleBytes = 100_000;
 const firstRowsMax = 6;
+/** A file that quotes only where it must, as our exports do, means the empty text by `""`. Other files write NULL that way too. */
+const needlessQuotes = /(?:^|[,;\t|])"[^",;\t|\r\n]+"(?:[,;\t|]|$)/m;
 
 /** Opens the table of a file. `onPiece` sees the text before its rows are yielded. */
 function* openSheet(
@@ -97,7 +113,7 @@ function* openSheet(
 ): Work<readonly [Sheet, Choices]> {
   if (isWorkbook(source)) return [yield* sheetOf(() => source[choices.page ?? 0]?.lines() ?? [], choices), {}];
   const bytes = source;
-  const encoding = choices.encoding ?? (yield* guessEncoding(bytes));
+  const encoding = choices.encoding ?? (choices.isLossless ? "utf-8" : yield* guessEncoding(bytes));
   const start = startOf(bytes, sampleBytes, encoding);
   function* pieces(): Generator<string> {
     for (const piece of withoutLines(textPieces(bytes, encoding), choices.skip ?? 0)) {
@@ -107,9 +123,16 @@ function* openSheet(
   }
   const sample = (yield* sampleText(pieces())) || start;
   const jsonStart = choices.skip ? sample : start;
-  if (isJson(jsonStart)) return [jsonSheet(pieces, jsonStart, lengthMax), { encoding }];
+  if (isJson(jsonStart)) return [jsonSheet(pieces, jsonStart, lengthMax, choices.isLossless), { encoding }];
+  if (choices.isLossless) {
+    const separator = choices.separator ?? /^(?:"[^"]*")+([^"\r\n])/.exec(start)?.[1] ?? ",";
+    const lines = (): Iterable<Line> => csvLines(pieces(), separator, lengthMax, (text) => ({ type: "TEXT", text }));
+    return [losslessSheet(lines, choices.hasHead ?? true), { encoding, separator }];
+  }
   const separator = choices.separator ?? hint.exec(start)?.[1] ?? (yield* guessSeparator(sample));
-  return [yield* sheetOf(() => csvLines(pieces(), separator, lengthMax), choices), { encoding, separator }];
+  const keepsEmpty = !needlessQuotes.test(sample);
+  const ofQuoted = (text: string): Field => (text === "" && keepsEmpty ? { type: "TEXT", text, raw: "" } : text);
+  return [yield* sheetOf(() => csvLines(pieces(), separator, lengthMax, ofQuoted), choices), { encoding, separator }];
 }
 
 /** Returns whether a quoted value has the separators and line ends of whole rows, as it does between two stray quotes. */
@@ -132,7 +155,7 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
   });
   const tallies: ColumnTally[] = [];
   const tallyAt = (place: number): ColumnTally =>
-    (tallies[place] ??= new ColumnTally(Math.max(place + 1, sheet.heads.length)));
+    (tallies[place] ??= new ColumnTally(Math.max(place + 1, sheet.heads.length), used.separator ?? ","));
   const firstRows: Line[] = [];
   const key = new KeyTally();
   const short = new Occurrences();
@@ -193,11 +216,14 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
   const columns = places.flatMap((place, at): readonly Column[] => {
     const name = names[at];
     if (typeof name !== "string") return [];
-    const { numbers, dates, textCells } = tallyAt(place);
+    const { numbers, dates, textCells, blobs, guarded, statedType } = tallyAt(place);
     const isKey = place === idPlace && name.toLowerCase() === "id" && key.isKey;
-    const type = choices.types?.[at] ?? (textCells.count > 0 ? "TEXT" : numbers[mark].type);
+    if (choices.isLossless) return [{ name, place, type: statedType ?? "BLOB", dates: null, isKey }];
+    const isBlobs = blobs.count > 0 && blobs.count === numbers[mark].texts.count && numbers[mark].count === 0;
+    const type = choices.types?.[at] ?? (textCells.count > 0 ? "TEXT" : isBlobs ? "BLOB" : numbers[mark].type);
+    const guardedFor = guarded.count > 0 && choices.types?.[at] === undefined ? used.separator : undefined;
     const order = textCells.count > 0 && choices.dates === undefined ? null : dates.order(choices.dates, settled);
-    return [{ name, place, type, dates: order, isKey }];
+    return [{ name, place, type, dates: order, isKey, guardedFor, hasBlobs: blobs.count > 0 }];
   });
   const remarksFor = (stored: readonly Column[], isDeclared = true): readonly string[] =>
     [
@@ -208,12 +234,14 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
         used.encoding === "windows-1252" &&
         "This file is not in UTF-8. Check letters such as é and ü.",
       sheet.heads.join().includes("\ufffd") && `The header has bytes that are not valid in ${used.encoding}.`,
-      ...stored.flatMap((column) => {
-        const type = isDeclared ? column.type : choices.types?.[places.indexOf(column.place)];
-        return tallyAt(column.place)
-          .remarks(column, guess, { type, dates: choices.dates })
-          .map((remark) => `${column.name} ${remark}`);
-      }),
+      ...stored
+        .filter(({ type, place }) => !choices.isLossless || type !== (tallyAt(place).statedType ?? type))
+        .flatMap((column) => {
+          const type = isDeclared ? column.type : choices.types?.[places.indexOf(column.place)];
+          return tallyAt(column.place)
+            .remarks(column, guess, { type, dates: choices.dates })
+            .map((remark) => `${column.name} ${remark}`);
+        }),
     ].filter((remark) => remark !== false);
   return {
     sheet,

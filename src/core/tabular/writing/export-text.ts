@@ -2,7 +2,7 @@
 import { literal } from "./quoting.ts";
 import { isBlob, isNumber, type Row, textOf, type Value } from "./values.ts";
 
-/** How a CSV file is written. A `lossless` one quotes every text and has no guards, so that an import needs no guess. */
+/** The format of a CSV file. A `lossless` one quotes every text and has no guards, so that an import needs no guess. */
 export interface CsvFormat {
   readonly separator?: string | undefined;
   readonly mark?: "." | "," | undefined;

@@ -185,7 +185,7 @@ test.each<[string, () => string | Uint8Array, string]>([
   ["table=no", () => `id,name\n1,"open\n${numbered(50_000)}`, "Line 2 has more than 250000 characters."],
   ["table=no", () => '--x\r\nContent-Disposition: form-data; name="f"\r\n', "the body is a form"],
   ["table=no", () => gzipSync("a\n1\n").subarray(0, -4), "the gzip data is damaged"],
-  ["table=no&types=text,blob", () => "a,b\n1,2\n", "types must be a list"],
+  ["table=no&types=text,date", () => "a,b\n1,2\n", "types must be a list"],
   ["table=no&types=,text", () => "a\n1\n", "This file has 1 columns, but there are more types."],
   ["table=no&sheet=other", () => workbook(1), "This file has no such sheet. Those with cells are: Stock."],
   ["table=no", () => workbook(1, " ".repeat(5_000_000)), "This file needs more than"],

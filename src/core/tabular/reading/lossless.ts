@@ -1,0 +1,37 @@
+/** Reads lossless CSV, in which every value states its type, so that nothing is guessed. */
+import { type Field, FileFault, type Line, type Sheet, type TypedField, textIn } from "./lines.ts";
+import { typeOfNumber } from "./numbers.ts";
+
+/** Returns whether a text is a BLOB as exports write it: `x'00ff'`. */
+export const isBlobText = (text: string): boolean => text.length % 2 === 1 && /^x'[\da-f]*'$/i.test(text);
+
+function typed(field: Field, line: number): TypedField {
+  if (typeof field !== "string") return field;
+  if (field === "") return { type: null, text: "" };
+  if (isBlobText(field)) return { type: "BLOB", text: field };
+  if (/^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(field)) return { type: typeOfNumber(field), text: field };
+  throw new FileFault(
+    `Line ${line} has “${field.slice(0, 40)}”, but a lossless file has quotes around every text. Export it with lossless, or import it without.`,
+  );
+}
+
+/** Returns the table of all `lines`, whose quoted fields are marked as text. An empty line is a row with one NULL. */
+export function losslessSheet(lines: () => Iterable<Line>, hasHead: boolean): Sheet {
+  const [first] = lines();
+  if (first === undefined) throw new FileFault("This file is empty.");
+  const width = first.fields.length;
+  return {
+    heads: first.fields.map((field, at) => (hasHead ? textIn(typed(field, first.number)) : `column_${at + 1}`)),
+    hasHead,
+    remarks: () => [],
+    *rows() {
+      for (const { number, fields } of lines()) {
+        if (fields.length !== width)
+          throw new FileFault(`Line ${number} has ${fields.length} values for ${width} columns.`);
+        yield hasHead && number === first.number
+          ? null
+          : { number, fields: fields.map((field) => typed(field, number)) };
+      }
+    },
+  };
+}
