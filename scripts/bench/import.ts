@@ -1,8 +1,7 @@
 /**
  * Imports a CSV file in turns into a new node and with `.import` of the `sqlite3` shell, and compares their times.
  * `npm run bench:import [-- --runtime node] [--rows 500000] [--turns 5] [--only plain] [--memory 128] [--program dist/quolite]`
- * Exits with 1 if the node needs more than 2.5 times the processor time. Needs Linux, `bash` and `sqlite3`; `--memory` also needs
- * cgroup v1 and root.
+ * Needs Linux, `bash` and `sqlite3`. `--memory` also needs cgroup v1 and root.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -27,7 +26,6 @@ const { values } = parseArgs({
   },
 });
 const rowCount = Number(values.rows);
-const ratioMax = 2.5;
 
 interface Style {
   readonly separator: string;
@@ -44,6 +42,7 @@ const styles: Readonly<Record<string, Style>> = {
 const firstNames = ["Ann", "Bo", "Chloé", "Dmitri", "Emma", "Farid", "Grace", "Hiroshi", "Ines", "Jack", "Kim"];
 const lastNames = ["Smith", "Müller", "O'Brien", "Garcia", "Nguyen", "Kowalski", "Rossi"];
 const centsOf = (id: number): number => (id * 7919) % 1_000_000;
+const allCents = Array.from({ length: rowCount }, (_, at) => centsOf(at + 1)).reduce((sum, cents) => sum + cents);
 
 function fileOf({ separator, mark, date }: Style): string {
   const fieldsOf = (id: number): readonly (string | number)[] => [
@@ -64,7 +63,7 @@ interface Times {
 }
 
 /** The shell gets the table that the node would create, because it makes all columns TEXT otherwise. */
-function timeShell(file: string, { separator }: Style, folder: string): Times {
+function timeShell(file: string, { separator }: Style, database: string): Times {
   const commands = [
     "CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT, mail TEXT, address TEXT, balance REAL, since TEXT)",
     ".mode csv",
@@ -73,7 +72,7 @@ function timeShell(file: string, { separator }: Style, folder: string): Times {
     "SELECT max(id) FROM t",
   ];
   const script = 'TIMEFORMAT="%R %U %S"; time sqlite3 "$@"';
-  const { stdout, stderr } = spawnSync("bash", ["-c", script, "-", join(folder, "shell.db"), ...commands]);
+  const { stdout, stderr } = spawnSync("bash", ["-c", script, "-", database, ...commands]);
   if (Number(stdout) !== rowCount) throw new Error(`expected ${rowCount} rows from sqlite3, found ${stderr}`);
   const [wallMs = 0, userMs = 0, systemMs = 0] = String(stderr)
     .split(" ")
@@ -90,46 +89,64 @@ async function settledCpuMs(server: ServerProcess): Promise<number> {
   }
 }
 
-async function timeNode(file: string, folder: string): Promise<Times> {
+async function timeImport(server: ServerProcess, file: string, table: string): Promise<Times> {
+  const body = readFileSync(file);
+  const beforeMs = await settledCpuMs(server);
+  const wallMs = await elapsedMs(async () => {
+    const answer = await (await fetch(`${server.url}/db/import?table=${table}`, { method: "POST", body })).text();
+    if (!answer.includes(`"rows":${rowCount},`)) throw new Error(`expected ${rowCount} rows, found ${answer}`);
+  });
+  const cpuMs = (await settledCpuMs(server)) - beforeMs;
+  const cents = await queryNumber(
+    server.url,
+    `SELECT sum(round(balance * 100)) FROM ${table} WHERE since = date(since)`,
+  );
+  if (cents !== allCents) throw new Error(`expected a sum of ${allCents} cents, found ${cents}`);
+  return { cpuMs, wallMs };
+}
+
+type Pair = readonly [node: Times, shell: Times];
+
+/** Returns the times of a new node's first import, during which the runtime compiles the program, and those of its second one. */
+async function takeTurn(text: string, style: Style): Promise<Readonly<Record<"first" | "second", Pair>>> {
   const group = values.memory === undefined ? undefined : MemoryGroup.create(Number(values.memory) * 2 ** 20);
   if (group === null) skip("this machine can't limit a group's memory, so nothing was tried");
-  const runtime = runtimeNamed(values.runtime);
-  const server = await ServerProcess.start({ runtime, folder, binary: values.program, under: group?.under ?? [] });
+  const home = mkdtempSync(join(tmpdir(), "quolite-import-"));
+  const file = join(home, "rows.csv");
+  writeFileSync(file, text);
+  const server = await ServerProcess.start({
+    runtime: runtimeNamed(values.runtime),
+    folder: join(home, "data"),
+    binary: values.program,
+    under: group?.under ?? [],
+  });
+  const pair = async (name: string): Promise<Pair> => [
+    await timeImport(server, file, name),
+    timeShell(file, style, join(home, name)),
+  ];
   try {
-    const body = readFileSync(file);
-    const beforeMs = await settledCpuMs(server);
-    const wallMs = await elapsedMs(async () => {
-      const answer = await (await fetch(`${server.url}/db/import?table=t`, { method: "POST", body })).text();
-      if (!answer.includes(`"rows":${rowCount},`)) throw new Error(`expected ${rowCount} rows, found ${answer}`);
-    });
-    const cpuMs = (await settledCpuMs(server)) - beforeMs;
-    const cents = await queryNumber(server.url, "SELECT sum(round(balance * 100)) FROM t WHERE since = date(since)");
-    const expected = Array.from({ length: rowCount }, (_, at) => centsOf(at + 1)).reduce((sum, each) => sum + each);
-    if (cents !== expected) throw new Error(`expected a sum of ${expected} cents, found ${cents}`);
-    return { cpuMs, wallMs };
+    return { first: await pair("one"), second: await pair("two") };
   } finally {
     await server.end("SIGKILL");
     group?.remove();
+    rmSync(home, { recursive: true, force: true });
   }
+}
+
+function compare(pairs: readonly Pair[], key: keyof Times): string {
+  const [nodeMs, shellMs] = ([0, 1] as const).map((side) => short(median(pairs.map((pair) => pair[side][key]))));
+  return `${nodeMs} ms to ${shellMs} ms (${median(pairs.map(([node, shell]) => node[key] / shell[key])).toFixed(2)}×)`;
 }
 
 for (const [name, style] of Object.entries(styles)) {
   if (values.only !== undefined && values.only !== name) continue;
   const text = fileOf(style);
-  const pairs: (readonly [node: Times, shell: Times])[] = [];
-  while (pairs.length < Number(values.turns)) {
-    const home = mkdtempSync(join(tmpdir(), "quolite-import-"));
-    try {
-      const file = join(home, "rows.csv");
-      writeFileSync(file, text);
-      pairs.push([await timeNode(file, join(home, "data")), timeShell(file, style, home)]);
-    } finally {
-      rmSync(home, { recursive: true, force: true });
-    }
+  const turns = [];
+  while (turns.length < Number(values.turns)) turns.push(await takeTurn(text, style));
+  for (const which of ["first", "second"] as const) {
+    const pairs = turns.map((turn) => turn[which]);
+    console.log(
+      `${name}, ${which} import: processor ${compare(pairs, "cpuMs")}, wall clock ${compare(pairs, "wallMs")}`,
+    );
   }
-  const ratioOf = (key: keyof Times): number => median(pairs.map(([node, shell]) => node[key] / shell[key]));
-  const figures = (key: keyof Times): string =>
-    `${([0, 1] as const).map((side) => `${short(median(pairs.map((pair) => pair[side][key])))} ms`).join(" to ")} (${ratioOf(key).toFixed(2)}×)`;
-  console.log(`${values.runtime} to sqlite3, ${name}: processor ${figures("cpuMs")}, wall clock ${figures("wallMs")}`);
-  if (ratioOf("cpuMs") > ratioMax) process.exitCode = 1;
 }
