@@ -35,9 +35,12 @@ async function store(
   if (wrapped !== null) return textError(400, wrapped);
   const source = choices.isLossless ? file : await sourceOf(file, budget);
   const { page, remarks } = pageOf(source, query.get("sheet"));
+  const statementCount = (): number => config.metrics.db.executions + config.metrics.db.requests;
+  const countBefore = statementCount();
   const reading = await budget.finish(
     survey(source, { ...choices, page }, Math.floor(config.bodyBytesMax / linesInBodyLeast)),
   );
+  const isIdle = statementCount() === countBefore;
   const timeoutMs = query.has("timeout") ? parameters.timeoutMs : timeoutMsDefault;
   const writer = new TableWriter(config, budget, new ImportRequests(context, budget, timeoutMs));
   const existing = await writer.columnsOf(table);
@@ -45,7 +48,7 @@ async function store(
   const plan = created ? { ...reading, table } : planFor(reading, table, existing);
   // Another import may create the table meanwhile.
   const creation = created ? creationOf(plan).replace("TABLE", "TABLE IF NOT EXISTS") : null;
-  if (created || reading.rowCount > 0) await writer.store(plan, creation, file.length);
+  if (created || reading.rowCount > 0) await writer.store(plan, creation, file.length, isIdle);
   const types = new Map(existing.map(({ name, type }) => [name, type]));
   const all = [...(created ? addedKey(plan) : []), ...plan.columns];
   const columns = all.map(({ name, type }) => ({ name, type: types.get(name) ?? type }));

@@ -61,11 +61,15 @@ export class TableWriter {
     }));
   }
 
-  /** Stores all rows of a file of `fileBytes`, or none. Throws a `FileFault` that names the line which SQLite refuses. */
-  async store(plan: Plan, creation: string | null, fileBytes: number): Promise<void> {
+  /**
+   * Stores all rows of a file, or none. Throws a `FileFault` that names the line which SQLite refuses. `isIdle`: no other client is
+   * writing. Only then a large file may go in one request, which is faster but keeps the writer busy for twice as long at a time.
+   */
+  async store(plan: Plan, creation: string | null, fileBytes: number, isIdle: boolean): Promise<void> {
     const requests = this.#requests;
     const isLarge = fileBytes > this.#requestBytesMax;
-    const mayFit = !isLarge || (fileBytes * sqlPerFileByte < requests.spareBytes && (await requests.isLeader()));
+    const mayFit =
+      !isLarge || (isIdle && fileBytes * sqlPerFileByte < requests.spareBytes && (await requests.isLeader()));
     if (creation !== null) requests.add(creation);
     if (mayFit && (await this.#addValues(plan, null, isLarge)))
       return this.#commit(creation, async (suspects) => void (await this.#addValues(plan, suspects, isLarge)));

@@ -25,3 +25,18 @@ test.each([
   ]);
   expect(await db.query("SELECT name FROM sqlite_schema")).toEqual([{ name: "notes" }]);
 });
+
+test("a large import takes turns with a client that is writing", async () => {
+  const db = await open({ memory: true, httpBodyMax: 256_000_000 });
+  onTestFinished(() => db.close());
+  await db.exec("CREATE TABLE seen(name TEXT)");
+  let isOver = false;
+  const imported = db
+    .import("notes", `n,note\n${"1,a note\n".repeat(100_000)}${lines.slice(0, 4000).join("")}`)
+    .finally(() => {
+      isOver = true;
+    });
+  while (!isOver) await db.exec("INSERT INTO seen SELECT name FROM sqlite_schema WHERE name GLOB '_quolite_import_*'");
+  await imported;
+  expect(await db.query("SELECT 1 FROM seen LIMIT 1")).toHaveLength(1);
+});
