@@ -67,6 +67,16 @@ describe.skipIf(!hasChromium)("the import dialog", () => {
     expect(await sql("SELECT * FROM copy")).toEqual(await sql("SELECT * FROM track"));
   });
 
+  test("imports a lossless export with every value and type unchanged", async () => {
+    await sql("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
+    await sql("INSERT INTO t (v) VALUES ('=1'), (''), (NULL), ('12'), (12), (2.0), (x'00ff'), ('31.01.2026')");
+    const tab = await open(at("data/t"));
+    await tab.shows(".count", "8 rows");
+    await tab.drop("t.lossless.csv", await tab.download(tab.button("Lossless CSV")));
+    await finish(tab, "Import 8 rows");
+    expect(await sql("SELECT quote(v) FROM t_lossless")).toEqual(await sql("SELECT quote(v) FROM t"));
+  });
+
   test("skips a typed number of lines, and shows warnings before it imports", async () => {
     const tab = await drop("list.csv", "a,b\nc,d\nday,n\n31.01.2026,2\n");
     await tab.page.getByLabel("Skip lines").fill("2");

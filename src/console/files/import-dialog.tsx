@@ -90,7 +90,7 @@ function namingFault(columns: Choices["columns"]): string | null {
 function ImportForm({ file, source }: { readonly file: File; readonly source: Source }): VNode {
   const form = useFirstFocus<HTMLFormElement>("input");
   const table = useSignal(useMemo(() => freeName(file), []));
-  const choices = useSignal<Choices>({});
+  const choices = useSignal<Choices>(/\.lossless\b.*\.csv/i.test(file.name) ? { isLossless: true } : {});
   const storing = useAction();
   const { columns, ...format } = choices.value;
   const whole = useMemo(() => orFault(() => readingOf(source, format)), [JSON.stringify(format)]);

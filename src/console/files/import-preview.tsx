@@ -44,24 +44,22 @@ function ColumnHead({ whole, targets, table, choose, at }: Props & { readonly at
         />
       )}
       {target !== null && !options && (
-        <>
-          <input
-            aria-label={`Name of ${name}`}
-            spellcheck={false}
-            defaultValue={target}
-            onChange={({ currentTarget }) => setTarget(currentTarget.value.trim() || name)}
-          />
-          <Select
-            label={`Type of ${name}`}
-            isLabelHidden
-            options={columnTypes}
-            names={columnTypes.map((own) => own.toLowerCase())}
-            value={type}
-            set={(own) =>
-              choose({ types: targets.map((_, other) => (other === at ? own : whole.used.types?.[other])) })
-            }
-          />
-        </>
+        <input
+          aria-label={`Name of ${name}`}
+          spellcheck={false}
+          defaultValue={target}
+          onChange={({ currentTarget }) => setTarget(currentTarget.value.trim() || name)}
+        />
+      )}
+      {target !== null && !options && !whole.used.isLossless && (
+        <Select
+          label={`Type of ${name}`}
+          isLabelHidden
+          options={columnTypes}
+          names={columnTypes.map((own) => own.toLowerCase())}
+          value={type}
+          set={(own) => choose({ types: targets.map((_, other) => (other === at ? own : whole.used.types?.[other])) })}
+        />
       )}
     </>
   );
