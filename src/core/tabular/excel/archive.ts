@@ -1,7 +1,7 @@
 /** Unpacks the files of a ZIP archive piece by piece. fflate's own readers need it all in memory, or guess where a file ends. */
 import { Inflate, ZipPassThrough } from "fflate";
 
-/** The host's say in the reading of a file. */
+/** The host's limits on the memory and time for reading a file. */
 export interface Allowance {
   /** Is called before more memory is taken. Throws if there is none. */
   take(bytes: number): void;
@@ -24,7 +24,7 @@ const packedBytesMax = 2048;
 const idleBytesMax = 131_072;
 const memoryPerFile = 300;
 /** Stands for a number that is in a ZIP64 record. */
-const elsewhere = 0xffff_ffff;
+const inZip64 = 0xffff_ffff;
 
 function viewOf(bytes: ArchiveBytes, from: number, length: number): DataView {
   if (from < 0 || from + length > bytes.length) throw new Error("the archive is cut off");
@@ -33,7 +33,13 @@ function viewOf(bytes: ArchiveBytes, from: number, length: number): DataView {
 
 const pathIn = (name: DataView): string => new TextDecoder().decode(name).toLowerCase().replaceAll("\\", "/");
 
-function* unpack(bytes: ArchiveBytes, offset: number, length: number, crc: number): Generator<Uint8Array> {
+/** Yields the content of a file, and then reports its CRC-32. */
+function* unpack(
+  bytes: ArchiveBytes,
+  offset: number,
+  length: number,
+  onEnd: (crc: number) => void,
+): Generator<Uint8Array> {
   const head = viewOf(bytes, offset, 30);
   const start = offset + 30 + head.getUint16(26, true) + head.getUint16(28, true);
   const checksum = Object.assign(new ZipPassThrough(""), { ondata: () => undefined });
@@ -45,19 +51,24 @@ function* unpack(bytes: ArchiveBytes, offset: number, length: number, crc: numbe
     inflate?.push(chunk, isLast);
     checksum.push(chunk, isLast);
     idleBytes = chunk.length === 0 ? idleBytes + packedBytesMax : 0;
-    if (idleBytes > idleBytesMax || (isLast && checksum.crc >>> 0 !== crc)) throw new Error("a file is damaged");
+    if (idleBytes > idleBytesMax) throw new Error("a file is damaged");
     yield chunk;
   }
+  onEnd(checksum.crc >>> 0);
 }
 
-/** Reads the central directory at the end of an archive. */
-export async function archiveOf(bytes: ArchiveBytes, allowance: Allowance): Promise<Archive> {
+/** Reads the central directory at the end of an archive. A file with a wrong checksum is still unpacked, because some writers omit it. */
+export async function archiveOf(
+  bytes: ArchiveBytes,
+  allowance: Allowance,
+  onWrongChecksum: () => void,
+): Promise<Archive> {
   const tailStart = Math.max(0, bytes.length - 65_557);
   const tail = viewOf(bytes, tailStart, bytes.length - tailStart);
   let end = tail.byteLength - 22;
   while (tail.getUint32(end, true) !== 0x0605_4b50) end--;
   let at = tail.getUint32(end + 16, true);
-  if (at === elsewhere) at = viewOf(bytes, tail.getUint32(end - 12, true), 56).getUint32(48, true);
+  if (at === inZip64) at = viewOf(bytes, tail.getUint32(end - 12, true), 56).getUint32(48, true);
   const files = new Map<string, () => Iterable<Uint8Array>>();
   while (viewOf(bytes, at, 4).getUint32(0, true) === 0x0201_4b50) {
     const head = viewOf(bytes, at, 46);
@@ -67,14 +78,15 @@ export async function archiveOf(bytes: ArchiveBytes, allowance: Allowance): Prom
     let wide = 0;
     while (wide + 4 <= extraBytes && extra.getUint16(wide, true) !== 1) wide += 4 + extra.getUint16(wide + 2, true);
     const [, length = 0, offset = 0] = [24, 20, 42].map((field) => {
-      if (head.getUint32(field, true) !== elsewhere) return head.getUint32(field, true);
+      if (head.getUint32(field, true) !== inZip64) return head.getUint32(field, true);
       wide += 8;
       return extra.getUint32(wide - 4, true);
     });
     const [path, crc] = [pathIn(viewOf(bytes, at + 46, nameBytes)), head.getUint32(16, true)];
     // No checksum covers a name, and without its styles a workbook would seem to have no dates.
     if (path !== pathIn(viewOf(bytes, offset + 30, nameBytes))) throw new Error("the directory is damaged");
-    if (crc !== 0 || head.getUint32(24, true) !== 0) files.set(path, () => unpack(bytes, offset, length, crc));
+    const check = (found: number): void => (found === crc ? undefined : onWrongChecksum());
+    if (crc !== 0 || head.getUint32(24, true) !== 0) files.set(path, () => unpack(bytes, offset, length, check));
     at += 46 + nameBytes + extraBytes + commentBytes;
     await allowance.pause();
   }

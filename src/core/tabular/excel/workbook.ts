@@ -9,6 +9,8 @@ import { decoded, visit } from "./xml.ts";
 export interface Page {
   readonly name: string;
   readonly isHidden: boolean;
+  /** Whether this sheet, or a part that was read before it, has a wrong checksum. */
+  readonly hasWrongChecksum: boolean;
   lines(): Iterable<{ readonly number: number; readonly fields: readonly Cell[] }>;
 }
 
@@ -136,12 +138,11 @@ async function rowsOf(chunks: Iterable<Uint8Array>, book: Book, allowance: Allow
   return rows;
 }
 
-function pageOf(name: string, isHidden: boolean, rows: ReadonlyMap<number, readonly Cell[]>): Page {
+function pageOf(facts: Omit<Page, "lines">, rows: ReadonlyMap<number, readonly Cell[]>): Page {
   const numbers = Uint32Array.from(rows.keys()).sort();
   const width = numbers.reduce((most, number) => Math.max(most, rows.get(number)?.length ?? 0), 0);
   return {
-    name,
-    isHidden,
+    ...facts,
     *lines() {
       for (const number of numbers) {
         const fields = rows.get(number) ?? [];
@@ -153,7 +154,8 @@ function pageOf(name: string, isHidden: boolean, rows: ReadonlyMap<number, reado
 
 /** Returns the sheets that have cells, the visible ones first. */
 export async function readExcel(bytes: ArchiveBytes, allowance: Allowance): Promise<readonly Page[]> {
-  const parts = await archiveOf(bytes, allowance);
+  let hasWrongChecksum = false;
+  const parts = await archiveOf(bytes, allowance, () => (hasWrongChecksum = true));
   const roots = [...(await relationsOf(parts, "", allowance)).values()];
   const path = roots.find(({ type }) => type === "officeDocument")?.path ?? "xl/workbook.xml";
   const relations = await relationsOf(parts, path, allowance);
@@ -180,7 +182,8 @@ export async function readExcel(bytes: ArchiveBytes, allowance: Allowance): Prom
     // Sheets with a chart, a dialog or macros have no data.
     if (relation?.type !== "worksheet") continue;
     const rows = await rowsOf(parts.get(relation.path)?.() ?? [], book, allowance);
-    if (rows.size > 0) pages.push(pageOf(unescaped(decoded(sheet.name)), /hidden/i.test(sheet.state ?? ""), rows));
+    const isHidden = /hidden/i.test(sheet.state ?? "");
+    if (rows.size > 0) pages.push(pageOf({ name: unescaped(decoded(sheet.name)), isHidden, hasWrongChecksum }, rows));
   }
   return pages.sort((a, b) => Number(a.isHidden) - Number(b.isHidden));
 }

@@ -58,8 +58,9 @@ class RecordScanner<F extends Field> {
     const fields = new Array<F | string>(this.#width);
     let lineEnd = this.#lineEndFrom(this.at);
     let breaks = 0;
-    for (let at = this.at, count = 0; count <= fieldsMax; ) {
-      let start = at;
+    for (let at = this.at, start = at, count = 0; count <= fieldsMax; ) {
+      // `start` never moves back, because the spaces that it skips may be separators.
+      if (start < at) start = at;
       while (start < lineEnd && text.charCodeAt(start) === 0x20) start++;
       let field: string | null = null;
       let end = at;

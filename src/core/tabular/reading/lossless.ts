@@ -1,5 +1,14 @@
 /** Reads lossless CSV, in which every value states its type, so that nothing is guessed. */
-import { type Field, FileFault, type Line, type Sheet, type TypedField, textIn } from "./lines.ts";
+import {
+  type Field,
+  FileFault,
+  type Line,
+  nothingBelow,
+  type Sheet,
+  type TypedField,
+  textIn,
+  type Work,
+} from "./lines.ts";
 import { typeOfNumber } from "./numbers.ts";
 
 /** Returns whether a text is a BLOB as exports write it: `x'00ff'`. */
@@ -15,10 +24,21 @@ function typed(field: Field, line: number): TypedField {
   );
 }
 
-/** Returns the table of all `lines`, whose quoted fields are marked as text. An empty line is a row with one NULL. */
-export function losslessSheet(lines: () => Iterable<Line>, hasHead: boolean): Sheet {
-  const [first] = lines();
-  if (first === undefined) throw new FileFault("This file is empty.");
+/** Returns the character after the first value of a text, or a comma if the first line has only one value. */
+export const losslessSeparator = (text: string): string =>
+  /^(?:(?:"[^"]*")+|[\w.+'-]*)([^\w.+'"\r\n-])/.exec(text.trimStart())?.[1] ?? ",";
+
+function* firstBelow(lines: Iterable<Line>, skip: number): Work<Line> {
+  for (const line of lines) {
+    if (line.number > skip) return line;
+    yield;
+  }
+  throw nothingBelow(skip);
+}
+
+/** Returns the table below the first `skip` lines. Quoted fields must be marked as text. An empty line is a row with one NULL. */
+export function* losslessSheet(lines: () => Iterable<Line>, hasHead: boolean, skip: number): Work<Sheet> {
+  const first = yield* firstBelow(lines(), skip);
   const width = first.fields.length;
   return {
     heads: first.fields.map((field, at) => (hasHead ? textIn(typed(field, first.number)) : `column_${at + 1}`)),
@@ -26,9 +46,9 @@ export function losslessSheet(lines: () => Iterable<Line>, hasHead: boolean): Sh
     remarks: () => [],
     *rows() {
       for (const { number, fields } of lines()) {
-        if (fields.length !== width)
+        if (number > skip && fields.length !== width)
           throw new FileFault(`Line ${number} has ${fields.length} values for ${width} columns.`);
-        yield hasHead && number === first.number
+        yield number < first.number + (hasHead ? 1 : 0)
           ? null
           : { number, fields: fields.map((field) => typed(field, number)) };
       }

@@ -86,7 +86,8 @@ export function numberIn(text: string, mark: DecimalMark): string | null {
   return number === null || number.unit === "%" || typeOfNumber(number.sql) === "TEXT" ? null : number.sql;
 }
 
-const significantDigits = (number: string): string => number.replace(/e.*|\D/gi, "").replace(/^0+|0+$/g, "");
+const significantDigits = (number: string): string =>
+  /[1-9](?:\d*[1-9])?/.exec(number.replace(/e.*|\D/gi, ""))?.[0] ?? "";
 
 /** Returns whether a REAL would change the digits of a number. */
 export function isRounded(sql: string): boolean {

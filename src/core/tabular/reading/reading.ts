@@ -16,7 +16,7 @@ import {
   textIn,
   type Work,
 } from "./lines.ts";
-import { losslessSheet } from "./lossless.ts";
+import { losslessSeparator, losslessSheet } from "./lossless.ts";
 import { isJson, jsonSheet } from "./ndjson.ts";
 import type { DecimalMark } from "./numbers.ts";
 import { guessSeparator, sampleText } from "./separator.ts";
@@ -101,6 +101,7 @@ export async function sourceOf(bytes: FileBytes, allowance = unlimited): Promise
 /** Bytes from which the format is guessed. */
 const sampleBytes = 100_000;
 const firstRowsMax = 6;
+const tooManyColumns = `This file has more than ${columnsMax - 1} columns.`;
 /** A file that quotes only where it must, as our exports do, means the empty text by `""`. Other files write NULL that way too. */
 const needlessQuotes = /(?:^|[,;\t|])"[^",;\t|\r\n]+"(?:[,;\t|]|$)/m;
 
@@ -125,9 +126,9 @@ function* openSheet(
   const jsonStart = choices.skip ? sample : start;
   if (isJson(jsonStart)) return [jsonSheet(pieces, jsonStart, lengthMax, choices.isLossless), { encoding }];
   if (choices.isLossless) {
-    const separator = choices.separator ?? /^(?:"[^"]*")+([^"\r\n])/.exec(start)?.[1] ?? ",";
+    const separator = choices.separator ?? losslessSeparator(sample);
     const lines = (): Iterable<Line> => csvLines(pieces(), separator, lengthMax, (text) => ({ type: "TEXT", text }));
-    return [losslessSheet(lines, choices.hasHead ?? true), { encoding, separator }];
+    return [yield* losslessSheet(lines, choices.hasHead ?? true, choices.skip ?? 0), { encoding, separator }];
   }
   const separator = choices.separator ?? hint.exec(start)?.[1] ?? (yield* guessSeparator(sample));
   const keepsEmpty = !needlessQuotes.test(sample);
@@ -154,8 +155,13 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
     isDamaged ||= piece.includes("\ufffd");
   });
   const tallies: ColumnTally[] = [];
-  const tallyAt = (place: number): ColumnTally =>
-    (tallies[place] ??= new ColumnTally(Math.max(place + 1, sheet.heads.length), used.separator ?? ","));
+  let tallyCount = 0;
+  function newTally(place: number): ColumnTally {
+    // Refusing early bounds the memory. Only the first `columnsMax` tallies can belong to blank columns.
+    if (++tallyCount > 2 * columnsMax) throw new FileFault(tooManyColumns);
+    return new ColumnTally(Math.max(place + 1, sheet.heads.length), used.separator ?? ",");
+  }
+  const tallyAt = (place: number): ColumnTally => (tallies[place] ??= newTally(place));
   const firstRows: Line[] = [];
   const key = new KeyTally();
   const short = new Occurrences();
@@ -186,7 +192,7 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
     if (rowCount++ < firstRowsMax) firstRows.push(row);
     for (let place = 0; place < fields.length; place++) {
       const field = fields[place] ?? "";
-      if (field !== "") tallyAt(place).add(field, number);
+      if (field !== "" && (place < columnsMax || textIn(field).trim() !== "")) tallyAt(place).add(field, number);
     }
     if (idPlace >= 0) key.add(textIn(fields[idPlace]));
     if (fields.length < sheet.heads.length && sheet.heads[fields.length]) short.add(number, "");
@@ -199,11 +205,13 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
     (place) => sheet.heads[place] || tallies[place]?.isEmpty === false,
   );
   if (places.length === 0) throw new FileFault("This file is empty.");
-  if (places.length >= columnsMax) throw new FileFault(`This file has more than ${columnsMax - 1} columns.`);
+  if (places.length >= columnsMax) throw new FileFault(tooManyColumns);
   if ((choices.types?.length ?? 0) > places.length)
     throw new FileFault(`This file has ${places.length} columns, but there are more types.`);
   if (choices.columns !== undefined && choices.columns.length !== places.length)
-    throw new FileFault(`This file has ${places.length} columns, but columns has ${choices.columns.length} items.`);
+    throw new FileFault(
+      `This file has ${places.length} columns, but the parameter columns has ${choices.columns.length} items. Give a name or null for each column.`,
+    );
   const surveyed = places.map(tallyAt);
   // Spreadsheets take semicolons in the countries with a decimal comma.
   const guess =
@@ -227,6 +235,9 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
   });
   const remarksFor = (stored: readonly Column[], isDeclared = true): readonly string[] =>
     [
+      isWorkbook(source) &&
+        source.some((page) => page.hasWrongChecksum) &&
+        "This file has a wrong checksum, so it may be damaged. Compare the values with the original.",
       ...sheet.remarks(),
       rowCount === 0 && "This file has only one line, which was read as the names of the columns.",
       ...short.warning("Some lines have fewer values than there are columns.", "line"),

@@ -1,5 +1,5 @@
 /** The table within the lines of a file: its heads and its rows. */
-import { type Field, FileFault, type Line, type Sheet, textIn, type Work } from "./lines.ts";
+import { type Field, FileFault, type Line, nothingBelow, type Sheet, textIn, type Work } from "./lines.ts";
 import { footerTest, hasGap, isHead, isValue, nearMax, tableStart } from "./table-start.ts";
 import { Occurrences } from "./warnings.ts";
 
@@ -37,10 +37,7 @@ export function* sheetOf(lines: () => Iterable<Line>, { hasHead: headChoice, ski
   const guessesStart = headChoice !== false && skip === undefined;
   const sample = yield* sampleOf(lines(), skip ?? 0, guessesStart);
   const start = guessesStart ? yield* tableStart(sample) : 0;
-  if (sample[start] === undefined)
-    throw new FileFault(
-      skip ? `This file has nothing below line ${skip}. Choose a smaller skip.` : "This file is empty.",
-    );
+  if (sample[start] === undefined) throw nothingBelow(skip);
   const { number: firstNumber, fields: first } = sample[start];
   const below = sample.slice(start + 1, start + 1 + nearMax).map(({ fields }) => fields);
   const hasHead = headChoice ?? isHead(first, below);
@@ -67,8 +64,13 @@ export function* sheetOf(lines: () => Iterable<Line>, { hasHead: headChoice, ski
       throw new FileFault(
         `Line ${number} has ${fields.length} values for ${first.length} columns. Choose another separator, put values that contain it in quotes, or skip the lines above the table.`,
       );
-    // Joined files repeat their head.
-    if (hasHead && first.length > 1 && textIn(fields[0]) === first[0] && fields.map(textIn).join() === first.join())
+    // Concatenated files repeat their header.
+    if (
+      hasHead &&
+      first.length > 1 &&
+      fields.length === first.length &&
+      first.every((text, at) => textIn(fields[at]) === text)
+    )
       return leaveOut(line);
     if (fields.length < first.length && headChoice !== false && /^#\D/.test(textIn(fields[0]))) return leaveOut(line);
     return isSpaced

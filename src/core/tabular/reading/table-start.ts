@@ -20,7 +20,7 @@ function kindOf(text = ""): "year" | "number" | "amount" | "code" | "date" | nul
   if (/^\s*(?:19|20)\d\d\s*$/.test(text)) return "year";
   const number = writtenNumber(text, ".") ?? writtenNumber(text, ",");
   if (number !== null) return number.unit === "" ? "number" : "amount";
-  if (/^\s*(?:\d+|(?:\d+\.){3}\d+|\d\d?:\d\d(?::\d\d)?|\+\d[\d ]{6,})\s*$/.test(text)) return "code";
+  if (/^(?:\d+|(?:\d+\.){3}\d+|\d\d?:\d\d(?::\d\d)?|\+\d[\d ]{6,})$/.test(text.trim())) return "code";
   return /^\d{4}-\d\d-\d\d/.test(text) || (dateIn(text, "dmy") ?? dateIn(text, "mdy")) !== null ? "date" : null;
 }
 
@@ -69,7 +69,7 @@ export function isHead(line: Texts, rows: readonly Texts[]): boolean {
 /** Returns the place of the first line that is not a title or a comment. */
 function afterTitles(lines: readonly Texts[]): number {
   const plain = lines.filter((line) => !isComment(line) && !isLabeled(line) && !isTotal(line));
-  // A preamble may be longer than its table, so the last lines have a say of their own.
+  // A preamble may be longer than its table, so the width of the last lines counts too.
   const [last, times] = commonest(plain.slice(-5).map(filledIn));
   const usual = Math.max(commonest(plain.map(filledIn))[0], times > 2 ? last : 0);
   const isTitle = (line: Texts): boolean => {

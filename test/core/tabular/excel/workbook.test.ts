@@ -283,15 +283,16 @@ describe("a random workbook", () => {
     );
   });
 
-  test("with damaged bytes arrives unchanged, or is refused", async () => {
+  test("with damaged bytes arrives unchanged, gets a warning, or is refused", async () => {
     await fc.assert(
       fc.asyncProperty(books, fc.nat(), fc.nat(255), async ({ values, parts, write }, place, bits) => {
         const whole = write(parts);
         const at = 4 + (place % (whole.length - 4));
         const file = bits < 20 ? whole.subarray(0, at) : whole.map((byte, own) => (own === at ? byte ^ bits : byte));
         const { status, rows, warnings } = await imported(file);
-        if (status === 200) expect(rows).toEqual(values);
-        else expect([status, ...warnings]).toEqual([400, expect.stringContaining("This file is damaged")]);
+        if (status !== 200)
+          expect([status, ...warnings]).toEqual([400, expect.stringContaining("This file is damaged")]);
+        else if (!warnings.join().includes("wrong checksum")) expect(rows).toEqual(values);
       }),
       { seed: 43, numRuns: 100 },
     );
@@ -320,4 +321,15 @@ test.each([
   ["an endless text", `<row>${textCell("a".repeat(1_200_000))}</row>`],
 ])("a sheet with %s is refused", async (_, xml) => {
   expect(await imported(workbook(1, xml))).toMatchObject({ status: 400, warnings: [expect.stringMatching(/damaged/)] });
+});
+
+test("a workbook with wrong checksums is imported with a warning", async () => {
+  const file = Buffer.from(column([numberCell(7)]));
+  for (let at = file.indexOf("PK\x01\x02"); at >= 0; at = file.indexOf("PK\x01\x02", at + 4))
+    file.writeUInt32LE(0, at + 16);
+  expect(await imported(file)).toEqual({
+    status: 200,
+    rows: [[7]],
+    warnings: [expect.stringMatching(/wrong checksum/)],
+  });
 });

@@ -324,3 +324,23 @@ test("a column with fractions is text if a REAL would change one of its integers
   ]);
   expect(imported('{"a":1.5}\n{"a":9007199254740993}\n')[1]).toBe("('1.5'),('9007199254740993')");
 });
+
+// Quadratic work would take many minutes for each of these files.
+test.each<readonly [string, () => string, Choices]>([
+  ["spaces after a plus", () => `a,b\n+1${" ".repeat(900_000)}x,2\n1,2\n3,4`, {}],
+  ["zeros in a fraction", () => `{"a":1.${"0".repeat(2_000_000)}1}`, {}],
+  ["a long header whose first name recurs", () => `a,${"b".repeat(4_000_000)}\n${"a,1\n".repeat(50_000)}`, {}],
+  ["spaces as separators", () => `a b\n${`1${" ".repeat(16_000)}\n`.repeat(200)}`, { separator: " " }],
+])("a file with %s is read in linear time", (_, text, choices) => {
+  expect(readingOf(Buffer.from(text()), choices).rowCount).toBeGreaterThan(0);
+});
+
+test("a file with far too many columns is refused before its later rows are read", () => {
+  const text = `${`${"1,".repeat(5000)}1\n`.repeat(40)}"`;
+  expect(() => imported(text, { hasHead: false })).toThrow("more than 1999 columns");
+});
+
+test("a lossless file may have skipped lines, or begin with a number", () => {
+  expect(imported('Title, "x\n"a";"b"\n1;"x"\n', { isLossless: true, skip: 1 })[1]).toBe("(1,'x')");
+  expect(imported('-1.5;"x"\n', { isLossless: true, hasHead: false })[1]).toBe("(-1.5,'x')");
+});
