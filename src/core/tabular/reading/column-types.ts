@@ -167,7 +167,7 @@ class NumberTally {
       this.#percents.warning("is a column of numbers, but has percentages such as “{}”, which stay text."),
       this.#codes.warning("has codes such as “{}”, whose digits a column of numbers doesn't keep."),
       this.#doubtful.warning("has values such as “{}”, which were read as numbers but may be codes."),
-      this.#money.warning("has amounts such as “{}”, whose currency was removed."),
+      this.#money.warning("has amounts such as “{}”, whose unit was removed."),
       this.#grouped.warning("has numbers such as “{}”, whose grouping marks were removed."),
       type === "REAL" ? this.#long.warning("has integers such as “{}”, which a REAL rounds.") : [],
       this.#rounded.warning("has numbers such as “{}”, which a REAL rounds."),
@@ -279,7 +279,7 @@ export class ColumnTally {
     if (dates !== null || (type === "TEXT" && choices.type === "TEXT")) return remarks;
     if (type !== "TEXT") {
       const doubt =
-        (isDoubtful || other.isCodes) && own.count === other.count
+        (isDoubtful || other.isCodes) && own.count > 0 && own.count === other.count
           ? this.#marked.warning("has numbers such as “{}”, which can be read in two ways. Check the decimal mark.")
           : [];
       return [...remarks, ...own.changes(type, takesText), ...doubt];

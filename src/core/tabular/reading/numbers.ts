@@ -19,7 +19,7 @@ const currencies =
 const unit = `(?:([A-Z]{0,2}\\p{Sc}|%|(?:${currencies.join("|")})\\.?)\\s?)?`;
 const [opening, closing] = ["(?:([-+−–(])\\s?)?", "(?:([-+−–)])\\s?)?"];
 const parts = new RegExp(
-  `^${opening}${unit}${opening}(\\.?\\d(?:[\\d.,'’\\s]*\\d)?(?:[eE][+-]?\\d+)?)\\s?${closing}${unit}${closing}$`,
+  `^${opening}${unit}${opening}(\\.?\\d(?:[\\d.,'’\\s]*\\d)?(?:[eE][+-]?\\d+)?)\\s?${closing}${unit}${closing}([CD][Rr]\\.?)?$`,
   "u",
 );
 
@@ -51,7 +51,7 @@ export interface WrittenNumber {
   readonly sql: string;
   /** The signs around the digits, for which `n` stands: `n`, `-n`, `+n`, `n-`, `n+` or `(n)`. */
   readonly signs: string;
-  /** A currency, `%` or nothing. */
+  /** A currency, `%`, `CR` or `DR` for credit or debit, or nothing. */
   readonly unit: string;
   readonly isGrouped: boolean;
 }
@@ -60,14 +60,14 @@ export interface WrittenNumber {
 export function writtenNumber(text: string, mark: DecimalMark): WrittenNumber | null {
   const found = mayBeNumber(text) ? parts.exec(text.trim()) : null;
   if (found === null) return null;
-  const [, a = "", before, b = "", digits = "", c = "", after, d = ""] = found;
-  const signs = `${a}${b}n${c}${d}`.replace(/[−–]/, "-");
+  const [, a = "", before, b = "", digits = "", c = "", after, d = "", side] = found;
+  const signs = `${a}${b}n${c}${d}${side?.startsWith("D") ? "-" : ""}`.replace(/[−–]/, "-");
   const magnitude = magnitudes[mark].exec(digits);
   if (magnitude === null || !/^(?:[-+]?n|n[-+]|\(n\))$/.test(signs)) return null;
-  if (signs === "n+" && !digits.includes(mark)) return null;
+  if ((signs === "n+" || side !== undefined) && !digits.includes(mark)) return null;
   const sql = digits.replace(mark === "." ? /[^\d.eE+-]/g : /[^\d,eE+-]/g, "").replace(",", ".");
   const isGrouped = magnitude[1] !== undefined;
-  return { sql: /[-(]/.test(signs) ? `-${sql}` : sql, signs, unit: after ?? before ?? "", isGrouped };
+  return { sql: /[-(]/.test(signs) ? `-${sql}` : sql, signs, unit: side ?? after ?? before ?? "", isGrouped };
 }
 
 /** Returns the type of a number in SQL. An integer beyond 64 bits is text, since a REAL would lose its digits. */

@@ -46,13 +46,19 @@ function isOneColumn([head = [], ...rows]: readonly Texts[]): boolean {
   return head.length === 1 && (/^-?[\d.]+,\d+\s*$/.test(first.join()) || (isProse && !hasOwnHead));
 }
 
+/** Returns whether a line that was split at its commas has semicolons, and commas only between digits. */
+const hasDecimalCommas = (line: Texts): boolean => /^(?!.*(?:\D,|,\D)).*;/.test(line.join());
+
 /** Returns the separator that splits most lines evenly. Commas also stand in numbers and sentences, so they lose a tie. */
 export function* guessSeparator(text: string): Work<Separator> {
   const fits = [];
   for (const separator of ["\t", ";", ",", "|"]) {
     const lines = yield* linesOf(text, separator);
     const [width, times] = commonest(lines.map(({ length }) => length));
-    const fit = width < 2 || (separator === "," && isOneColumn(lines)) ? 0 : times;
+    const isInValues =
+      separator === "," &&
+      (isOneColumn(lines) || lines.every((line) => line.length !== width || hasDecimalCommas(line)));
+    const fit = width < 2 || isInValues ? 0 : times;
     // A table at the end may be shorter than its preamble. It has a header, and values below it.
     const [endWidth] = commonest(lines.slice(-5).flatMap(({ length }) => (length > 1 ? length : [])));
     const end = lines.findLastIndex(({ length }) => length === endWidth) + 1;
@@ -66,7 +72,7 @@ export function* guessSeparator(text: string): Work<Separator> {
       separator,
       fit,
       rest,
-      tableLines: isTable && !(separator === "," && isOneColumn(lines)) ? table.length : 0,
+      tableLines: isTable && !isInValues ? table.length : 0,
     });
   }
   const best = fits.reduce((best, other) => (other.fit > best.fit ? other : best));

@@ -45,12 +45,19 @@ export function* sheetOf(lines: () => Iterable<Line>, { hasHead: headChoice, ski
   const isSpaced = first.length > 1 && first.slice(1).every((text) => text.startsWith(" "));
   const isFooter =
     headChoice !== false && below.length > 1 ? footerTest(below.slice(0, Math.max(1, below.length >> 1))) : () => false;
+  // Among texts, only an address or a name that recurs in its column casts doubt on a header.
+  const isLikeRow = first.some(
+    (text, place) =>
+      /\w@\w+\.|^https?:/.test(text) ||
+      (/\p{L}{2}/u.test(text) && below.some((row) => row[place] === text && row[0] !== first[0])),
+  );
   const isSure =
     headChoice !== undefined ||
     (hasHead &&
+      !isLikeRow &&
       first.every((text) => !isValue(text) || (/^(?:19|20)\d\d$/.test(text) && first.filter(isValue).length > 1)));
-  const guess = `Line ${firstNumber} has numbers or dates, ${hasHead ? "but was read as the names of the columns. If it is a row, choose no header" : "so the file was read without names. If they are names, choose a header"}.`;
-  let [skipped, skippedText] = [new Occurrences(), ""];
+  const guess = `Line ${firstNumber} ${first.some(isValue) ? "has numbers or dates" : "looks like a row"}, ${hasHead ? "but was read as the names of the columns. If it is a row, choose no header" : "so the file was read without names. If they are names, choose a header"}.`;
+  let [skipped, skippedText, empty] = [new Occurrences(), "", new Occurrences()];
 
   function leaveOut(line: Line): null {
     skipped.add(line.number, "");
@@ -92,13 +99,19 @@ export function* sheetOf(lines: () => Iterable<Line>, { hasHead: headChoice, ski
   return {
     heads: hasHead ? first.map((text) => text.replace(/\s+/g, " ").replaceAll("\0", "").trim()) : [],
     hasHead,
-    remarks: () => [...skipped.warning(`Left out: ${skippedText.slice(0, 200)}`, "line"), ...(isSure ? [] : [guess])],
+    remarks: () => [
+      ...skipped.warning(`Left out: ${skippedText.slice(0, 200)}`, "line"),
+      ...empty.warning("Empty lines were left out.", "line"),
+      ...(isSure ? [] : [guess]),
+    ],
     *rows() {
-      [skipped, skippedText] = [new Occurrences(), ""];
+      [skipped, skippedText, empty] = [new Occurrences(), "", new Occurrences()];
       const last: Line[] = [];
       for (const line of lines()) {
         const isRow = line.number >= firstNumber + (hasHead ? 1 : 0) && line.fields.some(isFilled);
         if (line.number < firstNumber && guessesStart && line.fields.some(isFilled)) leaveOut(line);
+        // In a single column, an empty line may be a NULL.
+        if (!isRow && first.length === 1 && line.number > firstNumber) empty.add(line.number, "");
         const row = isRow && last.push(line) > footerLinesMax ? last.shift() : undefined;
         yield row === undefined ? null : rowOf(row);
       }

@@ -73,7 +73,7 @@ test("the warnings follow the types of a table that exists", async () => {
   );
   expect(warnings).toEqual([
     "amount is a column of numbers, but has text such as “open”. (1 value, at line 3)",
-    "amount has amounts such as “($1.50)”, whose currency was removed. (1 value, at line 2)",
+    "amount has amounts such as “($1.50)”, whose unit was removed. (1 value, at line 2)",
     "code has codes such as “007”, whose digits a column of numbers doesn't keep. (1 value, at line 2)",
   ]);
   expect(await values("SELECT amount, version FROM ledger")).toEqual([

@@ -344,3 +344,37 @@ test("a lossless file may have skipped lines, or begin with a number", () => {
   expect(imported('Title, "x\n"a";"b"\n1;"x"\n', { isLossless: true, skip: 1 })[1]).toBe("(1,'x')");
   expect(imported('-1.5;"x"\n', { isLossless: true, hasHead: false })[1]).toBe("(-1.5,'x')");
 });
+
+test("decimal commas are not the separator, even if they split more lines evenly than the semicolons do", () => {
+  const text = "Balance;1.234,56\n\nDay;Text;Amount\n2026-01-05;a;-5,25\n2026-01-06;b;-12,75\n\nOld balance;252,06\n";
+  expect(imported(text)[1]).toBe("('2026-01-05','a',-5.25),('2026-01-06','b',-12.75)");
+  expect(imported("n,codes\n1,2;3\n4,5;6\n")[1]).toBe("(1,'2;3'),(4,'5;6')");
+});
+
+test("amounts with CR and DR are text with a warning, and signed numbers on request", () => {
+  const text = 'what,amount\na,"1,200.50 Dr"\nb,500.25CR\nc,₹3.75 DR.\n';
+  expect(imported(text)[2]).toContain("amount is text because of the unit in “1,200.50 Dr”. Choose the type real");
+  const [, values, warning] = imported(text, { types: [undefined, "REAL"] });
+  expect(values).toBe("('a',-1200.50),('b',500.25),('c',-3.75)");
+  expect(warning).toContain("“1,200.50 Dr”");
+  expect(imported("code\n12CR\n7DR\n")).toHaveLength(2);
+});
+
+test("a column without any number raises no doubt about the decimal mark", () => {
+  expect(imported("a,b\nx,1.5 kg\n", { types: [undefined, "REAL"] }).join()).not.toContain("two ways");
+});
+
+test("the empty lines of a single column are counted, because they may be values", () => {
+  expect(imported('t\na\n\n""\nb\n').slice(1)).toEqual([
+    "('a'),('b')",
+    "Empty lines were left out. (2 lines, the first at line 3)",
+  ]);
+});
+
+test.each(["Ann,ann@example.com\nBob,bob@example.com\n", "Ann,Berlin\nBob,Paris\nCy,Berlin\n"])(
+  "a header of texts that looks like a row gets a warning: %j",
+  (text) => {
+    expect(imported(text)[2]).toContain("Line 1 looks like a row, but was read as the names");
+    expect(imported(text, { hasHead: true })).toHaveLength(2);
+  },
+);
