@@ -45,7 +45,7 @@ export class ImportRequests {
 
   /**
    * Bytes by which a request may grow to avoid waiting tables. They are a small part of the memory for bodies, and concurrent
-   * imports share them. Named databases get none, so that many tenants can't take all.
+   * imports share them. Named databases get none, so that tenants can't exhaust that memory.
    */
   get spareBytes(): number {
     const { bodyMemory, config } = this.#context;
@@ -53,7 +53,7 @@ export class ImportRequests {
     return Math.min(spareBytesMax, config.bodiesBytesMax / 16) - bodyMemory.heldBy(null);
   }
 
-  /** Returns whether this node leads. Another leader may have less memory than this node. */
+  /** Returns whether this node is the leader. A follower can't tell whether the leader has memory for a large request. */
   async isLeader(): Promise<boolean> {
     const reply = await this.#context.service.leader({ timeoutMs: 0, retries: 0 });
     return reply.type === "leader" && reply.node.id === this.#context.config.nodeId;

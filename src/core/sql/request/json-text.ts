@@ -11,7 +11,7 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 /** Integers of up to this length are exact as doubles. */
 const safeDigitsMax = 15;
 
-/** Bytes without an escape from which on `indexOf` and `copyWithin` are faster than a loop. */
+/** For a longer run of bytes without an escape, `indexOf` and `copyWithin` are faster than a loop. */
 const shortRunBytes = 128;
 
 /** Returns a table with the place of each byte among the characters, or -1. */

@@ -76,7 +76,7 @@ export function* withoutLines(pieces: Iterable<string>, count: number): Generato
     const lineEnd = /\r\n?|\n/g;
     while (left > 0 && lineEnd.test(rest)) left--;
     isAfterReturn = before > 0 && rest.endsWith("\r") && (left > 0 || lineEnd.lastIndex === rest.length);
-    // Spaces stand for a long line, so that the limit for lines still ends it.
+    // A piece without a line end becomes spaces, so that the limit on the length of a line also applies to skipped lines.
     yield "\n".repeat(before - left) +
       (left === 0 ? rest.slice(lineEnd.lastIndex) : before === left ? " ".repeat(rest.length) : "");
   }

@@ -71,7 +71,7 @@ function* arrayItems(pieces: Iterable<string>, lengthMax: number): Generator<rea
       } else if (sign.trim() !== "") {
         if (!expected.includes(sign))
           throw new FileFault(
-            `Line ${line} has “${sign}” where a JSON array of objects has ${[...expected].join(" or ") || "ended"}.`,
+            `Line ${line} has “${sign}” instead of ${[...expected].map((own) => `“${own}”`).join(" or ") || "the end of the file"}. Expected one JSON array of objects.`,
           );
         expected = { "[": "{]", "{": ",]", ",": "{" }[sign] ?? "";
         // Rows need distinct numbers, so objects that share a line count as a line each.

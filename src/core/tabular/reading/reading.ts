@@ -102,7 +102,7 @@ export async function sourceOf(bytes: FileBytes, allowance = unlimited): Promise
 const sampleBytes = 100_000;
 const firstRowsMax = 6;
 const tooManyColumns = `This file has more than ${columnsMax - 1} columns.`;
-/** A file that quotes only where it must, as our exports do, means the empty text by `""`. Other files write NULL that way too. */
+/** Finds quotes that a value doesn't need. A file with them may write NULL as `""`; in others, such as our exports, that is the empty text. */
 const needlessQuotes = /(?:^|[,;\t|])"[^",;\t|\r\n]+"(?:[,;\t|]|$)/m;
 
 /** Opens the table of a file. `onPiece` sees the text before its rows are yielded. */
@@ -165,7 +165,7 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
   const firstRows: Line[] = [];
   const key = new KeyTally();
   const short = new Occurrences();
-  /** Looks for harm that the format has done to the texts of a row. */
+  /** Warns about undecodable bytes in a row, and about rows that a stray quote has joined. */
   function inspect({ number, fields }: Line): void {
     for (const [place, text] of fields.map(textIn).entries()) {
       if (text.includes("\ufffd"))
@@ -196,7 +196,7 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
     }
     if (idPlace >= 0) key.add(textIn(fields[idPlace]));
     if (fields.length < sheet.heads.length && sheet.heads[fields.length]) short.add(number, "");
-    // Only a gap in the numbers can come from a row of several lines.
+    // A row spans several lines only if a gap in the line numbers follows it.
     if (previous !== null && (isDamaged || number > previous.number + 1)) inspect(previous);
     previous = row;
   }

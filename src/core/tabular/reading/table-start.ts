@@ -33,7 +33,7 @@ const isLabeled = ([first = "", second = ""]: Texts): boolean =>
   /^(?:#.|\/\/)|:\s*$/.test(first) && !second.endsWith(":");
 const isComment = ([first = ""]: Texts): boolean => /^(?:# |##[^#])/.test(first);
 
-/** Lines that are compared with a line above or below them. */
+/** The number of neighboring lines with which a possible header is compared. */
 export const nearMax = 20;
 
 /** Returns the places of the columns in which most of some rows have values. */
