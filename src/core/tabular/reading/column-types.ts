@@ -245,6 +245,12 @@ export class ColumnTally {
     this.isEmpty = false;
   }
 
+  /** Whether every value that is not empty is a BLOB as exports write it. */
+  get isBlobs(): boolean {
+    const { count, texts } = this.#point;
+    return this.blobs.count > 0 && this.blobs.count === count + texts.count + this.#missing.count;
+  }
+
   #addTyped(field: TypedField, line: number): void {
     if (field.loss !== undefined) this.losses.add(field.loss, line, field.text);
     this.isEmpty &&= field.text.trim() === "";
@@ -334,7 +340,7 @@ export class ColumnTally {
   }
 }
 
-/** Keys that are kept to find a double one. Longer columns must ascend. */
+/** The number of keys that are kept to find a duplicate. Later keys must ascend. */
 const keysMax = 100_000;
 const shortInteger = /^(?:0|-?[1-9]\d{0,17})$/;
 

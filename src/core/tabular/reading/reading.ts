@@ -224,10 +224,9 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
   const columns = places.flatMap((place, at): readonly Column[] => {
     const name = names[at];
     if (typeof name !== "string") return [];
-    const { numbers, dates, textCells, blobs, guarded, statedType } = tallyAt(place);
+    const { numbers, dates, textCells, blobs, isBlobs, guarded, statedType } = tallyAt(place);
     const isKey = place === idPlace && name.toLowerCase() === "id" && key.isKey;
     if (choices.isLossless) return [{ name, place, type: statedType ?? "BLOB", dates: null, isKey }];
-    const isBlobs = blobs.count > 0 && blobs.count === numbers[mark].texts.count && numbers[mark].count === 0;
     const type = choices.types?.[at] ?? (textCells.count > 0 ? "TEXT" : isBlobs ? "BLOB" : numbers[mark].type);
     const guardedFor = guarded.count > 0 && choices.types?.[at] === undefined ? used.separator : undefined;
     const order = textCells.count > 0 && choices.dates === undefined ? null : dates.order(choices.dates, settled);

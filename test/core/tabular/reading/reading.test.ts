@@ -286,8 +286,8 @@ describe("a JSON array of objects", () => {
 
   test.each([
     ['[{"a":1},\n{"a":2}', "cut off in line 2"],
-    ['[{"a":1},\n2]', "Line 2 has “2” where"],
-    ['[{"a":1}]\n[{"a":2}]', "Line 2 has “[” where"],
+    ['[{"a":1},\n2]', "Line 2 has “2” instead of “{”"],
+    ['[{"a":1}]\n[{"a":2}]', "Line 2 has “[” instead of the end of the file"],
     ['[\n{"a":}]', "Line 2 is no JSON object"],
   ])("like %j is refused", (text, message) => expect(() => imported(text)).toThrow(message));
 });
