@@ -177,7 +177,7 @@ test.each<[string, () => string | Uint8Array, string]>([
   ["table=no&skip=-1", () => "a\n1\n", "skip must be the number of lines"],
   ['table=no&columns=["a","A"]', () => "a,b\n1,2\n", "columns must be a JSON array"],
   ["table=no&columns=[1]", () => "a\n1\n", "columns must be a JSON array"],
-  ['table=no&columns=["a"]', () => "a,b\n1,2\n", "This file has 2 columns, but columns has 1 items."],
+  ['table=no&columns=["a"]', () => "a,b\n1,2\n", "This file has 2 columns, but the parameter columns has 1 items."],
   ["table=no&encoding=klingon", () => "a\n1\n", "encoding must be"],
   ["table=sqlite_no", () => "a\n1\n", "object name reserved for internal use"],
   ["table=no", () => "", "This file is empty."],
