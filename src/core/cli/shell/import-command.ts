@@ -20,7 +20,7 @@ const switches: ReadonlyMap<string, string> = new Map([
   ["noheader", "header=false"],
   ["lossless", "lossless"],
 ]);
-const valued = ["skip", "separator", "decimal", "dates", "encoding", "sheet", "types"];
+const valued = ["skip", "preamble", "separator", "decimal", "dates", "encoding", "sheet", "types"];
 
 /** Returns the parameters of the URL, and the other words. */
 function readArgument(argument: string): readonly [parameters: string[], words: string[]] {
@@ -34,9 +34,9 @@ function readArgument(argument: string): readonly [parameters: string[], words: 
     else if (valued.includes(name)) parameters.push(`${name}=${encodeURIComponent(value())}`);
     else throw new CommandError(`the options of .import are --${[...switches.keys(), ...valued].join(", --")}`);
   }
-  // For sqlite3, `--skip 1` is the way to say that a file has a header.
-  const hasHeaderOption = parameters.some((parameter) => parameter.startsWith("header="));
-  return [parameters.map((own) => (own === "skip=1" && !hasHeaderOption ? "header=true" : own)), others];
+  // For sqlite3, `--skip 1` is the way to say that a file has a header. `--preamble` has no such exception.
+  const skipOne = parameters.includes("header=false") ? "skip=1" : "header=true";
+  return [parameters.map((own) => (own === "skip=1" ? skipOne : own.replace(/^preamble=/, "skip="))), others];
 }
 
 async function importFile(session: Session, argument: string): Promise<void> {

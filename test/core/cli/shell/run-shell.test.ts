@@ -151,6 +151,18 @@ test(".import tells its guesses or the wrong line, and .once writes one result f
 });
 
 test.each([
+  ["--skip 1 --header", "a,b\n1,2\n3,4\n"],
+  ["--skip 1 --noheader", "a,b\n1,2\n3,4\n"],
+  ["--preamble 1", "x,y\na,b\n1,2\n3,4\n"],
+  ["--skip 2", "x,y\nx,y\na,b\n1,2\n3,4\n"],
+])(".import %s keeps every row", async (options, text) => {
+  const file = join(folder, "skipped.csv");
+  writeFileSync(file, text);
+  const lines = ["DROP TABLE IF EXISTS skipped", `.import ${options} '${file}'`, "SELECT * FROM skipped"];
+  expect(await printed(...lines, "DROP TABLE skipped")).toBe("1|1|2\n2|3|4\n");
+});
+
+test.each([
   [".open shop.db", "opens no file. .restore FILE replaces"],
   [".once |less", "starts no program"],
   ['.output "| less"', "starts no program"],
