@@ -152,6 +152,8 @@ export interface ImportOptions extends CallOptions {
   readonly header?: boolean | undefined;
   /** The number of lines, or rows of a sheet, above the table. */
   readonly skip?: number | undefined;
+  /** Stores last lines that look like totals or notes, which are otherwise left out. */
+  readonly footer?: "keep" | undefined;
   /** For each column of the file, the name to store it under, or null to leave it out. */
   readonly columns?: readonly (string | null)[] | undefined;
   /** One character. */

@@ -169,7 +169,7 @@ const files: readonly HttpCase[] = [
   post("/db/import?table=sheets&skip=1&columns=%5B%22z%22,null%5D", "Title\nx,y\n3,4\n", {
     name: "an import with skip and columns",
   }),
-  post("/db/import?table=sheets&lossless", '"a"\n12\n', { name: "a lossless import" }),
+  post("/db/import?table=sheets&lossless&footer=keep", '"a"\n12\n', { name: "a lossless import" }),
   post("/db/import", "a\n1\n"),
   post(
     "/db/query",

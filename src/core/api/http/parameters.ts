@@ -74,6 +74,7 @@ export const knownNames = [
   "encoding",
   "exact",
   "fmt",
+  "footer",
   "freshness_strict",
   "from",
   "header",

@@ -75,6 +75,7 @@ const watching = ["db", "patch", "interval", "refresh", ...values, "qualify_colu
 const guesses = [
   "header",
   "skip",
+  "footer",
   "columns",
   "separator",
   "decimal",

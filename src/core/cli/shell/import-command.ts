@@ -20,7 +20,7 @@ const switches: ReadonlyMap<string, string> = new Map([
   ["noheader", "header=false"],
   ["lossless", "lossless"],
 ]);
-const valued = ["skip", "preamble", "separator", "decimal", "dates", "encoding", "sheet", "types"];
+const valued = ["skip", "footer", "preamble", "separator", "decimal", "dates", "encoding", "sheet", "types"];
 
 /** Returns the parameters of the URL, and the other words. */
 function readArgument(argument: string): readonly [parameters: string[], words: string[]] {

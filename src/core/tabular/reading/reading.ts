@@ -39,6 +39,8 @@ export interface Choices {
   readonly isLossless?: boolean | undefined;
   /** The number of physical lines, or rows of a sheet, before the header, or before the first row if there is none. */
   readonly skip?: number | undefined;
+  /** Keeps last lines that look like totals or notes. */
+  readonly footer?: "keep" | undefined;
   /** For each column of the file, the name to store it under, or null to leave it out. */
   readonly columns?: readonly (string | null)[] | undefined;
   readonly dates?: DateOrder | "keep" | undefined;

@@ -11,10 +11,11 @@ const sampleSizeMax = 1_000_000;
 /** Lines at the end of a file that may be a footer. */
 const footerLinesMax = 10;
 
-/** The user's choices about the start of the table. */
+/** The user's choices about the start and the end of the table. */
 interface StartChoices {
   readonly hasHead?: boolean | undefined;
   readonly skip?: number | undefined;
+  readonly footer?: "keep" | undefined;
 }
 
 function* sampleOf(lines: Iterable<Line>, skip: number, dropsComments: boolean): Work<readonly Line<string>[]> {
@@ -33,7 +34,10 @@ function* sampleOf(lines: Iterable<Line>, skip: number, dropsComments: boolean):
 }
 
 /** Finds the table. Throws if there is none. */
-export function* sheetOf(lines: () => Iterable<Line>, { hasHead: headChoice, skip }: StartChoices): Work<Sheet> {
+export function* sheetOf(
+  lines: () => Iterable<Line>,
+  { hasHead: headChoice, skip, footer }: StartChoices,
+): Work<Sheet> {
   const guessesStart = headChoice !== false && skip === undefined;
   const sample = yield* sampleOf(lines(), skip ?? 0, guessesStart);
   const start = guessesStart ? yield* tableStart(sample) : 0;
@@ -44,7 +48,9 @@ export function* sheetOf(lines: () => Iterable<Line>, { hasHead: headChoice, ski
   // A space after each separator of the head is no part of the values either.
   const isSpaced = first.length > 1 && first.slice(1).every((text) => text.startsWith(" "));
   const isFooter =
-    headChoice !== false && below.length > 1 ? footerTest(below.slice(0, Math.max(1, below.length >> 1))) : () => false;
+    headChoice !== false && footer !== "keep" && below.length > 1
+      ? footerTest(below.slice(0, Math.max(1, below.length >> 1)))
+      : () => false;
   // Among texts, only an address or a name that recurs in its column casts doubt on a header.
   const isLikeRow = first.some(
     (text, place) =>

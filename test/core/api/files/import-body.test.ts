@@ -45,6 +45,12 @@ test("a file becomes a table, and the answer tells the guesses", async () => {
   ]);
 });
 
+test("footer=keep stores a last row that looks like a total", async () => {
+  const file = "company,price\nShell,1\nBP,2\nEni,4\nTotal,7\n";
+  expect(await post("table=without_footer", file)).toContain('"rows":3');
+  expect(await post("table=with_footer&footer=keep", file)).toContain('"rows":4');
+});
+
 test("the last line of a long file counts for the types", async () => {
   await post("table=late", `id,name\n${numbered(20_000)}0123,last\n`);
   expect(await values("SELECT count(*), min(id), typeof(max(id)) FROM late")).toEqual([[20_001, "0123", "text"]]);
