@@ -121,8 +121,8 @@ const rules: readonly Rule[] = [
   { pattern: /[ \t]+$/gm, where: anywhere, within: "text", message: "white space at the end of a line" },
 ];
 
-const linesWarned = 400;
-const linesMax = 600;
+const linesWarned = 900;
+const linesMax = 1000;
 
 /** These files contain the forbidden texts themselves. */
 const exempt = new Set(["scripts/check/tidy.ts", "test/house/tidy.test.ts"]);

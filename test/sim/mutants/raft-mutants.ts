@@ -14,7 +14,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "two-votes-in-a-term",
     about: "a server votes for whoever asks",
-    file: "src/core/consensus/raft/request-vote.ts",
+    file: "src/core/consensus/raft/election.ts",
     from: "const free = server.votedFor === null || server.votedFor === message.from;",
     to: "const free = true;",
     where: three,
@@ -23,7 +23,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "shorter-log-elected",
     about: "a server votes for one that lacks what it has",
-    file: "src/core/consensus/raft/request-vote.ts",
+    file: "src/core/consensus/raft/election.ts",
     from: "(message.lastLogTerm === lastTerm && message.lastLogIndex >= lastIndex)",
     to: "message.lastLogTerm === lastTerm",
     where: "Raft alone",
@@ -32,7 +32,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "old-term-counted",
     about: "an entry of an earlier term commits by counting",
-    file: "src/core/consensus/raft/commitment.ts",
+    file: "src/core/consensus/raft/leader.ts",
     from: " || server.log.termAt(index) !== server.currentTerm) return;",
     to: ") return;",
     where: { ...three, suffers: "isolation" },
@@ -41,7 +41,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "own-sync-not-awaited",
     about: "a leader counts itself before its own disk has the entry",
-    file: "src/core/consensus/raft/commitment.ts",
+    file: "src/core/consensus/raft/leader.ts",
     from: "voter === server.id ? server.durableIndex :",
     to: "voter === server.id ? server.log.lastIndex :",
     where: "Raft alone",
@@ -50,7 +50,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "non-voter-counted",
     about: "an entry commits with the help of replicas",
-    file: "src/core/consensus/raft/commitment.ts",
+    file: "src/core/consensus/raft/leader.ts",
     from: "const held = server.voters.map((voter) =>",
     to: "const held = [server.id, ...leader.progress.keys()].map((voter) =>",
     where: { voters: 2, replicas: 1 },
@@ -59,7 +59,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "append-acknowledged-early",
     about: "a follower acknowledges entries before they are synced",
-    file: "src/core/consensus/raft/append-entries.ts",
+    file: "src/core/consensus/raft/replication.ts",
     from: "const thenSend = [server.message(message.from, success(message, last))];",
     to: "const thenSend: [] = [];\n    server.send(message.from, success(message, last));",
     where: three,
@@ -68,7 +68,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "repeat-acknowledged-early",
     about: "entries that come again are acknowledged though they are still being synced",
-    file: "src/core/consensus/raft/append-entries.ts",
+    file: "src/core/consensus/raft/replication.ts",
     from: "success(message, min(last, server.durableIndex))",
     to: "success(message, last)",
     where: three,
@@ -77,7 +77,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "commit-beyond-message",
     about: "a follower takes for committed what the leader has not compared yet",
-    file: "src/core/consensus/raft/append-entries.ts",
+    file: "src/core/consensus/raft/replication.ts",
     from: "server.commitTo(min(message.leaderCommit, last));",
     to: "server.commitTo(min(message.leaderCommit, server.log.lastIndex));",
     where: "Raft alone",
@@ -86,7 +86,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "previous-term-not-compared",
     about: "entries are put behind others than the leader's",
-    file: "src/core/consensus/raft/append-entries.ts",
+    file: "src/core/consensus/raft/replication.ts",
     from: "server.log.isSameUpTo(prevLogIndex, message.prevLogTerm)",
     to: "prevLogIndex <= server.log.lastIndex",
     where: "Raft alone",
@@ -104,7 +104,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "leader-ignores-higher-term",
     about: "a leader goes on though another term has begun",
-    file: "src/core/consensus/raft/receive.ts",
+    file: "src/core/consensus/raft/raft.ts",
     from: "if (message.term > server.currentTerm) becomeFollower",
     to: 'if (message.term > server.currentTerm && server.role.name !== "leader") becomeFollower',
     where: three,
@@ -149,7 +149,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "read-joins-running-round",
     about: "a read is served by a round that had begun before it came",
-    file: "src/core/consensus/raft/read-queue.ts",
+    file: "src/core/consensus/raft/progress.ts",
     from: "const requests = this.#roundRequests;\n    this.#roundRequests = [];\n    this.#readIndex = null;",
     to: "const requests = [...this.#roundRequests, ...this.#waiting];\n    this.#roundRequests = [];\n    this.#waiting = [];\n    this.#readIndex = null;",
     where: "Raft alone",
@@ -176,7 +176,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "configuration-at-commit",
     about: "a configuration is in force only once it is committed",
-    file: "src/core/consensus/raft/server.ts",
+    file: "src/core/consensus/raft/state.ts",
     from: "return this.log.latest.configuration;",
     to: "return this.log.configurationAt(this.#commitIndex).configuration;",
     where: { ...three, replacesOften: true },
@@ -185,7 +185,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "removed-voter-counts",
     about: "who was a voter when the leader began counts until it ends",
-    file: "src/core/consensus/raft/server.ts",
+    file: "src/core/consensus/raft/state.ts",
     from: "if (configuration !== this.#votersFrom) {",
     to: "if (this.#votersFrom === null || this.#voters.length === 0) {",
     where: { ...three, replacesOften: true },

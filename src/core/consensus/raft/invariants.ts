@@ -1,6 +1,5 @@
 import { assert } from "../../base/mod.ts";
-import type { Leader } from "./role.ts";
-import type { Server } from "./server.ts";
+import type { Leader, Server } from "./state.ts";
 
 /**
  * Checks the invariants of a server after every step. The numbers are also those of the assertions in this room.

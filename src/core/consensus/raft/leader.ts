@@ -1,16 +1,29 @@
-import { assert, type NodeId } from "../../base/mod.ts";
-import { advanceCommit } from "./commitment.ts";
+/** The leader's rules (§5.3 and §5.4): taking office, handling responses, and advancing the commit index. */
+import { assert, logIndex, type NodeId } from "../../base/mod.ts";
 import { becomeFollower } from "./follower.ts";
-import { advanceJoining, tickJoining, trackMembers } from "./membership.ts";
-import type { Progress } from "./progress.ts";
-import { hasMajority } from "./quorum.ts";
-import { ReadQueue } from "./read-queue.ts";
-import { ReadQuorum } from "./read-quorum.ts";
+import { advanceJoining, configurationCommitted, tickJoining, trackMembers } from "./membership.ts";
+import type { AppendEntriesResponse } from "./messages.ts";
+import { hasMajority, heldByMajority, type Progress, ReadQueue, ReadQuorum } from "./progress.ts";
 import { advanceReads, tickReads } from "./reads.ts";
-import { heartbeat, heartbeatAhead, repeatOffer, replicate } from "./replication.ts";
-import type { Leader } from "./role.ts";
-import type { Server } from "./server.ts";
+import { heartbeat, heartbeatAhead, offerSnapshot, repeatOffer, replicate } from "./replication.ts";
+import type { Leader, Server } from "./state.ts";
 import { advanceTransfer, resolveTransfer, tickTransfer } from "./transfer.ts";
+
+/**
+ * Advances the commit index: "If there exists an N such that N > commitIndex, a majority of matchIndex[i] ≥ N, and
+ * log[N].term == currentTerm: set commitIndex = N" (Figure 2). §5.4.2 and Figure 8 explain the condition on the term.
+ * The leader counts itself by what is on its own disk, so it can sync while followers replicate (thesis §10.2.1).
+ */
+export function advanceCommit(server: Server, leader: Leader): void {
+  const held = server.voters.map((voter) =>
+    voter === server.id ? server.durableIndex : (leader.progress.get(voter)?.matchIndex ?? logIndex(0)),
+  );
+  const index = heldByMajority(held);
+  if (index <= server.commitIndex || server.log.termAt(index) !== server.currentTerm) return;
+  server.commitTo(index);
+  advanceReads(server, leader);
+  configurationCommitted(server, leader);
+}
 
 /**
  * Becomes leader: "Upon election: send initial empty AppendEntries RPCs (heartbeat) to each server" (Figure 2). Also
@@ -111,3 +124,45 @@ const hasMajorityContact = (server: Server, leader: Leader): boolean =>
     const contactTick = leader.progress.get(voter)?.contactTick ?? Number.NEGATIVE_INFINITY;
     return server.nowTick - contactTick <= server.options.leaderLeaseTicks;
   });
+
+/** Handles the result of AppendEntries: updates nextIndex and matchIndex (Figure 2, Rules for Servers, Leaders). */
+export function receiveAppendEntriesResponse(server: Server, message: AppendEntriesResponse): void {
+  const leader = server.role;
+  const progress = leader.name === "leader" ? leader.progress.get(message.from) : undefined;
+  // The follower may have left the cluster, or this server may have lost leadership since.
+  if (leader.name !== "leader" || progress === undefined) return;
+  progress.contactTick = server.nowTick;
+  // Even a refusal confirms this server as the leader, which is all that a read needs (thesis §6.4).
+  if (message.round > progress.round) progress.round = message.round;
+  let advanced = false;
+  if (message.success) {
+    assert(message.matchIndex <= server.log.lastIndex, `I7: ${message.from} matches beyond the leader's log`);
+    advanced = progress.advanceMatch(message.matchIndex);
+    startReplicating(server, progress, message);
+  } else backtrack(server, leader, progress, message);
+  advanceLeader(server, leader, message.from, advanced);
+}
+
+/** Starts to send entries, because the logs are identical up to prevLogIndex. */
+function startReplicating(server: Server, progress: Progress, message: AppendEntriesResponse): void {
+  if (progress.state === "replicate") return;
+  const common = Math.max(message.prevLogIndex, progress.matchIndex);
+  if (common >= server.log.base.index) progress.becomeReplicate(logIndex(common + 1));
+}
+
+/**
+ * "If AppendEntries fails because of log inconsistency: decrement nextIndex and retry" (Figure 2), but by whole terms.
+ * The next probe is at the last index, up to the follower's hint, whose term here isn't above the hint's term.
+ */
+function backtrack(server: Server, leader: Leader, progress: Progress, message: AppendEntriesResponse): void {
+  const { prevLogIndex, hintIndex, hintTerm } = message;
+  const newest = prevLogIndex === progress.nextIndex - 1;
+  // A refusal is stale if the follower has confirmed these entries since, or if a newer probe is out.
+  const stale = progress.state === "replicate" ? prevLogIndex <= progress.matchIndex : true;
+  if (progress.state === "snapshot" || prevLogIndex === 0 || (stale && !newest)) return;
+  if (hintIndex < progress.matchIndex) progress.forgetMatch();
+  const below = logIndex(Math.min(hintIndex, prevLogIndex - 1));
+  const common = Math.max(server.log.lastWithTermAtMost(below, hintTerm), progress.matchIndex);
+  if (common < server.log.base.index) offerSnapshot(server, leader, message.from);
+  else progress.becomeProbe(logIndex(common + 1));
+}

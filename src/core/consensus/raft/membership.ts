@@ -1,20 +1,30 @@
-import { assert, failed, type NodeId, type Outcome, type RequestId } from "../../base/mod.ts";
-import type { EntryRange } from "../outline/mod.ts";
+import {
+  assert,
+  done,
+  failed,
+  type LogIndex,
+  logIndex,
+  type NodeId,
+  type Outcome,
+  type RequestId,
+  type Term,
+} from "../../base/mod.ts";
 import {
   type Configuration,
   type ConfigurationChange,
   changed,
+  type EntryRange,
   isVoter,
+  type LogSummary,
   type Member,
   memberOf,
   votersChanged,
 } from "../outline/mod.ts";
 import { becomeFollower } from "./follower.ts";
-import type { Refusal } from "./outputs.ts";
+import type { Refusal } from "./interface.ts";
 import { Progress } from "./progress.ts";
 import { heartbeat, progressOf } from "./replication.ts";
-import type { Leader } from "./role.ts";
-import type { Server } from "./server.ts";
+import type { Leader, Server } from "./state.ts";
 import { bestVoter } from "./transfer.ts";
 
 /** Changes the membership by one server at a time (thesis §4.1). Refuses a change while another is in progress. */
@@ -156,4 +166,25 @@ function abortJoining(server: Server, leader: Leader): void {
   leader.joining = null;
   if (memberOf(server.configuration, joining.member.id) === undefined) trackMembers(server, leader);
   server.refuse(joining.request, "new voter did not catch up");
+}
+
+/** State with which a node starts after its cluster has lost its majority for good. */
+interface ForcedStart {
+  /** A log without entries, based on the old log's last entry. Save it before Raft starts. */
+  readonly log: LogSummary;
+  readonly commitIndex: LogIndex;
+}
+
+/**
+ * Applies a configuration that the operator has written to `raft/peers.json`, because the old majority is lost for
+ * good. Treats the whole log as committed, which Raft can't verify. The configuration is in force at the end of the
+ * log, without an entry of its own. All survivors get the same configuration, and the one with the most complete log
+ * wins the election. The error is the reason why the configuration is invalid.
+ */
+export function forceConfiguration(log: LogSummary, configuration: Configuration): Outcome<ForcedStart> {
+  if (!configuration.members.some((member) => member.voter)) return failed("no voter in configuration");
+  const last: Term | undefined = log.runs.at(-1)?.term;
+  const index = logIndex(log.base.index + log.bytes.length);
+  const base = { index, term: last ?? log.base.term };
+  return done({ log: { base, runs: [], bytes: [], configurations: [{ index, configuration }] }, commitIndex: index });
 }

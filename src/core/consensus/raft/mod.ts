@@ -20,10 +20,21 @@ export {
   type TermRun,
   votersOf,
 } from "../outline/mod.ts";
-export { forceConfiguration } from "./forced-configuration.ts";
-export type { Epoch, HardState, RaftInput, ReadRequester, Ticket } from "./inputs.ts";
+export {
+  type Admission,
+  checkRaftOptions,
+  defaultRaftOptions,
+  type Epoch,
+  type HardState,
+  type RaftInput,
+  type RaftOptions,
+  type RaftOutput,
+  type ReadRequester,
+  type Refusal,
+  type RoleName,
+  type Ticket,
+} from "./interface.ts";
+export { forceConfiguration } from "./membership.ts";
 export type { AppendEntries, InstallSnapshot, Message } from "./messages.ts";
-export { checkRaftOptions, defaultRaftOptions, type RaftOptions } from "./options.ts";
-export type { Admission, RaftOutput, Refusal, RoleName } from "./outputs.ts";
 export { Raft } from "./raft.ts";
-export type { RaftStatus } from "./status.ts";
+export type { RaftStatus } from "./state.ts";

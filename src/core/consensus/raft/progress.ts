@@ -1,7 +1,95 @@
-import { assert, type LogIndex, logIndex } from "../../base/mod.ts";
+/** What a leader tracks about its followers: their logs, the requests in flight, and their confirmations of reads. */
+import { assert, type LogIndex, logIndex, type NodeId, type RequestId } from "../../base/mod.ts";
 import type { Snapshot } from "../outline/mod.ts";
-import type { RaftOptions } from "./options.ts";
-import { Window } from "./window.ts";
+import type { RaftOptions } from "./interface.ts";
+
+/** Returns the size of a majority of `count` servers. */
+export const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
+
+/** Returns whether `has` is true of more than half of the voters. Returns false if there are none. */
+export function hasMajority(voters: readonly NodeId[], has: (voter: NodeId) => boolean): boolean {
+  let count = 0;
+  for (const voter of voters) if (has(voter)) count++;
+  return count >= majorityOf(voters.length);
+}
+
+/** Returns the highest index that a majority has, given each voter's index. Returns 0 without voters. */
+export function heldByMajority(held: readonly LogIndex[]): LogIndex {
+  const descending = [...held].sort((left, right) => right - left);
+  return descending[majorityOf(held.length) - 1] ?? logIndex(0);
+}
+
+type Tally = "won" | "lost" | "open";
+
+/**
+ * Returns the state of an election. Voters that are missing in `votes` may still answer. Votes of other servers don't
+ * count.
+ */
+export function tally(voters: readonly NodeId[], votes: ReadonlyMap<NodeId, boolean>): Tally {
+  if (hasMajority(voters, (voter) => votes.get(voter) === true)) return "won";
+  return hasMajority(voters, (voter) => votes.get(voter) !== false) ? "open" : "lost";
+}
+
+const compactAfter = 64;
+
+/**
+ * Messages with entries that a follower has not answered yet, oldest first. Limits the memory for entries in transit
+ * and at the follower.
+ */
+export class Window {
+  readonly #messagesMax: number;
+  readonly #bytesMax: number;
+  #last: LogIndex[] = [];
+  #bytes: number[] = [];
+  #head = 0;
+  #bytesTotal = 0;
+
+  constructor(messagesMax: number, bytesMax: number) {
+    this.#messagesMax = messagesMax;
+    this.#bytesMax = bytesMax;
+  }
+
+  get messages(): number {
+    return this.#last.length - this.#head;
+  }
+
+  get bytes(): number {
+    return this.#bytesTotal;
+  }
+
+  /** True if no more entries may be sent. An empty window is never full, so that an entry of any size can be sent. */
+  get full(): boolean {
+    return this.messages >= this.#messagesMax || (this.messages > 0 && this.#bytesTotal >= this.#bytesMax);
+  }
+
+  /** Adds a message that ends with entry `last`, which must be after all earlier ones. */
+  add(last: LogIndex, bytes: number): void {
+    this.#last.push(last);
+    this.#bytes.push(bytes);
+    this.#bytesTotal += bytes;
+  }
+
+  /** Removes the messages that end at or before `index`, because the follower has everything up to there. */
+  freeThrough(index: LogIndex): void {
+    while (this.#head < this.#last.length && (this.#last[this.#head] ?? 0) <= index) {
+      this.#bytesTotal -= this.#bytes[this.#head] ?? 0;
+      this.#head++;
+    }
+    if (this.#head === this.#last.length) this.clear();
+    else if (this.#head >= compactAfter) {
+      this.#last = this.#last.slice(this.#head);
+      this.#bytes = this.#bytes.slice(this.#head);
+      this.#head = 0;
+    }
+  }
+
+  clear(): void {
+    this.#last.length = 0;
+    this.#bytes.length = 0;
+    this.#head = 0;
+    this.#bytesTotal = 0;
+  }
+}
 
 /**
  * A follower's state as its leader sees it.
@@ -105,5 +193,117 @@ export class Progress {
     this.#state = state;
     this.#hasProbeInFlight = false;
     this.#offer = null;
+  }
+}
+
+/**
+ * Reads that wait until a round of heartbeats has confirmed the leader (thesis §6.4). Only one round is open at a time.
+ * It serves all reads that arrived before it began. Later ones share the next round.
+ */
+export class ReadQueue {
+  readonly #waitingMax: number;
+  #waiting: RequestId[] = [];
+  #roundRequests: readonly RequestId[] = [];
+  #round = 0;
+  #readIndex: LogIndex | null = null;
+  #roundStartTick = 0;
+
+  constructor(waitingMax: number) {
+    this.#waitingMax = waitingMax;
+  }
+
+  /** Number of the latest round. */
+  get round(): number {
+    return this.#round;
+  }
+
+  /** Tick at which the latest round began. */
+  get roundStartTick(): number {
+    return this.#roundStartTick;
+  }
+
+  /** True while a round waits for responses. */
+  get hasOpenRound(): boolean {
+    return this.#readIndex !== null;
+  }
+
+  get size(): number {
+    return this.#waiting.length + this.#roundRequests.length;
+  }
+
+  /** True if reads are waiting and no round is open. */
+  get needsRound(): boolean {
+    return this.#readIndex === null && this.#waiting.length > 0;
+  }
+
+  /** Returns false if the queue is full. */
+  add(request: RequestId): boolean {
+    if (this.size >= this.#waitingMax) return false;
+    this.#waiting.push(request);
+    return true;
+  }
+
+  /** Begins a round for all waiting reads. They are served at `readIndex` once a majority has answered. */
+  beginRound(readIndex: LogIndex, nowTick: number): void {
+    this.#roundStartTick = nowTick;
+    this.#roundRequests = this.#waiting;
+    this.#waiting = [];
+    this.#readIndex = readIndex;
+    this.#round++;
+  }
+
+  /** Ends the open round, which a majority has answered. Returns null if none is open. */
+  endRound(): { readonly requests: readonly RequestId[]; readonly index: LogIndex } | null {
+    const index = this.#readIndex;
+    if (index === null) return null;
+    const requests = this.#roundRequests;
+    this.#roundRequests = [];
+    this.#readIndex = null;
+    return { requests, index };
+  }
+
+  /** Removes and returns all reads, because leadership has ended. */
+  drain(): readonly RequestId[] {
+    const all = [...this.#roundRequests, ...this.#waiting];
+    this.#roundRequests = [];
+    this.#waiting = [];
+    this.#readIndex = null;
+    return all;
+  }
+}
+
+/** Number of rounds after which all voters are asked again, because the fastest ones may have changed. */
+const roundsMax = 64;
+
+/**
+ * The voters that a round of heartbeats for reads asks. A majority is enough: those that were the first to answer when
+ * all were asked. With two followers this halves the work of a read.
+ */
+export class ReadQuorum {
+  /** The voters to which `#fastest` applies. The array stays the same until the configuration changes. */
+  #voters: readonly NodeId[] = [];
+  #fastest: readonly NodeId[] = [];
+  #roundsLeft = 0;
+  #includesAll = true;
+
+  /** Returns the voters to ask in a new round. */
+  startRound(voters: readonly NodeId[]): readonly NodeId[] {
+    this.#includesAll = voters !== this.#voters || this.#roundsLeft === 0;
+    if (this.#includesAll) return voters;
+    this.#roundsLeft--;
+    return this.#fastest;
+  }
+
+  /** Records the first voters that answered, if the round asked all of them. */
+  endRound(first: () => readonly NodeId[], voters: readonly NodeId[]): void {
+    if (!this.#includesAll) return;
+    this.#voters = voters;
+    this.#fastest = first();
+    this.#roundsLeft = roundsMax;
+  }
+
+  /** Extends the round to all voters, because those asked don't answer. */
+  includeAll(): void {
+    this.#includesAll = true;
   }
 }

@@ -1,22 +1,221 @@
-import { assert, type LogIndex, type NodeId, present, type Term, unreachable } from "../../base/mod.ts";
-import { type IndexedConfiguration, isLoneVoter, type Member } from "../outline/mod.ts";
-import { becomePreCandidate, countOwnVote } from "./candidate.ts";
-import type { RaftInput } from "./inputs.ts";
-import { snapshotFetched, snapshotMissed } from "./install-snapshot.ts";
-import { snapshotUnsent } from "./install-snapshot-response.ts";
+import {
+  assert,
+  type LogIndex,
+  logIndex,
+  type NodeId,
+  present,
+  type RequestId,
+  type Term,
+  term,
+  unreachable,
+} from "../../base/mod.ts";
+import {
+  type Configuration,
+  type EntryRange,
+  type IndexedConfiguration,
+  isLoneVoter,
+  type Member,
+} from "../outline/mod.ts";
+import {
+  becomePreCandidate,
+  countOwnVote,
+  receivePreVote,
+  receivePreVoteResponse,
+  receiveRequestVote,
+  receiveRequestVoteResponse,
+  receiveTimeoutNow,
+} from "./election.ts";
+import { becomeFollower, leaderGone } from "./follower.ts";
+import {
+  type Admission,
+  checkRaftOptions,
+  type Epoch,
+  type RaftInput,
+  type RaftOptions,
+  type RaftOutput,
+  type RoleName,
+} from "./interface.ts";
 import { checkInvariants } from "./invariants.ts";
-import { leaderGone } from "./leader-gone.ts";
-import { requestChange } from "./membership.ts";
-import type { AppendEntries } from "./messages.ts";
-import { checkRaftOptions, type RaftOptions } from "./options.ts";
-import type { Admission, RaftOutput, RoleName } from "./outputs.ts";
-import { appended, bootstrap, compacted, persisted } from "./own-log.ts";
+import { advanceCommit, leaderTicksAtOnce, receiveAppendEntriesResponse, tickLeader } from "./leader.ts";
+import { configurationAppended, requestChange } from "./membership.ts";
+import type { AppendEntries, Message } from "./messages.ts";
 import { requestRead } from "./reads.ts";
-import { receive } from "./receive.ts";
-import { Server } from "./server.ts";
-import { type RaftStatus, statusOf } from "./status.ts";
-import { tick, ticksAtOnce } from "./tick.ts";
-import { requestTransfer } from "./transfer.ts";
+import { receiveAppendEntries, refuseStale, replicate, skipCompacted } from "./replication.ts";
+import {
+  receiveInstallSnapshot,
+  receiveInstallSnapshotResponse,
+  snapshotFetched,
+  snapshotMissed,
+  snapshotUnsent,
+} from "./snapshots.ts";
+import { type RaftStatus, Server, statusOf } from "./state.ts";
+import { requestTransfer, tickTransferTarget } from "./transfer.ts";
+
+/**
+ * Handles entries that the engine has appended. The leader sends them at once, while its engine syncs them (thesis
+ * §10.2.1).
+ */
+function appended(server: Server, epoch: Epoch, entries: EntryRange): void {
+  // The engine appended them before it received the truncation, and has removed them since.
+  if (epoch !== server.epoch) return;
+  const leader = server.role;
+  const own = entries.runs.every((run) => run.term === server.currentTerm);
+  assert(own && (leader.name === "leader" || server.bootstrapping !== null), "I14: only a leader makes entries");
+  server.log.append(entries);
+  if (leader.name !== "leader") return;
+  configurationAppended(server, leader, entries);
+  // In a smaller configuration, entries may already have a majority.
+  if (entries.configurations.length > 0) advanceCommit(server, leader);
+  if (server.role !== leader) return;
+  for (const id of leader.progress.keys()) replicate(server, leader, id);
+}
+
+/** Handles a sync of the log. The leader counts its own like a follower's response. */
+export function persisted(server: Server, epoch: Epoch, index: LogIndex): void {
+  if (epoch !== server.epoch) return;
+  assert(index <= server.log.lastIndex, `I3: ${index} on disk, the log ends at ${server.log.lastIndex}`);
+  if (index <= server.durableIndex) return;
+  server.durableIndex = index;
+  if (server.role.name === "leader") advanceCommit(server, server.role);
+  bootstrapPersisted(server);
+}
+
+/** Removes the entries that a checkpoint has removed from the log. */
+function compacted(server: Server, index: LogIndex): void {
+  // An installed image may have replaced the log since.
+  if (index <= server.log.base.index) return;
+  assert(index <= server.commitIndex, `compacted through ${index}, committed ${server.commitIndex}`);
+  assert(index <= server.durableIndex, `compacted through ${index}, on disk ${server.durableIndex}`);
+  server.log.compactThrough(index);
+  if (server.role.name === "leader") skipCompacted(server.role, index);
+}
+
+/**
+ * Founds a cluster: each first member appends entry (1, 1) with the configuration, without an election. This is safe
+ * only if all of them have the same configuration.
+ */
+function bootstrap(server: Server, request: RequestId, configuration: Configuration): void {
+  const empty = server.log.lastIndex === 0 && server.configuration.members.length === 0;
+  // The node may have crashed between saving the term and the entry, or a faster member may have sent a pre-vote.
+  const unused = server.currentTerm <= 1 && server.votedFor === null && server.leader === null;
+  const voter = configuration.members.some((member) => member.voter);
+  if (!empty || !unused || server.bootstrapping !== null || !voter) {
+    server.refuse(request, voter ? "bootstrap only works on new clusters" : "no voter left");
+    return;
+  }
+  server.bootstrapping = request;
+  server.setHardState(term(1), null);
+  server.outbox.push({ type: "append-own", epoch: server.epoch, term: term(1), configuration });
+}
+
+function bootstrapPersisted(server: Server): void {
+  const { bootstrapping: request } = server;
+  if (request === null) return;
+  server.bootstrapping = null;
+  server.outbox.push({ type: "completed", request });
+  if (isLoneVoter(server.configuration, server.id)) becomePreCandidate(server);
+}
+
+/** Handles a message: first by the rules for all servers (Figure 2), then by those of its type. */
+function receive(server: Server, message: Message, bodies: unknown): void {
+  if (message.to !== server.id || isDisruptive(server, message)) return;
+  // The engine is writing the first entry, and Raft's log doesn't contain it yet. Raft could not judge the message
+  // correctly.
+  if (server.bootstrapping !== null) return;
+  if (message.term > server.currentTerm) becomeFollower(server, message.term, null);
+  if (message.term < server.currentTerm) answerStale(server, message);
+  else apply(server, message, bodies);
+}
+
+function apply(server: Server, message: Message, bodies: unknown): void {
+  switch (message.type) {
+    case "pre-vote":
+      receivePreVote(server, message);
+      break;
+    case "pre-vote-response":
+      receivePreVoteResponse(server, message);
+      break;
+    case "request-vote":
+      receiveRequestVote(server, message);
+      break;
+    case "request-vote-response":
+      receiveRequestVoteResponse(server, message);
+      break;
+    case "append-entries":
+      receiveAppendEntries(server, message, bodies);
+      break;
+    case "append-entries-response":
+      receiveAppendEntriesResponse(server, message);
+      break;
+    case "install-snapshot":
+      receiveInstallSnapshot(server, message);
+      break;
+    case "install-snapshot-response":
+      receiveInstallSnapshotResponse(server, message);
+      break;
+    case "timeout-now":
+      receiveTimeoutNow(server);
+      break;
+    default:
+      unreachable(message);
+  }
+}
+
+/**
+ * "If a server receives a RequestVote request within the minimum election timeout of hearing from a current leader, it
+ * does not update its term or grant its vote" (thesis §4.2.3). Removed and partitioned servers therefore can't disrupt
+ * the cluster.
+ */
+function isDisruptive(server: Server, message: Message): boolean {
+  if (message.type === "request-vote") return !message.leadershipTransfer && server.hasRecentLeader;
+  return message.type === "pre-vote" && server.hasRecentLeader;
+}
+
+/**
+ * Answers a request of an older term, so that its sender receives the current one. Ignores responses of an older term.
+ */
+function answerStale(server: Server, message: Message): void {
+  const { from } = message;
+  switch (message.type) {
+    case "append-entries":
+      refuseStale(server, message);
+      break;
+    case "install-snapshot":
+      server.send(from, { type: "install-snapshot-response", matchIndex: logIndex(0) });
+      break;
+    case "request-vote":
+      server.send(from, { type: "request-vote-response", voteGranted: false });
+      break;
+    case "pre-vote":
+      receivePreVote(server, message);
+      break;
+  }
+}
+
+/** Advances the time by one tick: "If election timeout elapses: start new election" (Figure 2). */
+function tick(server: Server): void {
+  server.nowTick++;
+  tickTransferTarget(server);
+  const waited = server.nowTick >= server.electionDeadlineTick;
+  if (server.role.name === "leader") tickLeader(server, server.role);
+  else if (waited && server.bootstrapping === null) {
+    if (server.mayLead) becomePreCandidate(server);
+    // A server that may not stand only forgets its leader.
+    else server.leader = null;
+  }
+}
+
+/**
+ * Returns the number of ticks that the host may save up and deliver at once, unless another input comes first. Only the last may have
+ * an effect. A follower's election begins with a tick of its own, so that a busy process first receives what its leader
+ * has sent.
+ */
+function ticksAtOnce(server: Server): number {
+  if (server.transferTarget !== null) return 1;
+  const { role, nowTick, electionDeadlineTick } = server;
+  const ticks = role.name === "leader" ? leaderTicksAtOnce(server, role) : electionDeadlineTick - 1 - nowTick;
+  return Math.max(1, ticks);
+}
 
 /** State that was last reported to the host. It is reported again after a step that changes it. */
 interface ReportedState {

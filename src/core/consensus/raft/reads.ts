@@ -1,9 +1,8 @@
 import type { NodeId, RequestId } from "../../base/mod.ts";
-import type { ReadRequester } from "./inputs.ts";
-import { hasMajority } from "./quorum.ts";
+import type { ReadRequester } from "./interface.ts";
+import { hasMajority } from "./progress.ts";
 import { heartbeat } from "./replication.ts";
-import type { Leader } from "./role.ts";
-import type { Server } from "./server.ts";
+import type { Leader, Server } from "./state.ts";
 
 /** Starts a read that must see every write acknowledged before it (thesis §6.4). */
 export function requestRead(server: Server, request: RequestId, requester: ReadRequester | null): void {

@@ -1,8 +1,7 @@
 import { done, failed, type NodeId, type Outcome, type RequestId } from "../../base/mod.ts";
 import { memberOf } from "../outline/mod.ts";
-import type { Refusal } from "./outputs.ts";
-import type { Leader, Transfer } from "./role.ts";
-import type { Server } from "./server.ts";
+import type { Refusal } from "./interface.ts";
+import type { Leader, Server, Transfer } from "./state.ts";
 
 /**
  * Transfers leadership to `target`, or to the best voter if it is null (thesis §3.10). The host runs no groups until it

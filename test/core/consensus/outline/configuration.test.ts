@@ -11,7 +11,7 @@ import {
   votersOf,
 } from "../../../../src/core/consensus/outline/configuration.ts";
 import { ConfigurationHistory, votersChanged } from "../../../../src/core/consensus/outline/configuration-history.ts";
-import { majorityOf } from "../../../../src/core/consensus/raft/quorum.ts";
+import { majorityOf } from "../../../../src/core/consensus/raft/progress.ts";
 
 const ids = ["a", "b", "c", "d", "e", "f"].map(nodeId);
 const memberArbitrary = fc.record({

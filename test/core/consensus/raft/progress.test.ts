@@ -1,10 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, nodeId, requestId } from "../../../../src/core/base/mod.ts";
-import { checkRaftOptions, defaultRaftOptions } from "../../../../src/core/consensus/raft/options.ts";
-import { Progress } from "../../../../src/core/consensus/raft/progress.ts";
-import { ReadQueue } from "../../../../src/core/consensus/raft/read-queue.ts";
-import { Window } from "../../../../src/core/consensus/raft/window.ts";
+import { checkRaftOptions, defaultRaftOptions } from "../../../../src/core/consensus/raft/interface.ts";
+import { Progress, ReadQueue, Window } from "../../../../src/core/consensus/raft/progress.ts";
 
 test("the window is a queue of what isn't answered, and its bytes their sum", () => {
   const step = fc.oneof(fc.record({ add: fc.integer({ min: 0, max: 50 }) }), fc.record({ free: fc.nat(5) }));

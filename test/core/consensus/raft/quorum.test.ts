@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, type NodeId, nodeId } from "../../../../src/core/base/mod.ts";
-import { hasMajority, heldByMajority, majorityOf, tally } from "../../../../src/core/consensus/raft/quorum.ts";
+import { hasMajority, heldByMajority, majorityOf, tally } from "../../../../src/core/consensus/raft/progress.ts";
 
 const voters = (count: number): readonly NodeId[] => Array.from({ length: count }, (_, at) => nodeId(`n${at}`));
 

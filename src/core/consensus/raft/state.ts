@@ -1,12 +1,91 @@
+/** The state of a Raft server (figure 2 of the paper), and the summary of it that callers see. */
 import { assert, type LogIndex, logIndex, type NodeId, Prng, type RequestId, type Term } from "../../base/mod.ts";
-import type { LogSummary, Snapshot } from "../outline/mod.ts";
-import { type Configuration, isVoter, LogOutline, votersOf } from "../outline/mod.ts";
-import type { Epoch, HardState, Ticket } from "./inputs.ts";
+import {
+  type Configuration,
+  type EntryId,
+  type IndexedConfiguration,
+  isVoter,
+  LogOutline,
+  type LogSummary,
+  type Member,
+  type Snapshot,
+  votersOf,
+} from "../outline/mod.ts";
+import {
+  type Epoch,
+  type HardState,
+  Outbox,
+  type RaftOptions,
+  type Refusal,
+  type RoleName,
+  type Ticket,
+} from "./interface.ts";
 import type { Message } from "./messages.ts";
-import type { RaftOptions } from "./options.ts";
-import { Outbox } from "./outbox.ts";
-import type { Refusal } from "./outputs.ts";
-import type { Role, TransferTarget } from "./role.ts";
+import type { Progress, ReadQueue, ReadQuorum } from "./progress.ts";
+
+/** A server that waits for a leader's messages or for its election timeout. */
+interface Follower {
+  readonly name: "follower";
+}
+
+/** A server that collects pre-votes, including its own (thesis §9.6). */
+interface PreCandidate {
+  readonly name: "pre-candidate";
+  readonly votes: Map<NodeId, boolean>;
+}
+
+/** A server that stands for election in currentTerm. */
+interface Candidate {
+  readonly name: "candidate";
+  readonly votes: Map<NodeId, boolean>;
+  /** The server's vote for itself counts once this ticket is saved. */
+  readonly ticket: Ticket;
+}
+
+/** A membership change that is in the log, or about to be. */
+interface PendingChange {
+  readonly request: RequestId;
+  readonly configuration: Configuration;
+  /** Null until the engine has appended the entry. */
+  index: LogIndex | null;
+}
+
+/** A server that catches up before it gets a vote (thesis §4.2.1). Ends once the change is in the log. */
+interface Joining {
+  readonly request: RequestId;
+  readonly member: Member;
+  /** Number of the current round, from 1 on. */
+  round: number;
+  /** The round ends when the server's matchIndex reaches this index. */
+  roundTarget: LogIndex;
+  roundStartTick: number;
+}
+
+/** A leadership transfer in progress (thesis §3.10). */
+export interface Transfer {
+  readonly request: RequestId;
+  readonly target: NodeId;
+  readonly deadlineTick: number;
+  /** Tick of the last TimeoutNow. Null while the target is still catching up. */
+  sentTick: number | null;
+}
+
+/** A transfer whose old leader has stepped down, and whose result is not known yet. */
+type TransferTarget = Pick<Transfer, "request" | "target" | "deadlineTick">;
+
+/** The leader of currentTerm. */
+export interface Leader {
+  readonly name: "leader";
+  /** Progress of every other member and of the joining server. */
+  readonly progress: Map<NodeId, Progress>;
+  readonly reads: ReadQueue;
+  readonly readQuorum: ReadQuorum;
+  change: PendingChange | null;
+  joining: Joining | null;
+  transfer: Transfer | null;
+}
+
+type Role = Follower | PreCandidate | Candidate | Leader;
 
 /** The fields that all messages share. */
 type Addressed = Pick<Message, "from" | "to" | "term">;
@@ -222,4 +301,71 @@ export class Server {
     this.#epoch = (this.#epoch + 1) as Epoch;
     return this.#epoch;
   }
+}
+
+/** A follower's state as its leader sees it. */
+interface PeerStatus {
+  readonly id: NodeId;
+  readonly state: "probe" | "replicate" | "snapshot";
+  readonly matchIndex: LogIndex;
+  readonly nextIndex: LogIndex;
+  /** Unanswered messages with entries, and their size. */
+  readonly windowMessages: number;
+  readonly windowBytes: number;
+  /** Ticks since the follower's last response. */
+  readonly silentTicks: number;
+  /** True if it has not responded for an election timeout. */
+  readonly isSilent: boolean;
+}
+
+/** A copy of Raft's state, for `/status`, logs and tests. */
+export interface RaftStatus {
+  readonly id: NodeId;
+  readonly role: RoleName;
+  readonly hardState: HardState;
+  readonly leader: NodeId | null;
+  /** Ticks since the leader's last message. 0 on the leader, null if no leader is known. */
+  readonly leaderSilentTicks: number | null;
+  readonly base: EntryId;
+  readonly last: EntryId;
+  readonly durableIndex: LogIndex;
+  readonly commitIndex: LogIndex;
+  readonly latest: IndexedConfiguration;
+  readonly joining: Member | null;
+  readonly readsWaiting: number;
+  readonly uncommittedBytes: number;
+  /** On a leader, all servers that it replicates to, in order of their IDs. Empty on others. */
+  readonly peers: readonly PeerStatus[];
+}
+
+/** Returns a copy of the server's current state. */
+export function statusOf(server: Server): RaftStatus {
+  const { log, role, nowTick } = server;
+  const leader = role.name === "leader" ? role : null;
+  const peers = [...(leader?.progress ?? [])].sort(([left], [right]) => (left < right ? -1 : 1));
+  return {
+    id: server.id,
+    role: role.name,
+    hardState: { term: server.currentTerm, votedFor: server.votedFor },
+    leader: server.leader,
+    leaderSilentTicks: leader !== null ? 0 : server.leader === null ? null : nowTick - server.leaderContactTick,
+    base: log.base,
+    last: { index: log.lastIndex, term: log.lastTerm },
+    durableIndex: server.durableIndex,
+    commitIndex: server.commitIndex,
+    latest: log.latest,
+    joining: leader?.joining?.member ?? null,
+    readsWaiting: leader?.reads.size ?? 0,
+    uncommittedBytes: log.bytesAfter(server.commitIndex),
+    peers: peers.map(([id, progress]) => ({
+      id,
+      state: progress.state,
+      matchIndex: progress.matchIndex,
+      nextIndex: progress.nextIndex,
+      windowMessages: progress.window.messages,
+      windowBytes: progress.window.bytes,
+      silentTicks: nowTick - progress.contactTick,
+      isSilent: nowTick - progress.contactTick > server.options.electionTimeoutTicks,
+    })),
+  };
 }
