@@ -4,10 +4,10 @@ import type { Service } from "../../service/mod.ts";
 import { hranaWebSockets } from "../hrana/mod.ts";
 import { type ApiEnv, createApi, type HttpConfig, internalError, send } from "../http/mod.ts";
 import { browserRules, checkQuery, recordRequests, requestContext } from "../middleware/mod.ts";
-import { type ImportAs, importWithin } from "./import.ts";
 import { handlerOf } from "./route.ts";
 import { routeTable } from "./route-table.ts";
 import { shortcutTo } from "./shortcut.ts";
+import { type ImportAs, importWithin } from "./statements.ts";
 
 /** A Hono app with a shortcut and WebSockets for the servers of this project. */
 export type App = Hono<ApiEnv> & HttpApp & { readonly webSockets: WebSocketApp; readonly importAs: ImportAs };
@@ -30,4 +30,16 @@ export function createApp(service: Service, config: HttpConfig): App {
     webSockets: hranaWebSockets(api),
     importAs: importWithin(api),
   });
+}
+
+const statementPaths = /^\/(?:db\/(?:execute|query|request)$|v\d)/;
+
+/** Creates the part of the HTTP API that runs statements. It keeps nothing between requests, so each thread can have its own. */
+export function createStatementApp(
+  service: Service,
+  config: HttpConfig,
+): Pick<HttpApp, "shortcut"> & { readonly webSockets: WebSocketApp } {
+  const api = createApi(service, config);
+  const table = Object.entries(routeTable(api)).filter(([path]) => statementPaths.test(path));
+  return { shortcut: shortcutTo(Object.fromEntries(table), api), webSockets: hranaWebSockets(api) };
 }

@@ -1,6 +1,26 @@
+/** Routes for the database as a whole: backups, loads and checkpoints. */
 import { gzip } from "../../base/streams/mod.ts";
 import { choiceOf } from "../../sql/results/mod.ts";
-import { type ApiHandler, contentTypes, refuse, send, servedBy, textError } from "../http/mod.ts";
+import {
+  type ApiContext,
+  type ApiHandler,
+  beginsAsSqlite,
+  bodyFaultAnswer,
+  contentTypes,
+  emptyEnvelope,
+  fileWarning,
+  refuse,
+  requestTimeout,
+  send,
+  servedBy,
+  submit,
+  textError,
+  type Unpacked,
+  unpack,
+  useStream,
+  wrappedFileError,
+  writeJson,
+} from "../http/mod.ts";
 
 /** `/db/backup`: streams the database, as a file or as SQL text. */
 export const backup: ApiHandler = async (c) => {
@@ -12,4 +32,111 @@ export const backup: ApiHandler = async (c) => {
   if (reply.type !== "stream") return refuse(c, reply, { status: 500, message: "store not open" });
   c.header("Content-Type", format === "sql" ? contentTypes.sql : contentTypes.binary);
   return c.body(compress ? gzip(reply.body) : reply.body, 200, servedBy(reply.servedBy));
+};
+
+/** One byte more than the text with which every SQLite file begins. */
+const headBytes = 14;
+
+/** `/db/load`: loads a SQLite file or runs SQL text, compressed or not. Only the content decides which. */
+export const load: ApiHandler = async (c) => {
+  const { config, bodyMemory } = c.var;
+  const unpacked = await unpack(c.req.raw.body, headBytes, bodyMemory);
+  if (!unpacked.ok) return send(c, bodyFaultAnswer(unpacked.error, config));
+  const response = await loadUnpacked(c, unpacked.value);
+  return unpacked.value.isDamaged() ? send(c, bodyFaultAnswer("damaged", config)) : response;
+};
+
+async function loadUnpacked(c: ApiContext, { head, body }: Unpacked): Promise<Response> {
+  const { config, bodyMemory } = c.var;
+  if (head.length >= headBytes && beginsAsSqlite(head)) return loadFile(c, body);
+  const wrapped = wrappedFileError(head);
+  if (wrapped !== null) {
+    body.cancel().catch(() => undefined);
+    return send(c, textError(400, wrapped));
+  }
+  // SQL text becomes one log entry. So it has to fit into memory.
+  return useStream(
+    body,
+    config.bodyBytesMax,
+    bodyMemory,
+    c.var.parameters.database,
+    async (sql) => {
+      if (!sql.ok) return send(c, bodyFaultAnswer(sql.error, config));
+      // rqlite sends this JSON as text.
+      c.header("Content-Type", contentTypes.text);
+      return send(c, await submit("load", "text", sql.value, c.var));
+    },
+    Number(c.req.header("content-length") ?? 0),
+  );
+}
+
+async function loadFile(c: ApiContext, body: ReadableStream<Uint8Array>): Promise<Response> {
+  const { service, config, parameters, caller } = c.var;
+  const { timeoutMs, redirect, timings, pretty } = parameters;
+  const startedMs = config.clock.monotonicMs();
+  const choice = choiceOf(parameters.terms.load.options);
+  const reply = await service.loadFile({ ...choice, timeoutMs, redirect }, body, caller);
+  switch (reply.type) {
+    case "done": {
+      const elapsedMs = timings ? config.clock.monotonicMs() - startedMs : null;
+      c.header("Content-Type", contentTypes.text);
+      return c.body(emptyEnvelope(null, elapsedMs, pretty), 200, {
+        ...servedBy(reply.servedBy),
+        ...fileWarning(reply.warning),
+      });
+    }
+    case "no-leader":
+      config.metrics.http.leader_not_found++;
+      return send(c, textError(500, "store not ready")); // 500 in rqlite too, not 503.
+    default:
+      return refuse(c, reply, { status: 500, message: "store not open" });
+  }
+}
+
+/** Length of the beginning that decides. */
+const bootHeadBytes = 32;
+
+/** `/boot`: loads a SQLite file, which may be compressed, into a node that is alone. */
+export const boot: ApiHandler = async (c) => {
+  const { config, bodyMemory } = c.var;
+  const unpacked = await unpack(c.req.raw.body, bootHeadBytes, bodyMemory);
+  if (!unpacked.ok) {
+    if (unpacked.error === "timeout") return send(c, requestTimeout);
+    return send(
+      c,
+      unpacked.error === "aborted" ? textError(503, "unexpected EOF") : bodyFaultAnswer("damaged", config),
+    );
+  }
+  const response = await bootFile(c, unpacked.value);
+  return unpacked.value.isDamaged() ? send(c, bodyFaultAnswer("damaged", config)) : response;
+};
+
+async function bootFile(c: ApiContext, { head, body }: Unpacked): Promise<Response> {
+  const { service, caller } = c.var;
+  if (head.length < bootHeadBytes) return send(c, textError(400, `invalid SQLite data: only ${head.length} bytes`));
+  if (!beginsAsSqlite(head)) {
+    body.cancel().catch(() => undefined);
+    const wrapped = wrappedFileError(head);
+    return send(c, textError(400, `invalid SQLite data${wrapped === null ? "" : `: ${wrapped}`}`));
+  }
+  const reply = await service.boot(body, caller);
+  if (reply.type === "done") return c.body(null, 200, fileWarning(reply.warning));
+  if (reply.type === "no-leader") return send(c, textError(503, "not leader"));
+  return refuse(c, reply, { status: 503, message: "store not open" });
+}
+
+/** `/snapshot`: takes a checkpoint and deletes old log segments. */
+export const snapshot: ApiHandler = async (c) => {
+  const reply = await c.var.service.snapshot();
+  if (reply.type === "taken") return c.body(null);
+  if (reply.type === "nothing-new") return c.body(null, 204);
+  return refuse(c, reply, { status: 503, message: "store not open" });
+};
+
+/** `/reap`: merges old snapshots. Ignores `pretty`. */
+export const reap: ApiHandler = async (c) => {
+  const reply = await c.var.service.reap();
+  if (reply.type !== "reaped") return refuse(c, reply, { status: 503, message: "store not open" });
+  const counts = { snapshots_reaped: reply.snapshots, wals_checkpointed: reply.wals };
+  return c.body(`${writeJson(counts, false)}\n`, 200, { "Content-Type": contentTypes.json });
 };

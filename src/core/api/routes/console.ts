@@ -1,6 +1,27 @@
+/** The web console's files, and its logins. */
 import { basePath } from "hono/route";
+import {
+  type Authorizer,
+  type Binding,
+  basicHeader,
+  clientPermissions,
+  type Decision,
+  isAboutData,
+  webTokenOf,
+} from "../../auth/mod.ts";
+import { isUnchecked } from "../../base/mod.ts";
 import { acceptsGzip, consoleFiles, contentOf, policyOf } from "../console/mod.ts";
-import { type ApiContext, type ApiHandler, contentTypes, send, textError } from "../http/mod.ts";
+import {
+  type ApiContext,
+  type ApiHandler,
+  contentTypes,
+  deniedAnswer,
+  type Logins,
+  parseJson,
+  readBody,
+  send,
+  textError,
+} from "../http/mod.ts";
 
 /** `/` and `/console`: redirect to the console. The body is for clients that don't follow redirects. */
 export const consoleRedirect =
@@ -49,3 +70,88 @@ export const consoleFile: ApiHandler = async (c) => {
   if (isGzip) c.header("Content-Encoding", "gzip");
   return c.body(await contentOf(file, isGzip));
 };
+
+const bodyBytesMax = 8_192;
+const notStored = { "Cache-Control": "no-store" };
+
+/** `GET /console/session`: the caller's user and permissions. The status is 200 without a login, too. */
+export const session: ApiHandler = (c) => describe(c, c.var.caller.authorization);
+
+/** `POST /console/session`: checks a password or a token, and sets a cookie that stands for it. */
+export const logIn =
+  (logins: Logins): ApiHandler =>
+  async (c) => {
+    const body = await readBody(c.req.raw, bodyBytesMax, c.var.bodyMemory);
+    const parsed = body.ok ? parseJson(body.value) : body;
+    const authorization = parsed.ok ? authorizationIn(parsed.value) : null;
+    if (authorization === null)
+      return send(c, textError(400, 'the body must be {"user":"…","password":"…"} or {"token":"…"}'));
+    const { config, caller } = c.var;
+    if (config.authorizer === null) return describe(c, null);
+    const origin = { authorization, remoteAddress: caller.remoteAddress };
+    const isKnown = (await config.userOf(origin)) !== null;
+    // For unknown credentials, the check of a permission returns the reason, such as an expired token.
+    const decision = await (isKnown ? admit(config.authorizer, origin) : config.authorizer(origin, ["all"]));
+    if (isKnown && decision === "allow") {
+      config.metrics.http.auth_ok++;
+      c.header("Set-Cookie", logins.begin(c.req.raw.headers, authorization));
+      return describe(c, authorization);
+    }
+    config.metrics.http.auth_fail++;
+    if (decision !== "allow" && decision !== "deny") return send(c, deniedAnswer(decision, []));
+    const reason = isKnown ? "this user lacks the permission ui" : "the name, the password or the token is wrong";
+    return send(c, textError(401, `unauthorized: ${reason}`));
+  };
+
+/** `DELETE /console/session`: ends the login. */
+export const logOut =
+  (logins: Logins): ApiHandler =>
+  (c) => {
+    c.header("Set-Cookie", logins.end(c.req.raw.headers));
+    return describe(c, null);
+  };
+
+function authorizationIn(body: unknown): string | null {
+  const { user, password, token }: Record<string, unknown> = { ...(typeof body === "object" ? body : null) };
+  if (typeof user === "string" && typeof password === "string") return basicHeader(user, password);
+  return typeof token === "string" && /^[ -~]+$/.test(token.trim()) ? `Bearer ${token.trim()}` : null;
+}
+
+/** Decides whether a caller may use the console. Most tokens can't have the permission `ui`, so `query` is enough for them. */
+async function admit(authorizer: Authorizer, origin: Parameters<Authorizer>[0]): Promise<Decision> {
+  let decision = await authorizer(origin, ["ui"]);
+  if (decision === "deny" && webTokenOf(origin.authorization) !== null) decision = await authorizer(origin, ["query"]);
+  return typeof decision === "object" ? "allow" : decision;
+}
+
+async function describe(c: ApiContext, authorization: string | null): Promise<Response> {
+  const { config, service, caller } = c.var;
+  const { authorizer } = config;
+  const origin = { authorization, remoteAddress: caller.remoteAddress };
+  const methods = authorizer === null ? [] : ["password", ...(config.takesTokens ? ["token"] : [])];
+  const decision = authorizer === null ? "allow" : await admit(authorizer, origin);
+  if (isUnchecked(decision)) return send(c, deniedAnswer(decision, []));
+  if (decision !== "allow") return c.json({ login: "needed", methods }, 200, notStored);
+  const user = await config.userOf(origin);
+  const permissions: string[] = [];
+  let binding: Binding | null = null;
+  for (const permission of clientPermissions) {
+    const own = (await authorizer?.(origin, [permission])) ?? "allow";
+    if (typeof own === "object") binding = own;
+    if (own === "allow" || (typeof own === "object" && isAboutData(permission))) permissions.push(permission);
+  }
+  const about = {
+    login: user === null ? "none" : "done",
+    methods,
+    user: user || null,
+    permissions,
+    ...binding,
+    version: config.versionHeader,
+  };
+  const node = {
+    node: config.nodeId,
+    loopback: config.loopback !== null,
+    recording_changes: service.isRecordingChanges(),
+  };
+  return c.json({ ...about, ...node }, 200, notStored);
+}

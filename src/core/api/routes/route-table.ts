@@ -1,9 +1,7 @@
 import { type Api, contentTypes } from "../http/mod.ts";
-import { backup } from "./backup.ts";
-import { boot } from "./boot.ts";
-import { changes } from "./changes.ts";
-import { cluster } from "./cluster.ts";
-import { consoleFile, consoleRedirect, isLoginFile } from "./console.ts";
+import { backup, boot, load, reap, snapshot } from "./backup.ts";
+import { cluster, leader, nodes, remove, stepDown } from "./cluster.ts";
+import { consoleFile, consoleRedirect, isLoginFile, logIn, logOut, session } from "./console.ts";
 import {
   changeDatabase,
   createDatabase,
@@ -13,30 +11,11 @@ import {
   listDatabases,
   refuseNameless,
 } from "./databases.ts";
-import { debugVars } from "./debug-vars.ts";
-import { execute } from "./execute.ts";
 import { cursor, pipeline, protobufCursor, protobufPipeline, refuseCall, refuseSync, single } from "./hrana.ts";
-import { importFile } from "./import.ts";
-import { leader, stepDown } from "./leader.ts";
-import { licenses } from "./licenses.ts";
-import { load } from "./load.ts";
-import { metrics } from "./metrics.ts";
-import { nodes } from "./nodes.ts";
-import { openApi } from "./openapi.ts";
-import { heap, pprof } from "./pprof.ts";
-import { query } from "./query.ts";
-import { readyz } from "./readyz.ts";
-import { reap } from "./reap.ts";
-import { remove } from "./remove.ts";
-import { request } from "./request.ts";
+import { debugVars, heap, licenses, metrics, openApi, pprof, readyz, status } from "./node.ts";
 import type { HonoRoute, Route, RouteTable } from "./route.ts";
-import { logIn, logOut, session } from "./session.ts";
-import { snapshot } from "./snapshot.ts";
-import { sql } from "./sql.ts";
-import { status } from "./status.ts";
-import { tables } from "./tables.ts";
-import { begin, commit, rollback } from "./transaction.ts";
-import { watch } from "./watch.ts";
+import { begin, commit, execute, importFile, query, request, rollback, sql, tables } from "./statements.ts";
+import { changes, watch } from "./subscriptions.ts";
 
 const { json, text } = contentTypes;
 const isInDatabase = true;
