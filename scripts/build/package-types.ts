@@ -50,7 +50,8 @@ export declare function adapter(
 export function packageTypes(): Readonly<Record<string, string>> {
   const common = joined("sql/extensions/registry", "client/database");
   return {
-    library: common + joined("library/node-options", "library/open-options") + functions("OpenOptions | RemoteOptions"),
+    library:
+      common + joined("library/node-options", "library/open-database") + functions("OpenOptions | RemoteOptions"),
     client: common + functions("RemoteOptions"),
     drizzle,
     kysely,

@@ -102,3 +102,24 @@ export class Reservation {
     this.#bytes = bytes;
   }
 }
+
+/**
+ * Returns whether a named database may take one more of the places that all databases share. It may have as many as it leaves
+ * free. `own`: the places that it has.
+ */
+export const mayTakeMore = (own: number, free: number): boolean => own < free;
+
+const mebibyte = 1024 * 1024;
+/** Memory that the program itself takes, before any client comes. */
+const programBytes = 112 * mebibyte;
+/** From here on a node's limits don't grow any more. */
+const amplyBytes = 2048 * mebibyte;
+
+/**
+ * Returns a limit for a node with this much memory: `most` with 2 GiB and more. Below it shrinks with the memory that the
+ * program leaves, but not below `least`.
+ */
+export function memoryShare(nodeBytes: number, most: number, least: number): number {
+  const left = Math.min(1, (nodeBytes - programBytes) / (amplyBytes - programBytes));
+  return Math.max(least, Math.floor(most * left));
+}

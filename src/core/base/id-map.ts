@@ -1,4 +1,4 @@
-import { assert } from "./assert.ts";
+import { assert } from "./errors.ts";
 
 /**
  * A map for entries that soon leave, with rising IDs. A busy `Map` keeps replacing its table, and each old table points to the next

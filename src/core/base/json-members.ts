@@ -1,6 +1,6 @@
+import { done, failed, type Outcome } from "./errors.ts";
 import { expandEnv } from "./expand-env.ts";
-import { parseGoDuration } from "./go-duration.ts";
-import { done, failed, type Outcome } from "./outcome.ts";
+import { parseGoDuration } from "./go-time.ts";
 import { parseJson } from "./parse-json.ts";
 
 /** Members of a JSON object, by names in lower case. Members that are null are missing. */

@@ -1,4 +1,10 @@
-import { done, failed, type Outcome } from "./outcome.ts";
+import { done, failed, type Outcome } from "./errors.ts";
+
+/** A JSON object whose members are not checked yet. */
+export type JsonObject = { readonly [name: string]: unknown };
+
+export const isJsonObject = (value: unknown): value is JsonObject =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
 
 /** Parses a file that a user has written. The error names the place of the first fault, and repeats none of the text. */
 export function parseJson(text: string): Outcome<unknown> {

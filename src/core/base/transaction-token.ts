@@ -1,4 +1,4 @@
-import { joinBytes } from "./join-bytes.ts";
+import { joinBytes } from "./bytes.ts";
 
 /** A body of rqlite's API for an open transaction. */
 export interface Continuation {

@@ -2,8 +2,7 @@ import { joinBytes } from "../base/mod.ts";
 import type { ChangesCall, RowChanges, RowPosition } from "../service/mod.ts";
 import type { ChangedTable, ResetReason } from "../storage/rows/mod.ts";
 import { ChangeReader, type ChangeSelection, CommitWriter } from "./commit-writer.ts";
-import { eventId } from "./event-id.ts";
-import { type EventFormat, encodeEvent } from "./event-text.ts";
+import { type EventFormat, encodeEvent, eventId } from "./event-text.ts";
 
 /** Limits of one part of a commit, and of all events that a client gets at once. */
 const partLimits = { rowsMax: 1_000, bytesMax: 256 * 1024 };

@@ -2,9 +2,19 @@ import { build } from "../base/mod.ts";
 import { readAheadWarning, shownCommand } from "../config/mod.ts";
 import type { RuntimePorts } from "../ports/mod.ts";
 import { NodeServer, type NodeSizes } from "../server/mod.ts";
-import { banner } from "./banner.ts";
 import { LineLog } from "./line-log.ts";
 import { readNodeConfig, stopSignal } from "./node-config.ts";
+
+/** The program writes nothing else to stdout, because logs go to stderr, as rqlite's do. */
+const banner = String.raw`
+                    _ _ _
+   __ _ _   _  ___ | (_) |_ ___
+  / _' | | | |/ _ \| | | __/ _ \   SQL on a cluster of SQLite databases,
+ | (_| | |_| | (_) | | | ||  __/   over HTTP, with every change in one log.
+  \__, |\__,_|\___/|_|_|\__\___|
+     |_|
+
+`;
 
 /** Runs a node from its flags to its exit code. `sizes`: smaller ones for tests. */
 export async function runNode(ports: RuntimePorts, args: readonly string[], sizes?: NodeSizes): Promise<number> {

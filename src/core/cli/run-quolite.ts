@@ -1,8 +1,52 @@
-import type { RuntimePorts } from "../ports/mod.ts";
+import { done, failed, nearest, type Outcome } from "../base/mod.ts";
+import type { Program, RuntimePorts } from "../ports/mod.ts";
 import type { NodeSizes } from "../server/mod.ts";
-import { chooseCommand } from "./choose-command.ts";
-import { commands } from "./command-table.ts";
+import { type CommandName, commandNames, commandOfProgram, commands } from "./command-table.ts";
 import { runNode } from "./run-node.ts";
+
+/** A command with its arguments. Null runs a node. */
+interface ChosenCommand {
+  readonly name: CommandName | null;
+  readonly args: readonly string[];
+}
+
+/** Commands of other programs, and what to write instead. Otherwise these words would become data folders. */
+const foreign: Readonly<Record<string, string>> = {
+  run: "quolite alone runs a node",
+  serve: "quolite alone runs a node",
+  server: "quolite alone runs a node",
+  start: "quolite alone runs a node",
+  status: "quolite sql shows the status with .status",
+  shell: "quolite sql is the shell",
+  backup: "quolite sql writes one with .backup FILE",
+};
+
+/**
+ * Returns the command that a command line begins with. `rqlited` has no commands. `exists` returns whether a file exists. The
+ * error is for the user.
+ */
+export function chooseCommand(
+  program: Program,
+  words: readonly string[],
+  exists: (path: string) => boolean,
+): Outcome<ChosenCommand> {
+  const fixed = commandOfProgram[program];
+  if (fixed !== undefined || program !== "quolite") return done({ name: fixed ?? null, args: words });
+  const [first = "", ...args] = words;
+  const name = commandNames.find((one) => one === first);
+  // A word alone starts the node whose data folder has that name.
+  if (name !== undefined && (args.length > 0 || !exists(`${name}/lock`))) return done({ name, args });
+  if (name !== undefined || !/^\w+$/.test(first) || exists(first)) return done({ name: null, args: words });
+  const similar = nearest(first, commandNames);
+  const way = Object.hasOwn(foreign, first)
+    ? `${foreign[first]}.`
+    : similar === null
+      ? null
+      : `did you mean ${similar}?`;
+  if (way === null) return done({ name: null, args: words });
+  // Otherwise a typing error would create a database.
+  return failed(`there is no command ${first}; ${way} To keep a database in a folder of this name, write ./${first}`);
+}
 
 /**
  * Runs the program from its command line to its exit code. Returns only if `Process.exit` does. `sizes`: smaller ones for tests

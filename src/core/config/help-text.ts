@@ -1,6 +1,26 @@
-import type { Program } from "../ports/mod.ts";
-import { type ListedOption, listFlags, nodeFlags } from "./listed-option.ts";
-import type { Options } from "./option.ts";
+import type { Process, Program } from "../ports/mod.ts";
+import type { AnyOption, Options } from "./option.ts";
+import { optionTable } from "./option-table.ts";
+
+/** An option as help, shell completions and the man page show it. */
+export interface ListedOption
+  extends Pick<AnyOption, "placeholder" | "sentence" | "initialText" | "missing" | "choices"> {
+  /** As on the command line: `-http-addr`; `-H` and `--host`. */
+  readonly names: readonly string[];
+}
+
+/** Returns flags in alphabetical order. */
+export const listFlags = (table: Options): readonly ListedOption[] =>
+  Object.entries(table)
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([name, option]) => ({ ...option, names: [`-${name}`] }));
+
+/** The flags of a node. */
+export const nodeFlags = listFlags(optionTable);
+
+/** Returns the command with which this process was started, for logs and diagnostics. Passwords in URLs are left out. */
+export const shownCommand = ({ executable, commandLine }: Pick<Process, "executable" | "commandLine">): string[] =>
+  [executable, ...commandLine].map((word) => word.replace(/(:\/\/[^\s/?#:@]*:)\S*@/, "$1xxxxx@"));
 
 const column = "        ";
 

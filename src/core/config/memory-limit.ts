@@ -1,5 +1,14 @@
-import type { Files } from "../ports/mod.ts";
-import { systemText } from "./system-text.ts";
+import { FileError, type Files, readText } from "../ports/mod.ts";
+
+/** Returns the text of a file in which the system describes itself. Empty if it is missing or hidden from this process. */
+export function systemText(files: Pick<Files, "exists" | "open">, path: string): string {
+  try {
+    return readText(files, path) ?? "";
+  } catch (error) {
+    if (error instanceof FileError) return "";
+    throw error;
+  }
+}
 
 /** Groups of processes that limit memory, in one version of Linux's cgroups. */
 interface Hierarchy {

@@ -13,12 +13,9 @@ export type {
 } from "./config.ts";
 export { type Facts, factsOf } from "./facts.ts";
 export { type ParsedFlags, parseFlags } from "./flag-parser.ts";
-export { flagsText, optionsText } from "./help-text.ts";
-export { type ListedOption, listFlags, nodeFlags } from "./listed-option.ts";
-export { memoryLimit } from "./memory-limit.ts";
+export { flagsText, type ListedOption, listFlags, nodeFlags, optionsText, shownCommand } from "./help-text.ts";
+export { memoryLimit, systemText } from "./memory-limit.ts";
 export { type AnyOption, bool, type Options, string, uint } from "./option.ts";
 export { optionGroups } from "./option-table.ts";
 export { readAheadWarning } from "./read-ahead.ts";
-export { shownCommand } from "./shown-command.ts";
-export { systemText } from "./system-text.ts";
 export { type ReadFiles, readNamedFile, WatchedFiles } from "./watched-files.ts";

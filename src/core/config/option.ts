@@ -1,11 +1,59 @@
-import { done, formatGoDuration, type Outcome } from "../base/mod.ts";
-import { parseGoBool, parseGoDurationValue, parseGoInt, parseGoUint, type ValueError } from "./go-value.ts";
+import { done, failed, formatGoDuration, type Outcome, parseGoDuration } from "../base/mod.ts";
+
+/** Errors in the words of Go's `flag` package. */
+type ValueError = "parse error" | "value out of range";
+
+const trueTexts = new Set(["1", "t", "T", "true", "TRUE", "True"]);
+const falseTexts = new Set(["0", "f", "F", "false", "FALSE", "False"]);
+const uintLimit = 2n ** 64n;
+const intLimit = 2n ** 63n;
+
+/** Parses `1 t T true TRUE True` and their opposites. */
+export function parseGoBool(text: string): Outcome<boolean, ValueError> {
+  if (trueTexts.has(text)) return done(true);
+  return falseTexts.has(text) ? done(false) : failed("parse error");
+}
+
+/**
+ * Parses an unsigned 64-bit number. It may have a prefix for its base (`0x`, `0b`, `0o`, `0`) and `_` between digits.
+ */
+export function parseGoUint(text: string): Outcome<bigint, ValueError> {
+  const prefix = /^0[xXbBoO]/.exec(text)?.[0] ?? (/^0[0-9_]/.test(text) ? "0" : "");
+  const base = BigInt({ "": 10, "0x": 16, "0b": 2, "0o": 8, "0": 8 }[prefix.toLowerCase()] ?? 10);
+  const digits = text.slice(prefix.length);
+  // Go stops reading at the first digit that is out of range, so it ignores errors after that.
+  let value = 0n;
+  for (const char of digits) {
+    if (char === "_") continue;
+    const digit = /^[0-9a-fA-F]$/.test(char) ? BigInt(Number.parseInt(char, 16)) : base;
+    if (digit >= base) return failed("parse error");
+    value = value * base + digit;
+    if (value >= uintLimit) return failed("value out of range");
+  }
+  const grouped = prefix === "" ? /^[^_]+(?:_[^_]+)*$/ : /^(?:_?[^_]+)+$/;
+  return grouped.test(digits) ? done(value) : failed("parse error");
+}
+
+/** Parses a signed 64-bit number: an optional sign and an unsigned number. */
+export function parseGoInt(text: string): Outcome<bigint, ValueError> {
+  const negative = text.startsWith("-");
+  const magnitude = parseGoUint(negative || text.startsWith("+") ? text.slice(1) : text);
+  if (!magnitude.ok) return magnitude;
+  const inRange = magnitude.value < intLimit || (negative && magnitude.value === intLimit);
+  return inRange ? done(negative ? -magnitude.value : magnitude.value) : failed("value out of range");
+}
+
+/** Parses a duration into nanoseconds. As in Go, the error is always "parse error". */
+export function parseGoDurationValue(text: string): Outcome<bigint, ValueError> {
+  const parsed = parseGoDuration(text);
+  return parsed.ok ? parsed : failed("parse error");
+}
 
 /** Go's flag types. Durations are nanoseconds. */
-export type OptionType = "bool" | "string" | "int" | "uint" | "duration";
+type OptionType = "bool" | "string" | "int" | "uint" | "duration";
 
 /** Optional properties of a flag. */
-export interface OptionDetails {
+interface OptionDetails {
   /** Reason why this version refuses other values than the default, as the end of a sentence. */
   readonly missing?: string;
   /** Another value that has no effect, so that it is not refused. */
@@ -17,7 +65,7 @@ export interface OptionDetails {
 }
 
 /** One flag whose values are of type T. */
-export interface Option<T extends boolean | string | bigint> extends OptionDetails {
+interface Option<T extends boolean | string | bigint> extends OptionDetails {
   readonly type: OptionType;
   readonly initial: T;
   /** Placeholder for the value in `-help`: `HOST:PORT`, `FILE`. Null for a bool. */

@@ -1,6 +1,5 @@
 import type { Files, Process } from "../ports/mod.ts";
-import { memoryLimit } from "./memory-limit.ts";
-import { systemText } from "./system-text.ts";
+import { memoryLimit, systemText } from "./memory-limit.ts";
 
 /** Limit below which large pieces of the program's file push each other out of memory. */
 const smallMemoryBytes = 256 * 1024 * 1024;

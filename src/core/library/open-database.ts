@@ -2,6 +2,7 @@ import { connect, type Fetch } from "../client/http/mod.ts";
 import {
   asOpened,
   ClientDatabase,
+  type CommonOptions,
   type Database,
   failure,
   fromCall,
@@ -11,10 +12,25 @@ import {
 import { factsOf, parseCommandLine } from "../config/mod.ts";
 import type { RuntimePorts } from "../ports/mod.ts";
 import { NodeServer } from "../server/mod.ts";
+import type { NodeOptions } from "./node-options.ts";
 import { NodeTransport } from "./node-transport.ts";
-import type { OpenOptions } from "./open-options.ts";
 import { flagsOf, optionFault, unknownOption } from "./option-flags.ts";
 import { openShared, type Started } from "./shared-folders.ts";
+
+// The published package has a copy of this type, so only other such types are imported.
+
+/**
+ * Options of a database. With `raftAddr`, `join`, `bootstrapExpect` or `discoMode` it is a member of a cluster. Without them, the
+ * database opens no port for other nodes. With `httpAddr` it serves the HTTP API.
+ */
+export interface OpenOptions extends NodeOptions, CommonOptions {
+  /** Data folder. It is created if it is missing. */
+  readonly dir?: string | undefined;
+  /** Keeps the data only until `close`. */
+  readonly memory?: boolean | undefined;
+  /** Receives the database's log, line by line. Without it there is no log. */
+  readonly log?: ((line: string) => void) | undefined;
+}
 
 /** Opens a database. Rejects with a `DatabaseError`, and leaves nothing behind then. */
 export type Open = (options: OpenOptions | RemoteOptions) => Promise<Database>;

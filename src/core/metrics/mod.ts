@@ -1,5 +1,5 @@
 /** metrics: counters, histograms, Prometheus text. */
-export { type Histogram, secondsBounds } from "./histogram.ts";
+
 export {
   addChanges,
   createMetrics,
@@ -9,4 +9,13 @@ export {
   takeChanges,
 } from "./metrics.ts";
 export { prometheusText } from "./prometheus-text.ts";
-export { type Family, type HistogramCounts, type Labels, type Reading, Registry, type Sample } from "./registry.ts";
+export {
+  type Family,
+  type Histogram,
+  type HistogramCounts,
+  type Labels,
+  type Reading,
+  Registry,
+  type Sample,
+  secondsBounds,
+} from "./registry.ts";

@@ -1,3 +1,5 @@
+import { hexOf } from "../base/mod.ts";
+
 /** `nowMs` is Unix time and may jump. `monotonicMs` never decreases and has fractions of a millisecond. */
 export interface Clock {
   nowMs(): number;
@@ -19,3 +21,61 @@ export interface Timers {
 export interface Entropy {
   fill(into: Uint8Array): void;
 }
+
+/** Resolves after `delayMs`, or as soon as `signal` aborts. */
+export function delay(timers: Pick<Timers, "after">, delayMs: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const over = (): void => {
+      cancel();
+      signal?.removeEventListener("abort", over);
+      resolve();
+    };
+    const cancel = timers.after(delayMs, over);
+    signal?.addEventListener("abort", over);
+    if (signal?.aborted === true) over();
+  });
+}
+
+/** Resolves after the events that have already arrived. See `Timers.soon`. */
+export const endOfTurn = (timers: Pick<Timers, "soon">): Promise<void> =>
+  new Promise((resolve) => timers.soon(resolve));
+
+/** Runs an action with a signal that aborts after `limitMs`, with a `TimeoutError` as reason. */
+export async function withTimeLimit<T>(
+  timers: Pick<Timers, "after">,
+  limitMs: number,
+  run: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const limit = new AbortController();
+  const cancel = timers.after(limitMs, () => limit.abort(new DOMException("no answer in time", "TimeoutError")));
+  try {
+    return await run(limit.signal);
+  } finally {
+    cancel();
+  }
+}
+
+/**
+ * Settles like `work`, but rejects with the signal's reason once it is aborted. `Promise.race` with a promise that lives long would
+ * keep the result of each race for as long.
+ */
+export function unlessAborted<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason);
+    if (signal.aborted) abort();
+    signal.addEventListener("abort", abort);
+    work.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+  });
+}
+
+function randomBytes(entropy: Entropy, count: number): Uint8Array {
+  const bytes = new Uint8Array(count);
+  entropy.fill(bytes);
+  return bytes;
+}
+
+export const randomHex = (entropy: Entropy, bytes: number): string => hexOf(randomBytes(entropy, bytes));
+
+/** Returns an unsigned integer of so many random bytes, 6 at most. */
+export const randomInteger = (entropy: Entropy, bytes: number): number =>
+  randomBytes(entropy, bytes).reduce((sum, byte) => sum * 256 + byte, 0);

@@ -1,3 +1,5 @@
+import { ConfigurationError, joinBytes } from "../base/mod.ts";
+
 /**
  * An open file. All calls are synchronous and throw `FileError`. After a failed `writeAt` or `dataSync` nobody knows
  * what the disk has of anything written since the last sync. On a full disk all of it may be written again. After any
@@ -54,5 +56,90 @@ export class FileError extends Error {
   constructor(code: string, message: string) {
     super(message);
     this.code = code;
+  }
+}
+
+/** Returns the text to log if a thread has failed: the message if it says all, or the stack of another error. */
+export function failureText(error: unknown): string {
+  if (error instanceof FileError) {
+    // Most runtimes put the code into the message.
+    return error.message.startsWith(`${error.code}: `) ? error.message : `${error.code}: ${error.message}`;
+  }
+  if (error instanceof ConfigurationError) return error.message;
+  if (error instanceof Error) return error.stack ?? error.message;
+  return String(error);
+}
+
+/** Returns whether an error means that the disk, a quota or the file size limit is exhausted. */
+export function isDiskFull(error: unknown): error is FileError {
+  return error instanceof FileError && ["ENOSPC", "EDQUOT", "EFBIG"].includes(error.code);
+}
+
+/** Returns the result of `act`. If the disk is full, returns that of `full`, which gets the error's text. */
+export function unlessDiskFull<T>(act: () => T, full: (reason: string) => T): T {
+  try {
+    return act();
+  } catch (error) {
+    if (!isDiskFull(error)) throw error;
+    return full(failureText(error));
+  }
+}
+
+const chunkBytes = 16 * 1024;
+
+/** Reads a file in UTF-8 or UTF-16. Returns null if the file is missing. Throws FileError. */
+export function readText(files: Pick<Files, "exists" | "open">, path: string): string | null {
+  if (!files.exists(path)) return null;
+  const file = files.open(path, "read");
+  try {
+    // Reads up to the end: files in /proc have a size of 0.
+    const chunks: Uint8Array[] = [];
+    let length: number;
+    do {
+      const chunk = new Uint8Array(chunkBytes);
+      length = file.readAt(chunk, chunks.length * chunkBytes);
+      chunks.push(chunk.subarray(0, length));
+    } while (length === chunkBytes);
+    const bytes = joinBytes(chunks);
+    return new TextDecoder(encodingOf(bytes)).decode(bytes);
+  } finally {
+    file.close();
+  }
+}
+
+/** Recognises UTF-16, which tools of Windows write, by its mark or by two characters of ASCII at the beginning. */
+function encodingOf([first, second, third, fourth]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
+  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0 && fourth === 0)) return "utf-16le";
+  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && third === 0)) return "utf-16be";
+  return "utf-8";
+}
+
+/**
+ * Replaces a file, or creates it, so that a reader finds the old text or the new one. "synced": also after a power loss; the
+ * text is on the disk on return. Throws FileError.
+ */
+export function replaceText(files: Files, path: string, text: string, durability: "synced" | "unsynced"): void {
+  const isSynced = durability === "synced";
+  const scratch = `${path}.new`;
+  files.remove(scratch);
+  const file = files.open(scratch, "create");
+  try {
+    file.writeAt(new TextEncoder().encode(text), 0);
+    if (isSynced) file.dataSync();
+  } finally {
+    file.close();
+  }
+  files.rename(scratch, path);
+  if (isSynced) files.syncFolder(path.slice(0, path.lastIndexOf("/")));
+}
+
+/** Returns the memory of this process that the system can't reclaim, or 0 if the system doesn't tell. */
+export function privateBytes(files: Pick<Files, "exists" | "open">): number {
+  try {
+    const status = readText(files, "/proc/self/status") ?? "";
+    return 1024 * Number(/^RssAnon:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0);
+  } catch (error) {
+    if (error instanceof FileError) return 0;
+    throw error;
   }
 }

@@ -1,11 +1,31 @@
 /** ports: interfaces that a runtime implements. */
 export { AsyncFile, AsyncFiles, blockingFiles, type FileCall } from "./async-files.ts";
-export type { Clock, Entropy, Timers } from "./clock.ts";
-export { delay, endOfTurn } from "./delay.ts";
+export {
+  type Clock,
+  delay,
+  type Entropy,
+  endOfTurn,
+  randomHex,
+  randomInteger,
+  type Timers,
+  unlessAborted,
+  withTimeLimit,
+} from "./clock.ts";
 export type { Dns, DnsService } from "./dns.ts";
-export { failureText, isDiskFull, unlessDiskFull } from "./failure-text.ts";
 export { fileStream } from "./file-stream.ts";
-export { type DiskSpace, FileError, type FileHandle, type Files, type OpenMode } from "./files.ts";
+export {
+  type DiskSpace,
+  FileError,
+  type FileHandle,
+  type Files,
+  failureText,
+  isDiskFull,
+  type OpenMode,
+  privateBytes,
+  readText,
+  replaceText,
+  unlessDiskFull,
+} from "./files.ts";
 export {
   type HttpClient,
   HttpClientError,
@@ -17,6 +37,7 @@ export {
 } from "./http-client.ts";
 export {
   answerRequest,
+  asksForWebSocket,
   type ClientLimits,
   type ClosingTimes,
   type ConnectionInfo,
@@ -30,6 +51,11 @@ export {
   type PortSharing,
   responseOf,
   type ServeHttp,
+  type WebSocketApp,
+  type WebSocketListener,
+  type WebSocketMessage,
+  type WebSocketPeer,
+  webSocketRefusal,
 } from "./http-server.ts";
 export type { Logger } from "./logger.ts";
 export type {
@@ -43,10 +69,8 @@ export type {
   PeerTls,
   ServerTls,
 } from "./peers.ts";
-export { privateBytes } from "./private-bytes.ts";
 export { folderInUse, goName, interfacesOf, type Process, type Program, programNamed } from "./process.ts";
 export { type Profiler, sampleCpu } from "./profiler.ts";
-export { randomHex, randomInteger } from "./random.ts";
 export type { RuntimePorts } from "./runtime-ports.ts";
 export {
   type ReceivedHostKey,
@@ -60,18 +84,7 @@ export {
 } from "./sftp.ts";
 export type { VerifyEd25519 } from "./signatures.ts";
 export type { Completed, OpenTerminal, Terminal, TerminalInput, TerminalOptions } from "./terminal.ts";
-export { readText, replaceText } from "./text-file.ts";
 export { type FileAnswer, startFilesProgram, ThreadFiles } from "./thread-files.ts";
-export { withTimeLimit } from "./time-limit.ts";
-export { unlessAborted } from "./unless-aborted.ts";
-export {
-  asksForWebSocket,
-  type WebSocketApp,
-  type WebSocketListener,
-  type WebSocketMessage,
-  type WebSocketPeer,
-  webSocketRefusal,
-} from "./web-socket.ts";
 export type {
   WorkerEvents,
   WorkerHandle,

@@ -1,18 +1,33 @@
-import type { HttpConfig } from "../api/http/mod.ts";
+import type { AnsweredRequest, HttpConfig } from "../api/http/mod.ts";
 import { type App, createApp } from "../api/routes/mod.ts";
 import { Certificates, type NodeCredentials, readHttpTls } from "../auth/mod.ts";
-import { build, done, failed, memoryShare, messageOf, type Outcome, type ProcessMemory } from "../base/mod.ts";
+import {
+  build,
+  done,
+  failed,
+  goDuration,
+  memoryShare,
+  messageOf,
+  type Outcome,
+  type ProcessMemory,
+} from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
-import type { HttpServer, HttpsOptions, Logger, RuntimePorts, ServerTls } from "../ports/mod.ts";
+import {
+  type Files,
+  type HttpServer,
+  type HttpsOptions,
+  type Logger,
+  type RuntimePorts,
+  readText,
+  type ServerTls,
+} from "../ports/mod.ts";
 import type { Service } from "../service/mod.ts";
 import { MeasuredMemory, openNameless } from "../storage/work/mod.ts";
 import { boundAddress, isLoopback } from "./bound-address.ts";
-import { connectionsMax } from "./connections-max.ts";
 import { memoryGuardFor } from "./memory-guard.ts";
 import type { Monitoring } from "./monitoring/mod.ts";
 import { portOf } from "./network.ts";
-import { requestLine } from "./request-line.ts";
 import {
   type ApiSettings,
   BusyPoll,
@@ -21,6 +36,33 @@ import {
   type ServingThreads,
 } from "./serving/mod.ts";
 import { listenFault } from "./way-out.ts";
+
+const limitsFile = "/proc/self/limits";
+/** Descriptors kept for the node's own files. */
+const ownFilesMax = 100;
+/** Share of the descriptors kept for other nodes and short peaks. */
+const reservedShare = 1 / 8;
+
+/** Returns the number of client connections that the system's limit for open files allows. Infinity: no limit is known. */
+function connectionsMax(files: Files): number {
+  const openFilesMax = Number(/^Max open files +(\d+)/m.exec(limitsText(files))?.[1] ?? Number.POSITIVE_INFINITY);
+  return Math.max(1, Math.floor(openFilesMax * (1 - reservedShare)) - ownFilesMax);
+}
+
+/** Returns an empty text if there is no such file, or it may not be read, as by Deno without all permissions. */
+function limitsText(files: Files): string {
+  try {
+    return readText(files, limitsFile) ?? "";
+  } catch {
+    return "";
+  }
+}
+
+/** Formats a line of `-http-log`: `127.0.0.1 POST /db/execute 200 1.2ms`. Escapes the path, which can hold any character. */
+function requestLine({ remoteAddress, method, path, status, elapsedMs }: AnsweredRequest): string {
+  const shown = encodeURI(path.slice(0, 256).toWellFormed());
+  return `${remoteAddress} ${method} ${shown} ${status} ${goDuration(Math.round(elapsedMs * 1000) / 1000)}`;
+}
 
 /** Request bodies in memory at a time, in bodies of the largest size. Small nodes have room for one. */
 const bodiesMax = 4;

@@ -29,7 +29,6 @@ import type { Logger, PeerTls, Process, RuntimePorts } from "../ports/mod.ts";
 import { BatchWriter, QueuedWrites } from "../requests/queue/mod.ts";
 import type { CommittedLog, RowChanges, Service, SettingsService, Snapshots } from "../service/mod.ts";
 import type { Extensions } from "../sql/extensions/mod.ts";
-import { addressLines } from "./address-lines.ts";
 import { ClientService, DirectReads } from "./answers/mod.ts";
 import { Backups } from "./backups.ts";
 import { CallerThreads } from "./caller-threads.ts";
@@ -39,6 +38,20 @@ import { Monitoring, Profiles } from "./monitoring/mod.ts";
 import { NodeServices } from "./node-services.ts";
 import { type DataFolder, openDataFolder } from "./open-data-folder.ts";
 import { OwnedPorts } from "./owned-ports.ts";
+
+/** Returns log lines that tell how to reach the HTTP API. */
+function addressLines(config: Config, program: Process["program"]): readonly string[] {
+  const { text, host } = config.httpAdvertised;
+  const url = apiUrlOf(config);
+  const [name, port] = [host || "localhost", text.slice(text.lastIndexOf(":") + 1)];
+  const scheme = url.startsWith("https:") ? "-s https " : "";
+  const shell = program === "rqlited" ? "rqlite" : `${program} sql`;
+  return [
+    `node HTTP API available at ${url}`,
+    `connect using the command-line tool via '${shell} ${scheme}-H ${name} -p ${port}'`,
+    `visit the node's console at ${url}/console/`,
+  ];
+}
 
 /** Time for requests that are being answered when the node stops (operations, appendix A, 13). */
 const stopGraceMs = 8_000;
@@ -71,7 +84,7 @@ export interface NodeServerOptions {
  * - `internal`: a thread, the disk or an invariant failed while the node ran.
  * - `stopped`: `stop` was called during `start`.
  */
-export type NodeFailureType = "configuration" | "address" | "data-folder" | "cluster" | "internal" | "stopped";
+type NodeFailureType = "configuration" | "address" | "data-folder" | "cluster" | "internal" | "stopped";
 
 /** Reason why a node did not start, or stopped on its own. */
 export interface NodeFailure {

@@ -2,18 +2,26 @@
 
 export type { WatchedResult, WatchedResults } from "../storage/work/mod.ts";
 export type { DirectWrite } from "../storage/writer/mod.ts";
-export type { ClusterReports } from "./cluster-reports.ts";
-export type { ClusterSettings, KeysOff, SettingsService, WebhookPosition } from "./cluster-settings.ts";
 export type {
+  ClusterReports,
+  ClusterSettings,
   CommittedEntry,
   CommittedLog,
   DatabaseVersion,
+  KeysOff,
+  LiveReads,
   LogFollower,
   LogSubscription,
-} from "./committed-log.ts";
-export type { LiveReads } from "./live-reads.ts";
+  RowChanges,
+  RowPiece,
+  RowPosition,
+  RowRead,
+  SettingsService,
+  Snapshot,
+  Snapshots,
+  WebhookPosition,
+} from "./capabilities.ts";
 export type { PlainObject, PlainStruct, PlainValue } from "./plain-value.ts";
-export type { RowChanges, RowPiece, RowPosition, RowRead } from "./row-changes.ts";
 export type {
   ActionReply,
   AnalyseCall,
@@ -52,4 +60,3 @@ export type {
   StepdownCall,
   WatchCall,
 } from "./service.ts";
-export type { Snapshot, Snapshots } from "./snapshots.ts";

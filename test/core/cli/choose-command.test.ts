@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { chooseCommand } from "../../../src/core/cli/choose-command.ts";
+import { chooseCommand } from "../../../src/core/cli/run-quolite.ts";
 import type { Program } from "../../../src/core/ports/mod.ts";
 
 const choose = (line: string, program: Program = "quolite", existing = "") =>

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { parseGoBool, parseGoDurationValue, parseGoInt, parseGoUint } from "../../../src/core/config/go-value.ts";
+import { parseGoBool, parseGoDurationValue, parseGoInt, parseGoUint } from "../../../src/core/config/option.ts";
 
 const value = <T>(parsed: { ok: true; value: T } | { ok: false; error: string }): T | string =>
   parsed.ok ? parsed.value : parsed.error;

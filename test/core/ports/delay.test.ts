@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { delay } from "../../../src/core/ports/delay.ts";
+import { delay } from "../../../src/core/ports/clock.ts";
 import { Loopback } from "../peers/transport/loopback.ts";
 
 test("ends after its time, or once the signal aborts", async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { failureText } from "../../../src/core/ports/failure-text.ts";
+import { failureText } from "../../../src/core/ports/files.ts";
 import { FileError } from "../../../src/core/ports/mod.ts";
 
 test.each([

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readText, replaceText } from "../../../src/core/ports/text-file.ts";
+import { readText, replaceText } from "../../../src/core/ports/files.ts";
 import { files } from "../../../src/runtime/node/files.ts";
 import { FaultyFiles } from "../../sim/faulty-files.ts";
 

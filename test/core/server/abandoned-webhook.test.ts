@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { logIndex, nodeId, type Term, term } from "../../../src/core/base/mod.ts";
 import { ClusterState } from "../../../src/core/consensus/node/mod.ts";
 import { noConfiguration } from "../../../src/core/consensus/raft/mod.ts";
-import { watchAbandonedWebhook } from "../../../src/core/server/abandoned-webhook.ts";
+import { watchAbandonedWebhook } from "../../../src/core/server/changes-webhook.ts";
 import type { ClusterSettings, WebhookPosition } from "../../../src/core/service/mod.ts";
 import { VirtualTime } from "../backup/log/virtual-time.ts";
 

@@ -50,7 +50,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "cut-note-kept",
     about: "readers are told of entries that were cut off",
-    file: "src/core/consensus/node/uncommitted-items.ts",
+    file: "src/core/consensus/node/node-log.ts",
     from: "if (this.#items.length > 0) this.#items = this.#items.filter(({ index }) => index < from);",
     to: "",
     where: { ...three, suffers: "isolation" },

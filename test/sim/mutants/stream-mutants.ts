@@ -5,7 +5,7 @@ export const streamMutants: readonly Mutant[] = [
   {
     name: "id-skips-a-commit",
     about: "a client that comes again misses the commit after its last one",
-    file: "src/core/cdc/event-id.ts",
+    file: "src/core/cdc/event-text.ts",
     from: "? { index: logIndex(Number(index)), row: 0 }",
     to: "? { index: logIndex(Number(index) + 1), row: 0 }",
     where: { ...three, uses: ["streams"] },
@@ -14,7 +14,7 @@ export const streamMutants: readonly Mutant[] = [
   {
     name: "id-on-unfinished-commit",
     about: "a client that has a part of a commit goes on behind the whole",
-    file: "src/core/cdc/event-id.ts",
+    file: "src/core/cdc/event-text.ts",
     from: "const entry = row === 0 ? `${index}` : `${index + 1}.${row}`;",
     to: "const entry = row === 0 ? `${index}` : `${index + 1}`;",
     where: { ...alone, uses: ["streams"], favors: ["rewrite all"] },

@@ -37,7 +37,6 @@ export {
   isAtOwnPort,
   type RouteContext,
 } from "./context.ts";
-export { emptyEnvelope } from "./envelope.ts";
 export { parseJson } from "./json-body.ts";
 export { compareByBytes, isObject, membersOf, writeJson, writeString } from "./json-text.ts";
 export { licenseText } from "./license-text.ts";
@@ -45,10 +44,17 @@ export type { Logins } from "./logins.ts";
 export { nodeStruct } from "./node-report.ts";
 export { type NoResults, type OwnRow, ownQuery } from "./own-query.ts";
 export { commaList, type Parameters } from "./parameters.ts";
-export { enqueueBody } from "./queued.ts";
 export { headersFor, standardHeadersOf } from "./standard-headers.ts";
-export { bodyFaultAnswer, bodyFormat, statementAnswer, submit, submitBody } from "./statements.ts";
+export {
+  bodyFaultAnswer,
+  bodyFormat,
+  emptyEnvelope,
+  enqueueBody,
+  runVerb,
+  statementAnswer,
+  submit,
+  submitBody,
+} from "./statements.ts";
 export type { Target } from "./target.ts";
-export { runVerb } from "./transactions.ts";
 export { strayDatabaseWord } from "./unknown-parameters.ts";
 export { wrappedFileError } from "./wrapped-file.ts";

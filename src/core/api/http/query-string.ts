@@ -1,8 +1,50 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import { percentDecode, percentDecodeBytes } from "./percent.ts";
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+const percentSign = 0x25;
+const plusSign = 0x2b;
+const space = 0x20;
+
+function hexDigit(code: number | undefined): number {
+  if (code === undefined) return -1;
+  if (code >= 0x30 && code <= 0x39) return code - 0x30;
+  const lower = code | 0x20;
+  return lower >= 0x61 && lower <= 0x66 ? lower - 0x57 : -1;
+}
+
+/**
+ * Decodes percent escapes, and `+` with `plusIsSpace`. The result may be invalid UTF-8. The error is the first bad escape:
+ * three bytes, or fewer at the end.
+ */
+function percentDecodeBytes(text: string, plusIsSpace: boolean): Outcome<Uint8Array<ArrayBuffer>> {
+  const bytes = encoder.encode(text);
+  let length = 0;
+  for (let i = 0; i < bytes.length; i++) {
+    let byte = bytes[i] ?? 0;
+    if (byte === percentSign) {
+      const high = hexDigit(bytes[i + 1]);
+      const low = hexDigit(bytes[i + 2]);
+      if (high < 0 || low < 0) return failed(decoder.decode(bytes.subarray(i, i + 3)));
+      byte = high * 16 + low;
+      i += 2;
+    } else if (plusIsSpace && byte === plusSign) {
+      byte = space;
+    }
+    bytes[length++] = byte;
+  }
+  return done(bytes.subarray(0, length));
+}
+
+/** Returns the same as text. Invalid UTF-8 becomes U+FFFD. */
+export function percentDecode(text: string, plusIsSpace: boolean): Outcome<string> {
+  if (!text.includes("%") && !(plusIsSpace && text.includes("+"))) return done(text);
+  const bytes = percentDecodeBytes(text, plusIsSpace);
+  return bytes.ok ? done(decoder.decode(bytes.value)) : bytes;
+}
 
 /** The parameters of a URL by name. Only the first value of a name counts. */
-export interface QueryString {
+interface QueryString {
   readonly values: ReadonlyMap<string, string>;
   /** The bytes of `q`, which may be invalid UTF-8. Null without `q`. */
   readonly q: Uint8Array<ArrayBuffer> | null;

@@ -1,13 +1,29 @@
-import { andThen, encodeContinuation } from "../../base/mod.ts";
-import type { HttpRequest } from "../../ports/mod.ts";
-import type { Reply, StatementCall } from "../../service/mod.ts";
-import type { StatementEndpoint } from "../../sql/results/mod.ts";
+import { andThen, done, encodeContinuation, failed, type Outcome, plainMessage } from "../../base/mod.ts";
+import { endOfTurn, type HttpRequest } from "../../ports/mod.ts";
+import type { PlainValue, Reply, StatementCall } from "../../service/mod.ts";
+import { choiceOf, type HranaError, type StatementEndpoint } from "../../sql/results/mod.ts";
 import { type Answer, refusalAnswer, requestTimeout, servedBy, textError } from "./answers.ts";
 import { type BodyFault, type Bytes, useBody } from "./body.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
-import { emptyEnvelope } from "./envelope.ts";
-import { failedRequest } from "./transactions.ts";
+import { writeJson } from "./json-text.ts";
+
+/** Returns the JSON body of a request without results. Leaves out members that are null or zero. */
+export function emptyEnvelope(
+  error: string | null,
+  elapsedMs: number | null,
+  pretty: boolean,
+  sequenceNumber: bigint | null = null,
+): string {
+  // The usual answer to a queued write.
+  if (error === null && elapsedMs === null && !pretty && sequenceNumber !== null)
+    return `{"results":[],"sequence_number":${sequenceNumber}}`;
+  const members = new Map<string, PlainValue>([["results", []]]);
+  if (error !== null && error !== "") members.set("error", error);
+  if (elapsedMs !== null && elapsedMs !== 0) members.set("time", elapsedMs / 1000);
+  if (sequenceNumber !== null) members.set("sequence_number", sequenceNumber);
+  return writeJson(members, pretty);
+}
 
 /** Reads a request's body and runs its statements. The threads that run them parse the body and write the answer's. */
 export function submitBody(
@@ -103,4 +119,90 @@ export function bodyFaultAnswer(fault: BodyFault, { bodyBytesMax }: HttpConfig):
 /** Returns the format that the `Content-Type` of a body names. */
 export function bodyFormat(request: HttpRequest): "json" | "text" {
   return request.headers.get("content-type")?.startsWith("text/plain") === true ? "text" : "json";
+}
+
+/** Puts the statements of a body into the queue (`/db/execute?queue`). They run later, in a batch with others. */
+export function enqueueBody(request: HttpRequest, context: RouteContext): Answer | Promise<Answer> {
+  const { config, bodyMemory } = context;
+  const startedMs = context.parameters.timings ? config.clock.monotonicMs() : 0;
+  return useBody(request, config.bodyBytesMax, bodyMemory, context.parameters.database, (body) =>
+    body.ok ? enqueue(body.value, startedMs, context) : bodyFaultAnswer(body.error, config),
+  );
+}
+
+async function enqueue(body: Bytes, startedMs: number, context: RouteContext): Promise<Answer> {
+  const { service, config, parameters, caller } = context;
+  const { wait, noleader, timeoutMs, timings, pretty } = parameters;
+  const choice = choiceOf(parameters.terms.execute.options);
+  const reply = await service.enqueue({ body, wait, noleader, timeoutMs, ...choice }, caller);
+  // An answer between two requests would wake the client each time. That costs 64 clients a tenth of their rate on Node.
+  await endOfTurn(config.timers);
+  const elapsedMs = timings ? config.clock.monotonicMs() - startedMs : null;
+  switch (reply.type) {
+    case "queued":
+      return envelope(emptyEnvelope(reply.error, elapsedMs, pretty, reply.sequenceNumber));
+    case "error":
+      return envelope(emptyEnvelope(reply.message, elapsedMs, pretty));
+    default:
+      return refusalAnswer(reply, { status: 503, message: "leader not found" }, context);
+  }
+}
+
+const noHeaders = {};
+const envelope = (body: string): Answer => ({ status: 200, headers: noHeaders, body });
+
+const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
+
+/** Errors in the words of this API, whose clients know no batons and streams. */
+const messages: Readonly<Record<string, string>> = {
+  STREAM_EXPIRED: "no such transaction: it has ended, or there was no request for too long",
+  ANSWER_LOST: "the transaction was committed",
+  INVALID_REQUEST: "seq is not the number of this transaction's next request",
+};
+/** A transaction that was lost with its leader. Its message has the cause. */
+const isRolledBack = /^transaction rolled back/;
+const retryLater: ReadonlySet<string> = new Set(["TRANSACTION_BUSY", "UNAVAILABLE"]);
+const unknownEnds: ReadonlySet<string> = new Set(["OUTCOME_UNKNOWN", "FAILED"]);
+
+function failureAnswer({ code, message }: HranaError): Answer {
+  const text = (isRolledBack.test(message) ? undefined : messages[code]) ?? plainMessage({ message });
+  if (code === "INVALID_BODY") return textError(400, text);
+  if (code === "SQLITE_AUTH") return textError(401, text);
+  if (retryLater.has(code)) return textError(503, text);
+  return textError(unknownEnds.has(code) ? 500 : 409, text);
+}
+
+const errorIn = (body: Uint8Array): HranaError => JSON.parse(decoder.decode(body));
+
+/** Returns the answer to a request on an open transaction that failed as a whole. */
+const failedRequest = (body: Uint8Array): Answer => failureAnswer(errorIn(body));
+
+/** Runs a BEGIN, COMMIT or ROLLBACK. Returns the next baton, or the answer of a failure. */
+export async function runVerb(
+  sql: string,
+  baton: string | null,
+  endpoint: StatementEndpoint,
+  { service, parameters, caller, ...context }: RouteContext,
+): Promise<Outcome<string | null, Answer>> {
+  const body: Bytes = encoder.encode(JSON.stringify({ baton, requests: [{ type: "execute", stmt: { sql } }] }));
+  const terms = { ...parameters.terms[endpoint], redirect: false };
+  const reply: Reply = await service.submit({ endpoint, format: "pipeline", body, terms }, caller);
+  switch (reply.type) {
+    case "json": {
+      if (reply.failed) {
+        const error = errorIn(reply.body);
+        return sql === "COMMIT" && error.code === "ANSWER_LOST" ? done(null) : failed(failureAnswer(error));
+      }
+      const { results, baton: next } = JSON.parse(decoder.decode(reply.body));
+      const [result] = results;
+      return result.type === "error" ? failed(failureAnswer(result.error)) : done(next);
+    }
+    case "stream":
+    case "error":
+      return failed(textError(500, reply.type === "error" ? reply.message : "internal error"));
+    default: {
+      const notOpen = { status: 503, message: "store not open" } as const;
+      return failed(refusalAnswer(reply, notOpen, { service, parameters, caller, ...context }));
+    }
+  }
 }

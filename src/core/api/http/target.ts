@@ -1,6 +1,6 @@
 import { databaseNameFault, done, failed, type Outcome } from "../../base/mod.ts";
 import { inDatabase, type Parameters, parseParameters } from "./parameters.ts";
-import { percentDecode } from "./percent.ts";
+import { percentDecode } from "./query-string.ts";
 
 /** The parts of a request's URL. Frozen, and shared by all requests with the same URL. */
 export interface Target {

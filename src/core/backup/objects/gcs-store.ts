@@ -3,18 +3,19 @@ import { encodeText, queryOf } from "./aws-signature.ts";
 import { download, type Opened } from "./download.ts";
 import { busyError, exchange, type StoreRequest, type StoreResponse, withRetries } from "./exchange.ts";
 import type { GoogleCredentials } from "./google-credentials.ts";
-import type {
-  ByteRange,
-  ObjectBody,
-  ObjectHead,
-  ObjectInfo,
-  ObjectStore,
-  PutOptions,
-  StorePorts,
+import {
+  type ByteRange,
+  metadataOf,
+  type ObjectBody,
+  type ObjectHead,
+  type ObjectInfo,
+  type ObjectStore,
+  type PutOptions,
+  removeEach,
+  type StorePorts,
+  timeOf,
 } from "./object-store.ts";
-import { metadataOf, timeOf } from "./object-time.ts";
 import { PartReader } from "./part-reader.ts";
-import { removeEach } from "./remove-each.ts";
 
 export interface GcsOptions {
   readonly bucket: string;

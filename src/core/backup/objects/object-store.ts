@@ -64,3 +64,23 @@ export interface StorePorts {
   readonly timers: Timers;
   readonly entropy: Entropy;
 }
+
+/** The metadata in which Litestream keeps an object's time, as RFC 3339. */
+const timeName = "litestream-timestamp";
+
+/** Returns the metadata with which a bucket stores an object. */
+export const metadataOf = ({ metadata = {}, timeMs }: PutOptions): Readonly<Record<string, string>> =>
+  timeMs === undefined ? metadata : { ...metadata, [timeName]: new Date(timeMs).toISOString() };
+
+/** Returns the object's own time, or else that of its upload. */
+export const timeOf = (metadata: ReadonlyMap<string, string>, uploadedMs: number): number =>
+  Date.parse(metadata.get(timeName) ?? "") || uploadedMs;
+
+/** Number of requests at the same time. */
+const parallel = 16;
+
+/** Removes objects by one request each: several at a time, as a store may answer slowly. */
+export async function removeEach(keys: readonly string[], remove: (key: string) => Promise<void>): Promise<void> {
+  for (let from = 0; from < keys.length; from += parallel)
+    await Promise.all(keys.slice(from, from + parallel).map(remove));
+}

@@ -2,19 +2,20 @@ import { messageOf } from "../../base/mod.ts";
 import { type AwsKeys, awsHost, encodeText, queryOf, signAws } from "./aws-signature.ts";
 import { download, type Opened } from "./download.ts";
 import { busyError, exchange, isTransient, type StoreResponse, TransientError, withRetries } from "./exchange.ts";
-import type {
-  ByteRange,
-  ConditionFault,
-  ObjectBody,
-  ObjectHead,
-  ObjectInfo,
-  ObjectStore,
-  PutOptions,
-  StorePorts,
+import {
+  type ByteRange,
+  type ConditionFault,
+  metadataOf,
+  type ObjectBody,
+  type ObjectHead,
+  type ObjectInfo,
+  type ObjectStore,
+  type PutOptions,
+  removeEach,
+  type StorePorts,
+  timeOf,
 } from "./object-store.ts";
-import { metadataOf, timeOf } from "./object-time.ts";
 import { PartReader } from "./part-reader.ts";
-import { removeEach } from "./remove-each.ts";
 import { type S3Call, S3Refusal, S3Uploader } from "./s3-upload.ts";
 import { xmlElements, xmlText } from "./xml-text.ts";
 

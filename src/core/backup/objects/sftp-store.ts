@@ -1,16 +1,16 @@
 import { type SftpEntry, SftpError, type SftpFile, type SftpSession } from "../../ports/mod.ts";
 import { download, type Opened } from "./download.ts";
-import type {
-  ByteRange,
-  ObjectBody,
-  ObjectHead,
-  ObjectInfo,
-  ObjectStore,
-  PutOptions,
-  StorePorts,
+import {
+  type ByteRange,
+  type ObjectBody,
+  type ObjectHead,
+  type ObjectInfo,
+  type ObjectStore,
+  type PutOptions,
+  removeEach,
+  type StorePorts,
 } from "./object-store.ts";
 import { type Part, PartReader } from "./part-reader.ts";
-import { removeEach } from "./remove-each.ts";
 import { isScratch, ScratchFiles } from "./scratch-files.ts";
 import type { SftpConnection } from "./sftp-connection.ts";
 

@@ -1,8 +1,8 @@
 /** base/streams: body streams with backpressure and cancellation. */
-export { compress, decompress } from "./chunk-compression.ts";
+
 export { Deferred } from "./deferred.ts";
 export { gather } from "./gather.ts";
-export { beginsAsGzip, gunzip, gzip } from "./gzip.ts";
+export { beginsAsGzip, compress, decompress, gunzip, gzip } from "./gzip.ts";
 export { interleave } from "./interleave.ts";
 export { RetryableBody } from "./retryable-body.ts";
 export { type StopSignal, StopSwitch } from "./stop-switch.ts";

@@ -1,8 +1,56 @@
 import { formatGoDuration, messageOf } from "../../base/mod.ts";
-import { flagsText, type ParsedFlags, parseFlags } from "../../config/mod.ts";
+import { bool, flagsText, type ParsedFlags, parseFlags, string, uint } from "../../config/mod.ts";
 import { type HttpClient, type RuntimePorts, readResponse } from "../../ports/mod.ts";
-import { benchOptions } from "./bench-options.ts";
-import { Latencies } from "./latencies.ts";
+
+/** Flags of `quolite bench`. Names and defaults are rqbench's, except for flags that are marked `ours`. */
+export const benchOptions = {
+  a: string("localhost:4001", "HOST:PORT", "Address of the node. It must serve HTTP, not HTTPS."),
+  b: uint(1n, "N", "Copies of the statement in each request."),
+  c: uint(1n, "N", "Requests at a time, each on a connection of its own.", { ours: true }),
+  m: uint(0n, "N", "Print the progress after every N requests; 0 = never."),
+  n: uint(100n, "N", "Number of requests."),
+  o: string("", "SQL", "Statement that is executed once, before the others."),
+  p: string("/db/execute", "PATH", "Path that the statements are sent to. It may have a query string."),
+  q: bool(false, "Send queued writes. At the end, wait until they are written."),
+  t: string("http", "NAME", "Transport. There is only http."),
+  x: bool(false, "Run each request as a transaction."),
+};
+
+/** Width of a bucket. Percentiles are exact to half of it. */
+const ratio = 1.01;
+
+/** Counts durations, in memory that does not grow with their number. */
+export class Latencies {
+  /** Number of durations by the rounded logarithm. */
+  readonly #buckets = new Map<number, number>();
+  #count = 0;
+  #maxMs = 0;
+
+  add(durationMs: number): void {
+    const bucket = Math.round(Math.log(Math.max(durationMs, 1e-6)) / Math.log(ratio));
+    this.#buckets.set(bucket, (this.#buckets.get(bucket) ?? 0) + 1);
+    this.#count++;
+    this.#maxMs = Math.max(this.#maxMs, durationMs);
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  get maxMs(): number {
+    return this.#maxMs;
+  }
+
+  /** Returns the duration that this share of all durations does not exceed. `share`: 0.99 for the 99th percentile. */
+  percentileMs(share: number): number {
+    let missing = this.#count * share;
+    for (const [bucket, count] of [...this.#buckets].sort(([a], [b]) => a - b)) {
+      missing -= count;
+      if (missing <= 0) return Math.min(ratio ** bucket, this.#maxMs);
+    }
+    return this.#maxMs;
+  }
+}
 
 type Settings = ParsedFlags<typeof benchOptions>["values"];
 type Ports = Pick<RuntimePorts, "process" | "clock" | "httpClient">;

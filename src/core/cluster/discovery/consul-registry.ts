@@ -1,5 +1,8 @@
-import type { HttpClientRequest } from "../../ports/mod.ts";
-import type { ConsulSettings } from "./consul-settings.ts";
+import { basicHeader } from "../../auth/mod.ts";
+import { done, failed, type MemberReader, type Outcome } from "../../base/mod.ts";
+import { readNamedFile } from "../../config/mod.ts";
+import { type ClientTls, FileError, type HttpClientRequest } from "../../ports/mod.ts";
+import type { SettingsPorts, SettingsReader } from "./disco-settings.ts";
 import {
   askStore,
   isRecord,
@@ -8,6 +11,92 @@ import {
   parseRecord,
   type RegistryPorts,
 } from "./leader-registry.ts";
+
+interface ConsulSettings {
+  /** Without a slash at the end. */
+  readonly url: string;
+  readonly headers: Readonly<Record<string, string>>;
+  /** `dc=east&ns=x`, may be empty. */
+  readonly query: string;
+  readonly tls: ClientTls | null;
+}
+
+/** Reads the settings of the mode `consul-kv`. Missing ones come from the variables of Consul's own tools. */
+export function readConsulSettings(reader: SettingsReader, ports: SettingsPorts): Outcome<ConsulSettings> {
+  const { process: system } = ports;
+  const env = (name: string): string => system.env(`CONSUL_${name}`) ?? "";
+  if (reader.text("address").startsWith("http")) return failed("address should not contain HTTP or HTTPS");
+  const address = reader.text("address") || env("HTTP_ADDR") || "127.0.0.1:8500";
+  const scheme = reader.text("scheme") === "https" || /^(?:1|t|true)$/i.test(env("HTTP_SSL")) ? "https" : "http";
+  const url = (address.includes("://") ? address : `${scheme}://${address}`).replace(/\/+$/, "");
+  const tokenFile = reader.text("token_file") || env("HTTP_TOKEN_FILE");
+  const given = reader.text("token") || env("HTTP_TOKEN");
+  const token = given !== "" || tokenFile === "" ? done(given) : readNamedFile(ports.files, tokenFile);
+  if (!token.ok) return token;
+  const login = loginOf(reader.object("basic_auth"), env("HTTP_AUTH"));
+  const parameters = [
+    ["dc", reader.text("datacenter")],
+    ["ns", reader.text("namespace") || env("NAMESPACE")],
+    ["partition", reader.text("partition") || env("PARTITION")],
+  ] as const;
+  const tls = readTls(reader.object("tls_config"), env, ports);
+  const isSecure = /^https:/i.test(url);
+  if (isSecure && !tls.ok) return tls;
+  return done({
+    url,
+    headers: {
+      ...(token.value.trim() === "" ? {} : { "X-Consul-Token": token.value.trim() }),
+      ...(login === null ? {} : { Authorization: login }),
+    },
+    query: parameters
+      .filter(([, value]) => value !== "")
+      .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
+      .join("&"),
+    tls: isSecure && tls.ok ? tls.value : null,
+  });
+}
+
+/** Returns the value of `Authorization`, or null. `variable`: `USER:PASSWORD`. */
+function loginOf(reader: MemberReader, variable: string): string | null {
+  const [username, password] = [reader.text("username"), reader.text("password")];
+  if (username !== "" || password !== "") return basicHeader(username, password);
+  const [user = "", ...rest] = variable.split(":");
+  return variable === "" ? null : basicHeader(user, rest.join(":"));
+}
+
+/** Texts are in files, or in base64 in the settings. */
+function readTls(reader: MemberReader, env: (name: string) => string, ports: SettingsPorts): Outcome<ClientTls> {
+  const pem = (name: string, variable: string): Outcome<string | null> => {
+    const [encoded, path] = [reader.text(`${name}_pem`), reader.text(`${name}_file`) || env(variable)];
+    if (encoded === "") return path === "" ? done(null) : readNamedFile(ports.files, path);
+    try {
+      return done(atob(encoded));
+    } catch {
+      return failed(`"${name}_pem" is not base64`);
+    }
+  };
+  const [cert, key, named] = [pem("cert", "CLIENT_CERT"), pem("key", "CLIENT_KEY"), pem("ca", "CACERT")];
+  const folder = reader.text("ca_path") || env("CAPATH");
+  const authorities = named.ok && named.value === null && folder !== "" ? readFolder(folder, ports) : named;
+  const trustsAnyServer = reader.flag("insecure_skip_verify") || /^(?:0|f|false)$/i.test(env("HTTP_SSL_VERIFY"));
+  const serverName = reader.text("address") || env("TLS_SERVER_NAME") || null;
+  if (!cert.ok) return cert;
+  if (!key.ok) return key;
+  if (!authorities.ok) return authorities;
+  return done({ cert: cert.value, key: key.value, authorities: authorities.value, trustsAnyServer, serverName });
+}
+
+/** Returns the texts of all files in a folder that can be read. */
+function readFolder(folder: string, { files }: SettingsPorts): Outcome<string> {
+  try {
+    const read = files.list(folder).map((name) => readNamedFile(files, `${folder}/${name}`));
+    const texts = read.flatMap((text) => (text.ok ? [text.value] : []));
+    return texts.length === 0 ? failed(`there are no certificates in ${folder}`) : done(texts.join("\n"));
+  } catch (error) {
+    if (!(error instanceof FileError)) throw error;
+    return failed(`open ${folder}: ${error.message}`);
+  }
+}
 
 /** A key in Consul's key/value store. */
 export class ConsulRegistry implements LeaderRegistry {

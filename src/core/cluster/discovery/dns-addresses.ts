@@ -1,10 +1,55 @@
-import { goTime, messageOf } from "../../base/mod.ts";
+import { done, failed, goTime, type MemberReader, messageOf, type Outcome } from "../../base/mod.ts";
 import { type Config, isUnspecifiedIp, parseAddress, systemText } from "../../config/mod.ts";
 import type { DnsService } from "../../ports/mod.ts";
 import type { PlainObject } from "../../service/mod.ts";
-import type { DnsSettings } from "./dns-settings.ts";
 import type { DiscoveryPorts, JoinAddresses } from "./join-addresses.ts";
-import { searchedNames } from "./search-list.ts";
+
+/** The records to look up. */
+type DnsSettings =
+  | { readonly mode: "dns"; readonly name: string; readonly port: number }
+  | { readonly mode: "dns-srv"; readonly name: string; readonly service: string };
+
+const defaultName = "rqlite";
+
+/** Reads the settings of the modes `dns` and `dns-srv` from `-disco-config`, with rqlite's names. */
+export function readDnsSettings(
+  reader: MemberReader,
+  mode: DnsSettings["mode"],
+  { raftAddress }: Pick<Config, "raftAddress">,
+): Outcome<DnsSettings> {
+  const name = reader.value("name") ?? defaultName;
+  if (typeof name !== "string" || name === "") return failed("name must be a host name");
+  if (mode === "dns-srv") {
+    const service = reader.value("service") ?? defaultName;
+    const isService = typeof service === "string" && service !== "";
+    return isService ? done({ mode, name, service }) : failed("service must be the name of a service");
+  }
+  const port = reader.value("port") ?? raftAddress.port ?? 0;
+  const isPort = typeof port === "number" && Number.isInteger(port) && port > 0 && port <= 65_535;
+  return isPort ? done({ mode, name, port }) : failed("port must be a number from 1 to 65535");
+}
+
+/**
+ * Returns the absolute names under which a resolver looks a name up, in order. `text`: that of `resolv.conf`. The runtimes
+ * apply the search list to addresses only, and not to SRV records.
+ */
+export function searchedNames(name: string, text: string, hostname: string): readonly string[] {
+  if (name.endsWith(".")) return [name];
+  let domains = [hostname.split(".").slice(1).join(".")];
+  let dotsMin = 1;
+  for (const line of text.split("\n")) {
+    const [keyword, ...words] = line
+      .replace(/[#;].*/, "")
+      .trim()
+      .split(/\s+/);
+    if (keyword === "search") domains = words;
+    else if (keyword === "domain") domains = words.slice(0, 1);
+    else if (keyword === "options") dotsMin = Number(/.*\bndots:(\d+)/.exec(words.join(" "))?.[1] ?? dotsMin);
+  }
+  const searched = domains.map((domain) => domain.replace(/\.$/, "")).filter((domain) => domain !== "");
+  const longer = searched.map((domain) => `${name}.${domain}.`);
+  return name.split(".").length > dotsMin ? [`${name}.`, ...longer] : [...longer, `${name}.`];
+}
 
 /** Variable with a list of `host:port` that replaces the lookup of the mode `dns`, for tests without a name server. */
 const hostsVariable = "RQLITE_DISCO_DNS_HOSTS";

@@ -12,8 +12,83 @@ import {
 import type { Config } from "../../config/mod.ts";
 import { type Configuration, configuration, type Member } from "../../consensus/raft/mod.ts";
 import { type Entropy, type Files, randomHex, readText, replaceText } from "../../ports/mod.ts";
-import { forcedClusterId } from "./cluster-id.ts";
-import { memberObjects, parseMembers } from "./peers-file.ts";
+
+/** A first member of a cluster. */
+export interface Founder {
+  readonly id: NodeId;
+  readonly address: string;
+  /** Random for each data folder, so that no two clusters have the same ID. */
+  readonly nonce: string;
+  /** The cluster that it is in already. Absent: none. */
+  readonly clusterId?: string | null;
+}
+
+/** Returns the ID of the cluster that these nodes found: 16 hexadecimal digits, the same on each of them. */
+export function foundedClusterId(founders: readonly Founder[], hasher: Hasher): string {
+  return hashOf(
+    "founded",
+    founders.map(({ id, address, nonce }) => [id, address, nonce]),
+    hasher,
+  );
+}
+
+/**
+ * Returns the ID of a cluster whose members an operator has forced with `raft/peers.json`. The old ID would also match the nodes that
+ * were left out, which may run as a cluster of their own. `nonce` belongs to this node, so it counts for a single member only.
+ */
+function forcedClusterId(members: readonly Member[], nonce: string, hasher: Hasher): string {
+  const kind = members.length === 1 ? `forced ${nonce}` : "forced";
+  return hashOf(
+    kind,
+    members.map(({ id, address, voter }) => [id, address, voter]),
+    hasher,
+  );
+}
+
+type Row = readonly [NodeId, ...(string | boolean)[]];
+
+function hashOf(kind: string, rows: readonly Row[], hasher: Hasher): string {
+  const sorted = [...rows].sort(([left], [right]) => (left < right ? -1 : left > right ? 1 : 0));
+  const text = JSON.stringify([kind, ...sorted]);
+  return hasher.hash64(new TextEncoder().encode(text)).toString(16).padStart(16, "0");
+}
+
+/**
+ * Reads the members from `[{"id": …, "address": …, "non_voter": …}]`. Upper and lower case of the
+ * names are the same.
+ */
+function parseMembers(value: unknown): Outcome<readonly Member[]> {
+  if (!Array.isArray(value)) return failed("not a JSON array of nodes");
+  const members: Member[] = [];
+  for (const item of value) {
+    const member = parseMember(item);
+    if (!member.ok) return member;
+    const { id, address } = member.value;
+    if (members.some((other) => other.id === id)) return failed(`found duplicate ID in configuration: ${id}`);
+    if (members.some((other) => other.address === address))
+      return failed(`found duplicate address in configuration: ${address}`);
+    members.push(member.value);
+  }
+  if (!members.some(({ voter }) => voter)) return failed("need at least one voter in configuration: {[]}");
+  return done(members);
+}
+
+function parseMember(item: unknown): Outcome<Member> {
+  if (typeof item !== "object" || item === null) return failed("a node is not a JSON object");
+  const fields = new Map<string, unknown>(Object.entries(item).map(([name, value]) => [name.toLowerCase(), value]));
+  const id = fields.get("id") ?? "";
+  const address = fields.get("address") ?? "";
+  const nonVoter = fields.get("non_voter") ?? false;
+  if (typeof id !== "string" || typeof address !== "string" || typeof nonVoter !== "boolean")
+    return failed("id and address must be strings, non_voter true or false");
+  if (id === "") return failed("empty ID in configuration");
+  if (address === "") return failed("empty address in configuration");
+  return done({ id: nodeId(id), address, voter: !nonVoter });
+}
+
+/** Returns the members in the format that `parseMembers` reads. */
+export const memberObjects = (members: readonly Member[]): readonly object[] =>
+  members.map(({ id, address, voter }) => ({ id, address, non_voter: !voter }));
 
 /** A node's name, and its cluster as far as the data folder shows without the log. */
 export interface Identity {
@@ -38,7 +113,7 @@ export interface Identity {
 }
 
 /** Ports for reading and creating an identity. */
-export interface IdentityPorts {
+interface IdentityPorts {
   readonly files: Files;
   readonly entropy: Entropy;
   readonly hasher: Hasher;

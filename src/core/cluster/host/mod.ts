@@ -1,9 +1,11 @@
 /** cluster/host: runs one node: effects become calls, completions become events. */
 export { apiUrlOf } from "./api-url.ts";
-export { type Founder, foundedClusterId } from "./cluster-id.ts";
 export {
+  type Founder,
   foreignFolderFault,
+  foundedClusterId,
   type Identity,
+  memberObjects,
   openIdentity,
   readIdentity,
   type StoredIdentity,
@@ -12,5 +14,4 @@ export {
 export { NodeHost, type NodeHostOptions, type NodeThreads } from "./node-host.ts";
 export { type NodeSizes, nodeSizes } from "./node-limits.ts";
 export type { OtherReaders } from "./open-store.ts";
-export { memberObjects } from "./peers-file.ts";
 export { type RaftSettings, raftSettings } from "./raft-settings.ts";

@@ -1,14 +1,74 @@
+import type { NodeId } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
-import { configuration, isOtherFolder, memberOf } from "../../consensus/raft/mod.ts";
+import { type Configuration, configuration, isOtherFolder, memberOf } from "../../consensus/raft/mod.ts";
 import type { ReasonCode } from "../../peers/wire/mod.ts";
 import { randomInteger } from "../../ports/mod.ts";
 import type { ClusterEnd } from "../../requests/local/mod.ts";
 import { registerMs } from "../discovery/mod.ts";
 import { type Founder, foundedClusterId } from "../host/mod.ts";
-import { type FormationPlan, formationPlan } from "./formation-plan.ts";
-import { Founders } from "./founders.ts";
 import { type FormationPorts, type FormingNode, faultOf, JoinClient } from "./join-client.ts";
 import { OwnMembership, redialMs } from "./own-membership.ts";
+
+/** The way by which a starting node gets into a cluster. */
+type FormationPlan =
+  /** The node is a member already. */
+  | { readonly type: "nothing" }
+  /** The node founds a cluster of one. */
+  | { readonly type: "alone" }
+  | { readonly type: "join" }
+  /** The node joins a cluster, or founds one with the other nodes of `-bootstrap-expect`. */
+  | { readonly type: "boot" }
+  /** The node joins the cluster whose leader is registered, or founds one as the first to register. */
+  | { readonly type: "register" }
+  | { readonly type: "refused"; readonly reason: string };
+
+/** Decides by the flags and by the configuration in the data folder. */
+export function formationPlan(config: Config, id: NodeId, configuration: Configuration): FormationPlan {
+  const [only, ...others] = configuration.members;
+  const { discovery } = config;
+  if (discovery?.mode === "dns" || discovery?.mode === "dns-srv") return { type: "boot" };
+  if (discovery !== null) return { type: only === undefined ? "register" : "nothing" };
+  if (config.join.length > 0) {
+    if (config.bootstrapExpect > 0) return { type: "boot" };
+    if (only?.id !== id || others.length > 0) return { type: "join" };
+    const reason = "node is the only node in a single-node cluster, joining other clusters not supported";
+    return { type: "refused", reason };
+  }
+  if (only !== undefined) return { type: "nothing" };
+  if (config.voter) return { type: "alone" };
+  const reason = "cannot create a new non-voting node without joining it to an existing cluster";
+  return { type: "refused", reason };
+}
+
+/**
+ * Nodes that want to found a cluster with this one. If there are more addresses than founders, only the first ones
+ * count. Otherwise different nodes could found different clusters.
+ */
+export class Founders {
+  readonly #expected: number;
+  readonly #addresses: readonly string[];
+  readonly #found = new Map<string, Founder>();
+
+  /** `expected` is the number of founders. `addresses` must be the same on all of them. */
+  constructor(expected: number, addresses: readonly string[]) {
+    this.#expected = expected;
+    this.#addresses = addresses.length > expected ? addresses.slice(0, expected) : [];
+  }
+
+  /** Adds a founder, or replaces its earlier data. Returns all founders once they are complete, else null. */
+  add(founder: Founder): readonly Founder[] | null {
+    if (this.#addresses.length > 0 && !this.#addresses.includes(founder.address)) return null;
+    for (const [id, { address }] of this.#found) if (address === founder.address) this.#found.delete(id);
+    if (this.#found.size >= this.#expected && !this.#found.has(founder.id)) return null;
+    this.#found.set(founder.id, founder);
+    return this.all;
+  }
+
+  get all(): readonly Founder[] | null {
+    if (this.#found.size < this.#expected) return null;
+    return [...this.#found.values()].sort((left, right) => (left.id < right.id ? -1 : 1));
+  }
+}
 
 /** Outcome. `reason` completes the message `clustering failure: …`. */
 export type FormationEnd = { readonly type: "formed" } | { readonly type: "failed"; readonly reason: string };

@@ -1,11 +1,10 @@
 /** cluster/replication: entries and snapshots sent to and received from other nodes. */
 
-export type { FileEraser } from "./file-eraser.ts";
 export type { FullDisk } from "./full-disk.ts";
 export type { LogFeed } from "./log-feed.ts";
 export { decodeConfiguration } from "./membership-codec.ts";
 export { NodeDisk } from "./node-disk.ts";
-export { Replication } from "./replication.ts";
+export { type FileEraser, Replication } from "./replication.ts";
 export type { RowFeed } from "./row-feed.ts";
 export { snapshotCalls } from "./snapshot-calls.ts";
 export type { SnapshotServer } from "./snapshot-server.ts";

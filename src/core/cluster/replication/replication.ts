@@ -15,13 +15,45 @@ import type { EntryRows } from "../../storage/rows/mod.ts";
 import type { FrameHistory, SettingsHistory } from "../../storage/threads/mod.ts";
 import type { FromBackground, FromEngine, MessageHandlers, ToBackground, ToEngine } from "../../storage/work/mod.ts";
 import { EntrySender } from "./entry-sender.ts";
-import { FileEraser } from "./file-eraser.ts";
 import { FullDisk } from "./full-disk.ts";
 import { LogFeed } from "./log-feed.ts";
 import { decodeConfiguration, encodeConfiguration } from "./membership-codec.ts";
 import { RowFeed, type RowFeedLimits } from "./row-feed.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { SnapshotServer } from "./snapshot-server.ts";
+
+/** Has this node's threads erase the traces of dropped databases from the data folder. */
+export class FileEraser {
+  readonly #host: Pick<ReplicationHost, "node" | "dispatch" | "toEngine">;
+  readonly #rows: Pick<RowFeed, "erase">;
+  /** Takes the answer of the thread that was asked last. */
+  answered: (isDone: boolean) => void = () => undefined;
+
+  constructor(host: Pick<ReplicationHost, "node" | "dispatch" | "toEngine">, rows: Pick<RowFeed, "erase">) {
+    this.#host = host;
+    this.#rows = rows;
+  }
+
+  /** Erases the log up to a committed entry. Returns false if it has to be called again later, after a checkpoint. */
+  async eraseLog(through: LogIndex): Promise<boolean> {
+    const host = this.#host;
+    if (host.node.checkpointIndex >= through) return this.#ask(() => host.toEngine({ type: "erase-log", through }));
+    host.dispatch({ type: "checkpoint-forced" });
+    return false;
+  }
+
+  /** Erases a part of the row changes. Returns false if there are more. */
+  eraseRows(): Promise<boolean> {
+    return this.#ask(() => this.#rows.erase());
+  }
+
+  #ask(send: () => void): Promise<boolean> {
+    return new Promise((resolve) => {
+      this.answered = resolve;
+      send();
+    });
+  }
+}
 
 type EffectType =
   | "share-entries"
@@ -35,10 +67,10 @@ type EffectType =
   | "discard-snapshot";
 
 /** Effects that concern other nodes, or the log that comes from them. */
-export type ReplicationEffect = Extract<NodeEffect, { type: EffectType }>;
+type ReplicationEffect = Extract<NodeEffect, { type: EffectType }>;
 
 /** The node that owns this part. */
-export interface ReplicationHost {
+interface ReplicationHost {
   readonly node: ClusterNode;
   readonly cluster: ClusterState;
   readonly network: Network;
@@ -62,7 +94,7 @@ export interface ReplicationHost {
   fail(reason: string): void;
 }
 
-export interface ReplicationLimits {
+interface ReplicationLimits {
   /** Entries between two checkpoints. */
   readonly checkpointEntries: number;
   /** See `LogFeed`. */

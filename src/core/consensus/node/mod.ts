@@ -3,4 +3,4 @@ export { ClusterNode, type NodeOptions } from "./cluster-node.ts";
 export { ClusterState } from "./cluster-state.ts";
 export type { CheckpointResult, LossReason, NodeEffect, RefusalReason } from "./node-effect.ts";
 export type { NodeEvent, ReadLevel, ReadTerms, Recovered } from "./node-event.ts";
-export { UncommittedItems } from "./uncommitted-items.ts";
+export { UncommittedItems } from "./node-log.ts";

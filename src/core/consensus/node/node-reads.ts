@@ -1,14 +1,93 @@
 import type { LogIndex, RequestId } from "../../base/mod.ts";
 import { lastOf, type Message } from "../raft/mod.ts";
 import { noIndex } from "./in-flight-writes.ts";
-import { LeaderContact } from "./leader-contact.ts";
 import type { NodeEffect, RefusalReason } from "./node-effect.ts";
 import type { ReadEvent, ReadTerms } from "./node-event.ts";
 import type { NodeLog } from "./node-log.ts";
 import type { NodeRole } from "./node-role.ts";
 import type { NodeWrites } from "./node-writes.ts";
 import type { RaftRequestKind } from "./pending-raft-requests.ts";
-import { WaitingReads } from "./waiting-reads.ts";
+
+/**
+ * Time and content of the leader's last messages. They show how fresh this node's data is, for reads with `freshness`.
+ */
+export class LeaderContact {
+  #lastMs: number | null = null;
+  /** Entries, or indexes of commits, that this node can't read yet, and the times when it received them. Ascending. */
+  #unreadable: { readonly index: LogIndex; readonly sinceMs: number }[] = [];
+
+  /** Monotonic time; null if there was no message. */
+  get lastMs(): number | null {
+    return this.#lastMs;
+  }
+
+  /**
+   * Records a message of the leader. `newest` is the last index in it, `readable` the last one that this node can read.
+   */
+  messageReceived(nowMs: number, newest: LogIndex, readable: LogIndex): void {
+    this.#lastMs = nowMs;
+    const told = this.#unreadable[this.#unreadable.length - 1]?.index ?? readable;
+    // If there are too many, only the oldest are kept: those decide whether the data is stale.
+    if (newest > told && this.#unreadable.length < unreadableMax)
+      this.#unreadable.push({ index: newest, sinceMs: nowMs });
+  }
+
+  readable(through: LogIndex): void {
+    let seen = 0;
+    while ((this.#unreadable[seen]?.index ?? Number.POSITIVE_INFINITY) <= through) seen++;
+    if (seen > 0) this.#unreadable.splice(0, seen);
+  }
+
+  /**
+   * Returns whether the leader's last message is older than `freshnessMs`. With `isStrict`, also returns true if a
+   * received entry has been unreadable for longer.
+   */
+  isStale(nowMs: number, freshnessMs: number, isStrict: boolean): boolean {
+    if (freshnessMs === 0) return false;
+    if (freshnessMs < 0 || this.#lastMs === null || nowMs - this.#lastMs > freshnessMs) return true;
+    const [oldest] = this.#unreadable;
+    return isStrict && oldest !== undefined && nowMs - oldest.sinceMs > freshnessMs;
+  }
+}
+
+const unreadableMax = 64;
+
+/** Reads that wait until this node can read at their index. */
+export class WaitingReads {
+  #waiting: { readonly request: RequestId; readonly index: LogIndex }[] = [];
+
+  get length(): number {
+    return this.#waiting.length;
+  }
+
+  add(request: RequestId, index: LogIndex): void {
+    this.#waiting.push({ request, index });
+  }
+
+  /** Removes and returns the reads that can run now. */
+  takeReadable(through: LogIndex): readonly RequestId[] {
+    if (this.#waiting.length === 0) return none;
+    const ready = this.#waiting.filter(({ index }) => index <= through);
+    if (ready.length > 0) this.#waiting = this.#waiting.filter(({ index }) => index > through);
+    return ready.map(({ request }) => request);
+  }
+
+  /** Returns false if the read isn't waiting. */
+  remove(request: RequestId): boolean {
+    const place = this.#waiting.findIndex((waiting) => waiting.request === request);
+    if (place >= 0) this.#waiting.splice(place, 1);
+    return place >= 0;
+  }
+
+  /** Removes and returns all reads. */
+  takeAll(): readonly RequestId[] {
+    const requests = this.#waiting.map(({ request }) => request);
+    this.#waiting = [];
+    return requests;
+  }
+}
+
+const none: readonly RequestId[] = [];
 
 /** The parts of the node that reads use. */
 interface ReadContext {

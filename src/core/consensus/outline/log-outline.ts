@@ -1,9 +1,174 @@
-import { assert, type LogIndex, logIndex, type Term } from "../../base/mod.ts";
-import { type Configuration, type IndexedConfiguration, noConfiguration } from "./configuration.ts";
-import { ConfigurationHistory } from "./configuration-history.ts";
+import { assert, type LogIndex, logIndex, partitionPoint, type Term } from "../../base/mod.ts";
+import {
+  type Configuration,
+  ConfigurationHistory,
+  type IndexedConfiguration,
+  noConfiguration,
+} from "./configuration.ts";
 import { type EntryId, type EntryRange, lastOf, rangeFault, type TermRun } from "./entry-range.ts";
-import { EntrySizes } from "./entry-sizes.ts";
-import { TermHistory } from "./term-history.ts";
+
+/** Body sizes of consecutive entries, as running totals: a subtraction gives the size of any part of the log. */
+class EntrySizes {
+  /** Total through entry `#first + i`. Includes entries that were dropped since. */
+  #totals: number[] = [];
+  #first: number;
+  /** Total before entry `#first`. */
+  #before = 0;
+
+  /** `first` is the index of the first entry that will be appended. */
+  constructor(first: number) {
+    this.#first = first;
+  }
+
+  append(bytes: ArrayLike<number>): void {
+    let total = this.#totals.at(-1) ?? this.#before;
+    for (let at = 0; at < bytes.length; at++) {
+      total += bytes[at] ?? 0;
+      this.#totals.push(total);
+    }
+  }
+
+  truncateFrom(index: LogIndex): void {
+    if (index - this.#first < this.#totals.length) this.#totals.length = index - this.#first;
+  }
+
+  dropThrough(index: LogIndex): void {
+    const dropped = index + 1 - this.#first;
+    if (dropped <= 0) return;
+    this.#before = this.#throughIndex(index);
+    this.#totals = this.#totals.slice(dropped);
+    this.#first = index + 1;
+  }
+
+  /**
+   * Returns the total size of the entries after `after`, up to and including `through`. Both must be in the log or
+   * directly before it.
+   */
+  between(after: LogIndex, through: LogIndex): number {
+    return this.#throughIndex(through) - this.#throughIndex(after);
+  }
+
+  /**
+   * Returns the sizes of entries from `first` on: at most `entriesMax` entries and `bytesMax` bytes, but at least one
+   * entry if there is one.
+   */
+  take(first: LogIndex, entriesMax: number, bytesMax: number): number[] {
+    const sizes: number[] = [];
+    let before = this.#throughIndex(first - 1);
+    let room = bytesMax;
+    for (let at = first - this.#first; at < this.#totals.length && sizes.length < entriesMax; at++) {
+      const total = this.#totals[at] ?? before;
+      const size = total - before;
+      if (size > room && sizes.length > 0) break;
+      sizes.push(size);
+      room -= size;
+      before = total;
+    }
+    return sizes;
+  }
+
+  #throughIndex(index: number): number {
+    if (index === this.#first - 1) return this.#before;
+    const total = this.#totals[index - this.#first];
+    assert(total !== undefined, `entry ${index} has no known size`);
+    return total;
+  }
+}
+
+/**
+ * The term of every entry, as one run per term.
+ *
+ * Invariant: runs ascend strictly in index and term, and each has at least one entry. The first run begins directly
+ * after `base` and may have the same term.
+ */
+export class TermHistory {
+  #base: EntryId;
+  #runs: TermRun[] = [];
+  #lastIndex: LogIndex;
+
+  constructor(base: EntryId) {
+    this.#base = base;
+    this.#lastIndex = base.index;
+  }
+
+  /** The entry before the first one. Its term is known even if the entry itself is gone. */
+  get base(): EntryId {
+    return this.#base;
+  }
+
+  get lastIndex(): LogIndex {
+    return this.#lastIndex;
+  }
+
+  get lastTerm(): Term {
+    return this.#runs.at(-1)?.term ?? this.#base.term;
+  }
+
+  /** Returns null before the base and after the last entry. */
+  termAt(index: LogIndex): Term | null {
+    if (index < this.#base.index || index > this.#lastIndex) return null;
+    return this.#runs[this.#runAt(index)]?.term ?? this.#base.term;
+  }
+
+  /** Appends `count` entries, whose terms are in `runs`. */
+  append(runs: readonly TermRun[], count: number): void {
+    for (const run of runs) {
+      const lastTerm = this.lastTerm;
+      assert(run.term >= lastTerm && run.term > 0, `I4: term ${run.term} after ${lastTerm}`);
+      const continues = this.#runs.at(-1)?.term === run.term;
+      if (!continues) this.#runs.push(run);
+    }
+    this.#lastIndex = logIndex(this.#lastIndex + count);
+  }
+
+  truncateFrom(index: LogIndex): void {
+    assert(index > this.#base.index, `cut at ${index}, which is not after the base ${this.#base.index}`);
+    while ((this.#runs.at(-1)?.first ?? 0) >= index) this.#runs.pop();
+    if (index <= this.#lastIndex) this.#lastIndex = logIndex(index - 1);
+  }
+
+  /** Makes the entry at `index` the base. Entries before it are dropped. */
+  compactThrough(index: LogIndex): void {
+    const term = this.termAt(index);
+    assert(term !== null, `compact through ${index}, which is not in the log`);
+    const at = this.#runAt(index);
+    const end = this.#runs[at + 1]?.first ?? this.#lastIndex + 1;
+    const kept = this.#runs.slice(at + 1);
+    if (end > index + 1) kept.unshift({ first: logIndex(index + 1), term });
+    this.#runs = kept;
+    this.#base = { index, term };
+  }
+
+  /**
+   * Returns the highest index, up to `index`, whose term is at most `term`. Returns an index below the base if there is
+   * no such entry.
+   */
+  lastWithTermAtMost(index: LogIndex, term: Term): LogIndex {
+    let at = index > this.#lastIndex ? this.#lastIndex : index;
+    for (let run = this.#runAt(at); run >= 0; run--) {
+      const found = this.#runs[run];
+      if (found === undefined || found.term <= term) return at;
+      at = logIndex(found.first - 1);
+    }
+    if (at < this.#base.index || this.#base.term <= term) return at;
+    return logIndex(this.#base.index - 1);
+  }
+
+  /** Returns the runs of `count` entries from `first` on. */
+  runsOf(first: LogIndex, count: number): readonly TermRun[] {
+    const found: TermRun[] = [];
+    for (let at = Math.max(0, this.#runAt(first)); ; at++) {
+      const run = this.#runs[at];
+      if (run === undefined || run.first >= first + count) return found;
+      found.push(run.first < first ? { first, term: run.term } : run);
+    }
+  }
+
+  /** Returns the position of the run that contains `index`, or -1 for the base and before. */
+  #runAt(index: LogIndex): number {
+    return partitionPoint(0, this.#runs.length, (place) => (this.#runs[place]?.first ?? 0) <= index) - 1;
+  }
+}
 
 /** The log as recovery has found it. All of it is on disk. */
 export interface LogSummary {

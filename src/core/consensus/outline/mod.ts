@@ -12,8 +12,8 @@ export {
   type Member,
   memberOf,
   noConfiguration,
+  votersChanged,
   votersOf,
 } from "./configuration.ts";
-export { votersChanged } from "./configuration-history.ts";
 export { type EntryId, type EntryRange, lastOf, rangeFault, rangeFrom, type TermRun } from "./entry-range.ts";
 export { LogOutline, type LogSummary, type Snapshot } from "./log-outline.ts";

@@ -15,8 +15,7 @@ import {
 } from "../wire/mod.ts";
 import { bodySinkOf } from "./body-sink.ts";
 import { CallBatcher } from "./call-batcher.ts";
-import { CallDeadlines } from "./call-deadlines.ts";
-import type { CallOptions, CallResult } from "./call-types.ts";
+import { type CallOptions, type CallResult, isShort } from "./call-types.ts";
 import { CollectedBody, type FlowControl, StreamedBody } from "./incoming-body.ts";
 import { OutgoingBody } from "./outgoing-body.ts";
 import {
@@ -28,7 +27,56 @@ import {
   StatementsCall,
 } from "./outgoing-call.ts";
 import type { ConnectionEvents, ConnectionFault, Ending, PeerConnection } from "./peer-connection.ts";
-import { isShort } from "./short-body.ts";
+
+/** Timers may fire this much too early. */
+const timerSlackMs = 1;
+
+/** Ends calls whose deadline has passed. All calls share one timer. */
+class CallDeadlines {
+  readonly #ports: { readonly clock: Clock; readonly timers: Timers };
+  readonly #calls: () => readonly ClientCall[];
+  readonly #expire: (call: ClientCall) => void;
+  /** The timer never fires later than the first deadline. */
+  #firesAtMs = Number.POSITIVE_INFINITY;
+  #cancelTimer: () => void = () => {};
+
+  /** `calls` returns every call that may expire. */
+  constructor(
+    ports: { readonly clock: Clock; readonly timers: Timers },
+    calls: () => readonly ClientCall[],
+    expire: (call: ClientCall) => void,
+  ) {
+    this.#ports = ports;
+    this.#calls = calls;
+    this.#expire = expire;
+  }
+
+  add({ deadlineMs }: ClientCall): void {
+    if (deadlineMs < this.#firesAtMs) this.#setTimer(deadlineMs);
+  }
+
+  stop(): void {
+    this.#cancelTimer();
+    this.#firesAtMs = Number.POSITIVE_INFINITY;
+  }
+
+  #setTimer(atMs: number): void {
+    this.#cancelTimer();
+    this.#firesAtMs = atMs;
+    this.#cancelTimer = this.#ports.timers.after(atMs - this.#ports.clock.monotonicMs(), () => this.#check());
+  }
+
+  #check(): void {
+    this.#firesAtMs = Number.POSITIVE_INFINITY;
+    const dueMs = this.#ports.clock.monotonicMs() + timerSlackMs;
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const call of this.#calls()) {
+      if (call.deadlineMs <= dueMs) this.#expire(call);
+      else nextMs = Math.min(nextMs, call.deadlineMs);
+    }
+    if (nextMs < this.#firesAtMs) this.#setTimer(nextMs);
+  }
+}
 
 /** A connection without calls closes after this time. */
 const idleMaxMs = 30_000;
@@ -41,7 +89,7 @@ const timerMsMax = 2 ** 31 - 1;
 
 const callsText = "a call where an answer should be";
 
-export interface CallClientPorts {
+interface CallClientPorts {
   readonly clock: Clock;
   readonly timers: Timers;
   /** Returns an error if the address is invalid. */

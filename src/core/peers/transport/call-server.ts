@@ -1,4 +1,4 @@
-import { freeBytes, messageOf } from "../../base/mod.ts";
+import { freeBytes, joinBytes, messageOf } from "../../base/mod.ts";
 import {
   type BodyForm,
   type CallArguments,
@@ -9,23 +9,54 @@ import {
   decodeCallFrame,
   encodeCallFrame,
   encodeReasonCode,
+  type GroupedAnswer,
   type GroupFrame,
   type HeadValue,
   isCallName,
   type NodeAddress,
+  packAnswers,
   readArguments,
   type StatementsValue,
   unpackCalls,
   writeValue,
 } from "../wire/mod.ts";
-import { AnswerBatcher } from "./answer-batcher.ts";
 import { bodySinkOf } from "./body-sink.ts";
-import type { CallBody, IncomingCall, OutgoingAnswer } from "./call-types.ts";
+import { batchBytesMax } from "./call-batcher.ts";
+import { type CallBody, type IncomingCall, isShort, type OutgoingAnswer } from "./call-types.ts";
 import { CollectedBody, type FlowControl, type IncomingBody, StreamedBody } from "./incoming-body.ts";
 import { OutgoingBody } from "./outgoing-body.ts";
 import { collectedBytesMax, formOf } from "./outgoing-call.ts";
 import type { PeerConnection } from "./peer-connection.ts";
-import { isShort } from "./short-body.ts";
+
+/** Sends short answers to statements in one frame, if they are ready in the same turn of the event loop. */
+class AnswerBatcher {
+  readonly #write: (frame: GroupFrame<never>, bodies: Uint8Array) => void;
+  #answers: GroupedAnswer[] = [];
+  #bodies: Uint8Array[] = [];
+  #bytes = 0;
+
+  /** `write` sends one frame. */
+  constructor(write: (frame: GroupFrame<never>, bodies: Uint8Array) => void) {
+    this.#write = write;
+  }
+
+  add(id: number, { served, statements }: Extract<StatementsValue, { type: "json" }>, body: Uint8Array): void {
+    this.#answers.push({ id, bodyBytes: body.length, statements, served });
+    this.#bodies.push(body);
+    this.#bytes += body.length;
+    if (this.#bytes >= batchBytesMax) this.write();
+  }
+
+  write(): void {
+    if (this.#answers.length === 0) return;
+    const frame = { type: "answers", answers: packAnswers(this.#answers) } as const;
+    const bodies = joinBytes(this.#bodies);
+    this.#answers = [];
+    this.#bodies = [];
+    this.#bytes = 0;
+    this.#write(frame, bodies);
+  }
+}
 
 /** Limit for the open calls of one connection. Further calls are refused. */
 const callsMax = 8192;

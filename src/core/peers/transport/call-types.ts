@@ -57,3 +57,9 @@ export type CallResult<N extends CallName> =
   | OutgoingAnswer<N>
   /** The call never left this node. */
   | { readonly type: "unsent"; readonly reason: string; readonly fault?: ConnectionFault | undefined };
+
+/** Longer bodies get a frame of their own, so that the receiver can free their memory. */
+const shortBytesMax = 16 * 1024;
+
+/** Returns true if a body may share a frame with others. */
+export const isShort = (body: Uint8Array): boolean => body.length <= shortBytesMax;

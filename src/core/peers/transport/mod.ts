@@ -1,9 +1,16 @@
 /** peers/transport: connections, handshakes and calls between nodes. */
-export type { CallBody, CallHandlers, CallOptions, CallResult, IncomingCall, OutgoingAnswer } from "./call-types.ts";
+export {
+  type CallBody,
+  type CallHandlers,
+  type CallOptions,
+  type CallResult,
+  type IncomingCall,
+  isShort,
+  type OutgoingAnswer,
+} from "./call-types.ts";
 export { otherFolderText } from "./handshake.ts";
 export { isForMembers, provesMembership } from "./membership-proof.ts";
 export { NoNetwork } from "./no-network.ts";
 export type { ConnectionFault } from "./peer-connection.ts";
 export { type Network, type NetworkEvents, type NetworkStats, PeerNetwork } from "./peer-network.ts";
 export type { EntryPayload } from "./raft-link.ts";
-export { isShort } from "./short-body.ts";

@@ -49,5 +49,4 @@ export {
   protocolCheckBytes,
 } from "./hello.ts";
 export { type DecodedMessage, decodeMessage, encodeMessage } from "./message-codec.ts";
-export { decodeReasonCode, encodeReasonCode } from "./reason-code.ts";
-export { type ReasonCode, reasonTexts } from "./reasons.ts";
+export { decodeReasonCode, encodeReasonCode, type ReasonCode, reasonTexts } from "./reasons.ts";

@@ -1,5 +1,7 @@
+import { packHead, unpackHead } from "./head.ts";
+
 /** Codes of refusals and unknown outcomes that the other node acts upon. */
-export const reasonCodes = [
+const reasonCodes = [
   "has-cluster",
   "other-cluster",
   "forgotten",
@@ -23,3 +25,14 @@ export const reasonTexts: Readonly<Record<ReasonCode, string>> = {
   "no-database": "no such database",
   conflict: "conflicts with the databases",
 };
+
+/** Returns the tail of a frame whose head has the reason's text. Older nodes ignore that tail. */
+export const encodeReasonCode = (code: ReasonCode | undefined): Uint8Array =>
+  code === undefined ? new Uint8Array(0) : new Uint8Array(packHead([code]));
+
+/** Returns the code in the tail, or the one that belongs to the text. Codes of later releases are ignored. */
+export function decodeReasonCode(tail: Uint8Array, text: string): ReasonCode | undefined {
+  const unpacked = unpackHead(tail);
+  const sent: unknown = unpacked.ok && Array.isArray(unpacked.value) ? unpacked.value[0] : null;
+  return reasonCodes.find((code) => code === sent) ?? reasonCodes.find((code) => reasonTexts[code] === text);
+}

@@ -1,7 +1,7 @@
 import type { StopSignal } from "../../base/streams/mod.ts";
-import type { NodeAddress, ReasonCode } from "../../peers/wire/mod.ts";
+import type { CallResult } from "../../peers/transport/mod.ts";
+import type { CallName, NodeAddress, ReasonCode } from "../../peers/wire/mod.ts";
 import type { UnknownOutcome } from "../local/mod.ts";
-import { callLeader } from "./call-leader.ts";
 import type { LeaderWatch } from "./leader-watch.ts";
 
 /** Outcome of one attempt. */
@@ -83,4 +83,30 @@ export async function retryAtLeader<T>(
     if (unanswered === null && nowMs >= refusedUntilMs) return { type: "failed", reason: attempt.reason };
     await watch.change(Math.min(pauseMs, leftMs()), signal);
   }
+}
+
+const nodesMax = 10;
+
+/**
+ * Calls a node. If it refuses and names another node as the leader, calls that one, and so on. Calls no node twice, and
+ * `nodesMax` nodes at most. Returns the last result.
+ */
+export async function callLeader<
+  Node extends { readonly address: string },
+  Result extends CallResult<CallName> | Attempt<unknown>,
+>(first: Node, call: (node: Node | NodeAddress) => Promise<Result>): Promise<Result> {
+  const called = new Set<string>();
+  let node: Node | NodeAddress = first;
+  for (;;) {
+    const result = await call(node);
+    called.add(node.address);
+    const leader = namedLeader(result);
+    if (leader === null || called.has(leader.address) || called.size === nodesMax) return result;
+    node = leader;
+  }
+}
+
+function namedLeader(result: CallResult<CallName> | Attempt<unknown>): NodeAddress | null {
+  if (result.type === "refused") return result.leader;
+  return result.type === "failed" && result.error.type === "not-leader" ? result.error.leader : null;
 }

@@ -1,8 +1,8 @@
 /** requests/forwarding: requests that only the leader can answer. */
-export { callLeader } from "./call-leader.ts";
+
 export { Forwarder } from "./forwarder.ts";
 export { LeaderClient } from "./leader-client.ts";
 export type { CaptureReply } from "./leader-replies.ts";
-export type { LeaderOutcome } from "./leader-retry.ts";
+export { callLeader, type LeaderOutcome } from "./leader-retry.ts";
 export { LeaderWatch } from "./leader-watch.ts";
 export { StatementForwarder } from "./statement-forwarder.ts";

@@ -1,9 +1,9 @@
-import type { Authorizer, Decision } from "../../auth/mod.ts";
-import { andThen, isUnchecked, nodeId, uncheckedTexts } from "../../base/mod.ts";
+import type { Authorizer, Decision, Permission } from "../../auth/mod.ts";
+import { andThen, isUnchecked, logIndex, nodeId, uncheckedTexts } from "../../base/mod.ts";
 import type { Founder, NodeHost } from "../../cluster/host/mod.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
-import { isOtherFolder, memberOf } from "../../consensus/raft/mod.ts";
+import { type AppendEntries, type Configuration, isOtherFolder, memberOf } from "../../consensus/raft/mod.ts";
 import {
   type IncomingCall,
   isForMembers,
@@ -11,7 +11,15 @@ import {
   otherFolderText,
   provesMembership,
 } from "../../peers/transport/mod.ts";
-import { abilities, type CallError, type CallName, type ReasonCode, reasonTexts } from "../../peers/wire/mod.ts";
+import {
+  abilities,
+  type CallArguments,
+  type CallError,
+  type CallName,
+  type NodeAddress,
+  type ReasonCode,
+  reasonTexts,
+} from "../../peers/wire/mod.ts";
 import {
   type ChangeOutcome,
   declinedCode,
@@ -22,19 +30,93 @@ import {
 } from "../../requests/local/mod.ts";
 import type { BackupReply, Caller } from "../../service/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
-import { databaseOf, isAllowed, permissionsFor } from "./call-permissions.ts";
 import type { DatabaseIdentities } from "./database-identities.ts";
-import { heartbeatOf } from "./heartbeat-call.ts";
 import type { NamedDatabases } from "./named-databases.ts";
 import type { NodeErasure } from "./node-erasure.ts";
 import { ownMeta } from "./node-probes.ts";
 
+type Needs = { readonly [N in CallName]: (args: CallArguments[N]) => readonly Permission[] };
+
+/** Permissions for each call, as for the same request over HTTP. `isForMembers` checks calls of members. */
+const needs: Needs = {
+  "node-meta": () => [],
+  "node-state": () => [],
+  abilities: () => [],
+  heartbeat: () => [],
+  "disk-room": () => [],
+  "database-room": () => [],
+  "keep-capturing": () => [],
+  "use-databases": () => [],
+  erased: () => [],
+  identity: () => [],
+  "read-index": () => ["query"],
+  statements: ({ endpoint }) => forStatements(endpoint),
+  pipeline: ({ endpoint }) => forStatements(endpoint),
+  databases: ({ endpoint, format }) => (format === "databases" ? ["all"] : forStatements(endpoint)),
+  backup: () => ["backup"],
+  load: () => ["load"],
+  remove: () => ["remove"],
+  stepdown: () => ["leader-ops"],
+  join: ({ voter }) => [voter ? "join" : "join-read-only"],
+  notify: () => ["join"],
+  "snapshot-describe": () => [],
+  "snapshot-ask": () => [],
+  "image-ask": () => [],
+  rows: () => [],
+};
+
+function forStatements(endpoint: CallArguments["statements"]["endpoint"]): readonly Permission[] {
+  switch (endpoint) {
+    case "query":
+      return ["query"];
+    case "request":
+      return ["query", "execute"];
+    default:
+      return ["execute"];
+  }
+}
+
+const permissionsFor = <N extends CallName>(name: N, args: CallArguments[N]): readonly Permission[] =>
+  needs[name](args);
+
+/** Returns the named database in which a call runs, or null. */
+function databaseOf(args: CallArguments[CallName]): string | null {
+  if ("terms" in args) return args.terms.options.database ?? null;
+  return "database" in args ? (args.database ?? null) : null;
+}
+
+/** Returns whether a decision allows a call. A bound user's call must stay within that user's database. */
+export function isAllowed(decision: Decision, name: CallName, args: CallArguments[CallName]): boolean {
+  if (decision === "allow") return true;
+  // An index tells nothing of any database.
+  if (name === "read-index") return decision === "elsewhere" || typeof decision === "object";
+  if (typeof decision === "string" || databaseOf(args) !== decision.database) return false;
+  return !("terms" in args) || (args.format !== "databases" && args.terms.options.isConfined === true);
+}
+
+/**
+ * Returns the Raft message of a heartbeat that came as a call. Null: it is for another data folder than this node's, or
+ * comes from another one than the member's. Links for Raft's messages refuse the same.
+ */
+export function heartbeatOf(
+  { from, args }: Pick<IncomingCall<"heartbeat">, "from" | "args">,
+  self: Pick<NodeAddress, "id" | "folder">,
+  configuration: Configuration,
+): AppendEntries | null {
+  const { to, ...heartbeat } = args;
+  const sender = memberOf(configuration, from.id);
+  if (to.id !== self.id || isOtherFolder(to, self)) return null;
+  if (sender !== undefined && isOtherFolder(from, sender)) return null;
+  const entries = { first: logIndex(heartbeat.prevLogIndex + 1), runs: [], bytes: [], configurations: [] };
+  return { type: "append-entries", from: from.id, to: to.id, ...heartbeat, entries };
+}
+
 /** Calls for database files and row changes, which `snapshotCalls` and `RowFeed` answer. */
-export type ImageCallName = "snapshot-describe" | "snapshot-ask" | "image-ask" | "rows";
+type ImageCallName = "snapshot-describe" | "snapshot-ask" | "image-ask" | "rows";
 
 type Answers = { readonly [N in CallName]: (call: IncomingCall<N>) => Promise<OutgoingAnswer<N>> };
 
-export interface PeerServiceOptions {
+interface PeerServiceOptions {
   readonly host: NodeHost;
   /** Identifies this node's data folder (`Member.folder`). */
   readonly folder: string;

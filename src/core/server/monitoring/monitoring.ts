@@ -1,13 +1,71 @@
-import { done, type NodeId, type Outcome } from "../../base/mod.ts";
+import { build, done, type NodeId, type Outcome } from "../../base/mod.ts";
 import { type NodeHost, raftSettings } from "../../cluster/host/mod.ts";
 import type { Config } from "../../config/mod.ts";
-import { createMetrics, type Metrics, Registry } from "../../metrics/mod.ts";
-import type { Logger, RuntimePorts } from "../../ports/mod.ts";
+import { createMetrics, type Histogram, type Metrics, Registry, secondsBounds } from "../../metrics/mod.ts";
+import type { Clock, Logger, Process, RuntimePorts, Timers } from "../../ports/mod.ts";
 import type { PlainObject } from "../../service/mod.ts";
-import { LoopLag } from "./loop-lag.ts";
 import { addNodeGauges } from "./node-gauges.ts";
 import { OtlpPush } from "./otlp-push.ts";
-import { addProcessGauges } from "./process-gauges.ts";
+
+const intervalMsMin = 500;
+/** Interval on an idle node, which each timer wakes. */
+const intervalMsMax = 16_000;
+/** Share of a processor core up to which a node is idle. */
+const idleShareMax = 0.03;
+
+/** Clocks and timers of the runtime. */
+interface LoopLagPorts {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly process: Pick<Process, "cpuMs">;
+}
+
+/** Measures the delay of the main thread's timers. Every request and Raft's heartbeats are delayed as much. */
+export class LoopLag {
+  readonly #ports: LoopLagPorts;
+  readonly #lags: Histogram;
+
+  constructor(registry: Registry, ports: LoopLagPorts) {
+    this.#ports = ports;
+    this.#lags = registry.histogram(
+      "quolite_event_loop_lag_seconds",
+      "By how much the main thread was late for a timer, looked at twice a second, or less often on an idle node",
+      secondsBounds,
+    );
+  }
+
+  /** Measures until the node ends. */
+  watch(intervalMs = intervalMsMin): void {
+    const { clock, timers, process: system } = this.#ports;
+    const dueMs = clock.monotonicMs() + intervalMs;
+    const cpuMsBefore = system.cpuMs();
+    timers.after(intervalMs, () => {
+      this.#lags.observe(Math.max(0, clock.monotonicMs() - dueMs) / 1000);
+      const isIdle = system.cpuMs() - cpuMsBefore <= intervalMs * idleShareMax;
+      this.watch(isIdle ? Math.min(2 * intervalMs, intervalMsMax) : intervalMsMin);
+    });
+  }
+}
+
+/** Registers processor time and memory under Prometheus's usual names. `startedMs`: Unix time. */
+function addProcessGauges(registry: Registry, system: Process, startedMs: number): void {
+  const { version } = build;
+  registry.gauge("quolite_build_info", "Which version runs, on what; always 1", () => [
+    { labels: { version, runtime: system.runtime }, value: 1 },
+  ]);
+  registry.counter(
+    "process_cpu_seconds_total",
+    "Processor time that all threads have used",
+    () => system.cpuMs() / 1000,
+  );
+  registry.gauge("process_start_time_seconds", "When the process began, in Unix time", () => startedMs / 1000);
+  registry.gauge("process_resident_memory_bytes", "Memory of all threads", () => system.memory().residentBytes);
+  registry.gauge(
+    "quolite_heap_bytes",
+    "JavaScript heap in use on the main thread",
+    () => system.memory().heapUsedBytes,
+  );
+}
 
 /** Counters and gauges of one run of a node, and their push to a collector. */
 export class Monitoring {

@@ -1,3 +1,4 @@
+import type { HranaError } from "../results/mod.ts";
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import type { Parameter } from "./parsed-body.ts";
 
@@ -60,7 +61,7 @@ function namedIndexes(statement: SqlStatement): ReadonlyMap<string, readonly num
 }
 
 /** Binds a value to the parameter `index` (1-based). Without a value, the parameter is NULL. */
-export function bindOne(statement: SqlStatement, index: number, parameter: Parameter | undefined): void {
+function bindOne(statement: SqlStatement, index: number, parameter: Parameter | undefined): void {
   switch (parameter?.class) {
     case StorageClass.integer:
       statement.bindInteger(index, parameter.value);
@@ -76,5 +77,102 @@ export function bindOne(statement: SqlStatement, index: number, parameter: Param
       break;
     default:
       statement.bindNull(index);
+  }
+}
+
+const invalid = (message: string): HranaError => ({ code: "ARGS_INVALID", message });
+
+/**
+ * Binds the values of a client, which are either all positional or all named. Each must fit a parameter, and each
+ * parameter needs one, except in EXPLAIN.
+ */
+export function bindHrana(statement: SqlStatement, values: readonly Parameter[]): HranaError | null {
+  const { parameterCount: count, explain } = statement;
+  const named = values.filter(({ name }) => name !== null);
+  if (named.length > 0) {
+    if (named.length === values.length) return bindByName(statement, named);
+    return { code: "ARGS_BOTH_POSITIONAL_AND_NAMED", message: "a statement has both positional and named values" };
+  }
+  if (values.length > count || (values.length < count && explain === 0))
+    return invalid(`the statement got ${values.length} instead of ${count} values`);
+  if (values.length < count) statement.clearBindings();
+  for (const [place, value] of values.entries()) bindOne(statement, place + 1, value);
+  return null;
+}
+
+function bindByName(statement: SqlStatement, values: readonly Parameter[]): HranaError | null {
+  const byName = new Map(values.map((value) => [value.name, value]));
+  const unused = new Set(byName.keys());
+  statement.clearBindings();
+  for (let index = 1; index <= statement.parameterCount; index++) {
+    const name = statement.parameterName(index);
+    // A value's name may leave out the prefix character. The whole name has priority.
+    const given = name === null || byName.has(name) ? name : name.slice(1);
+    const value = byName.get(given);
+    if (given === null || value === undefined) {
+      if (statement.explain !== 0) continue;
+      return invalid(`no value was given for ${name ?? `parameter ${index}`}`);
+    }
+    unused.delete(given);
+    bindOne(statement, index, value);
+  }
+  const [stray] = unused;
+  return stray === undefined ? null : invalid(`no parameter has the name ${JSON.stringify(stray)}`);
+}
+
+const encoder = new TextEncoder();
+/** Holds a short text until SQLite has copied it. `encode` alone would take longer than the copy. */
+const shortText = new Uint8Array(1024);
+
+/** Binds the values of a program in order, or those of one object by name. Returns false if they don't fit. */
+export function bindValues(statement: SqlStatement, values: readonly unknown[]): boolean {
+  const { parameterCount: count } = statement;
+  const [first] = values;
+  if (typeof first === "object" && first !== null && !(first instanceof Uint8Array))
+    return values.length === 1 && bindNamed(statement, first as Readonly<Record<string, unknown>>);
+  if (values.length !== count) return false;
+  for (let index = 1; index <= count; index++) if (!bindValue(statement, index, values[index - 1])) return false;
+  return true;
+}
+
+/** A key may leave out the prefix character. The whole name has priority. */
+function bindNamed(statement: SqlStatement, values: Readonly<Record<string, unknown>>): boolean {
+  const used = new Set<string>();
+  for (let index = 1; index <= statement.parameterCount; index++) {
+    const name = statement.parameterName(index) ?? "";
+    const key = Object.hasOwn(values, name) ? name : name.slice(1);
+    if (!Object.hasOwn(values, key) || !bindValue(statement, index, values[key])) return false;
+    used.add(key);
+  }
+  return used.size === Object.keys(values).length;
+}
+
+function encoded(value: string): Uint8Array {
+  if (value.length * 3 > shortText.length) return encoder.encode(value);
+  return shortText.subarray(0, encoder.encodeInto(value, shortText).written);
+}
+
+function bindValue(statement: SqlStatement, index: number, value: unknown): boolean {
+  switch (typeof value) {
+    case "string":
+      statement.bindText(index, encoded(value));
+      return true;
+    case "number":
+      if (Number.isSafeInteger(value)) statement.bindInteger(index, value);
+      else if (Number.isFinite(value)) statement.bindReal(index, value);
+      else return false;
+      return true;
+    case "bigint":
+      if (BigInt.asIntN(64, value) !== value) return false;
+      statement.bindInteger(index, value);
+      return true;
+    case "boolean":
+      statement.bindInteger(index, value ? 1 : 0);
+      return true;
+    default:
+      if (value === null) statement.bindNull(index);
+      else if (value instanceof Uint8Array) statement.bindBlob(index, value);
+      else return false;
+      return true;
   }
 }

@@ -6,9 +6,38 @@ import { disallowedPragma, isDisallowedPragma } from "./disallowed-pragma.ts";
 import { parseHrana } from "./hrana-parser.ts";
 import { closeList, NotJson, openList, openObject } from "./json-scanner.ts";
 import { utf8Of } from "./json-text.ts";
-import { nameFault } from "./parameter-name.ts";
 import { readParameters } from "./parameter-reader.ts";
 import { type Parameter, type ParsedBody, type ParsedStatement, type Statements, upToNul } from "./parsed-body.ts";
+
+/** Returns the statement error of the first name that doesn't begin with a letter, or null. */
+function nameFault(parameters: readonly Parameter[]): string | null {
+  for (const { name } of parameters) {
+    if (name !== null && !/^\p{L}/u.test(name)) return `name ${quoted(name)} does not begin with a letter`;
+  }
+  return null;
+}
+
+const shortEscapes = new Map([
+  ['"', '\\"'],
+  ["\\", "\\\\"],
+  ["\u0007", "\\a"],
+  ["\b", "\\b"],
+  ["\f", "\\f"],
+  ["\n", "\\n"],
+  ["\r", "\\r"],
+  ["\t", "\\t"],
+  ["\v", "\\v"],
+]);
+
+/** Quotes a string like Go's `%q`. */
+function quoted(text: string): string {
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern matches control characters on purpose
+  const escaped = text.replace(/["\\\u0000-\u001f\u007f]/g, (character) => {
+    const code = character.charCodeAt(0);
+    return shortEscapes.get(character) ?? `\\x${code.toString(16).padStart(2, "0")}`;
+  });
+  return `"${escaped}"`;
+}
 
 const noParameters: readonly Parameter[] = [];
 

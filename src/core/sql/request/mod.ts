@@ -11,7 +11,7 @@ export {
   shortenFaults,
   splitBatch,
 } from "./batch.ts";
-export { bindParameters, notEnough } from "./binder.ts";
+export { bindHrana, bindParameters, bindValues, notEnough } from "./binder.ts";
 export { parseBody, refusedBody } from "./body-parser.ts";
 export type { ParseMemory } from "./body-reader.ts";
 export {
@@ -31,9 +31,7 @@ export {
   type LimitChanges,
   noSuchDatabase,
 } from "./database-order.ts";
-export { bindValues } from "./direct-binder.ts";
 export { disallowedPragma } from "./disallowed-pragma.ts";
-export { bindHrana } from "./hrana-binder.ts";
 export type { HranaBody, HranaCondition, HranaRequest, HranaStatement, HranaStep } from "./hrana-body.ts";
 export { parseHrana } from "./hrana-parser.ts";
 export {

@@ -1,5 +1,5 @@
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
-import { cachedByColumns } from "./column-cache.ts";
+import { cachedByColumns } from "./column-shape.ts";
 import type { HranaError } from "./fault.ts";
 import { JsonOutput } from "./json-output.ts";
 import type { HranaFormat } from "./options.ts";

@@ -1,5 +1,5 @@
 import { ByteOutput } from "./byte-output.ts";
-import { sequenceLength } from "./utf8.ts";
+import { sequenceLength } from "./text-encoding.ts";
 
 /** Maximum number of output bytes per input byte. */
 const growthMax = 6;

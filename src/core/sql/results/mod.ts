@@ -51,5 +51,4 @@ export {
   type StopReason,
   type TransactionScope,
 } from "./run.ts";
-export { isUtf8, markLength, notUtf8, toUtf8, utf16Of } from "./text-encoding.ts";
-export { putCodePoint, sequenceLength } from "./utf8.ts";
+export { isUtf8, markLength, notUtf8, putCodePoint, sequenceLength, toUtf8, utf16Of } from "./text-encoding.ts";

@@ -1,5 +1,5 @@
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
-import { cachedByColumns } from "./column-cache.ts";
+import { cachedByColumns } from "./column-shape.ts";
 import { type HranaError, statementFault } from "./fault.ts";
 import type { ResultSink } from "./result-sink.ts";
 

@@ -1,17 +1,14 @@
 import { outOfMemory, type SqlStatement, StorageClass } from "../sqlite/mod.ts";
-import { cachedByColumns } from "./column-cache.ts";
-import { blobType, ColumnShape, textOrBlob } from "./column-shape.ts";
-import { type ColumnType, Encoding } from "./column-type.ts";
+import { blobType, ColumnShape, type ColumnType, cachedByColumns, Encoding, textOrBlob } from "./column-shape.ts";
 import { type HranaError, statementFault } from "./fault.ts";
 import { JsonOutput } from "./json-output.ts";
 import { jsonString } from "./json-string.ts";
 import { plainOptions } from "./options.ts";
 import type { ResponseWriter } from "./response-writer.ts";
 import type { ResultSink } from "./result-sink.ts";
-import { isUtf8 } from "./text-encoding.ts";
+import { characterStart, isUtf8 } from "./text-encoding.ts";
 import { formatTimeText, formatUnixTime } from "./time-text.ts";
 import { heldBytesMax, UntypedBlobs } from "./untyped-blobs.ts";
-import { characterStart } from "./utf8.ts";
 
 const tooBig = statementFault("string or blob too big");
 const resultTooBig = statementFault("result too big");

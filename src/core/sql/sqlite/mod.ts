@@ -1,10 +1,9 @@
 /** sql/sqlite: SQLite's WASM build: bindings, VFS, connections, forbidden SQL. */
 export * from "./api.ts";
 export { outOfMemory } from "./codes.ts";
-export type { Heap } from "./heap.ts";
+export { type Heap, wasmFunction } from "./heap.ts";
 export { isInnerTable, ownerFinder, virtualTablesOf } from "./inner-tables.ts";
 export { loadSqlite } from "./load.ts";
 export { pragmaRules } from "./pragma-rules.ts";
 export { textRows } from "./text-rows.ts";
 export { isBuiltIn, isContentless, isDerived, moduleOf } from "./virtual-table.ts";
-export { wasmFunction } from "./wasm-functions.ts";

@@ -1,13 +1,15 @@
 /** sql/words: what the keywords of an SQL text tell, without SQLite. */
-export { isBlankFrom, isSpace, skipBlanks } from "./blanks.ts";
+
 export { quotedName } from "./quoted-name.ts";
 export {
   insertsRows,
   isOn,
   readStatement,
+  readTransactionVerb,
   type StatementWords,
   statementEnd,
   type TableChange,
+  type TransactionMode,
+  type TransactionVerb,
 } from "./statement-words.ts";
-export { readTransactionVerb, type TransactionMode, type TransactionVerb } from "./transaction-verb.ts";
-export { WordReader } from "./word-reader.ts";
+export { isBlankFrom, isSpace, skipBlanks, WordReader } from "./word-reader.ts";

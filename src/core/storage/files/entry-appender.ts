@@ -21,11 +21,11 @@ import {
   type WireChanges,
 } from "../log/mod.ts";
 import { type EntryFrames, type IndexedEntries, PageHashes, pageHash } from "../pages/mod.ts";
+import { type EntryRows, pieceBytesMax } from "../rows/mod.ts";
 import { ChangeFinder } from "./change-finder.ts";
 import type { EntryLog } from "./entry-log.ts";
 import { hasOnlyNewSizes } from "./first-page.ts";
 import { readIncoming } from "./incoming-entry.ts";
-import { NewRows } from "./new-rows.ts";
 import type { StorageOptions } from "./open-folder.ts";
 import type { PageVersions } from "./page-versions.ts";
 import { PendingPages } from "./pending-pages.ts";
@@ -35,6 +35,41 @@ import { SnapshotPages } from "./snapshot-pages.ts";
 import type { TransactionChanges } from "./transaction-changes.ts";
 import { TransactionWriter } from "./transaction-writer.ts";
 import { WriterStore } from "./writer-store.ts";
+
+/** Row changes of new entries, for readers on this node. */
+class NewRows {
+  #entries: EntryRows[] = [];
+
+  /** Adds the `lengthBytes` bytes of an entry's changes, which `copy` writes to its argument. */
+  add(index: LogIndex, timeMs: number, lengthBytes: number, copy: (into: Uint8Array) => void): void {
+    // The first byte tells only that changes are recorded.
+    if (lengthBytes <= 1) return;
+    if (lengthBytes > pieceBytesMax) {
+      this.#entries.push({ index, timeMs, changes: "large" });
+      return;
+    }
+    const changes = new Uint8Array(lengthBytes);
+    copy(changes);
+    this.#entries.push({ index, timeMs, changes });
+  }
+
+  /** Adds an entry whose changes are spread over several. */
+  addLarge(index: LogIndex, timeMs: number): void {
+    this.#entries.push({ index, timeMs, changes: "large" });
+  }
+
+  /** Adds an entry that has replaced the database. */
+  addLoad(index: LogIndex): void {
+    this.#entries.push({ index, timeMs: 0, changes: "load" });
+  }
+
+  /** Returns the entries since the last call. */
+  take(): readonly EntryRows[] {
+    const entries = this.#entries;
+    if (entries.length > 0) this.#entries = [];
+    return entries;
+  }
+}
 
 /** Results of appending another node's entries. */
 export interface AppendedEntries {
@@ -55,7 +90,7 @@ const tooManyPages =
   "out of memory: the transaction changes more pages than this node can index. Split it, or give the node more memory";
 
 /** Options of the appender. `pendingPath` is the scratch file for transactions that are too big for memory. */
-export type AppenderOptions = Pick<
+type AppenderOptions = Pick<
   StorageOptions,
   "files" | "hasher" | "clock" | "segmentBytes" | "transactionBytes" | "memory"
 > & {

@@ -1,4 +1,14 @@
-import { assert, done, failed, type LogIndex, logIndex, type Outcome, type Term } from "../../base/mod.ts";
+import {
+  assert,
+  done,
+  failed,
+  type LogIndex,
+  logIndex,
+  type Outcome,
+  type SegmentId,
+  type Term,
+} from "../../base/mod.ts";
+import type { Files } from "../../ports/mod.ts";
 import type { ChangeCounters } from "../../sql/sqlite/mod.ts";
 import {
   type EntryAnswers,
@@ -25,8 +35,7 @@ import {
 import { EntryLog } from "./entry-log.ts";
 import { type OpenedFolder, openFolder, type StorageOptions } from "./open-folder.ts";
 import { PageVersions } from "./page-versions.ts";
-import { PastSegments } from "./past-segments.ts";
-import { databaseFile, pendingFile } from "./paths.ts";
+import { databaseFile, logFolder, pendingFile, segmentIdsOf, segmentPath } from "./paths.ts";
 import type { PendingRows } from "./pending-rows.ts";
 import { giveUpReserve, giveUpRoom, withReserve } from "./reserve.ts";
 import type { CheckedImage, CheckpointOrder, EntryBatch, ImageShape, LogDescription, SnapshotShape } from "./shapes.ts";
@@ -35,6 +44,51 @@ import { Spares } from "./spare-segments.ts";
 import { decodeChanges } from "./transaction-changes.ts";
 import type { LeasedEntries, WriteLease } from "./write-lease.ts";
 import type { WriterStore } from "./writer-store.ts";
+
+/** Segments of the log before the last checkpoint. They become spares once no reader needs them. */
+class PastSegments {
+  readonly #files: Files;
+  readonly #folder: string;
+  readonly #spares: Spares;
+  /** Checkpoints whose part of the log is still in use, each with the first segment that has later entries. */
+  readonly #checkpoints: { readonly index: LogIndex; readonly segment: SegmentId }[] = [];
+  /** Segments before this one have been released. */
+  #first: SegmentId;
+
+  /** Releases all segments before `first`. Throws FileError. */
+  constructor(files: Files, folder: string, spares: Spares, first: SegmentId) {
+    this.#files = files;
+    this.#folder = folder;
+    this.#spares = spares;
+    this.#first = first;
+    this.#release();
+  }
+
+  /** True if no reader needs anything before the log's start. */
+  get isEmpty(): boolean {
+    return this.#checkpoints.length === 0;
+  }
+
+  /** Notes a checkpoint, after which the log begins in `segment`. */
+  checkpointed(index: LogIndex, segment: SegmentId): void {
+    this.#checkpoints.push({ index, segment });
+  }
+
+  /** Releases the segments that no reader needs for versions up to `through`. Throws FileError. */
+  recycle(through: LogIndex): void {
+    for (let past = this.#checkpoints[0]; past !== undefined && past.index <= through; past = this.#checkpoints[0]) {
+      this.#first = past.segment;
+      this.#checkpoints.shift();
+    }
+    this.#release();
+  }
+
+  #release(): void {
+    for (const id of segmentIdsOf(this.#files.list(logFolder(this.#folder)))) {
+      if (id < this.#first) this.#spares.reuse(segmentPath(this.#folder, id));
+    }
+  }
+}
 
 /**
  * The data folder for the engine's thread: log, hard state, checkpoint, page index, and the writer's pages. Every

@@ -9,8 +9,8 @@ import {
   type Term,
   term,
 } from "../../base/mod.ts";
+import { getNatural, setNatural } from "./fields.ts";
 import type { MembershipEntry } from "./membership-entry.ts";
-import { getNatural, setNatural } from "./safe-integer.ts";
 import { decodeSettings, type SettingsEntry } from "./settings-entry.ts";
 
 /** State of the database file at the last checkpoint, and the position in the log at which recovery continues. */

@@ -1,6 +1,5 @@
 import { type Hasher, type LogIndex, logIndex, type SegmentId, type Term, term } from "../../base/mod.ts";
-import { alignment } from "./alignment.ts";
-import { getNatural, setNatural } from "./safe-integer.ts";
+import { alignment, getNatural, setNatural } from "./fields.ts";
 
 /** Size of an entry's header. The body follows, then zeros up to the next multiple of 64. */
 export const entryHeaderBytes = 64;

@@ -1,5 +1,5 @@
 import { done, failed, type Outcome, type Term, term } from "../../base/mod.ts";
-import { getNatural, setNatural } from "./safe-integer.ts";
+import { getNatural, setNatural } from "./fields.ts";
 
 /** Raft's persistent state except for the log (Raft, Figure 2): the latest term, and the vote in it. */
 export interface HardState {

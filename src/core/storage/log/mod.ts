@@ -1,5 +1,5 @@
 /** storage/log: log entries and segments: bytes to values and back. */
-export { aligned } from "./alignment.ts";
+
 export { type CheckpointRecord, decodeCheckpointRecord, encodeCheckpointRecord } from "./checkpoint-record.ts";
 export {
   decodeEntryHeader,
@@ -12,6 +12,7 @@ export {
   possibleEntryPositions,
 } from "./entry-header.ts";
 export { type EntryColumns, EntryTable, type LogPoint, type TermRuns } from "./entry-table.ts";
+export { aligned } from "./fields.ts";
 export { FrameIndexer } from "./frame-indexer.ts";
 export { decodeHardState, encodeHardState, type HardState } from "./hard-state.ts";
 export { decodeImageBody, encodeImageBody } from "./image-body.ts";
@@ -31,8 +32,7 @@ export {
   plainHead,
   recordedRows,
 } from "./pages-body.ts";
-export { type LogEnd, LogRecovery, type RecoveredLog } from "./recovery.ts";
-export { repairAdvice } from "./repair-advice.ts";
+export { type LogEnd, LogRecovery, type RecoveredLog, repairAdvice } from "./recovery.ts";
 export {
   decodeSegmentHeader,
   encodeSegmentHeader,

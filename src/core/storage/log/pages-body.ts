@@ -1,7 +1,6 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import { aligned, alignment } from "./alignment.ts";
+import { aligned, alignment, getNatural, setNatural } from "./fields.ts";
 import { decodeAnswers, noAnswers } from "./logged-answers.ts";
-import { getNatural, setNatural } from "./safe-integer.ts";
 
 const version = 1;
 /** Version of a body with changes of rows. Older nodes refuse it. */

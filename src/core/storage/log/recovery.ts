@@ -14,10 +14,14 @@ import { FrameIndexer } from "./frame-indexer.ts";
 import type { EntryAnswers } from "./logged-answers.ts";
 import type { MembershipEntry } from "./membership-entry.ts";
 import { bodyBytesOf } from "./pages-body.ts";
-import { repairAdvice } from "./repair-advice.ts";
 import { decodeSegmentHeader, segmentHeaderBytes } from "./segment-header.ts";
 import type { SettingsEntry } from "./settings-entry.ts";
 import { checksumAfter, type NoEntry, type VerifiedEntry, verifyEntry } from "./verify-entry.ts";
+
+/** Advice for the operator of a node whose data folder is damaged. Follows the reason why the node doesn't start. */
+export const repairAdvice =
+  "Take this node out of its cluster by one start with 'repair' before its usual flags and -join, and let it join anew; " +
+  "a node by itself starts with an empty folder and loads a backup.";
 
 /** Position of the next entry. Position 0 means that the segment's header is missing too. */
 export interface LogEnd {

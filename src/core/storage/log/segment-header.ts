@@ -1,5 +1,5 @@
 import { type Hasher, type LogIndex, logIndex, type SegmentId, segmentId } from "../../base/mod.ts";
-import { getNatural, setNatural } from "./safe-integer.ts";
+import { getNatural, setNatural } from "./fields.ts";
 
 /** Size of the header at the start of a segment's file. */
 export const segmentHeaderBytes = 64;

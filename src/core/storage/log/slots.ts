@@ -1,5 +1,5 @@
 import { done, failed, type Hasher, type Outcome } from "../../base/mod.ts";
-import { getNatural, setNatural } from "./safe-integer.ts";
+import { getNatural, setNatural } from "./fields.ts";
 
 /**
  * Size of a slot, which is a disk block of its own. A file has two slots, written in turn, so that an unfinished write

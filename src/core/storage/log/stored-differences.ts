@@ -12,7 +12,7 @@
  */
 import { done, failed, type Outcome, widen } from "../../base/mod.ts";
 import { differenceMark, isDifference } from "../pages/mod.ts";
-import { aligned } from "./alignment.ts";
+import { aligned } from "./fields.ts";
 import {
   applyPageChanges,
   type PreviousPages,

@@ -1,5 +1,5 @@
 import { done, failed, type LogIndex, logIndex, type Outcome, type SegmentId, segmentId } from "../../base/mod.ts";
-import { getNatural, setNatural } from "./safe-integer.ts";
+import { getNatural, setNatural } from "./fields.ts";
 
 /**
  * A truncation of the log's end that was decided (Raft, §5.3) and may be unfinished. While it is recorded, recovery

@@ -1,6 +1,5 @@
 import { type Hasher, unreachable } from "../../base/mod.ts";
 import { isDifference } from "../pages/mod.ts";
-import { aligned } from "./alignment.ts";
 import {
   type DecodedHeader,
   decodeEntryHeader,
@@ -9,6 +8,7 @@ import {
   isEndMark,
   type SegmentBytes,
 } from "./entry-header.ts";
+import { aligned } from "./fields.ts";
 import { decodeImageBody, type ImageBody } from "./image-body.ts";
 import type { DecodedPages } from "./pages-body.ts";
 import { decodeSettings } from "./settings-entry.ts";

@@ -1,5 +1,4 @@
 import { done, failed, type Hasher, type LogIndex, type Outcome, segmentId } from "../../base/mod.ts";
-import { aligned } from "./alignment.ts";
 import {
   type DecodedHeader,
   decodeEntryHeader,
@@ -8,6 +7,7 @@ import {
   encodeEntryHeader,
   entryHeaderBytes,
 } from "./entry-header.ts";
+import { aligned } from "./fields.ts";
 import {
   applyPageChanges,
   type PreviousPages,

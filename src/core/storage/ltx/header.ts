@@ -1,6 +1,38 @@
-import { assert, done, failed, type LogIndex, logIndex, type Outcome } from "../../base/mod.ts";
-import type { TxidRange } from "./file-name.ts";
-import { txid } from "./txid.ts";
+import { assert, type Brand, done, failed, type LogIndex, logIndex, type Outcome } from "../../base/mod.ts";
+
+/** Number of a state of the database in a replica, from 1. Counts files of level 0 without gaps. Safe integer. */
+export type Txid = Brand<number, "Txid">;
+
+/** Asserts that the number is a TXID. */
+export function txid(value: number): Txid {
+  assert(Number.isSafeInteger(value) && value > 0, `TXID ${value} is no positive integer`);
+  return value as Txid;
+}
+
+/** Returns the 16 hexadecimal digits that Litestream uses. */
+export const txidText = (value: Txid): string => value.toString(16).padStart(16, "0");
+
+/** Parses what `txidText` returns. Null: it is something else. */
+export function parseTxid(text: string): Txid | null {
+  const value = /^[0-9a-f]{16}$/.test(text) ? Number.parseInt(text, 16) : 0;
+  return value > 0 && Number.isSafeInteger(value) ? txid(value) : null;
+}
+
+/** The states between which a file leads: from the one before `first` to `last`. */
+export interface TxidRange {
+  readonly first: Txid;
+  readonly last: Txid;
+}
+
+/** Returns a file's name in its level's folder. */
+export const ltxName = (first: Txid, last: Txid): string => `${txidText(first)}-${txidText(last)}.ltx`;
+
+/** Returns null if it is no name of an LTX file. */
+export function parseLtxName(name: string): TxidRange | null {
+  const [, firstText = "", lastText = ""] = /^(.{16})-(.{16})\.ltx$/.exec(name) ?? [];
+  const [first, last] = [parseTxid(firstText), parseTxid(lastText)];
+  return first === null || last === null || first > last ? null : { first, last };
+}
 
 /** The entry of quolite's log up to which a file of level 0 leads. */
 export interface EntryMark {

@@ -1,8 +1,37 @@
-import type { RuntimePorts } from "../../ports/mod.ts";
+import {
+  type Entropy,
+  type FileHandle,
+  type Files,
+  isDiskFull,
+  type RuntimePorts,
+  unlessDiskFull,
+} from "../../ports/mod.ts";
 import type { Extensions, ScriptPlace } from "../../sql/extensions/mod.ts";
-import type { Sqlite, SqlitePorts } from "../../sql/sqlite/mod.ts";
-import { MeasuredMemory, type SqliteData, ThreadMemory } from "../work/mod.ts";
-import { scratchDisks } from "./scratch-disk.ts";
+import type { ScratchDisk, Sqlite, SqlitePorts } from "../../sql/sqlite/mod.ts";
+import { MeasuredMemory, openNameless, type SqliteData, ThreadMemory } from "../work/mod.ts";
+
+/** Returns a function that opens SQLite's temporary files in the data folder, without names. It returns null if the disk is full. */
+const scratchDisks = (ports: { readonly files: Files; readonly entropy: Entropy }, folder: string) => () =>
+  unlessDiskFull(
+    () => scratchDiskOf(openNameless(ports, folder)),
+    () => null,
+  );
+
+const scratchDiskOf = (handle: FileHandle): ScratchDisk => ({
+  readAt: (into, position) => handle.readAt(into, position),
+  writeAt(from, position) {
+    // Without a closure, which would be garbage for each page.
+    try {
+      handle.writeAt(from, position);
+      return true;
+    } catch (error) {
+      if (!isDiskFull(error)) throw error;
+      return false;
+    }
+  },
+  truncate: (sizeBytes) => handle.truncate(sizeBytes),
+  close: () => handle.close(),
+});
 
 /** The ports of the worker threads' programs. */
 export type WorkerPorts = Pick<RuntimePorts, "files" | "clock" | "entropy">;

@@ -4,18 +4,68 @@ import { SqlDump } from "../../sql/dump/mod.ts";
 import type { ReadStep, RunLimit } from "../../sql/results/mod.ts";
 import { type SnapshotStore, type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import { cleanedPages, pagesOf, type ShownDatabase } from "../databases/mod.ts";
+import { OverlaidPages, PendingPages } from "../files/mod.ts";
 import type { PageSource } from "../pages/mod.ts";
-import type { BackupOrder, RequestLimit } from "../work/mod.ts";
-import { pageStream } from "./page-stream.ts";
+import { type BackupOrder, emptyFirstPage, markBackup, type RequestLimit, setJournalVersion } from "../work/mod.ts";
 import type { ChunkSource } from "./read-streams.ts";
-import { ScratchPages } from "./scratch-pages.ts";
 import { type SnapshotConnection, showDatabase } from "./snapshot-connections.ts";
+
+/**
+ * Returns a database file as a stream of pages. `pages` must show one snapshot until `release` is called, once at the end.
+ * `journalVersion` becomes header bytes 18 and 19; 2 means WAL.
+ */
+function pageStream(pages: PageSource, journalVersion: 1 | 2, release: () => void): ChunkSource {
+  let nextPgno = 1;
+  return {
+    next(bytesMax) {
+      const { pageSize, pageCount } = pages;
+      const first = nextPgno;
+      nextPgno = Math.min(pageCount + 1, first + Math.max(1, Math.floor(bytesMax / pageSize)));
+      // A database without any write has no page. An empty file would look like a failed download.
+      const bytes = pageCount === 0 ? emptyFirstPage(pageSize) : new Uint8Array((nextPgno - first) * pageSize);
+      if (pageCount > 0) pages.readPages(first, bytes);
+      if (first === 1) setJournalVersion(bytes, journalVersion);
+      if (first === 1 && journalVersion === 2) markBackup(bytes);
+      return { type: "chunk", bytes, state: nextPgno > pageCount ? "done" : "more" };
+    },
+    close: release,
+  };
+}
+
+/**
+ * A private, writable view of a snapshot. Changed pages go to a temporary file. The snapshot must stay pinned until
+ * `close`, which deletes the file.
+ */
+export class ScratchPages extends OverlaidPages {
+  readonly #below: SnapshotStore;
+
+  constructor(files: Files, path: string, below: SnapshotStore) {
+    super(new PendingPages(files, path, below.pageSize, 0));
+    this.#below = below;
+    this.begin(below);
+  }
+
+  override readBefore(pgno: number, into: Uint8Array): void {
+    this.#below.readPage(pgno, into);
+  }
+
+  /** Fills `into` with pages, beginning with `pgno`. */
+  readPages(pgno: number, into: Uint8Array): void {
+    for (let position = 0; position < into.length; position += this.pageSize) {
+      this.readPage(pgno + position / this.pageSize, into.subarray(position, position + this.pageSize));
+    }
+  }
+
+  close(): void {
+    this.pending.close();
+  }
+}
 
 /** Checks of the limit for which a dump's row may go on after its time. Time alone is no proof, because the process may have been paused. */
 const lateChecksMax = 30;
 
 /** The tools for a vacuumed copy. */
-export interface VacuumTools {
+interface VacuumTools {
   /** An instance for this copy alone. VACUUM's WASM memory is freed only with its instance. */
   readonly sqlite: Sqlite;
   readonly files: Files;

@@ -1,3 +1,5 @@
+import type { LogIndex } from "../../base/mod.ts";
+
 /**
  * Format of a transaction's changes. They are one stream of bytes, which may be cut anywhere and spread over the entries
  * of the transaction. It begins with the byte `rowsFormat`; records follow.
@@ -60,3 +62,15 @@ export interface ChangedColumn {
   /** Position in the primary key, from 1; 0 outside of it. */
   readonly keyPosition: number;
 }
+
+/** Row changes of an entry that was just written to the log. */
+export interface EntryRows {
+  readonly index: LogIndex;
+  /** Unix time at the leader; 0 for a load. */
+  readonly timeMs: number;
+  /** All changes (`rowsFormat`). `load`: the database was replaced. `large`: they are only in the log. */
+  readonly changes: Uint8Array | "load" | "large";
+}
+
+/** Changes of larger entries are cut into pieces, and only the log and the archive have them. */
+export const pieceBytesMax = 1024 * 1024;

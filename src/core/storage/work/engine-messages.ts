@@ -12,11 +12,31 @@ import type {
 import type { EntryAnswers, MembershipEntry, SettingsChange, SettingsEntry } from "../log/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 import type { EntryRows } from "../rows/mod.ts";
-import type { AppendsPosted } from "./appends-posted.ts";
 import type { PackedRequests } from "./packed-requests.ts";
 import type { PackedResults } from "./packed-results.ts";
+import { createCells } from "./shared-cells.ts";
 import type { SlowRequest } from "./slow-requests.ts";
 import type { ThreadData } from "./thread-data.ts";
+
+/**
+ * Number of `append-entries` messages that the main thread has ever posted to the engine, in shared memory. The engine
+ * sees there that another one is on its way, and syncs both together.
+ */
+type AppendsPosted = Int32Array<SharedArrayBuffer>;
+
+export const createAppendsPosted = (): AppendsPosted => createCells(1);
+
+/** Counts a message. The main thread calls this before it posts one. */
+export function countAppend(posted: AppendsPosted): void {
+  Atomics.add(posted, 0, 1);
+}
+
+/**
+ * Returns whether the engine has yet to receive a message. `taken` is the number received so far. Both numbers start
+ * again after 2^32.
+ */
+export const hasMoreAppends = (posted: AppendsPosted, taken: number): boolean =>
+  ((Atomics.load(posted, 0) - taken) | 0) > 0;
 
 /** Start data of the engine thread. */
 export interface EngineData extends ThreadData {

@@ -1,5 +1,5 @@
 /** storage/work: the messages, cancel tokens, limits and memory that all threads share. */
-export { countAppend, createAppendsPosted, hasMoreAppends } from "./appends-posted.ts";
+
 export type { BackgroundData, FolderSizes, FromBackground, ToBackground } from "./background-messages.ts";
 export {
   beginCancelToken,
@@ -21,8 +21,15 @@ export {
   setPageCount,
   setRollbackJournal,
 } from "./database-header.ts";
-export { type EngineData, type FromEngine, losesDatabases, type ToEngine } from "./engine-messages.ts";
-export { failedRequest } from "./failed-request.ts";
+export {
+  countAppend,
+  createAppendsPosted,
+  type EngineData,
+  type FromEngine,
+  hasMoreAppends,
+  losesDatabases,
+  type ToEngine,
+} from "./engine-messages.ts";
 export {
   ImageNames,
   isImageName,
@@ -32,7 +39,6 @@ export {
   transactionName,
   uploadName,
 } from "./file-names.ts";
-export { KnownSlowStatements } from "./known-slow-statements.ts";
 export { MeasuredMemory } from "./measured-memory.ts";
 export { handleMessage, type MessageHandlers } from "./message-handlers.ts";
 export {
@@ -57,12 +63,19 @@ export type { BackupOrder, FromReader, ReaderData, SessionOrder, ToReader } from
 export { type LimitParts, RequestLimit } from "./request-limit.ts";
 export { RunCounter, type RunCounts } from "./run-counts.ts";
 export { createCells } from "./shared-cells.ts";
-export { type SlowParts, type SlowRequest, SlowRequests } from "./slow-requests.ts";
+export { KnownSlowStatements, type SlowParts, type SlowRequest, SlowRequests } from "./slow-requests.ts";
 export { type MemoryShare, memorySizes, SqlMemory, ThreadMemory } from "./sql-memory.ts";
 export { SqliteRecycler } from "./sqlite-recycler.ts";
 export { DeadlineExceeded, StatementDeadline } from "./statement-deadline.ts";
-export type { InlineRequest, StatementRequest, ThreadResult } from "./statement-messages.ts";
-export { mayBeShortRead, mayBeShortWrite } from "./statement-messages.ts";
+export {
+  failedRequest,
+  type InlineRequest,
+  mayBeShortRead,
+  mayBeShortWrite,
+  type StatementRequest,
+  type ThreadResult,
+  type WatchedResult,
+  type WatchedResults,
+} from "./statement-messages.ts";
 export type * from "./thread-data.ts";
 export { CallWatch, createSlowMarks, ReportedCalls, type SharedCalls } from "./watched-calls.ts";
-export type { WatchedResult, WatchedResults } from "./watched-results.ts";

@@ -1,7 +1,36 @@
-import type { RequestId } from "../../base/mod.ts";
-import type { BodyFormat, Move, RunResult, StatementEndpoint, StatementOptions } from "../../sql/results/mod.ts";
+import type { LogIndex, RequestId } from "../../base/mod.ts";
+import {
+  type BodyFormat,
+  errorBody,
+  failedReply,
+  isHrana,
+  type JsonReply,
+  type Move,
+  type RunResult,
+  type StatementEndpoint,
+  type StatementOptions,
+  type TextReply,
+} from "../../sql/results/mod.ts";
 import type { CancelToken } from "./cancel-tokens.ts";
-import type { WatchedResults } from "./watched-results.ts";
+
+/** The result of one live query. */
+export interface WatchedResult {
+  /** Its entry in the body of a response: `{"columns":…}` or `{"error":…}`. */
+  readonly entry: Uint8Array<ArrayBuffer>;
+  /** Numbers of the pages on which it depends, ascending, without page 1. "all": too many to name. */
+  readonly pages: Uint32Array<ArrayBuffer> | "all";
+  /** Whether the text is no query that SQLite would run: it writes, or has an error. */
+  readonly isRefused: boolean;
+  readonly tookMs: number;
+}
+
+/** Results of live queries at one index. */
+export interface WatchedResults {
+  readonly index: LogIndex;
+  /** Checksum of page 1, on which all queries depend. It leaves out what changes whenever the file grows. */
+  readonly firstPage: bigint;
+  readonly results: readonly WatchedResult[];
+}
 
 /** A request with statements. Its body stays bytes until the worker runs it. Structured-cloneable. */
 export interface StatementRequest {
@@ -46,3 +75,15 @@ export const mayBeShortWrite = (request: StatementRequest): boolean =>
   (request.endpoint === "execute" || request.endpoint === "request") &&
   request.options.database === undefined &&
   mayBeShortRead(request);
+
+/** Returns the answer to a request that has failed as a whole. `elapsedMs` is shown if it is not null. */
+export function failedRequest(
+  { endpoint, format, options }: StatementRequest,
+  code: string,
+  message: string,
+  elapsedMs: number | null,
+): JsonReply | TextReply {
+  if (endpoint === "watch") return { type: "text", status: 500, message };
+  if (isHrana(format) || format === "commit") return failedReply({ code, message });
+  return { type: "json", body: errorBody(message, options, elapsedMs), failed: true };
+}

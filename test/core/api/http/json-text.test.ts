@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { emptyEnvelope } from "../../../../src/core/api/http/envelope.ts";
 import { compareByBytes, writeJson, writeString } from "../../../../src/core/api/http/json-text.ts";
+import { emptyEnvelope } from "../../../../src/core/api/http/statements.ts";
 import type { PlainValue } from "../../../../src/core/service/plain-value.ts";
 import { anyCharacter } from "../../characters.ts";
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { findHostKeys, knownName } from "../../../../src/core/backup/objects/known-hosts.ts";
+import { findHostKeys, knownName } from "../../../../src/core/backup/objects/sftp-login.ts";
 
 /** Made by `ssh-keygen -H` from `store.example`. */
 const hashed = "|1|Ev++zNddK+t66HA0tQVicHj/qLI=|8S3p41f+BYl8lPQUnCejwavCnaM=";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { equalBytes } from "../../../../src/core/base/mod.ts";
-import { compress, decompress } from "../../../../src/core/base/streams/chunk-compression.ts";
+import { compress, decompress } from "../../../../src/core/base/streams/gzip.ts";
 
 const pages = (length: number): Uint8Array<ArrayBuffer> =>
   Uint8Array.from({ length }, (_, i) => (i === 0 ? 0x51 : (i >> 5) % 256));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Latencies } from "../../../../src/core/cli/bench/latencies.ts";
+import { Latencies } from "../../../../src/core/cli/bench/run-bench.ts";
 
 test("percentiles differ by less than one percent from those of the sorted durations", () => {
   const durations = Array.from({ length: 10_000 }, (_, n) => 0.05 * 1.001 ** ((n * 7919) % 10_000));

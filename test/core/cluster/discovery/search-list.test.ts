@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { searchedNames } from "../../../../src/core/cluster/discovery/search-list.ts";
+import { searchedNames } from "../../../../src/core/cluster/discovery/dns-addresses.ts";
 import { DiscoveryWorld } from "./discovery-world.ts";
 
 test.each([

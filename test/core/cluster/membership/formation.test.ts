@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
-import { formationPlan } from "../../../../src/core/cluster/membership/formation-plan.ts";
+import { formationPlan } from "../../../../src/core/cluster/membership/formation.ts";
 import { type Configuration, noConfiguration } from "../../../../src/core/consensus/raft/mod.ts";
 import { configFrom, formed, type Machine, Machines, replica, voter } from "./formation-fixture.ts";
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { createHasher, logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
-import { foundedClusterId } from "../../../../src/core/cluster/host/cluster-id.ts";
-import { Founders } from "../../../../src/core/cluster/membership/founders.ts";
+import { foundedClusterId } from "../../../../src/core/cluster/host/identity.ts";
+import { Founders } from "../../../../src/core/cluster/membership/formation.ts";
 import { decideJoin, mayFollow } from "../../../../src/core/cluster/membership/join-decision.ts";
 import { findSilentMember } from "../../../../src/core/cluster/membership/reaper.ts";
 import type { Member, RaftStatus } from "../../../../src/core/consensus/raft/mod.ts";

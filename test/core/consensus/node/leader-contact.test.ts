@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
-import { LeaderContact } from "../../../../src/core/consensus/node/leader-contact.ts";
+import { LeaderContact } from "../../../../src/core/consensus/node/node-reads.ts";
 
 /** Receives a message of the leader with entries up to `newest`, while `readable` is the last readable index. */
 function hear(contact: LeaderContact, nowMs: number, newest: number, readable: number): void {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { logIndex, requestId } from "../../../../src/core/base/mod.ts";
+import { WaitingReads } from "../../../../src/core/consensus/node/node-reads.ts";
 import { PendingRaftRequests } from "../../../../src/core/consensus/node/pending-raft-requests.ts";
-import { WaitingReads } from "../../../../src/core/consensus/node/waiting-reads.ts";
 
 const [first, second, third] = [requestId(1), requestId(2), requestId(3)];
 

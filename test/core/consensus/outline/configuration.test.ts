@@ -4,13 +4,14 @@ import { logIndex, nodeId } from "../../../../src/core/base/mod.ts";
 import {
   type Configuration,
   type ConfigurationChange,
+  ConfigurationHistory,
   changed,
   configuration,
   isLoneVoter,
   memberOf,
+  votersChanged,
   votersOf,
 } from "../../../../src/core/consensus/outline/configuration.ts";
-import { ConfigurationHistory, votersChanged } from "../../../../src/core/consensus/outline/configuration-history.ts";
 import { majorityOf } from "../../../../src/core/consensus/raft/progress.ts";
 
 const ids = ["a", "b", "c", "d", "e", "f"].map(nodeId);

@@ -2,8 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import { lastOf, rangeFault, rangeFrom } from "../../../../src/core/consensus/outline/entry-range.ts";
-import { LogOutline } from "../../../../src/core/consensus/outline/log-outline.ts";
-import { TermHistory } from "../../../../src/core/consensus/outline/term-history.ts";
+import { LogOutline, TermHistory } from "../../../../src/core/consensus/outline/log-outline.ts";
 import { rangeOfTerms } from "../raft/one-server.ts";
 
 /** Reference model: term and size of every entry, and the number of entries that are only in the base. */

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { decodeReasonCode, encodeReasonCode } from "../../../../src/core/peers/wire/reason-code.ts";
-import { reasonTexts } from "../../../../src/core/peers/wire/reasons.ts";
+import { decodeReasonCode, encodeReasonCode, reasonTexts } from "../../../../src/core/peers/wire/reasons.ts";
 
 const nothing = new Uint8Array(0);
 

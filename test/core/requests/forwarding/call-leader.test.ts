@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { nodeId } from "../../../../src/core/base/mod.ts";
 import type { CallResult } from "../../../../src/core/peers/transport/mod.ts";
-import { callLeader } from "../../../../src/core/requests/forwarding/call-leader.ts";
+import { callLeader } from "../../../../src/core/requests/forwarding/leader-retry.ts";
 
 const at = (address: string) => ({ id: nodeId(address), address });
 const done: CallResult<"remove"> = { type: "answered", value: {}, body: null };

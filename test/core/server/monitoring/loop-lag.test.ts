@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { prometheusText, Registry } from "../../../../src/core/metrics/mod.ts";
-import { LoopLag } from "../../../../src/core/server/monitoring/loop-lag.ts";
+import { LoopLag } from "../../../../src/core/server/monitoring/monitoring.ts";
 import { Loopback } from "../../peers/transport/loopback.ts";
 
 test("the main thread is measured twice a second while it works, and seldom while it is idle", async () => {

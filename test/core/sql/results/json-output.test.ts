@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { JsonOutput } from "../../../../src/core/sql/results/json-output.ts";
-import { sequenceLength } from "../../../../src/core/sql/results/utf8.ts";
+import { sequenceLength } from "../../../../src/core/sql/results/text-encoding.ts";
 import { anyCharacter } from "../../characters.ts";
 
 const encoder = new TextEncoder();

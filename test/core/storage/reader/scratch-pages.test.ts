@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ScratchPages } from "../../../../src/core/storage/reader/scratch-pages.ts";
+import { ScratchPages } from "../../../../src/core/storage/reader/backup-source.ts";
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
 import { MemorySnapshots, MemoryStore } from "../../sql/sqlite/memory-store.ts";
 

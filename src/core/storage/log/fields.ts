@@ -1,3 +1,11 @@
+/** How fields are aligned and how integers are stored in the log's records. */
+
+/** Alignment of everything in a segment, in bytes. Because of it, entries after a damaged part can be found. */
+export const alignment = 64;
+
+/** Rounds up to the next multiple of 64. */
+export const aligned = (bytes: number): number => Math.ceil(bytes / alignment) * alignment;
+
 /** Writes a natural number up to 2^53 - 1 as 8 bytes, little-endian. */
 export function setNatural(view: DataView, at: number, value: number): void {
   view.setUint32(at, value >>> 0, true);

@@ -1,0 +1,37 @@
+/** Small functions on byte arrays. */
+
+/** Returns whether the bytes are equal. Stops at the first difference, so it is not for secrets: see `sameSecret`. */
+export function equalBytes(one: Uint8Array, other: Uint8Array): boolean {
+  if (one.length !== other.length) return false;
+  let at = 0;
+  // Pages are compared in words, which takes a quarter of the steps.
+  if (one.length >= 512 && ((one.byteOffset | other.byteOffset) & 3) === 0) {
+    const words = new Int32Array(one.buffer, one.byteOffset, one.length >> 2);
+    const otherWords = new Int32Array(other.buffer, other.byteOffset, words.length);
+    for (let word = 0; word < words.length; word++) if (words[word] !== otherWords[word]) return false;
+    at = words.byteLength;
+  }
+  for (; at < one.length; at++) if (one[at] !== other[at]) return false;
+  return true;
+}
+
+/** Copies the parts, one after another, into a new buffer. */
+export function joinBytes(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const part of parts) {
+    bytes.set(part, at);
+    at += part.length;
+  }
+  return bytes;
+}
+
+export const hexOf = (bytes: Uint8Array): string =>
+  Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+
+/** Returns whether the texts are equal. The time does not depend on where they differ, so it reveals nothing. */
+export function sameSecret(one: string, other: string): boolean {
+  let difference = one.length ^ other.length;
+  for (let at = 0; at < one.length; at++) difference |= one.charCodeAt(at) ^ (other.charCodeAt(at) || 0);
+  return difference === 0;
+}
