@@ -516,7 +516,7 @@ describe.each(servers)("closing the HTTP server on %s", (_, runtime, scheme) => 
     return { child, port: Number(await child.line(0)) };
   };
   /** Waits until the app works on a request of `/slow`. */
-  const underWay = (port: number): Promise<void> =>
+  const inFlight = (port: number): Promise<void> =>
     expect.poll(async () => JSON.parse((await ask(port, "/stats")).body.toString()).slow).toBe(1);
 
   test.each(["", "0.0.0.0", "[::]"])("a server on %j is reached by IPv4 and IPv6", async (host) => {
@@ -539,7 +539,7 @@ describe.each(servers)("closing the HTTP server on %s", (_, runtime, scheme) => 
     const download = new RawConnection(port).send(`GET /download?bytes=${mebibyte} HTTP/1.1\r\nHost: x\r\n\r\n`);
     const sending = new RawConnection(port).send("POST /whole HTTP/1.1\r\nHost: x\r\nContent-Length: 20000\r\n\r\n");
     download.socket.pause();
-    await underWay(port);
+    await inFlight(port);
     await ask(port, "/close");
     await expect.poll(async () => (await ask(port, "/x")).status, { interval: 150 }).toBe(0);
     expect(child.out, "it waits for the rest of a body").not.toContain("closed");
@@ -578,7 +578,7 @@ describe.each(servers)("closing the HTTP server on %s", (_, runtime, scheme) => 
   test("past the grace, connections are cut", async () => {
     const { child, port } = await start("localhost");
     const slow = new RawConnection(port).send("GET /slow?ms=60000 HTTP/1.1\r\nHost: x\r\n\r\n");
-    await underWay(port);
+    await inFlight(port);
     await ask(port, "/close?grace=200");
     await slow.closed;
     expect(slow.received.length).toBe(0);

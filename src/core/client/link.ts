@@ -7,7 +7,7 @@ export class Link {
   readonly #transport: Transport;
   /** For a named database the link of the first one, whose `close` counts here too. */
   readonly #first: Link | null;
-  #underWay = 0;
+  #inFlight = 0;
   #isClosed = false;
   #becameIdle = (): void => undefined;
 
@@ -41,18 +41,18 @@ export class Link {
   }
 
   async #track<T>(call: () => Promise<T>): Promise<T> {
-    this.#underWay++;
+    this.#inFlight++;
     try {
       return await (this.#first === null ? call() : this.#first.#track(call));
     } finally {
-      if (--this.#underWay === 0) this.#becameIdle();
+      if (--this.#inFlight === 0) this.#becameIdle();
     }
   }
 
   /** Refuses new requests. Resolves once all others are answered. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    if (this.#underWay === 0) return;
+    if (this.#inFlight === 0) return;
     await new Promise<void>((resolve) => {
       this.#becameIdle = resolve;
     });

@@ -111,8 +111,10 @@ export function parseCommandLine(commandLine: readonly string[], program: Progra
   if (!parsed.ok) {
     if (parsed.error.type === "help") return exit(0, helpText(program));
     const { message } = parsed.error;
-    const way = /defined: -p(?:ort)?$/.test(message) ? hint("; the port is a part of -http-addr localhost:4001") : "";
-    return exit(2, `${message}${way} (${program} -h lists all flags)\n`);
+    const advice = /defined: -p(?:ort)?$/.test(message)
+      ? hint("; the port is a part of -http-addr localhost:4001")
+      : "";
+    return exit(2, `${message}${advice} (${program} -h lists all flags)\n`);
   }
   const { values, given, rest } = parsed.value;
   if (values.version) return exit(0, `${versionLine(program, facts)}\n`);
@@ -123,8 +125,8 @@ export function parseCommandLine(commandLine: readonly string[], program: Progra
   const [next] = excess;
   if (next !== undefined) {
     const refusal = `arguments after data directory (${folder}) are not accepted ([${excess.join(" ")}])`;
-    const way = next.startsWith("-") ? `write the flags before ${folder}` : "quolite help lists the commands";
-    return exit(1, `${refusal}${hint(`; ${way}`)}\n`);
+    const advice = next.startsWith("-") ? `write the flags before ${folder}` : "quolite help lists the commands";
+    return exit(1, `${refusal}${hint(`; ${advice}`)}\n`);
   }
   if (program === "quolite" && /^(?:true|false|yes|no|on|off)$/i.test(folder) && !facts.exists(folder))
     return fatal(`a flag takes its value as -flag=${folder}; for a data folder of this name write ./${folder}`);

@@ -28,7 +28,7 @@ export class AutoRestore {
   }
 
   /** Whether the database is not there yet. What clients write before would be lost. */
-  get isUnderWay(): boolean {
+  get isInProgress(): boolean {
     return this.#source !== null;
   }
 

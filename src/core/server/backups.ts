@@ -80,7 +80,7 @@ export class Backups {
 
   /** Whether the database that the cluster begins with is not loaded yet. What clients write before would be lost. */
   get isRestoring(): boolean {
-    return this.#restore.isUnderWay;
+    return this.#restore.isInProgress;
   }
 
   /** Downloads the backup for a new node. The node must not run after an error. */

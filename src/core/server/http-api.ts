@@ -25,6 +25,7 @@ import {
 import type { Service } from "../service/mod.ts";
 import { MeasuredMemory, openNameless } from "../storage/work/mod.ts";
 import { boundAddress, isLoopback } from "./bound-address.ts";
+import { listenFault } from "./error-hints.ts";
 import { memoryGuardFor } from "./memory-guard.ts";
 import type { Monitoring } from "./monitoring/mod.ts";
 import { portOf } from "./network.ts";
@@ -35,7 +36,6 @@ import {
   type ListenSettings,
   type ServingThreads,
 } from "./serving/mod.ts";
-import { listenFault } from "./way-out.ts";
 
 const limitsFile = "/proc/self/limits";
 /** Descriptors kept for the node's own files. */

@@ -3,7 +3,7 @@ import type { Identity } from "../cluster/host/mod.ts";
 import type { Address, Config } from "../config/mod.ts";
 import { type Network, type NetworkEvents, PeerNetwork } from "../peers/transport/mod.ts";
 import type { PeerTls, RuntimePorts } from "../ports/mod.ts";
-import { listenFault } from "./way-out.ts";
+import { listenFault } from "./error-hints.ts";
 
 export interface NetworkUser {
   /** Null until the data folder is open; that happens after the port is. */

@@ -2,7 +2,7 @@ import { done, failed, goDuration, type Hasher, type Outcome } from "../base/mod
 import { foreignFolderFault, type Identity, openIdentity } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { FileError, type Logger, type RuntimePorts } from "../ports/mod.ts";
-import { folderFault, lockFault } from "./way-out.ts";
+import { folderFault, lockFault } from "./error-hints.ts";
 
 /** A clock this far behind its last use is wrong. A filesystem's times may be rounded. */
 const behindMsMin = 60_000;

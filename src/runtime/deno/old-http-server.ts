@@ -43,18 +43,18 @@ export const serveHttp: ServeHttp = async (app, options) => {
       const force = new AbortController();
       const parting = new PartingApp(app);
       const webSockets = new WebSockets(options.webSockets, timers);
-      let underWay = 0;
+      let inFlight = 0;
       let closing = false;
       /** The server's. Null: it could not be found. */
       let socket: ListeningSocket | null = null;
       const ended = (): void => {
-        underWay--;
+        inFlight--;
       };
       const handle = (request: Request, info: Info): Response | Promise<Response> => {
         if (closing && socket === null) return refused();
         mergeLengths(request);
         if (asksForWebSocket(request)) return upgrade(request, info.remoteAddr.hostname, webSockets);
-        underWay++;
+        inFlight++;
         info.completed.then(ended, ended);
         const connection = new Connection(request, info);
         const response = answerRequest(parting, request, connection);
@@ -102,14 +102,14 @@ export const serveHttp: ServeHttp = async (app, options) => {
         // `shutdown` cuts off the bodies of requests in progress, so it has to wait for them.
         const parted = {
           app: parting,
-          underWay: () => underWay + webSockets.underWay(),
+          inFlight: () => inFlight + webSockets.inFlight(),
           hasArrivals: () => socket?.hasArrivals === true,
           stopListening,
           closeIdle: () => undefined,
         };
         await untilParted(parted, timers, times);
         webSockets.end();
-        if (underWay === 0) return shutDown(server);
+        if (inFlight === 0) return shutDown(server);
         force.abort();
         return server.finished;
       };

@@ -41,7 +41,7 @@ const excessMax = 256;
 /** The state of a connection. `looks` counts the checks since its last activity. */
 interface Guarded {
   /** Number of unanswered requests. Pipelining allows several. */
-  underWay: number;
+  inFlight: number;
   request: GuardedRequest | null;
   response: GuardedResponse | null;
   looks: number;
@@ -90,7 +90,7 @@ export class ConnectionGuard {
       return;
     }
     this.#connections.set(socket, {
-      underWay: 0,
+      inFlight: 0,
       request: null,
       response: null,
       looks: 0,
@@ -114,7 +114,7 @@ export class ConnectionGuard {
   begins(socket: GuardedSocket, request: GuardedRequest, response: GuardedResponse): boolean {
     const connection = this.#connections.get(socket);
     if (connection === undefined) return true;
-    if (connection.underWay++ === 0) this.#countBusy(1);
+    if (connection.inFlight++ === 0) this.#countBusy(1);
     connection.request = request;
     connection.response = response;
     connection.looks = 0;
@@ -127,7 +127,7 @@ export class ConnectionGuard {
   upgraded(socket: GuardedSocket, request: GuardedRequest): boolean {
     const connection = this.#connections.get(socket);
     if (connection !== undefined) {
-      if (connection.underWay++ === 0) this.#countBusy(1);
+      if (connection.inFlight++ === 0) this.#countBusy(1);
       connection.request = request;
     }
     return this.#hasRoom();
@@ -136,9 +136,9 @@ export class ConnectionGuard {
   ended(socket: GuardedSocket): void {
     const connection = this.#connections.get(socket);
     if (connection === undefined) return;
-    connection.underWay--;
+    connection.inFlight--;
     connection.looks = 0;
-    if (connection.underWay > 0) return;
+    if (connection.inFlight > 0) return;
     this.#countBusy(-1);
     connection.earlierBytes = socket.bytesRead;
     connection.dropped = isReceiving(connection) ? connection.request : null;
@@ -170,7 +170,7 @@ export class ConnectionGuard {
   /** Handles data that is not a valid request. Earlier requests are still answered before the connection closes. */
   broken(socket: GuardedSocket, status: string, cause: string): void {
     const connection = this.#connections.get(socket);
-    if (connection !== undefined && connection.underWay > 0 && !isReceiving(connection)) {
+    if (connection !== undefined && connection.inFlight > 0 && !isReceiving(connection)) {
       connection.isBroken = true;
       return;
     }
@@ -187,7 +187,7 @@ export class ConnectionGuard {
   }
 
   /** Returns the number of connections that wait for an answer, or for the rest of one. */
-  underWay(): number {
+  inFlight(): number {
     let count = 0;
     for (const [socket, { request, response }] of this.#connections)
       if (response !== null || (request === null && socket.writableLength > 0)) count++;
@@ -216,7 +216,7 @@ export class ConnectionGuard {
   }
 
   #forget(socket: GuardedSocket): void {
-    if ((this.#connections.get(socket)?.underWay ?? 0) > 0) this.#countBusy(-1);
+    if ((this.#connections.get(socket)?.inFlight ?? 0) > 0) this.#countBusy(-1);
     this.#pipelinedBytes -= this.#connections.get(socket)?.pipelinedBytes ?? 0;
     this.#connections.delete(socket);
     this.#count();
@@ -224,8 +224,8 @@ export class ConnectionGuard {
 
   /** Closes the connection that has been idle for longest. Returns false if there is none. */
   #makeRoom(): boolean {
-    for (const [socket, { underWay }] of this.#connections) {
-      if (underWay > 0 || socket.writableLength > 0) continue;
+    for (const [socket, { inFlight }] of this.#connections) {
+      if (inFlight > 0 || socket.writableLength > 0) continue;
       this.#forget(socket);
       socket.destroySoon();
       return true;

@@ -51,7 +51,7 @@ export class Http1Connection implements GuardedResponse {
   readonly #parts: Http1Parts;
   readonly #info: SocketInfo;
   /** The way of the request in progress. "library-only" is final. */
-  #way: "none" | "shortcut" | "library" | "library-only" = "none";
+  #path: "none" | "shortcut" | "library" | "library-only" = "none";
   /** Bytes of the body that the library has yet to get. */
   #bodyBytesLeft = 0;
   /** Received bytes that have no way yet. */
@@ -74,7 +74,7 @@ export class Http1Connection implements GuardedResponse {
   }
 
   get headersSent(): boolean {
-    return this.#way !== "shortcut" || this.#chunks !== null;
+    return this.#path !== "shortcut" || this.#chunks !== null;
   }
 
   writeContinue(): void {
@@ -98,20 +98,20 @@ export class Http1Connection implements GuardedResponse {
   /** The library has sent its answer. */
   answered(): void {
     // The library is still reading a body, or is closing the connection.
-    if (this.#way === "library")
-      this.#way = this.#bodyBytesLeft > 0 || this.#feed?.stream.writableEnded ? "library-only" : "none";
+    if (this.#path === "library")
+      this.#path = this.#bodyBytesLeft > 0 || this.#feed?.stream.writableEnded ? "library-only" : "none";
     this.#feed?.answered();
   }
 
   #received(bytes: Bytes): void {
-    if (this.#way === "library" || this.#way === "library-only") {
+    if (this.#path === "library" || this.#path === "library-only") {
       this.#bodyBytesLeft -= bytes.length;
-      this.#pass(bytes, this.#bodyBytesLeft < 0 ? "library-only" : this.#way);
+      this.#pass(bytes, this.#bodyBytesLeft < 0 ? "library-only" : this.#path);
       return;
     }
     const all = this.#held === null ? bytes : this.#parts.http.Buffer.concat([this.#held, bytes]);
     this.#held = all;
-    if (this.#way === "none") this.#begin(all);
+    if (this.#path === "none") this.#begin(all);
     else this.#holdBack();
   }
 
@@ -151,7 +151,7 @@ export class Http1Connection implements GuardedResponse {
   #tryShortcut(head: PlainHead, bytes: Bytes): void {
     const { app, guard } = this.#parts;
     this.#takeHeld();
-    this.#way = "shortcut";
+    this.#path = "shortcut";
     if (!guard.begins(this.socket, arrived, this)) return;
     let answer: ReturnType<HttpApp["shortcut"]> = failure;
     try {
@@ -198,7 +198,7 @@ export class Http1Connection implements GuardedResponse {
     this.#parts.guard.ended(this.socket);
     // Nothing begins on a connection whose way stays "shortcut".
     if (isLast) this.socket.destroySoon();
-    else this.#way = "none";
+    else this.#path = "none";
     this.#goOn();
   }
 
@@ -211,8 +211,8 @@ export class Http1Connection implements GuardedResponse {
 
   /** Handles bytes and an end that had to wait for an answer of the shortcut. */
   #goOn(): void {
-    if (this.#way === "shortcut" || this.socket.destroyed) return;
-    if (this.#way === "none" && this.#isSilent()) this.socket.destroySoon();
+    if (this.#path === "shortcut" || this.socket.destroyed) return;
+    if (this.#path === "none" && this.#isSilent()) this.socket.destroySoon();
     else if (this.#held !== null || this.socket.readableEnded) this.#giveUp();
   }
 
@@ -244,7 +244,7 @@ export class Http1Connection implements GuardedResponse {
     const { acceptHttp2, guard, http } = this.#parts;
     if (acceptHttp2 === null || this.#feed !== null || !beginsWith(bytes, http2Preface)) return false;
     // Staying in this state for good keeps the HTTP/1.1 parser away from the connection.
-    this.#way = "shortcut";
+    this.#path = "shortcut";
     http.rewind?.(socket, bytes);
     if (guard.upgraded(socket, arrived)) acceptHttp2(socket);
     else socket.destroy();
@@ -252,9 +252,9 @@ export class Http1Connection implements GuardedResponse {
   }
 
   /** Passes bytes to the library; null: their end. */
-  #pass(bytes: Bytes | null, way: "library" | "library-only"): void {
+  #pass(bytes: Bytes | null, path: "library" | "library-only"): void {
     const { http, library, connections } = this.#parts;
-    this.#way = way;
+    this.#path = path;
     if (this.#feed === null) {
       this.#feed = new LibraryFeed(http, library, this.socket, () => this.#holdBack());
       connections.set(this.#feed.stream, this);
@@ -265,7 +265,7 @@ export class Http1Connection implements GuardedResponse {
   /** Pauses the socket while many bytes wait. A paused socket would not notice that its client has left. */
   #holdBack(): void {
     const { peers, guard } = this.#parts;
-    const heldBytes = this.#way === "shortcut" ? (this.#held?.length ?? 0) : 0;
+    const heldBytes = this.#path === "shortcut" ? (this.#held?.length ?? 0) : 0;
     const keptBytes = this.#feed?.keptBytes ?? 0;
     peers.pause(this.socket, heldBytes + keptBytes > waitingBytesMax);
     guard.awaitsHead(this.socket, this.#feed?.hasBegunHead === true);

@@ -102,13 +102,13 @@ export class Http1Server {
   }
 
   /** Lets clients leave, and then closes all connections. `front` is the owner of the port, with its own requests. */
-  async close(front: Pick<PartingServer, "underWay" | "stopListening">, times: ClosingTimes): Promise<void> {
+  async close(front: Pick<PartingServer, "inFlight" | "stopListening">, times: ClosingTimes): Promise<void> {
     const { app, guard, peers } = this.#parts;
     this.#webSockets.leave();
     const parting = {
       app,
       sharing: this.#sharing,
-      underWay: () => front.underWay() + guard.underWay() + this.#webSockets.underWay(),
+      inFlight: () => front.inFlight() + guard.inFlight() + this.#webSockets.inFlight(),
       stopListening: front.stopListening,
       closeIdle: () => guard.closeIdle(),
     };

@@ -14,7 +14,7 @@ export class Http2Server {
   readonly #timers: Pick<Timers, "after">;
   readonly #library: HandedHttp2Server;
   readonly #sessions = new Set<HttpSession>();
-  #underWay = 0;
+  #inFlight = 0;
 
   constructor(http: HttpCalls, timers: Pick<Timers, "after">, app: HttpApp, options: HttpServerOptions) {
     const { headerBytesMax, headMsMax, idleMsMax } = options;
@@ -32,8 +32,8 @@ export class Http2Server {
   }
 
   /** Number of requests in progress. */
-  get underWay(): number {
-    return this.#underWay;
+  get inFlight(): number {
+    return this.#inFlight;
   }
 
   accept(socket: ClientSocket): void {
@@ -62,10 +62,10 @@ export class Http2Server {
 
   #counted(listener: HttpListener): HttpListener {
     const ended = (): void => {
-      this.#underWay--;
+      this.#inFlight--;
     };
     return (incoming, outgoing) => {
-      this.#underWay++;
+      this.#inFlight++;
       outgoing.on("close", ended);
       listener(incoming, outgoing);
     };

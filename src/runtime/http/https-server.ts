@@ -77,7 +77,7 @@ export class HttpsServer implements HttpServer {
 
   async close(times: ClosingTimes): Promise<void> {
     this.#h2.drain();
-    await this.#h1.close({ underWay: () => this.#h2.underWay, stopListening: () => this.#closeFront() }, times);
+    await this.#h1.close({ inFlight: () => this.#h2.inFlight, stopListening: () => this.#closeFront() }, times);
     for (const socket of this.#sockets) socket.destroy();
   }
 

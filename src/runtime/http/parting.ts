@@ -74,7 +74,7 @@ export interface PartingServer {
   readonly app: PartingApp;
   readonly sharing?: PortSharing | undefined;
   /** Returns the number of requests that are being answered. */
-  underWay(): number;
+  inFlight(): number;
   /** Returns whether a client has connected that the server has not accepted yet. Absent: the runtime can't detect that. */
   hasArrivals?(): boolean;
   /** Accepts no more connections, but leaves open ones alone. The system resets those that were not accepted yet. */
@@ -87,7 +87,7 @@ export interface PartingServer {
  * The remaining connections can be closed then.
  */
 export async function untilParted(
-  { app, sharing, underWay, hasArrivals, stopListening, closeIdle }: PartingServer,
+  { app, sharing, inFlight, hasArrivals, stopListening, closeIdle }: PartingServer,
   timers: Timers,
   { noticeMs, graceMs }: ClosingTimes,
 ): Promise<void> {
@@ -101,7 +101,7 @@ export async function untilParted(
     const seen = app.lastRequests;
     await delay(timers, lookMs);
     // Clients of a serving thread may be silent because the main thread is late.
-    const isWaiting = isNoticing && sharing !== undefined && underWay() > 0;
+    const isWaiting = isNoticing && sharing !== undefined && inFlight() > 0;
     silentMs = app.lastRequests === seen && !isWaiting ? silentMs + lookMs : 0;
   };
   app.part();
@@ -124,7 +124,7 @@ export async function untilParted(
     stopListening();
     await awaitOthers(3);
   });
-  while (!isLate && (silentMs < pauseMsMax || underWay() > 0)) {
+  while (!isLate && (silentMs < pauseMsMax || inFlight() > 0)) {
     await watch();
     if (silentMs >= pauseMsMax) closeIdle();
   }

@@ -38,7 +38,7 @@ export async function servePlainHttp(
     renewTls: () => undefined,
     close(times) {
       h2?.drain();
-      return server.close({ underWay: () => h2?.underWay ?? 0, stopListening: () => front.close() }, times);
+      return server.close({ inFlight: () => h2?.inFlight ?? 0, stopListening: () => front.close() }, times);
     },
   };
 }

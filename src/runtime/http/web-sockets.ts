@@ -41,7 +41,7 @@ export class OpenWebSocket implements WebSocketPeer {
   }
 
   /** Whether the server should wait with its end. */
-  get isUnderWay(): boolean {
+  get isInProgress(): boolean {
     return this.#isOpen || this.#awaitsFarewell;
   }
 
@@ -115,9 +115,9 @@ export class WebSockets {
   }
 
   /** Returns the number of WebSockets on which the app still works, or whose clients have not sent a closing frame yet. */
-  underWay(): number {
+  inFlight(): number {
     let count = 0;
-    for (const { isUnderWay } of this.#open) if (isUnderWay) count++;
+    for (const { isInProgress } of this.#open) if (isInProgress) count++;
     return count;
   }
 

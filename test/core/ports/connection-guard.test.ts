@@ -37,10 +37,10 @@ test("a connection is not idle until its last answer has left", () => {
   );
   guard.connected(socket);
   guard.closeIdle();
-  expect([guard.underWay(), socket.destroySoon.mock.calls.length]).toEqual([1, 0]);
+  expect([guard.inFlight(), socket.destroySoon.mock.calls.length]).toEqual([1, 0]);
   socket.writableLength = 0;
   guard.closeIdle();
-  expect([guard.underWay(), socket.destroySoon.mock.calls.length]).toEqual([0, 1]);
+  expect([guard.inFlight(), socket.destroySoon.mock.calls.length]).toEqual([0, 1]);
 });
 
 test("clients that read nothing are disconnected below the limit for unread answers if the process has no room", () => {

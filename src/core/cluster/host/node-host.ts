@@ -256,7 +256,7 @@ export class NodeHost implements RequestContext {
     return this.#watch.writer;
   }
 
-  get requestsUnderWay(): number {
+  get requestsInFlight(): number {
     return this.#requests.size;
   }
 
@@ -354,7 +354,7 @@ export class NodeHost implements RequestContext {
     this.#requests.remove(task);
   }
 
-  isUnderWay(task: Task): boolean {
+  isInProgress(task: Task): boolean {
     return this.#requests.has(task);
   }
 

@@ -48,10 +48,10 @@ export class GroupCommitDelay {
     }
   }
 
-  /** Returns whether a group of this size should wait. `isUnderWay` is true if another group is in flight. */
-  shouldDelay(requests: number, isUnderWay: boolean): boolean {
+  /** Returns whether a group of this size should wait. `isInProgress` is true if another group is in flight. */
+  shouldDelay(requests: number, isInProgress: boolean): boolean {
     if (!this.#isFast || this.#undelayedGroups > 0) return false;
-    return requests < fullGroupRequests ? isUnderWay || this.#expected > 0 : this.#expected > requests;
+    return requests < fullGroupRequests ? isInProgress || this.#expected > 0 : this.#expected > requests;
   }
 
   /** Ends a delay. */

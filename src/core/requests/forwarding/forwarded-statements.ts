@@ -10,7 +10,7 @@ import { afterLostAnswer, attemptOf, statementMappings, transactionMapping } fro
 import type { Attempt, LeaderOperation } from "./leader-retry.ts";
 
 /** The parts of the node that run forwarded statements, here or on another node. */
-export interface StatementWays {
+export interface StatementRunners {
   readonly client: LeaderClient;
   readonly local: LocalOperations;
   readonly idempotentWrites: IdempotentWrites;
@@ -40,7 +40,7 @@ function callNameOf({ format, terms }: StatementCall, host: ForwardingHost): "st
 
 /** One request's statements on their way to the leader, over all attempts. */
 export class ForwardedStatements implements LeaderOperation<Reply> {
-  readonly #ways: StatementWays;
+  readonly #runners: StatementRunners;
   readonly #call: StatementCall;
   readonly #caller: Caller;
   readonly #recognition: Recognition;
@@ -49,15 +49,15 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
   /** True once a request of an open transaction has got no answer. */
   #isAnswerLost = false;
 
-  constructor(ways: StatementWays, call: StatementCall, caller: Caller, recognition: Recognition) {
-    this.#ways = ways;
+  constructor(runners: StatementRunners, call: StatementCall, caller: Caller, recognition: Recognition) {
+    this.#runners = runners;
     this.#call = call;
     this.#caller = caller;
     this.#recognition = recognition;
   }
 
   async here(): Promise<Attempt<Reply>> {
-    const { client, local, idempotentWrites } = this.#ways;
+    const { client, local, idempotentWrites } = this.#runners;
     const write = this.#recognition;
     if (write === null || write === "baton")
       return this.#judged(localAttempt(await local.statements(this.#call, this.#caller)));
@@ -72,7 +72,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
 
   /** Makes one attempt at another node. May call `settle` before it returns. */
   send(leader: NodeAddress, timeoutMs: number, signal: StopSignal, settle: (attempt: Attempt<Reply>) => void): void {
-    const { client } = this.#ways;
+    const { client } = this.#runners;
     const { endpoint, format, terms, body } = this.#call;
     const hasBaton = this.#recognition === "baton";
     const write = this.#recognition === "baton" ? null : this.#recognition;
@@ -97,12 +97,12 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
   /** Counts the final reply, and returns it. */
   counted(reply: Reply): Reply {
     const hasFailed = this.#sentCount > 0 && reply.type !== "json" && reply.type !== "stream";
-    if (hasFailed) this.#ways.client.host.metrics.proxy[counters[this.#call.endpoint].failed]++;
+    if (hasFailed) this.#runners.client.host.metrics.proxy[counters[this.#call.endpoint].failed]++;
     return reply;
   }
 
   #countAttempt(): void {
-    const { proxy, cluster } = this.#ways.client.host.metrics;
+    const { proxy, cluster } = this.#runners.client.host.metrics;
     const { sent, retries } = counters[this.#call.endpoint];
     if (this.#sentCount++ === 0) proxy[sent]++;
     else {

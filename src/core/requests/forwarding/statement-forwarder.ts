@@ -13,7 +13,7 @@ import {
   needsSession,
   outlineOfWork,
 } from "../local/mod.ts";
-import { ForwardedStatements, type StatementWays } from "./forwarded-statements.ts";
+import { ForwardedStatements, type StatementRunners } from "./forwarded-statements.ts";
 import { ForwardedWrite, WriteKeys } from "./forwarded-write.ts";
 import { fullReply, outcomeReply } from "./leader-client.ts";
 import { indexMapping } from "./leader-replies.ts";
@@ -31,12 +31,12 @@ type ReadIndex = LogIndex | null | Reply;
 
 /** Runs statements on the leader, which may be this node. Linearizable reads run here, at an index from the leader. */
 export class StatementForwarder {
-  readonly #ways: StatementWays;
+  readonly #runners: StatementRunners;
   readonly #keys: WriteKeys;
   readonly #indexes: ReadIndexBatcher<ReadIndex>;
 
-  constructor(ways: StatementWays, ports: { readonly timers: Timers; readonly entropy: Entropy }) {
-    this.#ways = ways;
+  constructor(runners: StatementRunners, ports: { readonly timers: Timers; readonly entropy: Entropy }) {
+    this.#runners = runners;
     this.#keys = new WriteKeys(ports.entropy);
     this.#indexes = new ReadIndexBatcher(ports.timers);
   }
@@ -52,7 +52,7 @@ export class StatementForwarder {
 
   /** Returns a write that is carried out once, over all calls of `write`. */
   newWrite(): ForwardedWrite {
-    return new ForwardedWrite(this.#keys, this.#ways.client.host.node.commitIndex);
+    return new ForwardedWrite(this.#keys, this.#runners.client.host.node.commitIndex);
   }
 
   /** Runs a write of this node. The outcome `done` is final. After any other outcome the same write may be repeated. */
@@ -63,17 +63,17 @@ export class StatementForwarder {
     signal: StopSignal,
   ): Promise<LeaderOutcome<Reply>> {
     const caller: Caller = { isClosed: () => signal.aborted, remoteAddress: "this node", authorization };
-    const statements = new ForwardedStatements(this.#ways, call, caller, write);
+    const statements = new ForwardedStatements(this.#runners, call, caller, write);
     const operation: LeaderOperation<Reply> = {
       here: () => statements.here(),
       // Without a time limit: a long write would begin again after each. A lost connection or another leader ends the call.
       there: (leader) => statements.there(leader, Number.POSITIVE_INFINITY, signal),
     };
-    return retryAtLeader(this.#ways.client.watch, operation, call.terms.timeoutMs, signal);
+    return retryAtLeader(this.#runners.client.watch, operation, call.terms.timeoutMs, signal);
   }
 
   #forward(asked: StatementCall, asker: Caller): Promise<Reply> {
-    const { client } = this.#ways;
+    const { client } = this.#runners;
     const { host } = client;
     const outline = outlineOfWork(asked);
     const isQuery = asked.endpoint === "query";
@@ -82,7 +82,7 @@ export class StatementForwarder {
     const call = isOpen && !hasBaton ? forSession(asked) : asked;
     const caller = isOpen && !isQuery ? { ...impatient(asker), authorization: asker.authorization } : asker;
     const write = isQuery || isOpen ? null : this.newWrite();
-    const statements = new ForwardedStatements(this.#ways, call, caller, hasBaton ? "baton" : write);
+    const statements = new ForwardedStatements(this.#runners, call, caller, hasBaton ? "baton" : write);
     const leader = host.cluster.leaderMember;
     const mayCall = leader !== null && leader.id !== host.cluster.id;
     // A request that may run on this node counts against its database's share there.
@@ -105,7 +105,7 @@ export class StatementForwarder {
   }
 
   async #readHere(call: StatementCall, caller: Caller): Promise<Reply> {
-    const { client, local } = this.#ways;
+    const { client, local } = this.#runners;
     const { timeoutMs, linearizableTimeoutMs } = call.terms;
     const startedMs = client.host.nowMs();
     const operation: LeaderOperation<ReadIndex> = {
@@ -130,7 +130,7 @@ export class StatementForwarder {
   }
 
   #askForIndex(leader: NodeAddress, { authorization }: Caller, timeoutMs: number): Promise<Attempt<ReadIndex>> {
-    const { client } = this.#ways;
+    const { client } = this.#runners;
     // Read the term when the call is sent: all of its reads have begun by then. If this node has a newer leader, its term is newer
     // too, so the call cannot count as an answer to the old leader's heartbeat.
     const call = { name: "read-index", args: { term: client.host.cluster.term }, authorization } as const;

@@ -53,7 +53,7 @@ export class BackupTask extends ReadTask {
   }
 
   override cancel(): void {
-    if (!this.host.isUnderWay(this)) return;
+    if (!this.host.isInProgress(this)) return;
     if (this.isReading) this.host.pool.stop(this);
     else this.host.dispatch({ type: "gone", request: this.id });
   }

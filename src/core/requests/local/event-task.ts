@@ -49,7 +49,7 @@ export function askNode<End>(
 ): Promise<End> {
   const { promise, resolve } = Promise.withResolvers<End>();
   const task: EventTask = new EventTask(caller, (event) => {
-    if (!host.isUnderWay(task)) return;
+    if (!host.isInProgress(task)) return;
     // Settings may be in the log already, so only the node can end their request.
     if (event.type === "cancelled" && task.change !== null) host.dispatch({ type: "gone", request: task.id });
     else {

@@ -1,6 +1,6 @@
 import type { LiveReads, WatchedResults } from "../../service/mod.ts";
 import type { LocalOperations } from "./local-operations.ts";
-import { ownCaller, ownTerms } from "./request-way.ts";
+import { ownCaller, ownTerms } from "./request-routing.ts";
 
 /** Returns the runner of live queries on a reader thread of this node. */
 export const localLiveReads = (local: LocalOperations): LiveReads => ({

@@ -19,15 +19,13 @@ import {
 import { askNode, type EventTask } from "./event-task.ts";
 import { LonePragmas } from "./lone-pragmas.ts";
 import { NamedLoads } from "./named-loads.ts";
-import type { LocalReply } from "./refusal-reply.ts";
-import { type NotLeader, refusalReply } from "./refusal-reply.ts";
+import { type LocalReply, type NotLeader, refusalReply } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
-import { isOfStream, isPlainRead, mustMove, needsSession, outlineOfWork } from "./request-way.ts";
+import { isOfStream, isPlainRead, mustMove, needsSession, outlineOfWork } from "./request-routing.ts";
 import { leaderOnly, StatementTask, type StatementWork } from "./statement-task.ts";
 import { type ClusterEnd, checkpointEnd, clusterEnd, type IndexEnd, indexEnd, settingsFault } from "./task-ends.ts";
 import { type FindUser, Transactions } from "./transactions.ts";
-import type { HeldUpload } from "./upload-task.ts";
-import { type UploadEnd, UploadTask } from "./upload-task.ts";
+import { type HeldUpload, type UploadEnd, UploadTask } from "./upload-task.ts";
 
 /** Interval between attempts to begin a change of members. */
 const pauseMs = 50;

@@ -5,7 +5,7 @@ import { type EarlierKeys, failedReply, isHrana, type JsonReply } from "../../sq
 import { pragmaRules } from "../../sql/sqlite/mod.ts";
 import type { KeysOff } from "../../storage/log/mod.ts";
 import type { RequestContext } from "./request-context.ts";
-import { outlineOfWork } from "./request-way.ts";
+import { outlineOfWork } from "./request-routing.ts";
 import type { StatementWork } from "./statement-task.ts";
 
 const endsAtOnce = "it ends with its request or stream, so send it together with the statements that it is meant for";

@@ -21,7 +21,6 @@ export {
   unsoundReply,
 } from "./refusal-reply.ts";
 export type { RequestContext } from "./request-context.ts";
-export { RequestTable } from "./request-table.ts";
 export {
   forSession,
   impatient,
@@ -34,7 +33,8 @@ export {
   outlineOfWork,
   ownCaller,
   ownTerms,
-} from "./request-way.ts";
+} from "./request-routing.ts";
+export { RequestTable } from "./request-table.ts";
 export type { StatementWork } from "./statement-task.ts";
 export { Task } from "./task.ts";
 export type { ClusterEnd } from "./task-ends.ts";

@@ -5,7 +5,7 @@ import { plainOptions } from "../../sql/results/mod.ts";
 import { encodeNamedCommit } from "../../storage/work/mod.ts";
 import type { LocalOperations } from "./local-operations.ts";
 import type { LocalReply } from "./refusal-reply.ts";
-import { ownCaller, ownTerms } from "./request-way.ts";
+import { ownCaller, ownTerms } from "./request-routing.ts";
 import type { HeldUpload, UploadEnd } from "./upload-task.ts";
 import type { WriteLock } from "./write-lock.ts";
 

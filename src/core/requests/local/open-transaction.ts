@@ -10,7 +10,7 @@ import type { ReaderSession, SessionEvents } from "../../storage/threads/mod.ts"
 import type { SessionOrder } from "../../storage/work/mod.ts";
 import { EventTask, type TaskEvent } from "./event-task.ts";
 import type { RequestContext } from "./request-context.ts";
-import { impatient } from "./request-way.ts";
+import { impatient } from "./request-routing.ts";
 import type { StatementWork } from "./statement-task.ts";
 import type { WriteTurn } from "./write-turn.ts";
 

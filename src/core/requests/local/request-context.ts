@@ -46,7 +46,7 @@ export interface RequestContext {
   toBackground(message: ToBackground, transfer?: readonly ArrayBuffer[]): void;
   /** Removes an answered request and frees its cancel token. */
   end(task: Task): void;
-  isUnderWay(task: Task): boolean;
+  isInProgress(task: Task): boolean;
   /** Sets the cluster's ID. Called before this node founds a cluster. */
   found(clusterId: string): void;
 }

@@ -8,9 +8,9 @@ import { withRaftIndex } from "../../sql/results/mod.ts";
 import type { StatementRequest, ThreadResult, WatchedResults } from "../../storage/work/mod.ts";
 import type { DirectWrite } from "../../storage/writer/mod.ts";
 import { ReadTask } from "./read-task.ts";
-import type { LocalReply } from "./refusal-reply.ts";
 import {
   canceled,
+  type LocalReply,
   lossTexts,
   type NotLeader,
   refusalReply,
@@ -18,7 +18,7 @@ import {
   unknownReply,
 } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
-import { isWrite, mustMove, outlineOfWork } from "./request-way.ts";
+import { isWrite, mustMove, outlineOfWork } from "./request-routing.ts";
 import type { NodeAnswer } from "./task.ts";
 import { indexEnd } from "./task-ends.ts";
 import type { WriteTurn } from "./write-turn.ts";
@@ -137,7 +137,7 @@ export class StatementTask extends ReadTask {
 
   /** Ends a read with this error because it has waited too long for its turn. */
   expire(message: string): void {
-    if (!this.host.isUnderWay(this) || this.isReading || this.#isWrite) return;
+    if (!this.host.isInProgress(this) || this.isReading || this.#isWrite) return;
     this.#expiredError = message;
     this.host.dispatch({ type: "gone", request: this.id });
   }
@@ -300,7 +300,7 @@ export class StatementTask extends ReadTask {
   }
 
   override cancel(): void {
-    if (!this.host.isUnderWay(this)) return;
+    if (!this.host.isInProgress(this)) return;
     this.#isCanceled = true;
     if (this.isReading) this.host.pool.stop(this);
     else if ((this.#turn ?? this.#share)?.isWaiting === true || this.indexWait !== null)

@@ -150,7 +150,7 @@ export class UploadTask extends Task {
   }
 
   override cancel(): void {
-    if (!this.#host.isUnderWay(this)) return;
+    if (!this.#host.isInProgress(this)) return;
     this.#host.cancelTokens.stop(this.cancelToken);
     if (this.#step === "installing") this.#host.dispatch({ type: "gone", request: this.id });
     if (this.#step === "held") this.refused("gone");

@@ -27,7 +27,7 @@ export function addNodeGauges(
   addNetwork();
 
   function addRequests(): void {
-    gauge("quolite_requests_active", "Requests under way", ({ requestsUnderWay }) => requestsUnderWay);
+    gauge("quolite_requests_active", "Requests under way", ({ requestsInFlight }) => requestsInFlight);
     gauge("quolite_write_queue_requests", "Writes that wait for the writer", ({ node }) => node.writesWaiting);
     gauge("quolite_read_queue_requests", "Reads that wait for a reader", ({ pool }) => pool.waiting);
     gauge("quolite_readers", "Reader threads, by what they do", ({ pool: { readers, readersInUse } }) => [

@@ -164,7 +164,7 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
   }
 
   /** Number of this side's calls that have not ended. */
-  get callsUnderWay(): number {
+  get callsInFlight(): number {
     return this.#calls.size;
   }
 

@@ -24,10 +24,10 @@ function isForThread({ method, headers }: HttpRequest): boolean {
 /** Returns the app of a serving thread. It has a shortcut of its own, and passes all other requests to the main thread. */
 export const relayingApp = (
   shortcut: HttpApp["shortcut"],
-  link: Pick<Link<object, Pick<MainSide, "relay">>, "call" | "callsUnderWay">,
+  link: Pick<Link<object, Pick<MainSide, "relay">>, "call" | "callsInFlight">,
 ): HttpApp => ({
   shortcut: (request, connection) => {
-    if (link.callsUnderWay >= callsMax) return tooMany;
+    if (link.callsInFlight >= callsMax) return tooMany;
     return isForThread(request) ? shortcut(request, connection) : null;
   },
   fetch: async (request, connection) => {

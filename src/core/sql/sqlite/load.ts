@@ -92,8 +92,8 @@ function openingError(code: number, message: string): Error {
 }
 
 /** Runs PRAGMAs of a connection that is being opened. */
-function set(connection: Connection, sql: string, way: "run" | "runWithoutSchema" = "run"): void {
-  const result = connection[way](sql);
+function set(connection: Connection, sql: string, method: "run" | "runWithoutSchema" = "run"): void {
+  const result = connection[method](sql);
   if (!result.ok) throw openingError(result.error.code, result.error.message);
 }
 

@@ -14,7 +14,7 @@ export interface Truncation {
 }
 
 const version = 1;
-const at = { version: 0, isUnderWay: 2, segment: 4, index: 8, position: 16, end: 24 } as const;
+const at = { version: 0, isInProgress: 2, segment: 4, index: 8, position: 16, end: 24 } as const;
 
 /** Encodes the payload of a slot. Null means that no truncation is in progress. */
 export function encodeTruncation(truncation: Truncation | null): Uint8Array<ArrayBuffer> {
@@ -22,7 +22,7 @@ export function encodeTruncation(truncation: Truncation | null): Uint8Array<Arra
   const view = new DataView(payload.buffer);
   view.setUint16(at.version, version, true);
   if (truncation === null) return payload;
-  view.setUint8(at.isUnderWay, 1);
+  view.setUint8(at.isInProgress, 1);
   view.setUint32(at.segment, truncation.segment, true);
   setNatural(view, at.index, truncation.index);
   setNatural(view, at.position, truncation.position);
@@ -34,7 +34,7 @@ export function decodeTruncation(payload: Uint8Array<ArrayBuffer>): Outcome<Trun
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);
   if (payload.length < at.end || view.getUint16(at.version, true) !== version)
     return failed("was written by a newer version");
-  if (view.getUint8(at.isUnderWay) === 0) return done(null);
+  if (view.getUint8(at.isInProgress) === 0) return done(null);
   return done({
     index: logIndex(getNatural(view, at.index)),
     segment: segmentId(view.getUint32(at.segment, true)),

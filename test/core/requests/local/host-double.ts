@@ -75,7 +75,7 @@ export class HostDouble implements RequestContext {
   end(task: Task): void {
     if (this.tasks.delete(task.id)) this.cancelTokens.release(task.cancelToken);
   }
-  isUnderWay(task: Task): boolean {
+  isInProgress(task: Task): boolean {
     return this.tasks.has(task.id);
   }
   commit(through: number): void {

@@ -5,7 +5,7 @@ import {
   isRepeatable,
   mayArriveAgain,
   outlineOfWork,
-} from "../../../../src/core/requests/local/request-way.ts";
+} from "../../../../src/core/requests/local/request-routing.ts";
 import { open } from "../../this-runtime.ts";
 import { workOf } from "./leader-double.ts";
 import { close, execute, StreamClient, script } from "./stream-client.ts";
