@@ -248,7 +248,7 @@ const options = {
 };
 const app: HttpApp = {
   // Adapters have a faster path for answers without a promise.
-  shortcut(request, connection) {
+  fastPath(request, connection) {
     if (request.url.endsWith("?standard")) return null;
     return request.url.endsWith("/none") ? { status: 404, headers, body: null } : answer(request, connection);
   },
@@ -266,7 +266,7 @@ const server = await serveHttp(Number(process.env["QUOLITE_HTTP_THREADS"]) > 0 ?
   port: 0,
 });
 say(String(server.port));
-await serveHttp({ shortcut: () => text(""), fetch: () => new Response() }, { ...options, port: server.port }).catch(
+await serveHttp({ fastPath: () => text(""), fetch: () => new Response() }, { ...options, port: server.port }).catch(
   (error) => say(error.message),
 );
 

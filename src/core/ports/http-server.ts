@@ -37,7 +37,7 @@ export const responseOf = ({ status, headers, body }: HttpAnswer): Response => n
 export interface HttpApp {
   readonly fetch: (request: Request, connection: ConnectionInfo) => Response | Promise<Response>;
   /** Answers frequent requests without making a `Request` and a `Response`. Returns null if `fetch` has to answer. */
-  readonly shortcut: (request: HttpRequest, connection: ConnectionInfo) => HttpAnswer | Promise<HttpAnswer> | null;
+  readonly fastPath: (request: HttpRequest, connection: ConnectionInfo) => HttpAnswer | Promise<HttpAnswer> | null;
 }
 
 /** Answers a request for which the runtime has already created a `Request`. */
@@ -47,7 +47,7 @@ export function answerRequest(
   connection: ConnectionInfo,
   toResponse: (answer: HttpAnswer) => Response = responseOf,
 ): Response | Promise<Response> {
-  const answer = app.shortcut(request, connection);
+  const answer = app.fastPath(request, connection);
   return answer === null ? app.fetch(request, connection) : andThen(answer, toResponse);
 }
 

@@ -100,10 +100,10 @@ export class MemoryGuard {
         if (this.#isNext(request)) return take();
         return this.#mayWait(request) ? this.#wait(take, request.headers.get("authorization")) : responseOf(refusal);
       },
-      shortcut: (request, connection) => {
+      fastPath: (request, connection) => {
         // `fetch` can wait.
         if (!this.#isNext(request)) return this.#mayWait(request) ? null : refusal;
-        const answer = app.shortcut(request, connection);
+        const answer = app.fastPath(request, connection);
         return answer === null ? null : this.#count(answer);
       },
     };

@@ -51,7 +51,7 @@ export class Http1Connection implements GuardedResponse {
   readonly #parts: Http1Parts;
   readonly #info: SocketInfo;
   /** The way of the request in progress. "library-only" is final. */
-  #path: "none" | "shortcut" | "library" | "library-only" = "none";
+  #path: "none" | "fast-path" | "library" | "library-only" = "none";
   /** Bytes of the body that the library has yet to get. */
   #bodyBytesLeft = 0;
   /** Received bytes that have no way yet. */
@@ -74,7 +74,7 @@ export class Http1Connection implements GuardedResponse {
   }
 
   get headersSent(): boolean {
-    return this.#path !== "shortcut" || this.#chunks !== null;
+    return this.#path !== "fast-path" || this.#chunks !== null;
   }
 
   writeContinue(): void {
@@ -130,7 +130,7 @@ export class Http1Connection implements GuardedResponse {
       if (this.#bodyBytesLeft < 0) this.#giveUp();
       else if (head.bodyBytes > bodyBytesMax || !this.#mayCollect(bytes)) this.#pass(this.#takeHeld(), "library");
       else if (this.#bodyBytesLeft > 0) this.#awaitRest();
-      else this.#tryShortcut(head, bytes);
+      else this.#tryFastPath(head, bytes);
     }
   }
 
@@ -148,14 +148,14 @@ export class Http1Connection implements GuardedResponse {
     );
   }
 
-  #tryShortcut(head: PlainHead, bytes: Bytes): void {
+  #tryFastPath(head: PlainHead, bytes: Bytes): void {
     const { app, guard } = this.#parts;
     this.#takeHeld();
-    this.#path = "shortcut";
+    this.#path = "fast-path";
     if (!guard.begins(this.socket, arrived, this)) return;
-    let answer: ReturnType<HttpApp["shortcut"]> = failure;
+    let answer: ReturnType<HttpApp["fastPath"]> = failure;
     try {
-      answer = app.shortcut(new WholeRequest(head, copyFrom(bytes, head.text.length)), this.#info);
+      answer = app.fastPath(new WholeRequest(head, copyFrom(bytes, head.text.length)), this.#info);
     } catch {
       // The answer is a 500.
     }
@@ -196,7 +196,7 @@ export class Http1Connection implements GuardedResponse {
   #sent(isLast: boolean): void {
     this.#chunks = null;
     this.#parts.guard.ended(this.socket);
-    // Nothing begins on a connection whose way stays "shortcut".
+    // Nothing begins on a connection whose way stays "fast-path".
     if (isLast) this.socket.destroySoon();
     else this.#path = "none";
     this.#goOn();
@@ -211,7 +211,7 @@ export class Http1Connection implements GuardedResponse {
 
   /** Handles bytes and an end that had to wait for an answer of the shortcut. */
   #goOn(): void {
-    if (this.#path === "shortcut" || this.socket.destroyed) return;
+    if (this.#path === "fast-path" || this.socket.destroyed) return;
     if (this.#path === "none" && this.#isSilent()) this.socket.destroySoon();
     else if (this.#held !== null || this.socket.readableEnded) this.#giveUp();
   }
@@ -244,7 +244,7 @@ export class Http1Connection implements GuardedResponse {
     const { acceptHttp2, guard, http } = this.#parts;
     if (acceptHttp2 === null || this.#feed !== null || !beginsWith(bytes, http2Preface)) return false;
     // Staying in this state for good keeps the HTTP/1.1 parser away from the connection.
-    this.#path = "shortcut";
+    this.#path = "fast-path";
     http.rewind?.(socket, bytes);
     if (guard.upgraded(socket, arrived)) acceptHttp2(socket);
     else socket.destroy();
@@ -265,7 +265,7 @@ export class Http1Connection implements GuardedResponse {
   /** Pauses the socket while many bytes wait. A paused socket would not notice that its client has left. */
   #holdBack(): void {
     const { peers, guard } = this.#parts;
-    const heldBytes = this.#path === "shortcut" ? (this.#held?.length ?? 0) : 0;
+    const heldBytes = this.#path === "fast-path" ? (this.#held?.length ?? 0) : 0;
     const keptBytes = this.#feed?.keptBytes ?? 0;
     peers.pause(this.socket, heldBytes + keptBytes > waitingBytesMax);
     guard.awaitsHead(this.socket, this.#feed?.hasBegunHead === true);

@@ -17,14 +17,14 @@ const heldMsMax = 500;
 /** An app whose clients can be asked to leave. Until then it costs nothing. */
 export class PartingApp implements HttpApp {
   fetch: HttpApp["fetch"];
-  shortcut: HttpApp["shortcut"];
+  fastPath: HttpApp["fastPath"];
   #lastRequests = 0;
   /** Answers wait for this promise. */
   #held: Promise<void> | null = null;
 
-  constructor({ fetch, shortcut }: HttpApp) {
+  constructor({ fetch, fastPath }: HttpApp) {
     this.fetch = fetch;
-    this.shortcut = shortcut;
+    this.fastPath = fastPath;
   }
 
   /** Number of requests since `part`. */
@@ -34,13 +34,13 @@ export class PartingApp implements HttpApp {
 
   /** From now on, each answer closes its connection. So a client learns it before it sends another request. */
   part(): void {
-    const { fetch: handle, shortcut } = this;
+    const { fetch: handle, fastPath } = this;
     this.fetch = (request, connection) => {
       this.#lastRequests++;
       return andThen(handle(request, connection), (response) => this.#unlessHeld(lastResponse(response)));
     };
-    this.shortcut = (request, connection) => {
-      const answer = shortcut(request, connection);
+    this.fastPath = (request, connection) => {
+      const answer = fastPath(request, connection);
       if (answer === null) return null;
       this.#lastRequests++;
       return andThen(answer, (given) => this.#unlessHeld(lastAnswer(given)));

@@ -28,7 +28,7 @@ let finish: (answer: HttpAnswer) => void;
 let app: HttpApp;
 
 const use = (kb: number): void => files.put("/proc/self/status", Buffer.from(`VmRSS:\t9 kB\nRssAnon:\t  ${kb} kB\n`));
-const send = () => app.shortcut(request, connection);
+const send = () => app.fastPath(request, connection);
 
 beforeEach(() => {
   time = new VirtualTime();
@@ -46,7 +46,7 @@ beforeEach(() => {
     }
   });
   app = new MemoryGuard({ clock, timers: time, files }, 1000 * 1024).around({
-    shortcut: () =>
+    fastPath: () =>
       new Promise((resolve) => {
         finish = resolve;
       }),
@@ -126,7 +126,7 @@ test("a short request waits for memory, or until another has its answer, but not
   use(900);
   send();
   const get = { ...request, method: "GET" };
-  expect(app.shortcut(get, connection)).toBeNull();
+  expect(app.fastPath(get, connection)).toBeNull();
   const statuses: number[] = [];
   const ask = async (): Promise<void> => {
     const { status } = await app.fetch(new Request(request.url), connection);
@@ -165,7 +165,7 @@ test("a waiting request begins as soon as another has its answer, and later ones
   ask("second");
   await time.pass(0);
   expect(begun).toEqual([]);
-  expect(app.shortcut({ ...request, method: "GET" }, connection)).toBeNull();
+  expect(app.fastPath({ ...request, method: "GET" }, connection)).toBeNull();
   finish({ status: 200, headers: {}, body: null });
   await time.pass(0);
   expect(begun).toEqual(["first"]);
@@ -220,9 +220,9 @@ test("a container with 512 MiB is guarded, unlike a large machine with -memory-m
   const guardWith = (systemBytesMax: number) =>
     memoryGuardFor({ clock: time, timers: time, files }, { processBytesMax: 2 ** 29, systemBytesMax }, false);
   expect(guardWith(2 ** 33)).toBeNull();
-  const guarded = guardWith(2 ** 29)?.around({ fetch: () => new Response(), shortcut: () => new Promise(() => {}) });
+  const guarded = guardWith(2 ** 29)?.around({ fetch: () => new Response(), fastPath: () => new Promise(() => {}) });
   watchCollections().mockImplementation(() => use(450_000));
   use(450_000);
-  expect(guarded?.shortcut(request, connection)).toBeInstanceOf(Promise);
-  expect(guarded?.shortcut(request, connection)).toEqual(refused);
+  expect(guarded?.fastPath(request, connection)).toBeInstanceOf(Promise);
+  expect(guarded?.fastPath(request, connection)).toEqual(refused);
 });

@@ -4,9 +4,9 @@ import type { Service } from "../../service/mod.ts";
 import { hranaWebSockets } from "../hrana/mod.ts";
 import { type ApiEnv, createApi, type HttpConfig, internalError, send } from "../http/mod.ts";
 import { browserRules, checkQuery, recordRequests, requestContext } from "../middleware/mod.ts";
+import { fastPathTo } from "./fast-path.ts";
 import { handlerOf } from "./route.ts";
 import { routeTable } from "./route-table.ts";
-import { shortcutTo } from "./shortcut.ts";
 import { type ImportAs, importWithin } from "./statements.ts";
 
 /** A Hono app with a shortcut and WebSockets for the servers of this project. */
@@ -26,7 +26,7 @@ export function createApp(service: Service, config: HttpConfig): App {
   app.notFound((c) => c.body(null, 404));
   app.onError((error, c) => send(c, internalError(error, config)));
   return Object.assign(app, {
-    shortcut: shortcutTo(table, api),
+    fastPath: fastPathTo(table, api),
     webSockets: hranaWebSockets(api),
     importAs: importWithin(api),
   });
@@ -38,8 +38,8 @@ const statementPaths = /^\/(?:db\/(?:execute|query|request)$|v\d)/;
 export function createStatementApp(
   service: Service,
   config: HttpConfig,
-): Pick<HttpApp, "shortcut"> & { readonly webSockets: WebSocketApp } {
+): Pick<HttpApp, "fastPath"> & { readonly webSockets: WebSocketApp } {
   const api = createApi(service, config);
   const table = Object.entries(routeTable(api)).filter(([path]) => statementPaths.test(path));
-  return { shortcut: shortcutTo(Object.fromEntries(table), api), webSockets: hranaWebSockets(api) };
+  return { fastPath: fastPathTo(Object.fromEntries(table), api), webSockets: hranaWebSockets(api) };
 }

@@ -17,11 +17,11 @@ import {
   textError,
   writeJson,
 } from "../http/mod.ts";
-import type { ShortcutRoute } from "./route.ts";
+import type { FastPathRoute } from "./route.ts";
 import { asksForEvents, eventTermsOf, sendEvents } from "./subscriptions.ts";
 
 /** `/nodes`: every node as this one sees it. */
-export const nodes: ShortcutRoute = {
+export const nodes: FastPathRoute = {
   permissions: ["status"],
   async answer(_, context) {
     const { nonvoters, timeoutMs, retries, nodesAsArray, pretty } = context.parameters;

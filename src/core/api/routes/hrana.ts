@@ -1,10 +1,10 @@
 import type { HranaFormat } from "../../sql/results/mod.ts";
 import { type SubmitBody, submitHrana, submitProtobuf } from "../hrana/mod.ts";
 import type { ApiHandler } from "../http/mod.ts";
-import type { ShortcutRoute } from "./route.ts";
+import type { FastPathRoute } from "./route.ts";
 
 /** Requests of libSQL's clients. Errors are JSON, those of missing permissions included. */
-const hranaRoute = (format: HranaFormat, submit?: SubmitBody): ShortcutRoute => ({
+const hranaRoute = (format: HranaFormat, submit?: SubmitBody): FastPathRoute => ({
   counter: "requests",
   permissions: null,
   answer: (request, context) => submitHrana(format, request, context, submit),

@@ -19,10 +19,10 @@ import {
   writeJson,
   writeString,
 } from "../http/mod.ts";
-import type { RouteTable, ShortcutRoute } from "./route.ts";
+import type { FastPathRoute, RouteTable } from "./route.ts";
 
 /** `/status`: a report on the whole node, or on the part that `key` names. */
-export const status: ShortcutRoute = {
+export const status: FastPathRoute = {
   counter: "num_status",
   permissions: ["status"],
   async answer(_, context) {
@@ -59,7 +59,7 @@ function untyped(value: PlainValue): PlainValue {
 const headers: Answer["headers"] = { "Content-Type": contentTypes.text };
 
 /** `/readyz`: tells whether the node is ready for requests. One line per check, up to the first that fails. */
-export const readyz: ShortcutRoute = {
+export const readyz: FastPathRoute = {
   counter: "num_readyz",
   permissions: ["ready"],
   async answer(_, { service, parameters: { noleader, sync, timeoutMs, retries } }) {

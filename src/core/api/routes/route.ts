@@ -43,8 +43,8 @@ export function entryTo(
   return failed(textError(400, "db can't be used with this route"));
 }
 
-/** A route that works without Hono too: see `shortcut.ts`. */
-export interface ShortcutRoute extends Rules {
+/** A route that works without Hono too: see `fastPath.ts`. */
+export interface FastPathRoute extends Rules {
   answer(request: HttpRequest, context: RouteContext): Answer | Promise<Answer>;
 }
 
@@ -54,7 +54,7 @@ export interface HonoRoute extends Rules {
   readonly handler: ApiHandler;
 }
 
-export type Route = ShortcutRoute | HonoRoute;
+export type Route = FastPathRoute | HonoRoute;
 
 /**
  * Routes by path, then by method. `*` stands for all methods. HEAD works only where it is named: elsewhere it would begin a backup or a

@@ -30,10 +30,10 @@ import {
   textError,
   useBody,
 } from "../http/mod.ts";
-import type { ShortcutRoute } from "./route.ts";
+import type { FastPathRoute } from "./route.ts";
 
 /** `/db/execute`: statements that write. */
-export const execute: ShortcutRoute = {
+export const execute: FastPathRoute = {
   counter: "executions",
   permissions: ["execute"],
   isInDatabase: true,
@@ -50,7 +50,7 @@ function answerAsJson(request: HttpRequest, context: RouteContext): Answer | Pro
 }
 
 /** `/db/query`: statements that read. */
-export const query: ShortcutRoute = {
+export const query: FastPathRoute = {
   counter: "queries",
   permissions: ["query"],
   isInDatabase: true,
@@ -63,7 +63,7 @@ export const query: ShortcutRoute = {
 };
 
 /** `/db/request`: statements that read and write. Their body is always JSON. */
-export const request: ShortcutRoute = {
+export const request: FastPathRoute = {
   counter: "requests",
   permissions: ["query", "execute"],
   isInDatabase: true,
@@ -73,7 +73,7 @@ export const request: ShortcutRoute = {
 const modes: ReadonlySet<string> = new Set(["deferred", "immediate", "concurrent", "readonly"]);
 const noHeaders = {};
 
-const ownRoute = (answer: (request: HttpRequest, context: RouteContext) => Promise<Answer>): ShortcutRoute => ({
+const ownRoute = (answer: (request: HttpRequest, context: RouteContext) => Promise<Answer>): FastPathRoute => ({
   counter: "requests",
   permissions: null,
   answer,
@@ -91,7 +91,7 @@ export const begin = ownRoute(async (_request, context) => {
   return { status: 200, headers: noHeaders, body: JSON.stringify({ tx: tokenOf(begun.value ?? "") }) };
 });
 
-const endRoute = (sql: "COMMIT" | "ROLLBACK"): ShortcutRoute =>
+const endRoute = (sql: "COMMIT" | "ROLLBACK"): FastPathRoute =>
   ownRoute(async (_request, context) => {
     const { baton } = context.parameters;
     if (baton === null) return textError(400, "the parameter tx is missing");

@@ -30,8 +30,8 @@ export class BusyPoll {
   around(app: HttpApp): HttpApp {
     return {
       fetch: (request, connection) => this.#await(app.fetch(request, connection)),
-      shortcut: (request, connection) => {
-        const answer = app.shortcut(request, connection);
+      fastPath: (request, connection) => {
+        const answer = app.fastPath(request, connection);
         return answer === null ? null : this.#await(answer);
       },
     };

@@ -23,12 +23,12 @@ function isForThread({ method, headers }: HttpRequest): boolean {
 
 /** Returns the app of a serving thread. It has a shortcut of its own, and passes all other requests to the main thread. */
 export const relayingApp = (
-  shortcut: HttpApp["shortcut"],
+  fastPath: HttpApp["fastPath"],
   link: Pick<Link<object, Pick<MainSide, "relay">>, "call" | "callsInFlight">,
 ): HttpApp => ({
-  shortcut: (request, connection) => {
+  fastPath: (request, connection) => {
     if (link.callsInFlight >= callsMax) return tooMany;
-    return isForThread(request) ? shortcut(request, connection) : null;
+    return isForThread(request) ? fastPath(request, connection) : null;
   },
   fetch: async (request, connection) => {
     const { method, url } = request;

@@ -29,7 +29,7 @@ export function runServing(scope: WorkerScope, ports: ServingPorts): void {
     async listen({ tls, ...options }) {
       const refused = (remoteAddress: string, reason: string): void =>
         link.notify("refusedHandshake", { remoteAddress, reason });
-      const app = relayingApp(shortcut, link);
+      const app = relayingApp(fastPath, link);
       const served = data.polls ? new BusyPoll(ports).around(app) : app;
       server = await ports.serveHttp(served, { ...options, webSockets, https: tls && { tls, refused } });
     },
@@ -46,7 +46,7 @@ export function runServing(scope: WorkerScope, ports: ServingPorts): void {
   const reads = new ThreadReads(ports, data, link, metrics.db);
   const users = new RemoteUsers(link, clock, data.versions);
   const service = remoteService(link, reads, () => memberUrls);
-  const { shortcut, webSockets } = createStatementApp(service, {
+  const { fastPath, webSockets } = createStatementApp(service, {
     ...data.api,
     authorizer: data.hasUsers ? users.authorize : null,
     userOf: users.userOf,

@@ -11,7 +11,7 @@ const request: HttpRequest = {
 };
 const connection: ConnectionInfo = { isClosed: () => false, remoteAddress: "" };
 const answer: HttpAnswer = { status: 200, headers: {}, body: null };
-const appOf = (shortcut: HttpApp["shortcut"]): HttpApp => ({ shortcut, fetch: () => new Response() });
+const appOf = (fastPath: HttpApp["fastPath"]): HttpApp => ({ fastPath, fetch: () => new Response() });
 
 let nowMs: number;
 let soon: (() => void)[];
@@ -37,7 +37,7 @@ beforeEach(() => {
 describe("after an answer main", () => {
   test("stays awake for a moment, and as long as clients come back in it", () => {
     for (let asked = 0; asked < 1000; asked++) {
-      expect(app.shortcut(request, connection)).toBe(answer);
+      expect(app.fastPath(request, connection)).toBe(answer);
       expect(turns(1)).toBe(1);
     }
     expect(turns()).toBeLessThan(5);
@@ -46,7 +46,7 @@ describe("after an answer main", () => {
   test("hardly ever does where nobody comes back", () => {
     let awake = 0;
     for (let asked = 0; asked < 10_000; asked++) {
-      app.shortcut(request, connection);
+      app.fastPath(request, connection);
       awake += turns();
       nowMs += 10;
     }
@@ -65,7 +65,7 @@ describe("after an answer main", () => {
           }),
       ),
     );
-    const answered = slow.shortcut(request, connection);
+    const answered = slow.fastPath(request, connection);
     expect(turns()).toBe(0);
     end(answer);
     expect(await answered).toBe(answer);

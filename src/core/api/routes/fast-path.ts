@@ -12,18 +12,18 @@ import {
   strayDatabaseWord,
   textError,
 } from "../http/mod.ts";
-import { entryTo, type RouteTable, type ShortcutRoute } from "./route.ts";
+import { entryTo, type FastPathRoute, type RouteTable } from "./route.ts";
 
 /**
  * Answers the table's direct routes without Hono, by the same rules. Hono's context, middleware and headers cost 1.7 times
  * the CPU time for each statement request (64 clients on Node). Their answers are JSON by default.
  */
-export function shortcutTo(
+export function fastPathTo(
   table: RouteTable,
   { service, config, bodyMemory, targets, recorder, guard, logins }: Api,
-): HttpApp["shortcut"] {
+): HttpApp["fastPath"] {
   /** By method, then by path. */
-  const routes = new Map<string, Map<string, ShortcutRoute>>();
+  const routes = new Map<string, Map<string, FastPathRoute>>();
   // Hono takes the body out of an answer to HEAD.
   for (const [path, methods] of Object.entries(table))
     for (const [method, route] of Object.entries(methods))

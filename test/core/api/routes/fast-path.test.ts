@@ -63,7 +63,7 @@ async function compare(
     const [quick, slow] = [new FakeNode(services, config), new FakeNode(services, config)];
     const request = () =>
       new Request(`http://here:4001${path}`, { method, headers: sent, body: method === "GET" ? null : "[]" });
-    const answer = await quick.app.shortcut(request(), connection);
+    const answer = await quick.app.fastPath(request(), connection);
     expect(answer).not.toBeNull();
     const { status = 0, headers = {}, body = null } = answer ?? {};
     const expected = await outcomeOf(slow, await slow.app.fetch(request(), connection));
@@ -97,6 +97,6 @@ test.each([
   ["GET", "/constructor"],
 ])("%s %s needs Hono, and nothing has happened before", (method, path) => {
   const node = new FakeNode();
-  expect(node.app.shortcut(new Request(`http://here:4001${path}`, { method }), connection)).toBeNull();
+  expect(node.app.fastPath(new Request(`http://here:4001${path}`, { method }), connection)).toBeNull();
   expect([node.calls, node.metrics]).toEqual([[], new FakeNode().metrics]);
 });
