@@ -7,7 +7,7 @@ import {
   listenOn,
   type ServeHttp,
 } from "../../core/ports/mod.ts";
-import { PartingApp, untilParted, WebSockets } from "../http/mod.ts";
+import { DrainingApp, untilParted, WebSockets } from "../http/mod.ts";
 import { timers } from "./clock.ts";
 import { ListeningSocket } from "./listening-socket.ts";
 import { tooOld } from "./old-deno.ts";
@@ -41,7 +41,7 @@ export const serveHttp: ServeHttp = async (app, options) => {
     async (name) => (await lookup(name, { order: "ipv4first" })).address,
     (hostname) => {
       const force = new AbortController();
-      const parting = new PartingApp(app);
+      const draining = new DrainingApp(app);
       const webSockets = new WebSockets(options.webSockets, timers);
       let inFlight = 0;
       let closing = false;
@@ -57,7 +57,7 @@ export const serveHttp: ServeHttp = async (app, options) => {
         inFlight++;
         info.completed.then(ended, ended);
         const connection = new Connection(request, info);
-        const response = answerRequest(parting, request, connection);
+        const response = answerRequest(draining, request, connection);
         // Deno never reports a disconnection from before the first check, and the client's statement would keep running.
         if (response instanceof Promise) connection.isClosed();
         return response;
@@ -101,7 +101,7 @@ export const serveHttp: ServeHttp = async (app, options) => {
         webSockets.leave();
         // `shutdown` cuts off the bodies of requests in progress, so it has to wait for them.
         const parted = {
-          app: parting,
+          app: draining,
           inFlight: () => inFlight + webSockets.inFlight(),
           hasArrivals: () => socket?.hasArrivals === true,
           stopListening,

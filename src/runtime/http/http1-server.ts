@@ -1,10 +1,10 @@
 import type { ClosingTimes, HttpApp, HttpServerOptions } from "../../core/ports/mod.ts";
 import type { ClientSocket } from "../shared/mod.ts";
 import { ConnectionGuard, type GuardedRequest, refusalText, say } from "./connection-guard.ts";
+import { DrainingApp, type DrainingServer, untilParted } from "./draining.ts";
 import { fetchListener, plainResponse } from "./fetch-listener.ts";
 import { Http1Connection, type Http1Parts } from "./http1-connection.ts";
 import { type GuardedListener, type HttpCalls, type HttpFault, httpOptions } from "./node-http.ts";
-import { PartingApp, type PartingServer, untilParted } from "./parting.ts";
 import { WebSocketUpgrades } from "./web-socket-upgrades.ts";
 import { WebSockets } from "./web-sockets.ts";
 
@@ -30,7 +30,7 @@ function headerRefusalOf({ httpVersion, headers }: GuardedRequest): [status: 400
 
 /** Serves HTTP/1.1 and WebSockets on the connections that it is given, with or without TLS. */
 export class Http1Server {
-  readonly #parts: Http1Parts & { readonly app: PartingApp };
+  readonly #parts: Http1Parts & { readonly app: DrainingApp };
   readonly #sharing: HttpServerOptions["sharing"];
   readonly #webSockets: WebSockets;
 
@@ -42,7 +42,7 @@ export class Http1Server {
     acceptHttp2: Http1Parts["acceptHttp2"] = null,
   ) {
     const { timers } = peers;
-    const app = new PartingApp(served);
+    const app = new DrainingApp(served);
     const guard = new ConnectionGuard(options, timers);
     const connections: Http1Parts["connections"] = new WeakMap();
     const connectionOf = (stream: object): Http1Connection => connections.get(stream) as Http1Connection;
@@ -102,17 +102,17 @@ export class Http1Server {
   }
 
   /** Lets clients leave, and then closes all connections. `front` is the owner of the port, with its own requests. */
-  async close(front: Pick<PartingServer, "inFlight" | "stopListening">, times: ClosingTimes): Promise<void> {
+  async close(front: Pick<DrainingServer, "inFlight" | "stopListening">, times: ClosingTimes): Promise<void> {
     const { app, guard, peers } = this.#parts;
     this.#webSockets.leave();
-    const parting = {
+    const draining = {
       app,
       sharing: this.#sharing,
       inFlight: () => front.inFlight() + guard.inFlight() + this.#webSockets.inFlight(),
       stopListening: front.stopListening,
       closeIdle: () => guard.closeIdle(),
     };
-    await untilParted(parting, peers.timers, times);
+    await untilParted(draining, peers.timers, times);
     this.#webSockets.end();
     guard.closeAll();
   }

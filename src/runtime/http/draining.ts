@@ -15,7 +15,7 @@ const pauseMsMax = 100;
 const heldMsMax = 500;
 
 /** An app whose clients can be asked to leave. Until then it costs nothing. */
-export class PartingApp implements HttpApp {
+export class DrainingApp implements HttpApp {
   fetch: HttpApp["fetch"];
   fastPath: HttpApp["fastPath"];
   #lastRequests = 0;
@@ -70,8 +70,8 @@ function lastResponse(response: Response): Response {
 }
 
 /** A server that is about to close. */
-export interface PartingServer {
-  readonly app: PartingApp;
+export interface DrainingServer {
+  readonly app: DrainingApp;
   readonly sharing?: PortSharing | undefined;
   /** Returns the number of requests that are being answered. */
   inFlight(): number;
@@ -87,7 +87,7 @@ export interface PartingServer {
  * The remaining connections can be closed then.
  */
 export async function untilParted(
-  { app, sharing, inFlight, hasArrivals, stopListening, closeIdle }: PartingServer,
+  { app, sharing, inFlight, hasArrivals, stopListening, closeIdle }: DrainingServer,
   timers: Timers,
   { noticeMs, graceMs }: ClosingTimes,
 ): Promise<void> {
