@@ -145,14 +145,14 @@ describe("a cluster with credentials", () => {
     test("calls need credentials, and pages are for members", async () => {
       const parameters = parseParameters("timeout=1s");
       if (!parameters.ok) throw new Error(parameters.error);
-      const terms = parameters.value.terms.query;
+      const requestOptions = parameters.value.requestOptions.query;
       const backup = { format: "binary", vacuum: false, tables: [], noleader: true } as const;
       const ask = { first: 1, hashes: new BigUint64Array(0) };
       const calls = [
         () => endOf("read-index", { term: term(1) }),
-        () => endOf("statements", { endpoint: "execute", format: "json", terms, write: null }),
-        () => endOf("statements", { endpoint: "query", format: "json", terms, write: null }),
-        () => endOf("statements", { endpoint: "query", format: "json", terms, write: null }, basic("node")),
+        () => endOf("statements", { endpoint: "execute", format: "json", requestOptions, write: null }),
+        () => endOf("statements", { endpoint: "query", format: "json", requestOptions, write: null }),
+        () => endOf("statements", { endpoint: "query", format: "json", requestOptions, write: null }, basic("node")),
         () => endOf("backup", backup),
         () => endOf("backup", backup, basic("node")),
         () => endOf("load", {}),

@@ -20,7 +20,7 @@ const callOf = (endpoint: StatementEndpoint, sql: string, level: ReadLevel): Sta
   endpoint,
   format: "json",
   body: new TextEncoder().encode(JSON.stringify([sql])),
-  terms: {
+  requestOptions: {
     options: plainOptions,
     level,
     freshnessMs: 0,

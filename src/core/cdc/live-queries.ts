@@ -5,8 +5,8 @@ import type {
   EventsReply,
   LiveReads,
   LogSubscription,
+  RequestOptions,
   Snapshots,
-  StatementTerms,
   WatchCall,
 } from "../service/mod.ts";
 import { ChangedPages } from "./changed-pages.ts";
@@ -102,7 +102,7 @@ export class LiveQueries {
     return resultBytes >= this.#resultBytesMax;
   }
 
-  #query(sql: string, options: StatementTerms["options"]): LiveQuery {
+  #query(sql: string, options: RequestOptions["options"]): LiveQuery {
     const key = JSON.stringify([sql, { ...options, dbTimeoutMs: 0 }]);
     const known = this.#queries.get(key);
     if (known !== undefined) return known;
@@ -193,7 +193,7 @@ export class LiveQueries {
   }
 
   /** Runs queries with these options, all at one index. */
-  async #run(queries: readonly LiveQuery[], options: StatementTerms["options"]): Promise<void> {
+  async #run(queries: readonly LiveQuery[], options: RequestOptions["options"]): Promise<void> {
     this.#runs++;
     for (const query of queries) query.isRunning = true;
     const texts = queries.map(({ sql }) => sql);

@@ -1,5 +1,5 @@
 import { type Hasher, type LogIndex, logIndex, type Reservation } from "../base/mod.ts";
-import type { StatementTerms, WatchedResult } from "../service/mod.ts";
+import type { RequestOptions, WatchedResult } from "../service/mod.ts";
 import type { ChangedPages } from "./changed-pages.ts";
 import { QueryResult } from "./query-result.ts";
 
@@ -23,7 +23,7 @@ export interface Watcher {
 /** One query, for all clients that watch it. */
 export class LiveQuery {
   readonly sql: string;
-  readonly options: StatementTerms["options"];
+  readonly options: RequestOptions["options"];
   readonly watchers = new Set<Watcher>();
   /** Null: it has not run yet. */
   result: QueryResult | null = null;
@@ -41,7 +41,7 @@ export class LiveQuery {
   #endedMs = Number.NEGATIVE_INFINITY;
   #tookMs = 0;
 
-  constructor(sql: string, options: StatementTerms["options"], hasher: Hasher, memory: Reservation) {
+  constructor(sql: string, options: RequestOptions["options"], hasher: Hasher, memory: Reservation) {
     this.memory = memory;
     this.sql = sql;
     this.options = options;

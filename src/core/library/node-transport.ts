@@ -27,9 +27,9 @@ import type {
   EventsReply,
   Refusal,
   Reply,
+  RequestOptions,
   Service,
   StatementCall,
-  StatementTerms,
 } from "../service/mod.ts";
 import type { ClientOrder } from "../sql/request/mod.ts";
 import { choiceOf, plainOptions } from "../sql/results/mod.ts";
@@ -54,7 +54,7 @@ function withOwnBody(request: Request): Request {
   return new Request(url, options);
 }
 
-const terms: StatementTerms = Object.freeze({
+const requestOptions: RequestOptions = Object.freeze({
   options: plainOptions,
   level: "linearizable",
   freshnessMs: 0,
@@ -74,7 +74,7 @@ class DirectCall implements StatementCall {
   readonly endpoint = "request";
   readonly format = "single";
   readonly direct: DirectWrite;
-  readonly terms = terms;
+  readonly requestOptions = requestOptions;
   readonly #request: () => object;
   #body: Uint8Array<ArrayBuffer> | null = null;
 
@@ -107,7 +107,7 @@ export class NodeTransport implements Transport {
   /** The transport of the first database, which may be this one. */
   readonly #first: NodeTransport;
   readonly #name: string | null;
-  readonly #terms: StatementTerms;
+  readonly #requestOptions: RequestOptions;
   /** The reason why the node is not open. */
   #fault = "the database is not open";
   /** Direct reads and writes know only the first database. */
@@ -130,7 +130,8 @@ export class NodeTransport implements Transport {
     this.#removeFiles = removeFiles;
     this.#first = named?.first ?? this;
     this.#name = named?.name ?? null;
-    this.#terms = named === null ? terms : { ...terms, options: { ...plainOptions, database: named.name } };
+    this.#requestOptions =
+      named === null ? requestOptions : { ...requestOptions, options: { ...plainOptions, database: named.name } };
     this.#following = named === null ? new Set() : named.first.#following;
     if (named !== null) return;
     node.ended.then((end) => {
@@ -143,17 +144,20 @@ export class NodeTransport implements Transport {
   }
 
   async order(order: ClientOrder): Promise<void> {
-    const reply = await this.#reply({ endpoint: "execute", format: "databases", body: encode(order), terms }, null);
+    const reply = await this.#reply(
+      { endpoint: "execute", format: "databases", body: encode(order), requestOptions },
+      null,
+    );
     if (reply.type === "text" && reply.status === 409) throw failure("DATABASE_EXISTS", reply.message);
     await textOf(reply);
   }
 
   async send(request: HranaRequest, signal: AbortSignal | null): Promise<unknown> {
-    return JSON.parse(await textOf(await this.#reply(callOf(request, this.#terms), signal)));
+    return JSON.parse(await textOf(await this.#reply(callOf(request, this.#requestOptions), signal)));
   }
 
   async stream(request: HranaRequest, signal: AbortSignal | null): Promise<ReadableStream<Uint8Array>> {
-    const reply = await this.#reply(callOf(request, this.#terms), signal);
+    const reply = await this.#reply(callOf(request, this.#requestOptions), signal);
     return reply.type === "stream" ? reply.body : new Blob([await textOf(reply)]).stream();
   }
 
@@ -194,11 +198,18 @@ export class NodeTransport implements Transport {
     if (source.type === "changes") {
       const since = source.since === null ? null : logIndex(source.since);
       return service.changes(
-        { ...call, ...choiceOf(this.#terms.options), since, tables: source.tables, rowIdsOnly: false, exact: true },
+        {
+          ...call,
+          ...choiceOf(this.#requestOptions.options),
+          since,
+          tables: source.tables,
+          rowIdsOnly: false,
+          exact: true,
+        },
         caller,
       );
     }
-    const options = { ...this.#terms.options, exact: true };
+    const options = { ...this.#requestOptions.options, exact: true };
     const pace = { intervalMs: liveIntervalMs, refreshMs: null };
     return service.watch(
       { ...call, ...pace, queries: [source.sql], options, hasPositions: true, patch: false },
@@ -229,11 +240,11 @@ export class NodeTransport implements Transport {
   }
 }
 
-const callOf = (request: HranaRequest, terms: StatementTerms): StatementCall => ({
+const callOf = (request: HranaRequest, requestOptions: RequestOptions): StatementCall => ({
   endpoint: "request",
   format: formatOf(request),
   body: encode(request),
-  terms,
+  requestOptions,
 });
 
 /** Returns a caller that the node takes for disconnected once the signal is aborted. */

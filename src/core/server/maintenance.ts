@@ -150,9 +150,9 @@ export class Maintenance {
     const { clock, log } = this.#ports;
     const [count, failed, durationMs] = job.counters;
     const beganMs = clock.monotonicMs();
-    const terms = { options: plainOptions, level: "weak", freshnessMs: 0, freshnessStrict: false } as const;
+    const requestOptions = { options: plainOptions, level: "weak", freshnessMs: 0, freshnessStrict: false } as const;
     const body = new TextEncoder().encode(job.sql);
-    const fault = await this.#node.run({ endpoint: "execute", format: "text", body, terms });
+    const fault = await this.#node.run({ endpoint: "execute", format: "text", body, requestOptions });
     const tookMs = clock.monotonicMs() - beganMs;
     if (fault === null) {
       this.#store[count]++;

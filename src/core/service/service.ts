@@ -72,7 +72,7 @@ export interface ForwardCall {
 }
 
 /** Options of a statement request. Frozen, and shared between requests. */
-export interface StatementTerms extends ForwardCall {
+export interface RequestOptions extends ForwardCall {
   readonly options: StatementOptions;
   readonly level: ReadLevel;
   /** 0: off. Negative: always stale. */
@@ -88,7 +88,7 @@ export interface StatementCall {
   body: Uint8Array<ArrayBuffer>;
   /** See `StatementWork`. */
   readonly direct?: DirectWrite;
-  readonly terms: StatementTerms;
+  readonly requestOptions: RequestOptions;
 }
 
 /** Request to `/db/execute?queue`. The body is JSON, owned as in `StatementCall`. */

@@ -13,10 +13,13 @@ class QueryFault extends Error {}
 /** Returns the context in which a query gives its values as they are stored, in the form that `ResultSplitter` reads. */
 function exactly(context: RouteContext): RouteContext {
   const { parameters } = context;
-  const { query } = parameters.terms;
+  const { query } = parameters.requestOptions;
   const { qualifyColumns, rowsMax, dbTimeoutMs } = query.options;
   const options = { ...plainOptions, ...choiceOf(query.options), exact: true, qualifyColumns, rowsMax, dbTimeoutMs };
-  return { ...context, parameters: { ...parameters, terms: { ...parameters.terms, query: { ...query, options } } } };
+  return {
+    ...context,
+    parameters: { ...parameters, requestOptions: { ...parameters.requestOptions, query: { ...query, options } } },
+  };
 }
 
 interface CsvForm {

@@ -107,11 +107,11 @@ export class ImportRequests {
     const { service, parameters, caller: own } = this.#context;
     const { authorization, remoteAddress } = own;
     const caller = isCleanup ? { authorization, remoteAddress, isClosed: () => false } : own;
-    const { execute } = parameters.terms;
+    const { execute } = parameters.requestOptions;
     const { dbTimeoutMs } = execute.options;
     const options = { ...plainOptions, ...choiceOf(execute.options), transaction: format === "json", dbTimeoutMs };
-    const terms = { ...execute, options, timeoutMs: this.#timeoutMs };
-    const reply = await service.submit({ endpoint: "execute", format, body, terms }, caller);
+    const requestOptions = { ...execute, options, timeoutMs: this.#timeoutMs };
+    const reply = await service.submit({ endpoint: "execute", format, body, requestOptions }, caller);
     if (reply.type === "error") throw new ImportEnd(textError(500, reply.message));
     if (reply.type !== "json" && reply.type !== "stream")
       throw new ImportEnd(refusalAnswer(reply, { status: 503, message: "store not open" }, this.#context));

@@ -82,10 +82,10 @@ export async function submitBody(
   { service, config, caller }: HranaContext,
   protobufRows = false,
 ): Promise<Answer> {
-  const { query } = parameters.terms;
+  const { query } = parameters.requestOptions;
   const options = protobufRows ? { ...query.options, protobufRows } : query.options;
-  const terms = { ...query, options, level: "linearizable", redirect: false } as const;
-  const reply = await service.submit({ endpoint, format, body, terms }, caller);
+  const requestOptions = { ...query, options, level: "linearizable", redirect: false } as const;
+  const reply = await service.submit({ endpoint, format, body, requestOptions }, caller);
   if (reply.type === "json" || reply.type === "stream") config.metrics.http.request_stmts_rx += reply.statements ?? 0;
   return answerOf(reply, format);
 }

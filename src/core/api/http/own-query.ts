@@ -12,10 +12,10 @@ export async function ownQuery(
   dbTimeoutMs: number,
   { service, parameters, caller }: RouteContext,
 ): Promise<readonly OwnRow[] | NoResults> {
-  const { query } = parameters.terms;
-  const terms = { ...query, options: { ...plainOptions, ...choiceOf(query.options), dbTimeoutMs } };
+  const { query } = parameters.requestOptions;
+  const requestOptions = { ...query, options: { ...plainOptions, ...choiceOf(query.options), dbTimeoutMs } };
   const body = new TextEncoder().encode(sql);
-  const reply = await service.submit({ endpoint: "query", format: "text", body, terms }, caller);
+  const reply = await service.submit({ endpoint: "query", format: "text", body, requestOptions }, caller);
   if (reply.type !== "json" && reply.type !== "stream") return reply;
   const answer: { results: { values?: OwnRow[]; error?: string }[]; error?: string } = JSON.parse(
     await new Response(reply.body).text(),

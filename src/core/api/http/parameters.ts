@@ -8,18 +8,18 @@ import {
   parseGoDuration,
   resultLimitMax,
 } from "../../base/mod.ts";
-import type { BackupFormat, ReadLevel, StatementTerms } from "../../service/mod.ts";
+import type { BackupFormat, ReadLevel, RequestOptions } from "../../service/mod.ts";
 import type { StatementEndpoint, StatementOptions } from "../../sql/results/mod.ts";
 import { parseQueryString } from "./query-string.ts";
 
 /** The parameters of a query string. Frozen, and shared by all requests with the same query string. */
 export interface Parameters {
   /** The terms of a statement request, by endpoint. */
-  readonly terms: Readonly<Record<StatementEndpoint, StatementTerms>>;
+  readonly requestOptions: Readonly<Record<StatementEndpoint, RequestOptions>>;
   /** Name of the open transaction to which the request belongs, with the request's number. Null without `tx`. */
   readonly baton: string | null;
   readonly compress: boolean;
-  /** Name of the request's database, which `terms` have too. Null: the first one. */
+  /** Name of the request's database, which `requestOptions` have too. Null: the first one. */
   readonly database: string | null;
   readonly format: BackupFormat;
   readonly key: string;
@@ -198,7 +198,7 @@ export function parseParameters(rawQuery: string): Outcome<Parameters> {
   };
   const queryLinearizableTimeoutMs = durationsMs.get("linearizable_timeout") ?? queryLinearizableTimeoutMsDefault;
   const parameters: Parameters = Object.freeze({
-    terms: Object.freeze({
+    requestOptions: Object.freeze({
       execute: Object.freeze({ ...shared, options: executeOptions }),
       query: Object.freeze({
         ...shared,
@@ -238,13 +238,13 @@ export function parseParameters(rawQuery: string): Outcome<Parameters> {
 
 /** Returns the parameters of the same request in a named database. `isConfined`: see `StatementOptions`. */
 export function inDatabase(parameters: Parameters, database: string, isConfined: boolean): Parameters {
-  const named = (terms: StatementTerms): StatementTerms => ({
-    ...terms,
-    options: { ...terms.options, database, isConfined },
+  const named = (requestOptions: RequestOptions): RequestOptions => ({
+    ...requestOptions,
+    options: { ...requestOptions.options, database, isConfined },
   });
-  const { execute, query, request, load } = parameters.terms;
-  const terms = { execute: named(execute), query: named(query), request: named(request), load: named(load) };
-  return { ...parameters, database, terms };
+  const { execute, query, request, load } = parameters.requestOptions;
+  const requestOptions = { execute: named(execute), query: named(query), request: named(request), load: named(load) };
+  return { ...parameters, database, requestOptions };
 }
 
 /** Parameters that a statement of an open transaction can't have. */

@@ -62,13 +62,13 @@ export function submit(
   context: RouteContext,
 ): Answer | Promise<Answer> {
   const { service, config, parameters, caller } = context;
-  const terms = parameters.terms[endpoint];
-  const startedMs = terms.options.timings ? config.clock.monotonicMs() : 0;
+  const requestOptions = parameters.requestOptions[endpoint];
+  const startedMs = requestOptions.options.timings ? config.clock.monotonicMs() : 0;
   const { baton } = parameters;
   const call: StatementCall =
     baton === null
-      ? { endpoint, format, body, terms }
-      : { endpoint, format: "transaction", body: encodeContinuation({ baton, format, body }), terms };
+      ? { endpoint, format, body, requestOptions }
+      : { endpoint, format: "transaction", body: encodeContinuation({ baton, format, body }), requestOptions };
   return andThen(service.submit(call, caller), (reply) => {
     if (endpoint !== "load" && (reply.type === "json" || reply.type === "stream"))
       config.metrics.http[`${endpoint}_stmts_rx`] += reply.statements ?? 0;
@@ -133,7 +133,7 @@ export function enqueueBody(request: HttpRequest, context: RouteContext): Answer
 async function enqueue(body: Bytes, startedMs: number, context: RouteContext): Promise<Answer> {
   const { service, config, parameters, caller } = context;
   const { wait, noleader, timeoutMs, timings, pretty } = parameters;
-  const choice = choiceOf(parameters.terms.execute.options);
+  const choice = choiceOf(parameters.requestOptions.execute.options);
   const reply = await service.enqueue({ body, wait, noleader, timeoutMs, ...choice }, caller);
   // An answer between two requests would wake the client each time. That costs 64 clients a tenth of their rate on Node.
   await endOfTurn(config.timers);
@@ -185,8 +185,8 @@ export async function runVerb(
   { service, parameters, caller, ...context }: RouteContext,
 ): Promise<Outcome<string | null, Answer>> {
   const body: Bytes = encoder.encode(JSON.stringify({ baton, requests: [{ type: "execute", stmt: { sql } }] }));
-  const terms = { ...parameters.terms[endpoint], redirect: false };
-  const reply: Reply = await service.submit({ endpoint, format: "pipeline", body, terms }, caller);
+  const requestOptions = { ...parameters.requestOptions[endpoint], redirect: false };
+  const reply: Reply = await service.submit({ endpoint, format: "pipeline", body, requestOptions }, caller);
   switch (reply.type) {
     case "json": {
       if (reply.failed) {

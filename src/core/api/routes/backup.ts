@@ -27,7 +27,7 @@ export const backup: ApiHandler = async (c) => {
   const { service, parameters, caller } = c.var;
   const { format, vacuum, tables, noleader, timeoutMs, redirect, compress } = parameters;
   if (vacuum && format !== "binary") return send(c, textError(400, "invalid backup format"));
-  const choice = choiceOf(parameters.terms.query.options);
+  const choice = choiceOf(parameters.requestOptions.query.options);
   const reply = await service.backup({ ...choice, format, vacuum, tables, noleader, timeoutMs, redirect }, caller);
   if (reply.type !== "stream") return refuse(c, reply, { status: 500, message: "store not open" });
   c.header("Content-Type", format === "sql" ? contentTypes.sql : contentTypes.binary);
@@ -74,7 +74,7 @@ async function loadFile(c: ApiContext, body: ReadableStream<Uint8Array>): Promis
   const { service, config, parameters, caller } = c.var;
   const { timeoutMs, redirect, timings, pretty } = parameters;
   const startedMs = config.clock.monotonicMs();
-  const choice = choiceOf(parameters.terms.load.options);
+  const choice = choiceOf(parameters.requestOptions.load.options);
   const reply = await service.loadFile({ ...choice, timeoutMs, redirect }, body, caller);
   switch (reply.type) {
     case "done": {

@@ -18,7 +18,7 @@ import {
   writeJson,
 } from "../http/mod.ts";
 import type { FastPathRoute } from "./route.ts";
-import { asksForEvents, eventTermsOf, sendEvents } from "./subscriptions.ts";
+import { asksForEvents, eventsCallOf, sendEvents } from "./subscriptions.ts";
 
 /** `/nodes`: every node as this one sees it. */
 export const nodes: FastPathRoute = {
@@ -40,8 +40,8 @@ export const nodes: FastPathRoute = {
 export const cluster: ApiHandler = async (c) => {
   const { service, caller, parameters } = c.var;
   if (asksForEvents(c)) {
-    const terms = eventTermsOf(c, "status");
-    return sendEvents(c, await service.followCluster(terms, caller), terms);
+    const requestOptions = eventsCallOf(c, "status");
+    return sendEvents(c, await service.followCluster(requestOptions, caller), requestOptions);
   }
   const reply = await service.cluster();
   if (reply.type !== "cluster") return refuse(c, reply, { status: 503, message: "store not open" });

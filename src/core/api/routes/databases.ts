@@ -124,8 +124,8 @@ const order = (c: ApiContext, members: JsonObject, status: 200 | 201): Promise<R
 async function submit(c: ApiContext, members: JsonObject, answer: object, status: 200 | 201): Promise<Response> {
   const { service, parameters, caller } = c.var;
   const body = new TextEncoder().encode(JSON.stringify(members));
-  const terms = { ...parameters.terms.execute, options: plainOptions };
-  const reply = await service.submit({ endpoint: "execute", format: "databases", body, terms }, caller);
+  const requestOptions = { ...parameters.requestOptions.execute, options: plainOptions };
+  const reply = await service.submit({ endpoint: "execute", format: "databases", body, requestOptions }, caller);
   if (reply.type !== "json" && reply.type !== "stream") return refusal(c, reply);
   if (reply.failed) return send(c, textError(500, JSON.parse(await new Response(reply.body).text()).error));
   return c.body(JSON.stringify(answer), status, servedBy(reply.servedBy ?? c.var.config.servedBy));

@@ -128,7 +128,7 @@ async function analyse(c: ApiContext, format: "json" | "text", body: Bytes): Pro
   const { service, config, parameters, caller } = c.var;
   const { pretty, timings } = parameters;
   const startedMs = config.clock.monotonicMs();
-  const choice = choiceOf(parameters.terms.query.options);
+  const choice = choiceOf(parameters.requestOptions.query.options);
   const reply = await service.analyse({ format, body, pretty, timings, ...choice }, caller);
   // No node has run anything, so the answer names none.
   if (reply.type === "json") return c.body(reply.body);

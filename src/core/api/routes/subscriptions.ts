@@ -19,7 +19,7 @@ export const asksForEvents = (c: ApiContext): boolean =>
   /text\/event-stream|application\/x-ndjson/.test(c.req.header("Accept") ?? "");
 
 /** Returns the terms that all requests for events have in common. */
-export function eventTermsOf(c: ApiContext, permission: Permission = "query"): EventsCall {
+export function eventsCallOf(c: ApiContext, permission: Permission = "query"): EventsCall {
   const { caller, config, parameters } = c.var;
   return {
     format: c.req.header("Accept")?.includes("application/x-ndjson") === true ? "ndjson" : "sse",
@@ -59,12 +59,15 @@ const refreshMsMin = 1_000;
 
 /** `/db/watch`: the results of queries, now and whenever a commit has changed them. */
 export const watch: ApiHandler = async (c) => {
-  const terms = eventTermsOf(c);
-  return sendEvents(c, await watchQueries(c, { ...terms, hasPositions: true }), terms);
+  const requestOptions = eventsCallOf(c);
+  return sendEvents(c, await watchQueries(c, { ...requestOptions, hasPositions: true }), requestOptions);
 };
 
 /** Opens the stream for the request's queries. */
-async function watchQueries(c: ApiContext, terms: EventsCall & Pick<WatchCall, "hasPositions">): Promise<EventsReply> {
+async function watchQueries(
+  c: ApiContext,
+  requestOptions: EventsCall & Pick<WatchCall, "hasPositions">,
+): Promise<EventsReply> {
   const { service, caller, target, parameters } = c.var;
   const invalid = (message: string): EventsReply => ({ type: "text", status: 400, message });
   const search = new URLSearchParams(target.rawQuery ?? "");
@@ -75,10 +78,10 @@ async function watchQueries(c: ApiContext, terms: EventsCall & Pick<WatchCall, "
   if (!interval.ok) return invalid(interval.error);
   const refresh = durationOf(search, "refresh", refreshMsMin);
   if (!refresh.ok) return invalid(refresh.error);
-  const { options } = parameters.terms.query;
+  const { options } = parameters.requestOptions.query;
   return service.watch(
     {
-      ...terms,
+      ...requestOptions,
       queries,
       options: { ...options, transaction: false, pretty: false, timings: false, raftIndex: false },
       patch: search.has("patch"),
@@ -106,11 +109,11 @@ export const changes: ApiHandler = async (c) => {
   const since = indexOf(search.get("since"));
   if (since === "invalid") return send(c, textError(400, "since is not the index of a log entry"));
   const tables = commaList(search.getAll("tables").join());
-  const terms = eventTermsOf(c);
+  const requestOptions = eventsCallOf(c);
   const reply = await service.changes(
     {
-      ...terms,
-      ...choiceOf(parameters.terms.query.options),
+      ...requestOptions,
+      ...choiceOf(parameters.requestOptions.query.options),
       since,
       tables: tables.length === 0 ? null : tables,
       rowIdsOnly: search.has("row_ids_only"),
@@ -118,12 +121,12 @@ export const changes: ApiHandler = async (c) => {
     },
     caller,
   );
-  if (reply.type !== "stream" || !search.has("q")) return sendEvents(c, reply, terms);
-  const results = await watchQueries(c, { ...terms, lastEventId: null, hasPositions: false });
+  if (reply.type !== "stream" || !search.has("q")) return sendEvents(c, reply, requestOptions);
+  const results = await watchQueries(c, { ...requestOptions, lastEventId: null, hasPositions: false });
   if (results.type === "stream")
-    return sendEvents(c, { ...reply, body: interleave([reply.body, results.body]) }, terms);
+    return sendEvents(c, { ...reply, body: interleave([reply.body, results.body]) }, requestOptions);
   await reply.body.cancel();
-  return sendEvents(c, results, terms);
+  return sendEvents(c, results, requestOptions);
 };
 
 /** Null: the parameter is missing. */

@@ -321,9 +321,9 @@ export class NodeHost implements RequestContext {
     this.#timers.ticks.adjust();
   }
 
-  readonly mayReadNow: RequestContext["mayReadNow"] = (terms) => {
+  readonly mayReadNow: RequestContext["mayReadNow"] = (requestOptions) => {
     this.#timers.ticks.catchUp();
-    return this.node.mayReadNow(terms, this.nowMs());
+    return this.node.mayReadNow(requestOptions, this.nowMs());
   };
 
   /** Handles the end of another node's process. */

@@ -15,7 +15,7 @@ import { type CheckpointLimits, Checkpoints } from "./checkpoints.ts";
 import { InFlightWrites } from "./in-flight-writes.ts";
 import { LeadershipTransfer } from "./leadership-transfer.ts";
 import type { NodeEffect, RefusalReason } from "./node-effect.ts";
-import type { NodeEvent, PeerEvent, ReadTerms, Recovered } from "./node-event.ts";
+import type { NodeEvent, PeerEvent, ReadConsistency, Recovered } from "./node-event.ts";
 import { NodeLog } from "./node-log.ts";
 import { NodeReads } from "./node-reads.ts";
 import { NodeRole } from "./node-role.ts";
@@ -104,7 +104,7 @@ export class ClusterNode {
   }
 
   /** Returns whether a read may run on the newest snapshot at once. It needs no event then. */
-  mayReadNow(terms: ReadTerms, nowMs: number): boolean {
+  mayReadNow(terms: ReadConsistency, nowMs: number): boolean {
     return !this.#shutdown.isBegun && this.#reads.mayRunNow(terms, nowMs);
   }
 

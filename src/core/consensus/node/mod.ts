@@ -2,5 +2,5 @@
 export { ClusterNode, type NodeOptions } from "./cluster-node.ts";
 export { ClusterState } from "./cluster-state.ts";
 export type { CheckpointResult, LossReason, NodeEffect, RefusalReason } from "./node-effect.ts";
-export type { NodeEvent, ReadLevel, ReadTerms, Recovered } from "./node-event.ts";
+export type { NodeEvent, ReadConsistency, ReadLevel, Recovered } from "./node-event.ts";
 export { UncommittedItems } from "./node-log.ts";

@@ -59,7 +59,7 @@ export interface ReadEvent {
 }
 
 /** The parts of a read that decide when it may run. */
-export type ReadTerms = Pick<ReadEvent, "level" | "freshnessMs" | "freshnessStrict">;
+export type ReadConsistency = Pick<ReadEvent, "level" | "freshnessMs" | "freshnessStrict">;
 
 /** Entries of this node that are in its log, but not on disk yet. An `executed` with the same ticket follows. */
 export interface Logged {

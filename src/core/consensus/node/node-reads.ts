@@ -2,7 +2,7 @@ import type { LogIndex, RequestId } from "../../base/mod.ts";
 import { lastOf, type Message } from "../raft/mod.ts";
 import { noIndex } from "./in-flight-writes.ts";
 import type { NodeEffect, RefusalReason } from "./node-effect.ts";
-import type { ReadEvent, ReadTerms } from "./node-event.ts";
+import type { ReadConsistency, ReadEvent } from "./node-event.ts";
 import type { NodeLog } from "./node-log.ts";
 import type { NodeRole } from "./node-role.ts";
 import type { NodeWrites } from "./node-writes.ts";
@@ -118,7 +118,7 @@ export class NodeReads {
   }
 
   /** Returns whether a read may run on the newest snapshot without waiting for anything. */
-  mayRunNow({ level, freshnessMs, freshnessStrict }: ReadTerms, nowMs: number): boolean {
+  mayRunNow({ level, freshnessMs, freshnessStrict }: ReadConsistency, nowMs: number): boolean {
     const { log, role } = this.#context;
     if (level === "none") return role.leads || !this.#contact.isStale(nowMs, freshnessMs, freshnessStrict);
     if (level === "auto" && !role.hasVote) return true;

@@ -89,14 +89,14 @@ export class CallBatcher {
 }
 
 /**
- * Returns true if the calls differ only in keys and bodies. Requests with the same query string share one `terms`
+ * Returns true if the calls differ only in keys and bodies. Requests with the same query string share one `requestOptions`
  * object.
  */
 function canShareFrame(one: StatementsCall, other: StatementsCall): boolean {
-  const { endpoint, format, terms, write } = one.args;
+  const { endpoint, format, requestOptions, write } = one.args;
   const { args } = other;
   return (
-    terms === args.terms &&
+    requestOptions === args.requestOptions &&
     endpoint === args.endpoint &&
     format === args.format &&
     one.authorization === other.authorization &&

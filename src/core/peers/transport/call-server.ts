@@ -239,7 +239,7 @@ export class CallServer {
   ): string | null {
     const read = readArguments("statements", args);
     if (!read.ok) return read.error;
-    const { endpoint, format, terms, write } = read.value;
+    const { endpoint, format, requestOptions, write } = read.value;
     const members = unpackCalls(calls, tail.length);
     if (!members.ok) return members.error;
     const deadlineMs = this.#handler.nowMs() + timeoutMs;
@@ -252,7 +252,7 @@ export class CallServer {
       this.#lastId = Math.max(this.#lastId, id);
       const entry = this.#admit(id, bodyBytes);
       if (entry === null) continue;
-      const own = { endpoint, format, terms, write: write === null ? null : { ...write, key } };
+      const own = { endpoint, format, requestOptions, write: write === null ? null : { ...write, key } };
       const fields = { name: "statements", args: own, body, authorization, deadlineMs, from: this.#from } as const;
       void this.#answer(entry, new ReceivedCall(fields, entry));
     }

@@ -7,7 +7,7 @@ import type {
   CallError,
   CallName,
   CallValues,
-  ForwardedTerms,
+  ForwardedOptions,
   IdempotencyToken,
   NodeAddress,
   Nothing,
@@ -27,19 +27,24 @@ const nothing: Codec<Nothing> = { write: () => [], read: () => ({}) };
 
 function statementsCodec(formats: readonly [BodyFormat, ...BodyFormat[]]): Codec<CallArguments["statements"]> {
   return {
-    write: ({ endpoint, format, terms, write }) => {
-      const fields = [endpoint, format, ...writeTerms(terms), writeToken(write)];
-      const { database, isConfined = false } = terms.options;
+    write: ({ endpoint, format, requestOptions, write }) => {
+      const fields = [endpoint, format, ...writeForwardedOptions(requestOptions), writeToken(write)];
+      const { database, isConfined = false } = requestOptions.options;
       // Older nodes refuse further fields.
       return database === undefined ? fields : [...fields, database, isConfined];
     },
     read(reader) {
       const endpoint = reader.oneOf(["execute", "query", "request", "load"]);
       const format = reader.oneOf(formats);
-      const terms = readTerms(reader);
+      const requestOptions = readForwardedOptions(reader);
       const write = readToken(reader);
-      if (reader.isAtEnd) return { endpoint, format, terms, write };
-      return { endpoint, format, terms: { ...terms, options: { ...terms.options, ...readChoice(reader) } }, write };
+      if (reader.isAtEnd) return { endpoint, format, requestOptions, write };
+      return {
+        endpoint,
+        format,
+        requestOptions: { ...requestOptions, options: { ...requestOptions.options, ...readChoice(reader) } },
+        write,
+      };
     },
   };
 }
@@ -349,14 +354,14 @@ const packResultForm = ({ exact, rowsMax, valueBytesMax }: StatementOptions): nu
  */
 const identityOrigin = -(2 ** 50);
 
-function writeTerms({ options, ...terms }: ForwardedTerms): readonly HeadValue[] {
+function writeForwardedOptions({ options, ...requestOptions }: ForwardedOptions): readonly HeadValue[] {
   return [
-    terms.timeoutMs,
+    requestOptions.timeoutMs,
     packResultForm(options),
-    terms.level,
-    options.identity === undefined ? terms.freshnessMs : identityOrigin + options.identity,
-    terms.freshnessStrict,
-    terms.linearizableTimeoutMs,
+    requestOptions.level,
+    options.identity === undefined ? requestOptions.freshnessMs : identityOrigin + options.identity,
+    requestOptions.freshnessStrict,
+    requestOptions.linearizableTimeoutMs,
     options.transaction,
     options.associative,
     options.blobArray,
@@ -368,7 +373,7 @@ function writeTerms({ options, ...terms }: ForwardedTerms): readonly HeadValue[]
   ];
 }
 
-function readTerms(reader: HeadReader): ForwardedTerms {
+function readForwardedOptions(reader: HeadReader): ForwardedOptions {
   const timeoutMs = reader.number();
   const packed = Math.max(0, Math.floor(-reader.number()));
   const level = reader.oneOf(["none", "weak", "strong", "auto", "linearizable"]);

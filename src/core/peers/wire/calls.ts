@@ -43,7 +43,7 @@ export interface NodeState extends Omit<NodeMeta, "leader"> {
 }
 
 /** Options of a forwarded request: those of the HTTP request, without the ones about forwarding. */
-export interface ForwardedTerms {
+export interface ForwardedOptions {
   readonly timeoutMs: number;
   readonly options: StatementOptions;
   readonly level: "none" | "weak" | "strong" | "auto" | "linearizable";
@@ -122,7 +122,7 @@ export interface CallArguments {
   readonly statements: {
     readonly endpoint: StatementEndpoint;
     readonly format: BodyFormat;
-    readonly terms: ForwardedTerms;
+    readonly requestOptions: ForwardedOptions;
     /** Null if the request changes nothing. */
     readonly write: IdempotencyToken | null;
   };

@@ -31,9 +31,15 @@ const counters = {
 } as const;
 
 /** Returns the call for a request. An older leader answers that it does not know the call, and runs nothing. */
-function callNameOf({ format, terms }: StatementCall, host: ForwardingHost): "statements" | "pipeline" | "databases" {
+function callNameOf(
+  { format, requestOptions }: StatementCall,
+  host: ForwardingHost,
+): "statements" | "pipeline" | "databases" {
   // Once all members know names, the usual calls carry them: short ones share frames.
-  if (format === "databases" || (terms.options.database !== undefined && !host.store.settings.current.databases))
+  if (
+    format === "databases" ||
+    (requestOptions.options.database !== undefined && !host.store.settings.current.databases)
+  )
     return "databases";
   return isHrana(format) || format === "transaction" ? "pipeline" : "statements";
 }
@@ -73,13 +79,13 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
   /** Makes one attempt at another node. May call `settle` before it returns. */
   send(leader: NodeAddress, timeoutMs: number, signal: StopSignal, settle: (attempt: Attempt<Reply>) => void): void {
     const { client } = this.#runners;
-    const { endpoint, format, terms, body } = this.#call;
+    const { endpoint, format, requestOptions, body } = this.#call;
     const hasBaton = this.#recognition === "baton";
     const write = this.#recognition === "baton" ? null : this.#recognition;
     const mapping = hasBaton ? transactionMapping : statementMappings[endpoint];
     const call = {
       name: callNameOf(this.#call, client.host),
-      args: { endpoint, format, terms, write: write?.token(client.host.cluster.term) ?? null },
+      args: { endpoint, format, requestOptions, write: write?.token(client.host.cluster.term) ?? null },
       authorization: this.#caller.authorization,
       // The network copies short bodies.
       body: isShort(body) ? body : body.slice(),

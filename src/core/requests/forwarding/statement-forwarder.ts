@@ -43,7 +43,7 @@ export class StatementForwarder {
 
   /** Runs statements that this node has refused. `isRead`: it refused them as a read. */
   statements(call: StatementCall, client: Caller, isRead: boolean): Promise<Reply> {
-    const isLinearizable = isRead && call.terms.level === "linearizable";
+    const isLinearizable = isRead && call.requestOptions.level === "linearizable";
     const first = isLinearizable ? this.#readHere(call, client) : this.#forward(call, client);
     if (!isOfStream(call)) return first;
     // The leader moves no write with a key to a session, because a repeated call would begin a second one.
@@ -69,7 +69,7 @@ export class StatementForwarder {
       // Without a time limit: a long write would begin again after each. A lost connection or another leader ends the call.
       there: (leader) => statements.there(leader, Number.POSITIVE_INFINITY, signal),
     };
-    return retryAtLeader(this.#runners.client.watch, operation, call.terms.timeoutMs, signal);
+    return retryAtLeader(this.#runners.client.watch, operation, call.requestOptions.timeoutMs, signal);
   }
 
   #forward(asked: StatementCall, asker: Caller): Promise<Reply> {
@@ -86,9 +86,9 @@ export class StatementForwarder {
     const leader = host.cluster.leaderMember;
     const mayCall = leader !== null && leader.id !== host.cluster.id;
     // A request that may run on this node counts against its database's share there.
-    const task = client.admit(caller, mayCall ? call.terms.options.database : undefined);
+    const task = client.admit(caller, mayCall ? call.requestOptions.options.database : undefined);
     if (task === null) return Promise.resolve(fullReply);
-    const timeoutMs = Math.max(0, call.terms.timeoutMs);
+    const timeoutMs = Math.max(0, call.requestOptions.timeoutMs);
     const deadlineMs = host.nowMs() + timeoutMs;
     const retry = async (unanswered: Unanswered | null): Promise<Reply> =>
       statements.counted(await client.run(statements, task, deadlineMs - host.nowMs(), errorReply, unanswered));
@@ -106,7 +106,7 @@ export class StatementForwarder {
 
   async #readHere(call: StatementCall, caller: Caller): Promise<Reply> {
     const { client, local } = this.#runners;
-    const { timeoutMs, linearizableTimeoutMs } = call.terms;
+    const { timeoutMs, linearizableTimeoutMs } = call.requestOptions;
     const startedMs = client.host.nowMs();
     const operation: LeaderOperation<ReadIndex> = {
       here: async () => ({ type: "done", value: null }),
@@ -125,8 +125,8 @@ export class StatementForwarder {
     if (reply.type !== "not-leader") return reply;
     // This node leads now, or has been removed, or the request contains a write.
     const leftMs = timeoutMs - (client.host.nowMs() - startedMs);
-    const { body, terms } = call;
-    return this.#forward({ ...call, body, terms: { ...terms, timeoutMs: leftMs } }, caller);
+    const { body, requestOptions } = call;
+    return this.#forward({ ...call, body, requestOptions: { ...requestOptions, timeoutMs: leftMs } }, caller);
   }
 
   #askForIndex(leader: NodeAddress, { authorization }: Caller, timeoutMs: number): Promise<Attempt<ReadIndex>> {

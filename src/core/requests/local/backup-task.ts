@@ -23,8 +23,8 @@ export class BackupTask extends ReadTask {
   /** Resolves with the first bytes, or with the refusal. */
   run(level: "none" | "weak"): Promise<BackupReply | NotLeader> {
     const { host } = this;
-    const terms = { level, freshnessMs: 0, freshnessStrict: false };
-    if (host.admit(this)) host.dispatch({ type: "read", request: this.id, ...terms, nowMs: host.nowMs() });
+    const requestOptions = { level, freshnessMs: 0, freshnessStrict: false };
+    if (host.admit(this)) host.dispatch({ type: "read", request: this.id, ...requestOptions, nowMs: host.nowMs() });
     else this.refused("full");
     return this.#reply.promise;
   }

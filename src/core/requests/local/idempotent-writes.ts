@@ -100,7 +100,7 @@ export class IdempotentWrites {
     return end;
   }
 
-  #replyOf({ index, answer }: RecentWrite, { format, terms }: StatementWork): Reply {
+  #replyOf({ index, answer }: RecentWrite, { format, requestOptions }: StatementWork): Reply {
     let lost = isHrana(format) ? failedReply(notKept) : tooLong;
     if (format === "batch") lost = { type: "json", body: lostFaults(), failed: false };
     if (answer.type === "given") return answer.reply ?? lost;
@@ -118,7 +118,7 @@ export class IdempotentWrites {
         : { type: "text", status: 500, message, servedBy: this.#host.servedBy };
     }
     if (kind === "json-failed") return { type: "json", body: bytes, failed: true };
-    const { raftIndex, pretty } = terms.options;
+    const { raftIndex, pretty } = requestOptions.options;
     const body = raftIndex ? withRaftIndex(bytes, pretty, index) : bytes;
     return { type: "json", body, failed: false };
   }

@@ -1,6 +1,6 @@
 import type { LiveReads, WatchedResults } from "../../service/mod.ts";
 import type { LocalOperations } from "./local-operations.ts";
-import { ownCaller, ownTerms } from "./request-routing.ts";
+import { internalOptions, ownCaller } from "./request-routing.ts";
 
 /** Returns the runner of live queries on a reader thread of this node. */
 export const localLiveReads = (local: LocalOperations): LiveReads => ({
@@ -10,8 +10,11 @@ export const localLiveReads = (local: LocalOperations): LiveReads => ({
     const watched = (results: WatchedResults): void => {
       found = results;
     };
-    const terms = ownTerms("none", options);
-    const reply = await local.statements({ endpoint: "watch", format: "json", body, terms, watched }, ownCaller);
+    const requestOptions = internalOptions("none", options);
+    const reply = await local.statements(
+      { endpoint: "watch", format: "json", body, requestOptions, watched },
+      ownCaller,
+    );
     return found ?? ("message" in reply ? reply.message : reply.type);
   },
 });

@@ -93,9 +93,9 @@ export class LocalOperations {
     const answer = new Deferred<LocalReply>();
     const ended = (reply: LocalReply): void => answer.resolve(reply);
     const beginTask = (): void => new StatementTask(host, work, caller, ended).run(outline);
-    if (isPlainRead(work, outline) && host.mayReadNow(work.terms)) {
-      const { endpoint, format, body, terms } = work;
-      host.shortReads.add({ endpoint, format, body, options: terms.options }, (found) => {
+    if (isPlainRead(work, outline) && host.mayReadNow(work.requestOptions)) {
+      const { endpoint, format, body, requestOptions } = work;
+      host.shortReads.add({ endpoint, format, body, options: requestOptions.options }, (found) => {
         if (found !== null) {
           host.cancelTokens.skip();
           ended(found);

@@ -106,7 +106,7 @@ export class LonePragmas {
     const { cluster } = this.#host;
     if (cluster.role !== "leader" || work.endpoint === "query" || work.direct !== undefined) return work;
     if (cluster.term !== this.#term) this.#inherit();
-    const { database } = work.terms.options;
+    const { database } = work.requestOptions.options;
     const migration = this.#migrations.size === 0 ? undefined : this.#migrations.get(databaseKey(database));
     const pending = migration !== undefined && this.#clock.nowMs() < migration.untilMs ? migration : null;
     const outline = known ?? (pending !== null || work.body.length <= forwardedBytesMax ? outlineOfWork(work) : null);
@@ -121,7 +121,10 @@ export class LonePragmas {
     const earlierKeys = this.#earlierKeys(caller, pending);
     if (pending !== null && outline !== null) this.#advance(pending, outline, earlierKeys);
     if (earlierKeys === null) return work;
-    return { ...work, terms: { ...work.terms, options: { ...work.terms.options, earlierKeys } } };
+    return {
+      ...work,
+      requestOptions: { ...work.requestOptions, options: { ...work.requestOptions.options, earlierKeys } },
+    };
   }
 
   /** Forgets the PRAGMA of a database that was dropped or renamed, so that the next one with this name does not inherit it. */

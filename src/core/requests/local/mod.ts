@@ -24,6 +24,7 @@ export type { RequestContext } from "./request-context.ts";
 export {
   forSession,
   impatient,
+  internalOptions,
   isOfStream,
   isPlainRead,
   isRepeatable,
@@ -32,7 +33,6 @@ export {
   needsSession,
   outlineOfWork,
   ownCaller,
-  ownTerms,
 } from "./request-routing.ts";
 export { RequestTable } from "./request-table.ts";
 export type { StatementWork } from "./statement-task.ts";

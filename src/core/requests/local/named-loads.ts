@@ -5,7 +5,7 @@ import { plainOptions } from "../../sql/results/mod.ts";
 import { encodeNamedCommit } from "../../storage/work/mod.ts";
 import type { LocalOperations } from "./local-operations.ts";
 import type { LocalReply } from "./refusal-reply.ts";
-import { ownCaller, ownTerms } from "./request-routing.ts";
+import { internalOptions, ownCaller } from "./request-routing.ts";
 import type { HeldUpload, UploadEnd } from "./upload-task.ts";
 import type { WriteLock } from "./write-lock.ts";
 
@@ -63,7 +63,7 @@ export class NamedLoads {
     caller: ConnectionInfo,
   ): Promise<HeldLoad | UploadEnd> {
     const body = new TextEncoder().encode(listQuery({ name }));
-    const query = { endpoint: "query", format: "text", body, terms: ownTerms("weak") } as const;
+    const query = { endpoint: "query", format: "text", body, requestOptions: internalOptions("weak") } as const;
     const found = await this.#local.statements(query, ownCaller);
     if (found.type !== "json") return endOf(found, null);
     const row = JSON.parse(new TextDecoder().decode(found.body)).results[0]?.values?.[0];
@@ -98,13 +98,16 @@ export class NamedLoads {
   async #write(name: string, { image, hasDatabases, warning, identity }: HeldLoad, key: number): Promise<UploadEnd> {
     if (hasDatabases) return { type: "unsound", reason: wholeBackup };
     const { file, pageSize, pageCount } = image;
-    const terms = ownTerms("weak", { ...plainOptions, database: name });
+    const requestOptions = internalOptions("weak", { ...plainOptions, database: name });
     for (let from = 1; ; from += pieceBytes / pageSize) {
       const through = Math.min(pageCount, from + pieceBytes / pageSize - 1);
       const isLast = through === pageCount;
       const body = encodeNamedCommit({ type: "load", name, identity, file, pageSize, pageCount, key, from, through });
       const turn = await this.#writeLock.turn(isLast ? [name] : []);
-      const reply = await this.#local.statements({ endpoint: "request", format: "commit", body, terms }, ownCaller);
+      const reply = await this.#local.statements(
+        { endpoint: "request", format: "commit", body, requestOptions },
+        ownCaller,
+      );
       turn.leave();
       const end = endOf(reply, warning);
       if (isLast || end.type !== "installed") return end;

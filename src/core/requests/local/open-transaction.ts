@@ -220,7 +220,7 @@ export class OpenTransaction {
 
   /** Runs one request. `commitsOnce`: see `SessionRequest`. */
   async run(
-    { endpoint, format, body, terms }: StatementWork,
+    { endpoint, format, body, requestOptions }: StatementWork,
     batons: NextBatons,
     caller: ConnectionInfo,
     commitsOnce = false,
@@ -239,7 +239,7 @@ export class OpenTransaction {
       this.#watchLock(this.#lockMsLeft);
     }
     const rules = endpoint === "execute" || endpoint === "query" ? endpoint : "request";
-    const request = { endpoint: rules, format, body, options: terms.options, commitsOnce, ...batons } as const;
+    const request = { endpoint: rules, format, body, options: requestOptions.options, commitsOnce, ...batons } as const;
     const wasResting = this.#isWaking;
     this.#isWaking = false;
     const [hasLock, { isCapturing }] = [this.#hasLock, host];

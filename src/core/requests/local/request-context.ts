@@ -1,6 +1,6 @@
 import type { LogIndex } from "../../base/mod.ts";
 import type { HeldMemory } from "../../base/streams/mod.ts";
-import type { ClusterState, NodeEvent, ReadTerms } from "../../consensus/node/mod.ts";
+import type { ClusterState, NodeEvent, ReadConsistency } from "../../consensus/node/mod.ts";
 import type { RaftStatus } from "../../consensus/raft/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
 import type { CancelTokenPool, ReaderPool, ShortReads } from "../../storage/threads/mod.ts";
@@ -38,7 +38,7 @@ export interface RequestContext {
   readonly servedBy: string;
   nowMs(): number;
   /** Returns whether a read may run on the newest snapshot at once. A leader that was suspended steps down first. */
-  mayReadNow(terms: ReadTerms): boolean;
+  mayReadNow(requestOptions: ReadConsistency): boolean;
   /** Registers a request. Returns false if too many are in progress, in all or in its named database. */
   admit(task: Task): boolean;
   /** Passes an event to the node and carries out the effects. */

@@ -1,5 +1,5 @@
 import type { ConnectionInfo } from "../../ports/mod.ts";
-import type { Caller, StatementTerms } from "../../service/mod.ts";
+import type { Caller, RequestOptions } from "../../service/mod.ts";
 import { isLeftOpen } from "../../sql/executor/mod.ts";
 import { outlineOf, plainWrite, type RequestOutline } from "../../sql/request/mod.ts";
 import { isHrana, plainOptions } from "../../sql/results/mod.ts";
@@ -23,10 +23,10 @@ export const isOfStream = ({ format }: Pick<StatementWork, "format">): boolean =
  */
 export const forSession = <Work extends StatementWork>(work: Work): Work => ({
   ...work,
-  terms: { ...work.terms, level: "strong" satisfies StatementTerms["level"] },
+  requestOptions: { ...work.requestOptions, level: "strong" satisfies RequestOptions["level"] },
 });
 
-const isForSession = (work: StatementWork): boolean => isOfStream(work) && work.terms.level === "strong";
+const isForSession = (work: StatementWork): boolean => isOfStream(work) && work.requestOptions.level === "strong";
 
 /** Returns whether a request needs or makes a state that only the leader has: an open transaction, or temporary objects. */
 export const needsSession = (work: StatementWork, { baton, leavesOpen, isTemporary }: RequestOutline): boolean =>
@@ -50,10 +50,10 @@ export const mustMove = (reply: LocalReply): boolean => reply.type === "json" &&
  * Returns whether the request goes through the log. A `/db/request` of the level strong always does.
  */
 export function isWrite(work: StatementWork, outline: RequestOutline): boolean {
-  const { endpoint, format, terms } = work;
+  const { endpoint, format, requestOptions } = work;
   if (needsSession(work, outline)) return true;
   if (endpoint !== "request") return endpoint === "execute" || endpoint === "load";
-  return outline.writes || (terms.level === "strong" && !isHrana(format));
+  return outline.writes || (requestOptions.level === "strong" && !isHrana(format));
 }
 
 /** Returns whether a request only reads, as far as its words show, and has nothing that the node would log. */
@@ -74,7 +74,7 @@ export const impatient = (client: ConnectionInfo): ConnectionInfo => ({
 export const ownCaller: Caller = { isClosed: () => false, remoteAddress: "this node", authorization: null };
 
 /** Returns the terms of one of the node's own requests. */
-export const ownTerms = (level: StatementTerms["level"], options = plainOptions) => ({
+export const internalOptions = (level: RequestOptions["level"], options = plainOptions) => ({
   options,
   level,
   freshnessMs: 0,

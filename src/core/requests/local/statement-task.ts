@@ -2,7 +2,7 @@ import { freeBytes, joinBytes, type LogIndex } from "../../base/mod.ts";
 import type { StopSwitch } from "../../base/streams/mod.ts";
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
-import type { Reply, StatementTerms } from "../../service/mod.ts";
+import type { Reply, RequestOptions } from "../../service/mod.ts";
 import { type RequestOutline, writtenDatabases } from "../../sql/request/mod.ts";
 import { withRaftIndex } from "../../sql/results/mod.ts";
 import type { StatementRequest, ThreadResult, WatchedResults } from "../../storage/work/mod.ts";
@@ -39,8 +39,8 @@ export interface StatementWork {
   body: Uint8Array<ArrayBuffer>;
   /** The same as `body`, which is read only if this can't run. */
   readonly direct?: DirectWrite;
-  readonly terms: Pick<StatementTerms, "options" | "level" | "freshnessMs" | "freshnessStrict"> &
-    Partial<Pick<StatementTerms, "timeoutMs">>;
+  readonly requestOptions: Pick<RequestOptions, "options" | "level" | "freshnessMs" | "freshnessStrict"> &
+    Partial<Pick<RequestOptions, "timeoutMs">>;
   /** Receives the results of live queries. The reply is empty then. */
   watched?(results: WatchedResults): void;
   /** True if another node has sent it. */
@@ -58,7 +58,7 @@ const leaderLevels: ReadonlySet<string> = new Set(["weak", "linearizable", "stro
 /** Returns the refusal of a node that is not the leader, if the body need not be parsed for it. Otherwise null. */
 export function leaderOnly(work: StatementWork, outline: RequestOutline): NotLeader | null {
   if (isWrite(work, outline)) return { type: "not-leader", isRead: false };
-  return leaderLevels.has(work.terms.level) ? { type: "not-leader", isRead: true } : null;
+  return leaderLevels.has(work.requestOptions.level) ? { type: "not-leader", isRead: true } : null;
 }
 
 /**
@@ -89,7 +89,7 @@ export class StatementTask extends ReadTask {
   #tail: Uint8Array<ArrayBuffer> | null = null;
 
   constructor(host: RequestContext, call: StatementWork, connection: ConnectionInfo, ended: StatementEnded) {
-    super(host, connection, call.terms.options.database);
+    super(host, connection, call.requestOptions.options.database);
     this.#call = call;
     this.#ended = ended;
   }
@@ -101,13 +101,13 @@ export class StatementTask extends ReadTask {
   }
 
   get work(): StatementRequest {
-    const { endpoint, format, body, terms, write } = this.#call;
+    const { endpoint, format, body, requestOptions, write } = this.#call;
     this.#work ??= {
       id: this.id,
       endpoint,
       format,
       body,
-      options: terms.options,
+      options: requestOptions.options,
       cancelToken: this.cancelToken,
       key: write?.key ?? null,
     };
@@ -122,7 +122,7 @@ export class StatementTask extends ReadTask {
 
   /** Begins an admitted request. `at` is the leader's read index, or null. The read waits until this node has committed that index. */
   begin(at: LogIndex | null, outline = outlineOfWork(this.#call)): void {
-    const { level, freshnessMs, freshnessStrict } = this.#call.terms;
+    const { level, freshnessMs, freshnessStrict } = this.#call.requestOptions;
     this.indexWait = null;
     if (isWrite(this.#call, outline)) {
       this.#isPatient = outline.tableChange === "ensure";
@@ -196,18 +196,18 @@ export class StatementTask extends ReadTask {
 
   /** Names of the databases to lock. The body of a write in the first database stays unread, because a getter may have to make it. */
   get #writtenDatabases(): readonly string[] | undefined {
-    const { options } = this.#call.terms;
+    const { options } = this.#call.requestOptions;
     return options.database === undefined ? undefined : writtenDatabases(options, this.#call.body);
   }
 
   #beginWrite(): void {
-    const { direct, write, terms } = this.#call;
+    const { direct, write, requestOptions } = this.#call;
     if (write?.isAllowed() === false) {
       this.#finish({ type: "not-leader", isRead: false }, null);
       return;
     }
     const nowMs = this.host.nowMs();
-    if (terms.timeoutMs !== undefined) this.#deadlineMs = nowMs + terms.timeoutMs;
+    if (requestOptions.timeoutMs !== undefined) this.#deadlineMs = nowMs + requestOptions.timeoutMs;
     const bodyBytes = direct?.bytes ?? this.#call.body.length;
     this.host.dispatch({ type: "write", request: this.id, bodyBytes, isDirect: direct !== undefined, nowMs });
   }
@@ -220,7 +220,7 @@ export class StatementTask extends ReadTask {
 
   /** Starts the read. */
   override read(strongIndex: LogIndex): void {
-    if (strongIndex !== 0 && this.#call.terms.options.raftIndex) this.#raftIndex = strongIndex;
+    if (strongIndex !== 0 && this.#call.requestOptions.options.raftIndex) this.#raftIndex = strongIndex;
     const answer = this.host.shortReads.read(this.work);
     if (answer === null) this.startRead();
     else this.result(answer);
@@ -317,7 +317,9 @@ export class StatementTask extends ReadTask {
   }
 
   #indexed(body: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
-    return this.#raftIndex === null ? body : withRaftIndex(body, this.#call.terms.options.pretty, this.#raftIndex);
+    return this.#raftIndex === null
+      ? body
+      : withRaftIndex(body, this.#call.requestOptions.options.pretty, this.#raftIndex);
   }
 
   #replied(reply: Reply): void {

@@ -11,7 +11,7 @@ import { answerLost, expired, failure, notKept, OpenTransaction } from "./open-t
 import { type LocalReply, type NotLeader, unknownReply } from "./refusal-reply.ts";
 import { copyOf, RepeatedAnswers } from "./repeated-answers.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
-import { mayArriveAgain, outlineOfWork, ownCaller, ownTerms } from "./request-routing.ts";
+import { internalOptions, mayArriveAgain, outlineOfWork, ownCaller } from "./request-routing.ts";
 import type { StatementWork } from "./statement-task.ts";
 import type { IndexEnd } from "./task-ends.ts";
 
@@ -42,7 +42,7 @@ const keyOf = (id: string, place = 0): bigint =>
   BigInt.asUintN(64, BigInt(`0x${id.slice(0, 16)}`) + BigInt(place)) || 1n;
 
 /** Returns a text that is equal for requests that reach the same databases. */
-const reachOf = ({ terms: { options } }: StatementWork): string =>
+const reachOf = ({ requestOptions: { options } }: StatementWork): string =>
   options.database === undefined ? "" : `${options.database}${options.isConfined === true ? "" : "+"}`;
 
 /** Returns the name of a client's user, or null. */
@@ -198,7 +198,7 @@ export class Transactions {
   async #begin(outline: RequestOutline, work: StatementWork, caller: Caller, user: string | null): Promise<LocalReply> {
     if (this.#drains.size > 0) return this.#postponed();
     if (this.#open.size >= this.#limits.openMax) return failedReply(tooMany);
-    const { database = null } = work.terms.options;
+    const { database = null } = work.requestOptions.options;
     if (database !== null && !this.#hasRoomFor(database)) return failedReply(tooManyInOne);
     const { term } = this.#host.cluster;
     const transaction = new OpenTransaction(
@@ -374,8 +374,8 @@ export class Transactions {
     body: Uint8Array<ArrayBuffer>,
   ): Promise<HranaError | null> {
     const write = { key, isAllowed: () => leadsIn(this.#host, term) };
-    const terms = ownTerms("weak", database === null ? plainOptions : { ...plainOptions, database });
-    const work = { endpoint: "request", format: "commit", body, terms, write } as const;
+    const requestOptions = internalOptions("weak", database === null ? plainOptions : { ...plainOptions, database });
+    const work = { endpoint: "request", format: "commit", body, requestOptions, write } as const;
     const reply = await this.#operations.statements(work, ownCaller);
     if (reply.type === "json") return reply.failed ? JSON.parse(new TextDecoder().decode(reply.body)) : null;
     if (reply.type === "not-leader") return leaderChanged;

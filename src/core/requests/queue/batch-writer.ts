@@ -4,7 +4,7 @@ import type { Reply, StatementCall } from "../../service/mod.ts";
 import { type BatchFaults, decodeFaults, joinBatch, notBegun, splitBatch } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
 import type { LeaderOutcome, LeaderWatch, StatementForwarder } from "../forwarding/mod.ts";
-import { ownTerms } from "../local/mod.ts";
+import { internalOptions } from "../local/mod.ts";
 
 /** Queued writes that are sent as one request. */
 export interface Batch extends DatabaseChoice {
@@ -117,6 +117,9 @@ function callOf(batch: Batch, places: readonly number[] | undefined): StatementC
   const kept = places && bodiesOf(batch).map((one, place) => (places.includes(place) ? one : new Uint8Array(0)));
   const body = kept === undefined ? batch.body : joinBatch(kept);
   const limits = { linearizableTimeoutMs: 0, timeoutMs: attemptsMsMax, redirect: false };
-  const terms = { ...ownTerms("weak", { ...plainOptions, ...choiceOf(batch), transaction }), ...limits };
-  return { endpoint: "execute", format: "batch", body, terms };
+  const requestOptions = {
+    ...internalOptions("weak", { ...plainOptions, ...choiceOf(batch), transaction }),
+    ...limits,
+  };
+  return { endpoint: "execute", format: "batch", body, requestOptions };
 }

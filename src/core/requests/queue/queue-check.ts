@@ -1,7 +1,7 @@
 import type { Caller, QueueReply } from "../../service/mod.ts";
 import { disallowedPragma, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import type { LocalOperations } from "../local/mod.ts";
-import { ownTerms } from "../local/mod.ts";
+import { internalOptions } from "../local/mod.ts";
 
 /**
  * A reader thread checks longer bodies. Parsing this many bytes takes about 20 µs, and parsing the usual single statement less
@@ -32,7 +32,10 @@ async function checkLong(
   local: LocalOperations,
   caller: Caller,
 ): Promise<number | QueueReply> {
-  const reply = await local.statements({ endpoint: "check", format: "json", body, terms: ownTerms("none") }, caller);
+  const reply = await local.statements(
+    { endpoint: "check", format: "json", body, requestOptions: internalOptions("none") },
+    caller,
+  );
   if (reply.type === "json") return reply.failed ? disallowed : (reply.statements ?? 0);
   return reply.type === "stream" || reply.type === "not-leader"
     ? { type: "error", message: "context canceled" }

@@ -6,9 +6,9 @@ import { unlessAborted } from "../../ports/mod.ts";
 import type { Forwarder, LeaderWatch, StatementForwarder } from "../../requests/forwarding/mod.ts";
 import type { LocalOperations } from "../../requests/local/mod.ts";
 import {
+  internalOptions,
   isTransactional,
   type LocalReply,
-  ownTerms,
   refusalReply,
   type StatementWork,
   textError,
@@ -118,7 +118,7 @@ export class ClientService implements Service {
     const services = this.#open;
     if (services === null) return unopened(call);
     if (call.format === "databases") return services.databases.order(call, caller, () => run(services, call, caller));
-    if (call.terms.options.database === undefined) return run(services, call, caller);
+    if (call.requestOptions.options.database === undefined) return run(services, call, caller);
     return andThen(run(services, call, caller), (reply) => {
       services.databases.answered(reply);
       return reply;
@@ -145,8 +145,8 @@ export class ClientService implements Service {
 
   async analyse(call: AnalyseCall, caller: Caller): Promise<Reply> {
     const { format, body, pretty, timings } = call;
-    const terms = ownTerms("none", { ...plainOptions, ...choiceOf(call), pretty, timings });
-    const statements: StatementWork = { endpoint: "analyse", format, body, terms };
+    const requestOptions = internalOptions("none", { ...plainOptions, ...choiceOf(call), pretty, timings });
+    const statements: StatementWork = { endpoint: "analyse", format, body, requestOptions };
     const services = this.#open;
     if (services === null) return unopened(statements);
     return notLeaderless(await services.local.statements(statements, caller));
@@ -328,7 +328,7 @@ export class ClientService implements Service {
 function run(services: NodeServices, call: StatementCall, caller: Caller): Reply | Promise<Reply> {
   return andThen(services.local.statements(call, caller), (reply) => {
     if (reply.type !== "not-leader") return reply;
-    if (call.terms.redirect) return services.forwarder.leaderUrl(call.terms);
+    if (call.requestOptions.redirect) return services.forwarder.leaderUrl(call.requestOptions);
     return services.statementForwarder.statements(call, caller, reply.isRead);
   });
 }

@@ -1,6 +1,6 @@
 import { type DatabaseIdentity, databaseIdentity } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
-import { type LocalOperations, ownCaller, ownTerms } from "../../requests/local/mod.ts";
+import { internalOptions, type LocalOperations, ownCaller } from "../../requests/local/mod.ts";
 import { isListMissing, listedIdentity, listQuery } from "../../sql/request/mod.ts";
 
 /** A node that can't reach the leader goes by its own copy after this time. */
@@ -35,7 +35,7 @@ export class DatabaseIdentities {
   /** Reads this node's list. Null: no database has the name. Undefined: the read has failed. */
   async findHere(name: string, level: "none" | "weak"): Promise<DatabaseIdentity | null | undefined> {
     const body = new TextEncoder().encode(listQuery({ name }));
-    const query = { endpoint: "query", format: "text", body, terms: ownTerms(level) } as const;
+    const query = { endpoint: "query", format: "text", body, requestOptions: internalOptions(level) } as const;
     const reply = await this.#local.statements(query, ownCaller);
     if (reply.type !== "json" || reply.failed) return undefined;
     const { values: [row] = [], error } = JSON.parse(new TextDecoder().decode(reply.body)).results[0];

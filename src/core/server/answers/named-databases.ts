@@ -2,7 +2,7 @@ import { failed } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
 import { type Clock, delay, type Timers } from "../../ports/mod.ts";
-import { type LocalOperations, type LocalReply, ownCaller, ownTerms } from "../../requests/local/mod.ts";
+import { internalOptions, type LocalOperations, type LocalReply, ownCaller } from "../../requests/local/mod.ts";
 import type { Caller, Refusal, Reply, Service, StatementCall } from "../../service/mod.ts";
 import { type DatabaseOrder, type DatabaseOrderAnswer, isListMissing, parseOrder } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions, type StatementEndpoint } from "../../sql/results/mod.ts";
@@ -93,7 +93,7 @@ export class NamedDatabases {
     // The order is valid, so only a leader of an earlier release can have refused it.
     if (reply.type === "text" && reply.status === 400)
       return { type: "text", status: 503, message: "the leader's version of quolite can't erase: upgrade it first" };
-    return (answerIn(reply) === null ? null : await this.#awaitErasure(call.terms.timeoutMs, caller)) ?? reply;
+    return (answerIn(reply) === null ? null : await this.#awaitErasure(call.requestOptions.timeoutMs, caller)) ?? reply;
   }
 
   /** Returns null once all members have erased what was dropped so far, or the reason why they have not in time. */
@@ -101,12 +101,17 @@ export class NamedDatabases {
     const { erasure, closing } = this.#context;
     const { clock, timers } = this.#ports;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
-    const terms = { ...ownTerms("linearizable"), linearizableTimeoutMs: askMsMax, timeoutMs, redirect: false };
+    const requestOptions = {
+      ...internalOptions("linearizable"),
+      linearizableTimeoutMs: askMsMax,
+      timeoutMs,
+      redirect: false,
+    };
     let isAnnounced = false;
     for (;;) {
       if (!isAnnounced) {
         const body = encoder.encode(erasureQuery);
-        const reply = await this.#service.submit({ endpoint: "query", format: "text", body, terms }, caller);
+        const reply = await this.#service.submit({ endpoint: "query", format: "text", body, requestOptions }, caller);
         const { values, error = "" } = firstResultIn(reply);
         isAnnounced = values?.[0]?.[0] === 0 || isListMissing(error);
       }
@@ -158,9 +163,9 @@ export class NamedDatabases {
     }
     if (database === undefined || this.#known.has(database)) return null;
     const limits = { linearizableTimeoutMs: 0, timeoutMs: askMsMax, redirect: false };
-    const terms = { ...ownTerms("none", { ...plainOptions, ...choiceOf(choice) }), ...limits };
+    const requestOptions = { ...internalOptions("none", { ...plainOptions, ...choiceOf(choice) }), ...limits };
     const ask = (endpoint: "query" | "execute"): Reply | Promise<Reply> =>
-      this.#service.submit({ endpoint, format: "text", body: encoder.encode("SELECT 1"), terms }, caller);
+      this.#service.submit({ endpoint, format: "text", body: encoder.encode("SELECT 1"), requestOptions }, caller);
     let reply = await ask("query");
     // This node may be behind the leader.
     if (reply.type !== "json") reply = await ask("execute");
@@ -185,7 +190,7 @@ export class NamedDatabases {
   async #recount(): Promise<void> {
     const body = encoder.encode("SELECT count(name) FROM sqlite_databases");
     const reply = await this.#context.local.statements(
-      { endpoint: "query", format: "text", body, terms: ownTerms("none") },
+      { endpoint: "query", format: "text", body, requestOptions: internalOptions("none") },
       ownCaller,
     );
     if (reply.type === "json") this.#count = Number(firstResultIn(reply).values?.[0]?.[0] ?? 0);
@@ -212,7 +217,7 @@ export class NamedDatabases {
       const body = encoder.encode(
         JSON.stringify({ type: "sweep", loads: local.namedLoads.keys, onlyFrees, isAnnounced } satisfies DatabaseOrder),
       );
-      const work = { endpoint: "execute", format: "databases", body, terms: ownTerms("weak") } as const;
+      const work = { endpoint: "execute", format: "databases", body, requestOptions: internalOptions("weak") } as const;
       const answer = answerIn(await local.statements(work, ownCaller));
       const hasMore = answer?.needsSweep ?? null;
       const needsErasure = answer?.needsErasure === true;

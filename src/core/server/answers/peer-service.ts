@@ -81,7 +81,7 @@ const permissionsFor = <N extends CallName>(name: N, args: CallArguments[N]): re
 
 /** Returns the named database in which a call runs, or null. */
 function databaseOf(args: CallArguments[CallName]): string | null {
-  if ("terms" in args) return args.terms.options.database ?? null;
+  if ("requestOptions" in args) return args.requestOptions.options.database ?? null;
   return "database" in args ? (args.database ?? null) : null;
 }
 
@@ -91,7 +91,9 @@ export function isAllowed(decision: Decision, name: CallName, args: CallArgument
   // An index tells nothing of any database.
   if (name === "read-index") return decision === "elsewhere" || typeof decision === "object";
   if (typeof decision === "string" || databaseOf(args) !== decision.database) return false;
-  return !("terms" in args) || (args.format !== "databases" && args.terms.options.isConfined === true);
+  return (
+    !("requestOptions" in args) || (args.format !== "databases" && args.requestOptions.options.isConfined === true)
+  );
 }
 
 /**
@@ -244,15 +246,15 @@ export class PeerService {
   async #statements(
     call: IncomingCall<"statements" | "pipeline" | "databases">,
   ): Promise<OutgoingAnswer<"statements">> {
-    const { endpoint, format, terms, write } = call.args;
+    const { endpoint, format, requestOptions, write } = call.args;
     const { cluster } = this.#options.host.metrics;
     if (endpoint === "query") cluster.num_query_req++;
     else if (endpoint === "request") cluster.num_request_req++;
     else cluster.num_execute_req++;
     const body = call.body instanceof ReadableStream ? await bytesOf(call.body) : (call.body ?? new Uint8Array(0));
     // A forwarded read is for the leader, so "auto" must not become "none" here.
-    const level = terms.level === "auto" ? "weak" : terms.level;
-    const work = { endpoint, format, body, terms: { ...terms, level }, isForwarded: true };
+    const level = requestOptions.level === "auto" ? "weak" : requestOptions.level;
+    const work = { endpoint, format, body, requestOptions: { ...requestOptions, level }, isForwarded: true };
     const { local, idempotentWrites, databases } = this.#options;
     const caller = callerOf(call);
     const isOrder = format === "databases";

@@ -12,9 +12,9 @@ import type {
   EventsReply,
   Refusal,
   Reply,
+  RequestOptions,
   Service,
   SettingsService,
-  StatementTerms,
   WatchCall,
 } from "../../service/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
@@ -140,11 +140,11 @@ async function catchUp(service: Pick<Service, "submit">, caller: Caller): Promis
 
 function read(
   service: Pick<Service, "submit">,
-  level: StatementTerms["level"],
+  level: RequestOptions["level"],
   choice: DatabaseChoice,
   caller: Caller,
 ): Reply | Promise<Reply> {
-  const terms: StatementTerms = {
+  const requestOptions: RequestOptions = {
     options: { ...plainOptions, ...choiceOf(choice) },
     level,
     freshnessMs: 0,
@@ -154,5 +154,5 @@ function read(
     redirect: false,
   };
   const body = new TextEncoder().encode('["SELECT 1"]');
-  return service.submit({ endpoint: "query", format: "json", body, terms }, caller);
+  return service.submit({ endpoint: "query", format: "json", body, requestOptions }, caller);
 }

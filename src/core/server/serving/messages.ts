@@ -3,7 +3,7 @@ import type { Decision, Permission, RequestOrigin } from "../../auth/mod.ts";
 import type { LogIndex } from "../../base/mod.ts";
 import type { HistogramCounts, MetricChanges } from "../../metrics/mod.ts";
 import type { ClosingTimes, HttpServerOptions, ServerTls } from "../../ports/mod.ts";
-import type { ReadLevel, Reply, StatementCall, StatementTerms } from "../../service/mod.ts";
+import type { ReadLevel, Reply, RequestOptions, StatementCall } from "../../service/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import type { SqliteData, StatementSettings } from "../../storage/work/mod.ts";
 import type { CommitRing } from "./commit-ring.ts";
@@ -68,9 +68,9 @@ export interface Relayed {
   readonly body: Body;
 }
 
-/** A call of `Service.submit`. `terms` null: they are the same as in the last call with this `slot`. */
+/** A call of `Service.submit`. `requestOptions` null: they are the same as in the last call with this `slot`. */
 export type Submission = Pick<StatementCall, "endpoint" | "format" | "body"> &
-  RequestOrigin & { readonly slot: number; readonly terms: StatementTerms | null };
+  RequestOrigin & { readonly slot: number; readonly requestOptions: RequestOptions | null };
 
 /** The methods of the main thread for a serving thread. */
 export interface MainSide {

@@ -3,12 +3,12 @@ import { isUnchecked } from "../../base/mod.ts";
 import { Deferred } from "../../base/streams/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { isPlainRead, outlineOfWork } from "../../requests/local/mod.ts";
-import type { Caller, Reply, Service, StatementCall, StatementTerms } from "../../service/mod.ts";
+import type { Caller, Reply, RequestOptions, Service, StatementCall } from "../../service/mod.ts";
 import { type LinkToMain, usersCell } from "./messages.ts";
 import type { ThreadReads } from "./thread-reads.ts";
 
 /** Number of terms that both threads remember. */
-const termsMax = 256;
+const optionsMax = 256;
 /** Limits for remembered decisions. The time matters only for tokens, whose times have a minute of leeway. */
 const decisionsMax = 1_024;
 const decisionMsMax = 1_000;
@@ -20,16 +20,20 @@ const originOf = ({ authorization, remoteAddress }: RequestOrigin): RequestOrigi
  * has to take a call and its caller.
  */
 export function remoteService(link: LinkToMain, reads: ThreadReads, memberUrls: Service["memberUrls"]): Service {
-  const slots = new Map<StatementTerms, number>();
+  const slots = new Map<RequestOptions, number>();
 
-  function submitOnMain({ endpoint, format, body, terms }: StatementCall, caller: Caller): Promise<Reply> {
-    const known = slots.get(terms);
-    if (known === undefined && slots.size === termsMax) slots.clear();
+  function submitOnMain({ endpoint, format, body, requestOptions }: StatementCall, caller: Caller): Promise<Reply> {
+    const known = slots.get(requestOptions);
+    if (known === undefined && slots.size === optionsMax) slots.clear();
     const slot = known ?? slots.size;
-    if (known === undefined) slots.set(terms, slot);
+    if (known === undefined) slots.set(requestOptions, slot);
     const { authorization, remoteAddress } = caller;
-    const sent = known === undefined ? terms : null;
-    return link.call("submit", { endpoint, format, body, slot, terms: sent, authorization, remoteAddress }, caller);
+    const sent = known === undefined ? requestOptions : null;
+    return link.call(
+      "submit",
+      { endpoint, format, body, slot, requestOptions: sent, authorization, remoteAddress },
+      caller,
+    );
   }
 
   const own: Pick<Service, "submit" | "memberUrls"> = {

@@ -4,7 +4,7 @@ import { type LogIndex, present } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { addChanges } from "../../metrics/mod.ts";
 import type { HttpApp, HttpsOptions, RuntimePorts, WorkerHandle } from "../../ports/mod.ts";
-import type { Caller, ReadLevel, Service, StatementTerms } from "../../service/mod.ts";
+import type { Caller, ReadLevel, RequestOptions, Service } from "../../service/mod.ts";
 import type { BaseShape } from "../../storage/pages/mod.ts";
 import type { MemoryShare } from "../../storage/work/mod.ts";
 import { ringEnd } from "./commit-ring.ts";
@@ -49,7 +49,7 @@ export class ServingThread {
   /** Its number among the readers of the log. */
   readonly #reader: number;
   readonly #handle: WorkerHandle;
-  readonly #terms: StatementTerms[] = [];
+  readonly #requestOptions: RequestOptions[] = [];
   /** Null until the thread has had a view of an open store. */
   #reading: { readonly host: NodeHost; readonly memory: MemoryShare } | null = null;
 
@@ -101,9 +101,9 @@ export class ServingThread {
     return {
       submit: (call, client) => {
         const { endpoint, format, body, slot } = call;
-        if (call.terms !== null) this.#terms[slot] = call.terms;
-        const terms = present(this.#terms[slot], "terms are sent with their first call");
-        return service.submit({ endpoint, format, body, terms }, callerOf(call, client));
+        if (call.requestOptions !== null) this.#requestOptions[slot] = call.requestOptions;
+        const requestOptions = present(this.#requestOptions[slot], "terms are sent with their first call");
+        return service.submit({ endpoint, format, body, requestOptions }, callerOf(call, client));
       },
       serve: ({ method, origin, ...call }, client) =>
         Reflect.apply(Reflect.get(service, method), service, [call, callerOf(origin, client)]),

@@ -86,8 +86,8 @@ export class ThreadReads {
 
   /** Answers a request that only reads. Null: the main thread has to. */
   add(call: StatementCall, answered: ArrivedRead["answered"]): void {
-    const { format, body, terms } = call;
-    if (terms.freshnessMs !== 0 || !mayBeShortRead({ format, body, options: terms.options })) {
+    const { format, body, requestOptions } = call;
+    if (requestOptions.freshnessMs !== 0 || !mayBeShortRead({ format, body, options: requestOptions.options })) {
       answered(null);
       return;
     }
@@ -108,11 +108,11 @@ export class ThreadReads {
   }
 
   #take(read: ArrivedRead): void {
-    const { endpoint, format, body, terms } = read.call;
+    const { endpoint, format, body, requestOptions } = read.call;
     const view = this.#view;
     const store = this.#store;
     const isRecent = view !== null && read.sinceMs - view.askedMs < viewMsMax;
-    if (view !== null && !view.levels.includes(terms.level)) {
+    if (view !== null && !view.levels.includes(requestOptions.level)) {
       // The main thread checks the level again, so this read needs no new view.
       if (!isRecent) this.#ask();
       read.answered(null);
@@ -122,7 +122,7 @@ export class ThreadReads {
       reaches(view.version, read.version) &&
       reaches(this.#ringAt, read.ringAt)
     ) {
-      store.reads.add({ endpoint, format, body, options: terms.options }, read.answered);
+      store.reads.add({ endpoint, format, body, options: requestOptions.options }, read.answered);
     } else if (this.#waiting.length === waitingMax) read.answered(null);
     else {
       this.#waiting.push(read);

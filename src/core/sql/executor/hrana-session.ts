@@ -18,10 +18,10 @@ import { HranaScript } from "./hrana-script.ts";
 import { RqliteScript } from "./rqlite-script.ts";
 import { RunContext } from "./run-context.ts";
 import type { Pause, Steps } from "./run-statement.ts";
-import { SessionScope, type SessionTerms } from "./session-scope.ts";
+import { type SessionOptions, SessionScope } from "./session-scope.ts";
 
 /** One request on an open transaction, or the one that opens it. */
-export interface SessionRequest extends SessionTerms {
+export interface SessionRequest extends SessionOptions {
   readonly endpoint: StatementEndpoint;
   readonly format: BodyFormat;
   readonly body: Uint8Array<ArrayBuffer>;

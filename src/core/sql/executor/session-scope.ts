@@ -6,7 +6,7 @@ import type { Pause } from "./run-statement.ts";
 import { isPlainRead, isWrite, Scope } from "./scope.ts";
 
 /** The terms of one request in a session. */
-export interface SessionTerms {
+export interface SessionOptions {
   /** The next baton, if the transaction stays open. */
   readonly baton: string;
   /** The next baton, if another transaction is open after a COMMIT. */
@@ -49,7 +49,7 @@ function writesOnlyTemporary(connection: SqlConnection, sql: Uint8Array): boolea
 export class SessionScope extends Scope {
   /** True once the current request has committed something. */
   hasCommitted = false;
-  #terms: SessionTerms = { baton: "", nextBaton: "" };
+  #requestOptions: SessionOptions = { baton: "", nextBaton: "" };
   /** True if the session may write, because no other connection does. */
   #hasLock = false;
   /** Returns false if the lock does not cover a database that was attached later. */
@@ -61,8 +61,8 @@ export class SessionScope extends Scope {
   /** The statements that made the transaction's state: BEGIN, savepoints and settings. Null: it has written, or they are too many. */
   #opening: Uint8Array[] | null = [];
 
-  beginRequest(terms: SessionTerms, mayWrite: boolean, hasLock: boolean): void {
-    this.#terms = terms;
+  beginRequest(requestOptions: SessionOptions, mayWrite: boolean, hasLock: boolean): void {
+    this.#requestOptions = requestOptions;
     this.mayWrite = mayWrite;
     this.#hasLock = hasLock;
     this.hasCommitted = false;
@@ -78,12 +78,12 @@ export class SessionScope extends Scope {
 
   /** Also refuses a statement that would commit by itself in a request that may arrive twice. */
   override refusal(statement: SqlStatement): HranaError | null {
-    const isOutside = this.#terms.commitsOnce === true && !isPlainRead(statement) && this.isAutocommit;
+    const isOutside = this.#requestOptions.commitsOnce === true && !isPlainRead(statement) && this.isAutocommit;
     return isOutside && (this.hasCommitted || !statement.readonly) ? outsideTransaction : super.refusal(statement);
   }
 
   override change(type: TransactionVerb["type"], mode?: TransactionMode): StatementError | null {
-    if (type === "begin" && this.#terms.commitsOnce === true && this.hasCommitted) return outsideTransaction;
+    if (type === "begin" && this.#requestOptions.commitsOnce === true && this.hasCommitted) return outsideTransaction;
     this.#mayCommit = type === "commit";
     if (type === "begin" && this.isAutocommit) this.#opening = [beginSql];
     return super.change(type, mode);
@@ -133,7 +133,7 @@ export class SessionScope extends Scope {
   }
 
   override keptBaton(): string | null {
-    const { baton, nextBaton, restingBaton } = this.#terms;
+    const { baton, nextBaton, restingBaton } = this.#requestOptions;
     if (!this.isAutocommit) return this.hasCommitted ? nextBaton : baton;
     return restingBaton !== undefined && hasTemporaryObjects(this.connection) ? restingBaton : null;
   }

@@ -146,7 +146,7 @@ describe("validation, in the order of rqlite", () => {
 
 describe("meaning", () => {
   test("has defaults", () => {
-    const { terms, ...rest } = parsed("");
+    const { requestOptions, ...rest } = parsed("");
     expect(rest).toEqual({
       baton: null,
       compress: false,
@@ -191,10 +191,10 @@ describe("meaning", () => {
       timeoutMs: 30_000,
       redirect: false,
     };
-    expect(terms.execute).toEqual({ ...shared, options, linearizableTimeoutMs: 1000 });
-    expect(terms.query).toEqual({ ...shared, options, linearizableTimeoutMs: 10_000 });
-    expect(terms.request).toEqual({ ...shared, options, linearizableTimeoutMs: 1000 });
-    expect(terms.load).toEqual({ ...shared, options, linearizableTimeoutMs: 1000 });
+    expect(requestOptions.execute).toEqual({ ...shared, options, linearizableTimeoutMs: 1000 });
+    expect(requestOptions.query).toEqual({ ...shared, options, linearizableTimeoutMs: 10_000 });
+    expect(requestOptions.request).toEqual({ ...shared, options, linearizableTimeoutMs: 1000 });
+    expect(requestOptions.load).toEqual({ ...shared, options, linearizableTimeoutMs: 1000 });
   });
 
   test("a flag is on whatever its value", () => {
@@ -216,7 +216,7 @@ describe("meaning", () => {
   );
 
   test("each endpoint has its own options", () => {
-    const { terms } = parsed(
+    const { requestOptions } = parsed(
       "transaction&associative&blob_array&qualify_columns&pretty&timings&raft_index&db_timeout=2s" +
         "&exact&rows_max=7&value_max=8" +
         "&linearizable_timeout=3s&timeout=4s&retries=5&redirect&level=none&freshness=6s&freshness_strict",
@@ -234,10 +234,10 @@ describe("meaning", () => {
       raftIndex: true,
       dbTimeoutMs: 2000,
     };
-    expect(terms.query.options).toEqual(all);
-    expect(terms.request.options).toEqual(all);
-    expect(terms.execute.options).toEqual({ ...all, qualifyColumns: false });
-    expect(terms.load.options).toEqual({
+    expect(requestOptions.query.options).toEqual(all);
+    expect(requestOptions.request.options).toEqual(all);
+    expect(requestOptions.execute.options).toEqual({ ...all, qualifyColumns: false });
+    expect(requestOptions.load.options).toEqual({
       transaction: false,
       associative: false,
       blobArray: false,
@@ -250,9 +250,9 @@ describe("meaning", () => {
       raftIndex: false,
       dbTimeoutMs: 0,
     });
-    expect(terms.query.linearizableTimeoutMs).toBe(3000);
-    expect(terms.request.linearizableTimeoutMs).toBe(1000);
-    expect(terms.execute).toMatchObject({
+    expect(requestOptions.query.linearizableTimeoutMs).toBe(3000);
+    expect(requestOptions.request.linearizableTimeoutMs).toBe(1000);
+    expect(requestOptions.execute).toMatchObject({
       timeoutMs: 4000,
       redirect: true,
       level: "none",
@@ -265,10 +265,10 @@ describe("meaning", () => {
     ["linearizable_timeout=0", 1000],
     ["linearizable_timeout=-1s", -1000],
   ])("%s", (query, linearizableTimeoutMs) => {
-    expect(parsed(query).terms.query.linearizableTimeoutMs).toBe(linearizableTimeoutMs);
+    expect(parsed(query).requestOptions.query.linearizableTimeoutMs).toBe(linearizableTimeoutMs);
   });
   test("a negative SQL time limit is none", () => {
-    expect(parsed("db_timeout=-1s").terms.query.options.dbTimeoutMs).toBe(0);
+    expect(parsed("db_timeout=-1s").requestOptions.query.options.dbTimeoutMs).toBe(0);
   });
   test.each([
     ["none", "none"],
@@ -278,7 +278,7 @@ describe("meaning", () => {
     ["weak", "weak"],
     ["", "weak"],
   ])("level=%s is %s", (text, level) => {
-    expect(parsed(`level=${text}`).terms.query.level).toBe(level);
+    expect(parsed(`level=${text}`).requestOptions.query.level).toBe(level);
   });
   test.each([
     ["sql", "sql"],
@@ -313,9 +313,9 @@ describe("meaning", () => {
     const parameters = parsed("tables=a");
     expect(Object.isFrozen(parameters)).toBe(true);
     expect(Object.isFrozen(parameters.tables)).toBe(true);
-    for (const terms of Object.values(parameters.terms)) {
-      expect(Object.isFrozen(terms)).toBe(true);
-      expect(Object.isFrozen(terms.options)).toBe(true);
+    for (const requestOptions of Object.values(parameters.requestOptions)) {
+      expect(Object.isFrozen(requestOptions)).toBe(true);
+      expect(Object.isFrozen(requestOptions.options)).toBe(true);
     }
   });
 });

@@ -52,7 +52,7 @@ test("a thousand names are parsed once, and leave other URLs in the cache", () =
   const plain = targets.read("http://h/db/query?q=1");
   for (let nth = 0; nth < 1_000; nth++) {
     const { parameters, rawQuery } = targets.read(`http://h/db/query?pretty&db=n${nth}&q=db=x`);
-    expect(parameters.ok && [parameters.value.terms.query.options.database, rawQuery]).toEqual([
+    expect(parameters.ok && [parameters.value.requestOptions.query.options.database, rawQuery]).toEqual([
       `n${nth}`,
       `pretty&db=n${nth}&q=db=x`,
     ]);

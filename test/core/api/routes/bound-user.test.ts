@@ -31,7 +31,7 @@ async function statusOf(node: FakeNode, method: string, path: string, more = "")
 /** Returns the part of a call that chooses its database. */
 function choiceIn({ argument }: Call): unknown {
   const call = Object(argument);
-  const { database, isConfined = true } = call.terms?.options ?? call.options ?? call;
+  const { database, isConfined = true } = call.requestOptions?.options ?? call.options ?? call;
   return { database, isConfined };
 }
 

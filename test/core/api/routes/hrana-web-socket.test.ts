@@ -367,7 +367,7 @@ test.each([
 ])("a WebSocket at %s has the database %s", async (path, database) => {
   const client = new Client([], {}, "hrana3", path).say({ type: "hello" });
   await client.ask(open, execute("a")).hears(3);
-  expect((client.node.asked as StatementCall).terms.options.database).toBe(database);
+  expect((client.node.asked as StatementCall).requestOptions.options.database).toBe(database);
 });
 
 test.each(["/dev/", "/dev/Acme/", "/dev/a/b/", "/dev/acme/?level=wrong"])(

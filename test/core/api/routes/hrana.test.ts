@@ -14,7 +14,7 @@ test.each([
   const node = new FakeNode();
   const response = await node.post(path, json, { "content-type": "text/plain" });
   expect([response.status, response.headers.get("content-type")]).toEqual([200, type]);
-  expect(node.asked).toMatchObject({ endpoint: "request", format, terms: { level: "linearizable" } });
+  expect(node.asked).toMatchObject({ endpoint: "request", format, requestOptions: { level: "linearizable" } });
 });
 
 test("a path before that of the protocol means nothing", async () => {

@@ -9,7 +9,7 @@ import { bytesOf, nodesOf, type TestNode, textOf } from "./network-world.ts";
 
 type Statements = CallArguments["statements"];
 
-const terms: Statements["terms"] = {
+const requestOptions: Statements["requestOptions"] = {
   timeoutMs: 30_000,
   options: plainOptions,
   level: "weak",
@@ -17,11 +17,11 @@ const terms: Statements["terms"] = {
   freshnessStrict: false,
   linearizableTimeoutMs: 1000,
 };
-const query: Statements = { endpoint: "query", format: "json", terms, write: null };
+const query: Statements = { endpoint: "query", format: "json", requestOptions, write: null };
 const write = (key: number, isRetry = false): Statements => ({
   endpoint: "execute",
   format: "json",
-  terms,
+  requestOptions,
   write: { key: BigInt(key), sinceIndex: logIndex(7), term: 3, isRetry },
 });
 

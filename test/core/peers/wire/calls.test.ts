@@ -31,7 +31,7 @@ const overTheWire = (head: HeadValue): unknown => {
   return unpacked.value;
 };
 
-const terms: CallArguments["statements"]["terms"] = {
+const requestOptions: CallArguments["statements"]["requestOptions"] = {
   timeoutMs: 30_000,
   level: "weak",
   freshnessMs: -1,
@@ -59,14 +59,14 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   statements: {
     endpoint: "request",
     format: "text",
-    terms,
+    requestOptions,
     write: { key: 2n ** 64n - 1n, sinceIndex: logIndex(9), term: 3, isRetry: true },
   },
-  pipeline: { endpoint: "request", format: "cursor", terms, write: null },
+  pipeline: { endpoint: "request", format: "cursor", requestOptions, write: null },
   databases: {
     endpoint: "execute",
     format: "json",
-    terms: { ...terms, options: { ...terms.options, database: "acme", isConfined: true } },
+    requestOptions: { ...requestOptions, options: { ...requestOptions.options, database: "acme", isConfined: true } },
     write: null,
   },
   backup: { format: "sql", vacuum: true, tables: ["a", "ü"], noleader: false },
@@ -189,7 +189,7 @@ test("the form of results travels in a number that older nodes ignore", () => {
   expect(fields[3]).toBeTypeOf("number");
   // Older nodes send their retries there.
   expect(readArguments("statements", fields.with(3, 5))).toMatchObject({
-    value: { terms: { options: { exact: false, rowsMax: 0, valueBytesMax: 0 } } },
+    value: { requestOptions: { options: { exact: false, rowsMax: 0, valueBytesMax: 0 } } },
   });
 });
 

@@ -24,15 +24,25 @@ function begin() {
     () => null,
     () => {},
   );
-  const terms = { options: plainOptions, level: "linearizable", freshnessMs: 0, freshnessStrict: false } as const;
+  const requestOptions = {
+    options: plainOptions,
+    level: "linearizable",
+    freshnessMs: 0,
+    freshnessStrict: false,
+  } as const;
   const body = new TextEncoder().encode(`["SELECT 1"]`);
   let found: (index: LogIndex | Reply) => void = () => {};
-  const reply = local.followerRead({ endpoint: "query", format: "json", body, terms }, 1_000, caller, (signal) => {
-    return new Promise((resolve) => {
-      found = resolve;
-      signal.addEventListener("abort", () => resolve({ type: "no-leader" }));
-    });
-  });
+  const reply = local.followerRead(
+    { endpoint: "query", format: "json", body, requestOptions },
+    1_000,
+    caller,
+    (signal) => {
+      return new Promise((resolve) => {
+        found = resolve;
+        signal.addEventListener("abort", () => resolve({ type: "no-leader" }));
+      });
+    },
+  );
   return {
     host,
     reply,

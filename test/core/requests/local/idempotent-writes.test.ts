@@ -35,7 +35,7 @@ const workWith = (options: Partial<typeof plainOptions> = {}): StatementWork => 
   endpoint: "execute",
   format: "json",
   body: bytes(`["INSERT INTO foo VALUES(1)"]`),
-  terms: { options: { ...plainOptions, ...options }, level: "weak", freshnessMs: 0, freshnessStrict: false },
+  requestOptions: { options: { ...plainOptions, ...options }, level: "weak", freshnessMs: 0, freshnessStrict: false },
 });
 
 /** Formats an outcome as its type and text. */

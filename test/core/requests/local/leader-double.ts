@@ -9,12 +9,22 @@ import type { SessionOrder } from "../../../../src/core/storage/work/mod.ts";
 import { HostDouble, transactionLimits } from "./host-double.ts";
 
 export const caller: Caller = { isClosed: () => false, remoteAddress: "", authorization: null };
-export const terms = { options: plainOptions, level: "linearizable", freshnessMs: 0, freshnessStrict: false } as const;
+export const requestOptions = {
+  options: plainOptions,
+  level: "linearizable",
+  freshnessMs: 0,
+  freshnessStrict: false,
+} as const;
 const encoder = new TextEncoder();
 
 export function workOf(sql: string, baton: string | null = null): StatementWork {
   const requests = [{ type: "execute", stmt: { sql } }];
-  return { endpoint: "request", format: "pipeline", body: encoder.encode(JSON.stringify({ baton, requests })), terms };
+  return {
+    endpoint: "request",
+    format: "pipeline",
+    body: encoder.encode(JSON.stringify({ baton, requests })),
+    requestOptions,
+  };
 }
 
 export const replyOf = (text: string, failed = false): JsonReply => ({

@@ -3,7 +3,7 @@ import { encodeContinuation, nodeId, term } from "../../../../src/core/base/mod.
 import { refusalReply } from "../../../../src/core/requests/local/refusal-reply.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import { beginCancelToken, type SessionOrder } from "../../../../src/core/storage/work/mod.ts";
-import { caller, Leader, replyOf, terms } from "./leader-double.ts";
+import { caller, Leader, replyOf, requestOptions } from "./leader-double.ts";
 
 /** A client that has closed its sending side. */
 const halfClosed: Caller = { ...caller, isClosed: (evenHalf = false) => evenHalf };
@@ -497,7 +497,7 @@ test("a client of rqlite's API hears that it has committed, whatever it sends ne
   await leader.send("COMMIT", baton);
   leader.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", message: "" });
   const body = encodeContinuation({ baton: baton.replace(".1.", ".3."), format: "json", body: encoder.encode("[]") });
-  const reply = await leader.run({ endpoint: "execute", format: "transaction", body, terms });
+  const reply = await leader.run({ endpoint: "execute", format: "transaction", body, requestOptions });
   expect(reply.type === "json" && new TextDecoder().decode(reply.body)).toContain("ANSWER_LOST");
 });
 

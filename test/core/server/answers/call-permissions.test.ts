@@ -7,7 +7,7 @@ const statements = (choice: DatabaseChoice, format: BodyFormat = "json"): CallAr
   endpoint: "execute",
   format,
   write: null,
-  terms: {
+  requestOptions: {
     ...{ timeoutMs: 1, level: "weak", freshnessMs: 0, freshnessStrict: false, linearizableTimeoutMs: 1 },
     options: { ...plainOptions, ...choice },
   },

@@ -4,7 +4,7 @@ import type { StatusFacts } from "../../../../src/core/server/answers/status-rep
 import type { StatementCall } from "../../../../src/core/service/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 
-const terms = {
+const requestOptions = {
   options: plainOptions,
   level: "linearizable",
   freshnessMs: 0,
@@ -16,7 +16,7 @@ const terms = {
 
 function callOf(baton: string): StatementCall {
   const body = JSON.stringify({ baton, requests: [{ type: "execute", stmt: { sql: "COMMIT" } }] });
-  return { endpoint: "request", format: "pipeline", body: new TextEncoder().encode(body), terms };
+  return { endpoint: "request", format: "pipeline", body: new TextEncoder().encode(body), requestOptions };
 }
 
 test("a node that opens its store reports errors in bodies, but says nothing of open transactions", async () => {

@@ -34,9 +34,9 @@ function sendView(): void {
 function begin(level: ReadLevel = "weak", freshnessMs = 0): { value: unknown } {
   const read: { value: unknown } = { value: "waits" };
   const limits = { timeoutMs: 1_000, linearizableTimeoutMs: 1_000, redirect: false };
-  const terms = { options: plainOptions, level, freshnessMs, freshnessStrict: false, ...limits };
+  const requestOptions = { options: plainOptions, level, freshnessMs, freshnessStrict: false, ...limits };
   reads.add(
-    { endpoint: "query", format: "text", body: new TextEncoder().encode("SELECT x FROM t"), terms },
+    { endpoint: "query", format: "text", body: new TextEncoder().encode("SELECT x FROM t"), requestOptions },
     (reply) => {
       read.value =
         reply?.type === "json" ? JSON.parse(new TextDecoder().decode(reply.body)).results[0].values[0][0] : "to main";

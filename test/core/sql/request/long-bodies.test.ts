@@ -220,8 +220,16 @@ test.each([
   const connection = sqlite.openSession(new MemoryTransaction(database.store), { foreignKeys: true });
   const session = new HranaSession(connection, database.clock, 2 ** 30, true, () => null);
   const requests = ["BEGIN", sql, "CREATE TABLE t(x)"].map((text) => ({ type: "execute", stmt: { sql: text } }));
-  const terms = { endpoint: "request", format: "pipeline", options: plainOptions, baton: "", nextBaton: "" } as const;
-  expect(session.begin({ ...terms, body: encode({ requests }) }, false, { stopReason: () => null }).type).toBe(type);
+  const requestOptions = {
+    endpoint: "request",
+    format: "pipeline",
+    options: plainOptions,
+    baton: "",
+    nextBaton: "",
+  } as const;
+  expect(session.begin({ ...requestOptions, body: encode({ requests }) }, false, { stopReason: () => null }).type).toBe(
+    type,
+  );
   session.close();
   const left = takenBytes;
   takenBytes = 0;
