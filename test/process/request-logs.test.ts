@@ -8,14 +8,14 @@ const counting = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM
 test("slow requests are logged without their values", { tags: "gate" }, async () => {
   const server = await startNode("bun", undefined, ["-slow-query", "10ms"]);
   await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);
-  const outline = "WITH RECURSIVE n(i) AS (VALUES (?) UNION ALL SELECT i + ? FROM n WHERE i < ?)";
+  const summary = "WITH RECURSIVE n(i) AS (VALUES (?) UNION ALL SELECT i + ? FROM n WHERE i < ?)";
   // A thread logs one request a second, and on a busy machine any request may be slow.
   await eventually(async () => {
     await post(server.url, "/db/query", [[`${counting} SELECT count(*), ?, 'told' FROM n`, "bound"], "SELECT 1"]);
     await post(server.url, "/db/execute", [`INSERT INTO t ${counting} SELECT count(*) FROM n`]);
     expect(server.said).toMatch(/\[slow-query\] \S+ \S+ [\d.]+m?s: /);
-    expect(server.said).toContain(`${outline} SELECT count(*), ?, ? FROM n, first of 2 statements\n`);
-    expect(server.said).toContain(`INSERT INTO t ${outline} SELECT count(*) FROM n`);
+    expect(server.said).toContain(`${summary} SELECT count(*), ?, ? FROM n, first of 2 statements\n`);
+    expect(server.said).toContain(`INSERT INTO t ${summary} SELECT count(*) FROM n`);
   });
   expect(server.said).not.toMatch(/bound|told|SELECT 1/);
 });

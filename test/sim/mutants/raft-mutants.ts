@@ -95,7 +95,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "conflict-kept",
     about: "an entry of another term stays where the leader has its own",
-    file: "src/core/consensus/outline/log-outline.ts",
+    file: "src/core/consensus/metadata/log-metadata.ts",
     from: "if (this.termAt(index) !== run.term) return index;",
     to: "if (this.termAt(index) === null) return index;",
     where: { ...three, suffers: "isolation" },

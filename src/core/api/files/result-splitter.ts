@@ -1,7 +1,7 @@
 import { parseExact, type Row } from "../../tabular/writing/mod.ts";
 
 /** A response without its rows. */
-export interface Outline {
+export interface Envelope {
   readonly results: readonly { readonly columns?: readonly string[]; readonly error?: string }[];
   readonly error?: string;
 }
@@ -13,7 +13,7 @@ const [quote, backslash] = [0x22, 0x5c];
 /** Takes the rows of the first result out of a response that comes in pieces. The response is neither pretty nor associative. */
 export class ResultSplitter {
   /** The text before the first row, and all of it after the last one. */
-  #outline = "";
+  #envelope = "";
   /** The text behind the last whole row. */
   #rest = "";
   #part: "before" | "rows" | "after" = "before";
@@ -34,8 +34,8 @@ export class ResultSplitter {
       } else if (code === quote) this.#isInString = true;
       else if ((code | 0x20) === 0x7b) {
         if (++this.#depth !== rowDepth || this.#part !== "before") continue;
-        this.#outline += piece.slice(0, at);
-        this.columns = (JSON.parse(`${this.#outline}]}]}`) as Outline).results.at(-1)?.columns ?? [];
+        this.#envelope += piece.slice(0, at);
+        this.columns = (JSON.parse(`${this.#envelope}]}]}`) as Envelope).results.at(-1)?.columns ?? [];
         [this.#part, from] = ["rows", at];
       } else if ((code | 0x20) === 0x7d) {
         if (this.#depth-- === rowDepth) rowsEnd = at + 1;
@@ -44,12 +44,12 @@ export class ResultSplitter {
     }
     if (rowsEnd >= 0) [rows, this.#rest, from] = [this.#rest + piece.slice(from, rowsEnd), "", rowsEnd];
     if (this.#part === "rows") this.#rest += piece.slice(from);
-    else this.#outline += piece.slice(from);
+    else this.#envelope += piece.slice(from);
     return rows === "" ? [] : parseExact(`[${rows.replace(/^,/, "")}]`);
   }
 
   /** Returns all but the rows, after the last piece. Throws if the response is cut off. */
-  end(): Outline {
-    return JSON.parse(this.#outline);
+  end(): Envelope {
+    return JSON.parse(this.#envelope);
   }
 }

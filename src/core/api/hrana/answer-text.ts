@@ -1,5 +1,5 @@
 import { freeBytes, joinBytes, type Reservation } from "../../base/mod.ts";
-import { hasOpenTransaction, outlineOf } from "../../sql/request/mod.ts";
+import { hasOpenTransaction, summaryOf } from "../../sql/request/mod.ts";
 import type { HranaError } from "../../sql/results/mod.ts";
 import type { Answer, Bytes } from "../http/mod.ts";
 
@@ -8,7 +8,7 @@ export const cursorEnd = '{"type":"replication_index"';
 
 /** Returns the error for a pipeline whose response `whole` could not return. Its writes have happened all the same. */
 export function responseTooLarge(pipeline: Bytes): HranaError {
-  const { baton, commits, isPartial } = outlineOf("pipeline", pipeline);
+  const { baton, commits, isPartial } = summaryOf("pipeline", pipeline);
   // Other writes are lost with their open transaction.
   const mayHaveCommitted = hasOpenTransaction(baton ?? "") ? commits === "explicitly" : commits !== "never";
   // The engine thread takes the body of a long write.

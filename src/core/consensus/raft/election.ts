@@ -1,6 +1,6 @@
 /** Leader election (§5.2 and §5.4.1), with the PreVote phase of the dissertation (§9.6). */
 import { assert, type LogIndex, type NodeId, type Term, term } from "../../base/mod.ts";
-import { isLoneVoter } from "../outline/mod.ts";
+import { isLoneVoter } from "../metadata/mod.ts";
 import { becomeFollower } from "./follower.ts";
 import { becomeLeader } from "./leader.ts";
 import type { PreVote, PreVoteResponse, RequestVote, RequestVoteResponse } from "./messages.ts";

@@ -17,7 +17,7 @@ import type {
   LogSummary,
   Member,
   Snapshot,
-} from "../outline/mod.ts";
+} from "../metadata/mod.ts";
 import type { AppendEntries, Message } from "./messages.ts";
 
 /** Options of one node's Raft. The host determines the length of a tick. Sizes are those of entry bodies. */

@@ -19,7 +19,7 @@ import type { Leader, Server } from "./state.ts";
  *   Safety as one server can check it.
  * - I12: commitIndex never decreases (`Server.commitTo`, `Server.restore`).
  * - I13: Only leaders hold reads, up to a limit.
- * - I14: New entries follow directly after the last one, and only a leader creates entries (`LogOutline`,
+ * - I14: New entries follow directly after the last one, and only a leader creates entries (`LogMetadata`,
  *   `own-log.ts`).
  */
 export function checkInvariants(server: Server): void {

@@ -19,7 +19,7 @@ import {
   type Member,
   memberOf,
   votersChanged,
-} from "../outline/mod.ts";
+} from "../metadata/mod.ts";
 import { becomeFollower } from "./follower.ts";
 import type { Refusal } from "./interface.ts";
 import { Progress } from "./progress.ts";

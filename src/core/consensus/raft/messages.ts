@@ -1,5 +1,5 @@
 import type { LogIndex, NodeId, Term } from "../../base/mod.ts";
-import type { EntryRange, Snapshot } from "../outline/mod.ts";
+import type { EntryRange, Snapshot } from "../metadata/mod.ts";
 
 /** Fields of every message. `term` is the sender's currentTerm, also in a pre-vote. */
 interface Envelope {

@@ -19,7 +19,7 @@ export {
   type Snapshot,
   type TermRun,
   votersOf,
-} from "../outline/mod.ts";
+} from "../metadata/mod.ts";
 export {
   type Admission,
   checkRaftOptions,

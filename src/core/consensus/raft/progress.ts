@@ -1,6 +1,6 @@
 /** What a leader tracks about its followers: their logs, the requests in flight, and their confirmations of reads. */
 import { assert, type LogIndex, logIndex, type NodeId, type RequestId } from "../../base/mod.ts";
-import type { Snapshot } from "../outline/mod.ts";
+import type { Snapshot } from "../metadata/mod.ts";
 import type { RaftOptions } from "./interface.ts";
 
 /** Returns the size of a majority of `count` servers. */

@@ -15,7 +15,7 @@ import {
   type IndexedConfiguration,
   isLoneVoter,
   type Member,
-} from "../outline/mod.ts";
+} from "../metadata/mod.ts";
 import {
   becomePreCandidate,
   countOwnVote,

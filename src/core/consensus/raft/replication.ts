@@ -1,6 +1,6 @@
 /** Log replication (§5.3): how a leader sends AppendEntries, and how a follower accepts them. */
 import { assert, type LogIndex, logIndex, type NodeId, present, term } from "../../base/mod.ts";
-import { type EntryRange, lastOf, rangeFault, rangeFrom } from "../outline/mod.ts";
+import { type EntryRange, lastOf, rangeFault, rangeFrom } from "../metadata/mod.ts";
 import { follow } from "./follower.ts";
 import type { AppendEntries } from "./messages.ts";
 import type { Progress } from "./progress.ts";

@@ -1,6 +1,6 @@
 /** InstallSnapshot (§7), on the follower and on the leader. */
 import { assert, logIndex, type NodeId } from "../../base/mod.ts";
-import type { Snapshot } from "../outline/mod.ts";
+import type { Snapshot } from "../metadata/mod.ts";
 import { follow } from "./follower.ts";
 import { advanceLeader } from "./leader.ts";
 import type { InstallSnapshot, InstallSnapshotResponse } from "./messages.ts";

@@ -5,12 +5,12 @@ import {
   type EntryId,
   type IndexedConfiguration,
   isVoter,
-  LogOutline,
+  LogMetadata,
   type LogSummary,
   type Member,
   type Snapshot,
   votersOf,
-} from "../outline/mod.ts";
+} from "../metadata/mod.ts";
 import {
   type Epoch,
   type HardState,
@@ -99,7 +99,7 @@ type Unaddressed<M> = M extends Message ? Omit<M, keyof Addressed> : never;
 export class Server {
   readonly options: RaftOptions;
   readonly id: NodeId;
-  readonly log: LogOutline;
+  readonly log: LogMetadata;
   readonly outbox = new Outbox();
   role: Role = { name: "follower" };
   /** The leader of currentTerm; null if unknown. */
@@ -133,7 +133,7 @@ export class Server {
     this.id = options.id;
     this.#currentTerm = hardState.term;
     this.#votedFor = hardState.votedFor;
-    this.log = new LogOutline(log);
+    this.log = new LogMetadata(log);
     this.durableIndex = this.log.lastIndex;
     this.#commitIndex = commitIndex;
     this.#random = new Prng(entropy);

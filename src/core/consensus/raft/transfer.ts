@@ -1,5 +1,5 @@
 import { done, failed, type NodeId, type Outcome, type RequestId } from "../../base/mod.ts";
-import { memberOf } from "../outline/mod.ts";
+import { memberOf } from "../metadata/mod.ts";
 import type { Refusal } from "./interface.ts";
 import type { Leader, Server, Transfer } from "./state.ts";
 

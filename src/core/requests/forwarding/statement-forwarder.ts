@@ -11,7 +11,7 @@ import {
   isRepeatable,
   mustMove,
   needsSession,
-  outlineOfWork,
+  summaryOfWork,
 } from "../local/mod.ts";
 import { ForwardedStatements, type StatementRunners } from "./forwarded-statements.ts";
 import { ForwardedWrite, WriteKeys } from "./forwarded-write.ts";
@@ -75,10 +75,10 @@ export class StatementForwarder {
   #forward(asked: StatementCall, asker: Caller): Promise<Reply> {
     const { client } = this.#runners;
     const { host } = client;
-    const outline = outlineOfWork(asked);
+    const summary = summaryOfWork(asked);
     const isQuery = asked.endpoint === "query";
-    const isOpen = needsSession(asked, outline);
-    const hasBaton = isOpen && isRepeatable(asked, outline);
+    const isOpen = needsSession(asked, summary);
+    const hasBaton = isOpen && isRepeatable(asked, summary);
     const call = isOpen && !hasBaton ? forSession(asked) : asked;
     const caller = isOpen && !isQuery ? { ...impatient(asker), authorization: asker.authorization } : asker;
     const write = isQuery || isOpen ? null : this.newWrite();

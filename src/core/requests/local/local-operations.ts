@@ -5,7 +5,7 @@ import type { CheckpointResult, NodeEvent } from "../../consensus/node/mod.ts";
 import type { Configuration, ConfigurationChange, ReadRequester } from "../../consensus/raft/mod.ts";
 import { type ConnectionInfo, delay, type Logger, type RuntimePorts, type Timers } from "../../ports/mod.ts";
 import type { BackupReply, Caller, Refusal, StepdownCall } from "../../service/mod.ts";
-import type { RequestOutline } from "../../sql/request/mod.ts";
+import type { RequestSummary } from "../../sql/request/mod.ts";
 import type { SettingsChange } from "../../storage/log/mod.ts";
 import type { BackupOrder } from "../../storage/work/mod.ts";
 import { BackupTask } from "./backup-task.ts";
@@ -21,7 +21,7 @@ import { LonePragmas } from "./lone-pragmas.ts";
 import { NamedLoads } from "./named-loads.ts";
 import { type LocalReply, type NotLeader, refusalReply } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
-import { isOfStream, isPlainRead, mustMove, needsSession, outlineOfWork } from "./request-routing.ts";
+import { isOfStream, isPlainRead, mustMove, needsSession, summaryOfWork } from "./request-routing.ts";
 import { leaderOnly, StatementTask, type StatementWork } from "./statement-task.ts";
 import { type ClusterEnd, checkpointEnd, clusterEnd, type IndexEnd, indexEnd, settingsFault } from "./task-ends.ts";
 import { type FindUser, Transactions } from "./transactions.ts";
@@ -69,31 +69,31 @@ export class LocalOperations {
   }
 
   statements(asked: StatementWork, caller: Caller): LocalReply | Promise<LocalReply> {
-    const outline = outlineOfWork(asked);
+    const summary = summaryOfWork(asked);
     const refusal =
-      this.lonePragmas.check(asked, outline) ??
-      (this.#host.cluster.role === "leader" ? null : leaderOnly(asked, outline));
+      this.lonePragmas.check(asked, summary) ??
+      (this.#host.cluster.role === "leader" ? null : leaderOnly(asked, summary));
     if (refusal !== null) return refusal;
-    const work = this.lonePragmas.follow(asked, caller, outline);
-    if (!(work instanceof Promise)) return this.#route(work, outline, caller);
-    return work.then((followed) => this.#route(followed, outline, caller));
+    const work = this.lonePragmas.follow(asked, caller, summary);
+    if (!(work instanceof Promise)) return this.#route(work, summary, caller);
+    return work.then((followed) => this.#route(followed, summary, caller));
   }
 
-  #route(work: StatementWork, outline: RequestOutline, caller: Caller): LocalReply | Promise<LocalReply> {
-    if (needsSession(work, outline)) return this.transactions.run(work, outline, caller);
-    if (!isOfStream(work)) return this.#run(work, outline, caller);
-    return andThen(this.#run(work, outline, caller), (reply) =>
-      mustMove(reply) ? this.transactions.run(work, outline, caller) : reply,
+  #route(work: StatementWork, summary: RequestSummary, caller: Caller): LocalReply | Promise<LocalReply> {
+    if (needsSession(work, summary)) return this.transactions.run(work, summary, caller);
+    if (!isOfStream(work)) return this.#run(work, summary, caller);
+    return andThen(this.#run(work, summary, caller), (reply) =>
+      mustMove(reply) ? this.transactions.run(work, summary, caller) : reply,
     );
   }
 
   /** Takes the short way if it can: a read on the newest snapshot, without a task and without an event for the node. */
-  #run(work: StatementWork, outline: RequestOutline, caller: Caller): LocalReply | Promise<LocalReply> {
+  #run(work: StatementWork, summary: RequestSummary, caller: Caller): LocalReply | Promise<LocalReply> {
     const host = this.#host;
     const answer = new Deferred<LocalReply>();
     const ended = (reply: LocalReply): void => answer.resolve(reply);
-    const beginTask = (): void => new StatementTask(host, work, caller, ended).run(outline);
-    if (isPlainRead(work, outline) && host.mayReadNow(work.requestOptions)) {
+    const beginTask = (): void => new StatementTask(host, work, caller, ended).run(summary);
+    if (isPlainRead(work, summary) && host.mayReadNow(work.requestOptions)) {
       const { endpoint, format, body, requestOptions } = work;
       host.shortReads.add({ endpoint, format, body, options: requestOptions.options }, (found) => {
         if (found !== null) {

@@ -1,11 +1,11 @@
 import type { Clock, Logger } from "../../ports/mod.ts";
 import type { Caller } from "../../service/mod.ts";
-import type { RequestOutline } from "../../sql/request/mod.ts";
+import type { RequestSummary } from "../../sql/request/mod.ts";
 import { type EarlierKeys, failedReply, isHrana, type JsonReply } from "../../sql/results/mod.ts";
 import { pragmaRules } from "../../sql/sqlite/mod.ts";
 import type { KeysOff } from "../../storage/log/mod.ts";
 import type { RequestContext } from "./request-context.ts";
-import { outlineOfWork } from "./request-routing.ts";
+import { summaryOfWork } from "./request-routing.ts";
 import type { StatementWork } from "./statement-task.ts";
 
 const endsAtOnce = "it ends with its request or stream, so send it together with the statements that it is meant for";
@@ -87,7 +87,7 @@ export class LonePragmas {
   }
 
   /** Returns the error if a request must be refused, otherwise null. */
-  check({ format }: StatementWork, { pragmas, isOnlyPragmas }: RequestOutline): JsonReply | null {
+  check({ format }: StatementWork, { pragmas, isOnlyPragmas }: RequestSummary): JsonReply | null {
     for (const { name, isOn } of pragmas) {
       // Programs send `recursive_triggers` through libSQL's clients when they start, and libSQL's server accepts it.
       const isRefused = name === "recursive_triggers" ? format === "single" : refusedAlone.includes(name);
@@ -102,16 +102,16 @@ export class LonePragmas {
   }
 
   /** Takes note of a request on the leader, and returns it with the option `earlierKeys`. Without an outline, it was forwarded. */
-  follow(work: StatementWork, caller: Caller, known?: RequestOutline): StatementWork | Promise<StatementWork> {
+  follow(work: StatementWork, caller: Caller, known?: RequestSummary): StatementWork | Promise<StatementWork> {
     const { cluster } = this.#host;
     if (cluster.role !== "leader" || work.endpoint === "query" || work.direct !== undefined) return work;
     if (cluster.term !== this.#term) this.#inherit();
     const { database } = work.requestOptions.options;
     const migration = this.#migrations.size === 0 ? undefined : this.#migrations.get(databaseKey(database));
     const pending = migration !== undefined && this.#clock.nowMs() < migration.untilMs ? migration : null;
-    const outline = known ?? (pending !== null || work.body.length <= forwardedBytesMax ? outlineOfWork(work) : null);
-    if (outline !== null && outline.loneKeys !== null) {
-      if (outline.loneKeys === "off") this.#turnOff(databaseKey(database), caller, pending);
+    const summary = known ?? (pending !== null || work.body.length <= forwardedBytesMax ? summaryOfWork(work) : null);
+    if (summary !== null && summary.loneKeys !== null) {
+      if (summary.loneKeys === "off") this.#turnOff(databaseKey(database), caller, pending);
       else if (pending === null || pending.isCopying || !isSender(pending, caller)) return work;
       else if (otherSenders(pending, caller).length > 0) pending.senders = otherSenders(pending, caller);
       else if (pending.phase === "used") pending.untilMs = 0;
@@ -119,7 +119,7 @@ export class LonePragmas {
       return this.settings?.shareKeysOff(() => this.#shared()).then(() => work) ?? work;
     }
     const earlierKeys = this.#earlierKeys(caller, pending);
-    if (pending !== null && outline !== null) this.#advance(pending, outline, earlierKeys);
+    if (pending !== null && summary !== null) this.#advance(pending, summary, earlierKeys);
     if (earlierKeys === null) return work;
     return {
       ...work,
@@ -140,7 +140,7 @@ export class LonePragmas {
     return this.#doubtUntilMs > 0 && this.#clock.nowMs() < this.#doubtUntilMs ? "unknown" : null;
   }
 
-  #advance(pending: Migration, { writes, tableChange }: RequestOutline, earlierKeys: EarlierKeys | null): void {
+  #advance(pending: Migration, { writes, tableChange }: RequestSummary, earlierKeys: EarlierKeys | null): void {
     if (writes && pending.phase === "sent") pending.phase = "used";
     if (tableChange === "drop") pending.isCopying &&= earlierKeys !== "off";
     else if (tableChange !== null) pending.isCopying = true;

@@ -31,8 +31,8 @@ export {
   isTransactional,
   mustMove,
   needsSession,
-  outlineOfWork,
   ownCaller,
+  summaryOfWork,
 } from "./request-routing.ts";
 export { RequestTable } from "./request-table.ts";
 export type { StatementWork } from "./statement-task.ts";

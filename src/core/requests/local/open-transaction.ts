@@ -3,7 +3,7 @@ import type { TransactionLimits } from "../../config/mod.ts";
 import type { ConnectionInfo, Timers } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import type { SessionStep } from "../../sql/executor/mod.ts";
-import { noSuchDatabase, outlineOf } from "../../sql/request/mod.ts";
+import { noSuchDatabase, summaryOf } from "../../sql/request/mod.ts";
 import { changedError, failedReply, type HranaError } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
 import type { ReaderSession, SessionEvents } from "../../storage/threads/mod.ts";
@@ -232,7 +232,7 @@ export class OpenTransaction {
     const task = new EventTask(impatient(caller), (event) => this.#gone(event));
     if (!host.admit(task)) return this.#fail(failure("too many requests under way", "TRANSACTION_BUSY"));
     this.#task = task;
-    this.#isMigration ||= outlineOf(format, body).changesSchema;
+    this.#isMigration ||= summaryOf(format, body).changesSchema;
     this.#cancelIdle();
     if (this.#isClientNodeLost) {
       this.#isClientNodeLost = false;
@@ -272,7 +272,7 @@ export class OpenTransaction {
     }
     if (step.isOpen) {
       this.#watchIdle();
-      if (step.isNext === true) this.#leave(outlineOf(format, body).leavesOpen ?? "deferred");
+      if (step.isNext === true) this.#leave(summaryOf(format, body).leavesOpen ?? "deferred");
     } else if (step.isResting === true) this.#leave(null);
     else this.#close(null);
     // The rest of the request was too much for an answer.

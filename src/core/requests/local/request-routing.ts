@@ -1,16 +1,16 @@
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Caller, RequestOptions } from "../../service/mod.ts";
 import { isLeftOpen } from "../../sql/executor/mod.ts";
-import { outlineOf, plainWrite, type RequestOutline } from "../../sql/request/mod.ts";
+import { plainWrite, type RequestSummary, summaryOf } from "../../sql/request/mod.ts";
 import { isHrana, plainOptions } from "../../sql/results/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 import type { StatementWork } from "./statement-task.ts";
 
 /** Returns the outline of a request. Does not read a body whose words can't change the way. */
-export function outlineOfWork(work: StatementWork): RequestOutline {
+export function summaryOfWork(work: StatementWork): RequestSummary {
   const { endpoint, format, direct } = work;
   const matters = endpoint === "request" || endpoint === "execute" || (format !== "json" && format !== "text");
-  return matters && direct === undefined ? outlineOf(format, work.body) : plainWrite;
+  return matters && direct === undefined ? summaryOf(format, work.body) : plainWrite;
 }
 
 /** Returns whether a request belongs to a client's stream, which may go on after it. */
@@ -29,18 +29,18 @@ export const forSession = <Work extends StatementWork>(work: Work): Work => ({
 const isForSession = (work: StatementWork): boolean => isOfStream(work) && work.requestOptions.level === "strong";
 
 /** Returns whether a request needs or makes a state that only the leader has: an open transaction, or temporary objects. */
-export const needsSession = (work: StatementWork, { baton, leavesOpen, isTemporary }: RequestOutline): boolean =>
+export const needsSession = (work: StatementWork, { baton, leavesOpen, isTemporary }: RequestSummary): boolean =>
   baton !== null || leavesOpen !== null || isTemporary || isForSession(work);
 
 /** Returns whether such a request may be sent again if its outcome is unknown. The next leader recognises a baton. */
-export const isRepeatable = (work: StatementWork, { baton, commits, isPartial }: RequestOutline): boolean =>
+export const isRepeatable = (work: StatementWork, { baton, commits, isPartial }: RequestSummary): boolean =>
   baton !== null || (commits === "never" && !isPartial && !isForSession(work));
 
 /**
  * Returns whether the node that has sent a stream's first request may send it again. Earlier releases do so unless they see
  * a COMMIT, a RELEASE or temporary objects.
  */
-export const mayArriveAgain = (work: StatementWork, { commits }: RequestOutline): boolean =>
+export const mayArriveAgain = (work: StatementWork, { commits }: RequestSummary): boolean =>
   work.isForwarded === true && !isForSession(work) && commits !== "explicitly";
 
 /** Returns whether a stream's request was undone because it needs a session, and has to run again there. */
@@ -49,20 +49,20 @@ export const mustMove = (reply: LocalReply): boolean => reply.type === "json" &&
 /**
  * Returns whether the request goes through the log. A `/db/request` of the level strong always does.
  */
-export function isWrite(work: StatementWork, outline: RequestOutline): boolean {
+export function isWrite(work: StatementWork, summary: RequestSummary): boolean {
   const { endpoint, format, requestOptions } = work;
-  if (needsSession(work, outline)) return true;
+  if (needsSession(work, summary)) return true;
   if (endpoint !== "request") return endpoint === "execute" || endpoint === "load";
-  return outline.writes || (requestOptions.level === "strong" && !isHrana(format));
+  return summary.writes || (requestOptions.level === "strong" && !isHrana(format));
 }
 
 /** Returns whether a request only reads, as far as its words show, and has nothing that the node would log. */
-export const isPlainRead = (work: StatementWork, outline: RequestOutline): boolean =>
-  (work.endpoint === "query" || work.endpoint === "request") && outline.pragmas.length === 0 && !isWrite(work, outline);
+export const isPlainRead = (work: StatementWork, summary: RequestSummary): boolean =>
+  (work.endpoint === "query" || work.endpoint === "request") && summary.pragmas.length === 0 && !isWrite(work, summary);
 
 /** Returns whether a request belongs to an open transaction, or to a stream with temporary objects. */
 export const isTransactional = ({ format, body }: Pick<StatementWork, "format" | "body">): boolean =>
-  outlineOf(format, body).baton !== null;
+  summaryOf(format, body).baton !== null;
 
 /** Returns a caller that counts as gone once it has closed its sending side: it can't send its transaction's next request. */
 export const impatient = (client: ConnectionInfo): ConnectionInfo => ({

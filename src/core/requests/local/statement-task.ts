@@ -3,7 +3,7 @@ import type { StopSwitch } from "../../base/streams/mod.ts";
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Reply, RequestOptions } from "../../service/mod.ts";
-import { type RequestOutline, writtenDatabases } from "../../sql/request/mod.ts";
+import { type RequestSummary, writtenDatabases } from "../../sql/request/mod.ts";
 import { withRaftIndex } from "../../sql/results/mod.ts";
 import type { StatementRequest, ThreadResult, WatchedResults } from "../../storage/work/mod.ts";
 import type { DirectWrite } from "../../storage/writer/mod.ts";
@@ -18,7 +18,7 @@ import {
   unknownReply,
 } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
-import { isWrite, mustMove, outlineOfWork } from "./request-routing.ts";
+import { isWrite, mustMove, summaryOfWork } from "./request-routing.ts";
 import type { NodeAnswer } from "./task.ts";
 import { indexEnd } from "./task-ends.ts";
 import type { WriteTurn } from "./write-turn.ts";
@@ -56,8 +56,8 @@ export interface StatementWork {
 const leaderLevels: ReadonlySet<string> = new Set(["weak", "linearizable", "strong"]);
 
 /** Returns the refusal of a node that is not the leader, if the body need not be parsed for it. Otherwise null. */
-export function leaderOnly(work: StatementWork, outline: RequestOutline): NotLeader | null {
-  if (isWrite(work, outline)) return { type: "not-leader", isRead: false };
+export function leaderOnly(work: StatementWork, summary: RequestSummary): NotLeader | null {
+  if (isWrite(work, summary)) return { type: "not-leader", isRead: false };
   return leaderLevels.has(work.requestOptions.level) ? { type: "not-leader", isRead: true } : null;
 }
 
@@ -115,17 +115,17 @@ export class StatementTask extends ReadTask {
   }
 
   /** Admits the request and begins it, or refuses it. */
-  run(outline?: RequestOutline): void {
-    if (this.host.admit(this)) this.begin(null, outline);
+  run(summary?: RequestSummary): void {
+    if (this.host.admit(this)) this.begin(null, summary);
     else this.refused("full");
   }
 
   /** Begins an admitted request. `at` is the leader's read index, or null. The read waits until this node has committed that index. */
-  begin(at: LogIndex | null, outline = outlineOfWork(this.#call)): void {
+  begin(at: LogIndex | null, summary = summaryOfWork(this.#call)): void {
     const { level, freshnessMs, freshnessStrict } = this.#call.requestOptions;
     this.indexWait = null;
-    if (isWrite(this.#call, outline)) {
-      this.#isPatient = outline.tableChange === "ensure";
+    if (isWrite(this.#call, summary)) {
+      this.#isPatient = summary.tableChange === "ensure";
       this.#write();
     } else if (at !== null) {
       this.host.dispatch({ type: "read-at", request: this.id, index: at });

@@ -4,14 +4,14 @@ import { memberOf } from "../../consensus/raft/mod.ts";
 import { type ConnectionInfo, type RuntimePorts, randomHex } from "../../ports/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import { committedResponse } from "../../sql/executor/mod.ts";
-import { isResting, lostStream, type RequestOutline } from "../../sql/request/mod.ts";
+import { isResting, lostStream, type RequestSummary } from "../../sql/request/mod.ts";
 import { failedReply, type HranaError, plainOptions } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
 import { answerLost, expired, failure, notKept, OpenTransaction } from "./open-transaction.ts";
 import { type LocalReply, type NotLeader, unknownReply } from "./refusal-reply.ts";
 import { copyOf, RepeatedAnswers } from "./repeated-answers.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
-import { internalOptions, mayArriveAgain, outlineOfWork, ownCaller } from "./request-routing.ts";
+import { internalOptions, mayArriveAgain, ownCaller, summaryOfWork } from "./request-routing.ts";
 import type { StatementWork } from "./statement-task.ts";
 import type { IndexEnd } from "./task-ends.ts";
 
@@ -188,14 +188,14 @@ export class Transactions {
   }
 
   /** Runs a request on a stream with a state, or one that may give it such a state. */
-  run(work: StatementWork, outline: RequestOutline, caller: Caller): LocalReply | Promise<LocalReply> {
-    const { baton } = outline;
+  run(work: StatementWork, summary: RequestSummary, caller: Caller): LocalReply | Promise<LocalReply> {
+    const { baton } = summary;
     return andThen(this.#operations.userOf(caller), (user) =>
-      baton === null ? this.#begin(outline, work, caller, user) : this.#continue(baton, work, caller, user),
+      baton === null ? this.#begin(summary, work, caller, user) : this.#continue(baton, work, caller, user),
     );
   }
 
-  async #begin(outline: RequestOutline, work: StatementWork, caller: Caller, user: string | null): Promise<LocalReply> {
+  async #begin(summary: RequestSummary, work: StatementWork, caller: Caller, user: string | null): Promise<LocalReply> {
     if (this.#drains.size > 0) return this.#postponed();
     if (this.#open.size >= this.#limits.openMax) return failedReply(tooMany);
     const { database = null } = work.requestOptions.options;
@@ -233,8 +233,8 @@ export class Transactions {
     this.#open.set(id, stream);
     this.#host.metrics.transactions.open++;
     // A request that has moved here leaves a transaction open, although its words do not show it.
-    this.#count(stream, outline.leavesOpen ?? (outline.isTemporary ? null : "deferred"));
-    const mustWait = work.endpoint !== "query" && outline.needsLock;
+    this.#count(stream, summary.leavesOpen ?? (summary.isTemporary ? null : "deferred"));
+    const mustWait = work.endpoint !== "query" && summary.needsLock;
     const locked = mustWait ? await transaction.acquireLock() : null;
     if (locked !== null || this.#drains.size > 0) {
       transaction.abort(locked ?? leaderChanged);
@@ -247,11 +247,11 @@ export class Transactions {
     }
     if (transaction.error === leaderChanged) return this.#postponed();
     if (!transaction.open()) transaction.abort(leaderChanged);
-    const reply = await this.#run(stream, work, caller, mayArriveAgain(work, outline));
+    const reply = await this.#run(stream, work, caller, mayArriveAgain(work, summary));
     // The client may have left during the wait for the lock. Then it has no baton to continue the transaction.
     if (caller.isClosed(true)) transaction.abort(expired);
-    const isUndone = transaction.error === leaderChanged && !leadsIn(this.#host, term) && outline.commits === "never";
-    return isUndone && !outline.isPartial ? this.#postponed() : reply;
+    const isUndone = transaction.error === leaderChanged && !leadsIn(this.#host, term) && summary.commits === "never";
+    return isUndone && !summary.isPartial ? this.#postponed() : reply;
   }
 
   /** Answers a request that would begin a transaction and has had no effect, so that its node sends it to the leader again. */
@@ -299,7 +299,7 @@ export class Transactions {
   async #wake(stream: OpenStream, work: StatementWork, caller: ConnectionInfo): Promise<LocalReply> {
     const { transaction } = stream;
     transaction.wake();
-    this.#count(stream, outlineOfWork(work).leavesOpen);
+    this.#count(stream, summaryOfWork(work).leavesOpen);
     const end = await this.#operations.readIndex(null, caller);
     if (end.type !== "index") transaction.abort(objectsLost);
     return this.#run(stream, work, caller);

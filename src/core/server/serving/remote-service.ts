@@ -2,7 +2,7 @@ import type { Authorizer, Decision, FindUser, RequestOrigin } from "../../auth/m
 import { isUnchecked } from "../../base/mod.ts";
 import { Deferred } from "../../base/streams/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
-import { isPlainRead, outlineOfWork } from "../../requests/local/mod.ts";
+import { isPlainRead, summaryOfWork } from "../../requests/local/mod.ts";
 import type { Caller, Reply, RequestOptions, Service, StatementCall } from "../../service/mod.ts";
 import { type LinkToMain, usersCell } from "./messages.ts";
 import type { ThreadReads } from "./thread-reads.ts";
@@ -39,7 +39,7 @@ export function remoteService(link: LinkToMain, reads: ThreadReads, memberUrls: 
   const own: Pick<Service, "submit" | "memberUrls"> = {
     memberUrls,
     submit(call, caller) {
-      if (call.endpoint === "execute" || !isPlainRead(call, outlineOfWork(call))) return submitOnMain(call, caller);
+      if (call.endpoint === "execute" || !isPlainRead(call, summaryOfWork(call))) return submitOnMain(call, caller);
       const answer = new Deferred<Reply | Promise<Reply>>();
       reads.add(call, (reply) => answer.resolve(reply ?? submitOnMain(call, caller)));
       return answer.result() as Reply | Promise<Reply>;

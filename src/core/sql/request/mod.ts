@@ -49,7 +49,6 @@ export {
 export { isString, scalar } from "./json-members.ts";
 export { closeList, closeObject, JsonScanner, NotJson } from "./json-scanner.ts";
 export { textOf, utf8Of } from "./json-text.ts";
-export { plainWrite, type RequestOutline } from "./outline.ts";
 export { type ClientOrder, limitRules, limitsOverHttp, parseOrder } from "./parse-order.ts";
 export {
   foreignKeysOf,
@@ -58,7 +57,8 @@ export {
   type ParsedStatement,
   type Statements,
 } from "./parsed-body.ts";
-export { outlineOf } from "./read-outline.ts";
-export { sqlOutline } from "./sql-outline.ts";
+export { summaryOf } from "./read-summary.ts";
+export { sqlSummary } from "./sql-summary.ts";
 export { storeText, textsLengthMax } from "./stored-text.ts";
+export { plainWrite, type RequestSummary } from "./summary.ts";
 export { writtenDatabases } from "./written-databases.ts";

@@ -1,6 +1,6 @@
 import { goDuration } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
-import { type ParsedBody, sqlOutline } from "../../sql/request/mod.ts";
+import { type ParsedBody, sqlSummary } from "../../sql/request/mod.ts";
 import type { RequestLimit } from "./request-limit.ts";
 
 /** A thread's line for the log about a request that took longer than `-slow-query`. */
@@ -41,10 +41,10 @@ export class SlowRequests {
       return;
     }
     const [first] = statements;
-    const outline = first === undefined ? "" : sqlOutline(first.sql);
+    const summary = first === undefined ? "" : sqlSummary(first.sql);
     const rest = statements.length > 1 ? `, first of ${statements.length} statements` : "";
     const others = this.#untold === 0 ? "" : ` (${this.#untold} others since the last line)`;
-    post({ type: "slow", text: `${goDuration(Math.round(limit.elapsedMs))}: ${outline}${rest}${others}` });
+    post({ type: "slow", text: `${goDuration(Math.round(limit.elapsedMs))}: ${summary}${rest}${others}` });
     this.#toldMs = nowMs;
     this.#untold = 0;
   }

@@ -1,6 +1,6 @@
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import type { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
-import { outlineOfWork, type StatementWork, Transactions } from "../../../../src/core/requests/local/mod.ts";
+import { type StatementWork, summaryOfWork, Transactions } from "../../../../src/core/requests/local/mod.ts";
 import type { IndexEnd } from "../../../../src/core/requests/local/task-ends.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
@@ -115,7 +115,7 @@ export class Leader {
   }
 
   run(work: StatementWork, connection: Caller = caller): ReturnType<Transactions["run"]> {
-    return this.transactions.run(work, outlineOfWork(work), connection);
+    return this.transactions.run(work, summaryOfWork(work), connection);
   }
 
   async send(sql: string, baton: string | null = null, connection: Caller = caller): Promise<string> {

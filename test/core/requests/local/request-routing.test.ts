@@ -4,7 +4,7 @@ import {
   forSession,
   isRepeatable,
   mayArriveAgain,
-  outlineOfWork,
+  summaryOfWork,
 } from "../../../../src/core/requests/local/request-routing.ts";
 import { open } from "../../this-runtime.ts";
 import { workOf } from "./leader-double.ts";
@@ -79,12 +79,12 @@ test("a request moves to a session if its words don't show that it needs one", a
 test("a request that some node may send again commits nothing before its BEGIN", () => {
   const body = new TextEncoder().encode(JSON.stringify({ requests: [execute("DELETE FROM t"), execute("BEGIN")] }));
   const own = { ...workOf(""), body };
-  const outline = outlineOfWork(own);
-  expect([isRepeatable(own, outline), mayArriveAgain(own, outline)]).toEqual([false, false]);
+  const summary = summaryOfWork(own);
+  expect([isRepeatable(own, summary), mayArriveAgain(own, summary)]).toEqual([false, false]);
   // A follower of an earlier release repeats it, and ours says that it does not.
   const forwarded = { ...own, isForwarded: true };
-  expect([mayArriveAgain(forwarded, outline), mayArriveAgain(forSession(forwarded), outline)]).toEqual([true, false]);
+  expect([mayArriveAgain(forwarded, summary), mayArriveAgain(forSession(forwarded), summary)]).toEqual([true, false]);
   const begin = workOf("BEGIN");
   const works = [begin, forSession(begin), workOf(`BEGIN ${" ".repeat(70_000)}`)];
-  expect(works.map((work) => isRepeatable(work, outlineOfWork(work)))).toEqual([true, false, false]);
+  expect(works.map((work) => isRepeatable(work, summaryOfWork(work)))).toEqual([true, false, false]);
 });

@@ -28,11 +28,11 @@ const tokens = new RegExp(
  * Returns the beginning of an SQL text (UTF-8) so that people recognise it: on one line, without comments, and with `?`
  * instead of values.
  */
-export function sqlOutline(sql: Uint8Array): string {
+export function sqlSummary(sql: Uint8Array): string {
   const text = new TextDecoder().decode(sql.subarray(0, readBytesMax));
-  const outline = text
+  const summary = text
     .replace(tokens, (_token, skipped?: string, kept?: string) => (skipped === undefined ? (kept ?? "?") : " "))
     .replace(/\s+/g, " ")
     .trim();
-  return outline.length > shownMax || sql.length > readBytesMax ? `${outline.slice(0, shownMax)}…` : outline;
+  return summary.length > shownMax || sql.length > readBytesMax ? `${summary.slice(0, shownMax)}…` : summary;
 }

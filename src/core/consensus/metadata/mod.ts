@@ -1,4 +1,4 @@
-/** consensus/outline: the log as Raft sees it: terms, sizes and configurations of entries, without their bodies. */
+/** consensus/metadata: the log as Raft sees it: terms, sizes and configurations of entries, without their bodies. */
 
 export {
   type Configuration,
@@ -16,4 +16,4 @@ export {
   votersOf,
 } from "./configuration.ts";
 export { type EntryId, type EntryRange, lastOf, rangeFault, rangeFrom, type TermRun } from "./entry-range.ts";
-export { LogOutline, type LogSummary, type Snapshot } from "./log-outline.ts";
+export { LogMetadata, type LogSummary, type Snapshot } from "./log-metadata.ts";

@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { outlineOf, type RequestOutline } from "../../../../src/core/sql/request/mod.ts";
+import { type RequestSummary, summaryOf } from "../../../../src/core/sql/request/mod.ts";
 
 const encoder = new TextEncoder();
-const pipeline = (body: object): RequestOutline => outlineOf("pipeline", encoder.encode(JSON.stringify(body)));
-const outline = (...requests: readonly object[]): RequestOutline => pipeline({ baton: null, requests });
-const leavesOpen = (...requests: readonly object[]): boolean => outline(...requests).leavesOpen !== null;
+const pipeline = (body: object): RequestSummary => summaryOf("pipeline", encoder.encode(JSON.stringify(body)));
+const summary = (...requests: readonly object[]): RequestSummary => pipeline({ baton: null, requests });
+const leavesOpen = (...requests: readonly object[]): boolean => summary(...requests).leavesOpen !== null;
 const execute = (sql: string): object => ({ type: "execute", stmt: { sql } });
 const script = (sql: string): object => ({ sql, type: "sequence" });
 const batch = (...texts: readonly string[]): object => ({
@@ -37,28 +37,28 @@ test("an outermost SAVEPOINT opens one until its RELEASE", () => {
 test("every statement of a script counts", () => {
   expect(leavesOpen(script("BEGIN; DELETE FROM foo; COMMIT"))).toBe(false);
   expect(leavesOpen(script("CREATE TRIGGER a DELETE ON t BEGIN SELECT 1; END; SELECT '; BEGIN;'"))).toBe(false);
-  expect(outline(script("DELETE FROM t;\nBEGIN EXCLUSIVE; SELECT 1"))).toMatchObject({
+  expect(summary(script("DELETE FROM t;\nBEGIN EXCLUSIVE; SELECT 1"))).toMatchObject({
     leavesOpen: "exclusive",
     commits: "implicitly",
   });
-  expect(outline(script("SELECT 1; CREATE /* */ TEMP TABLE t(x)")).isTemporary).toBe(true);
+  expect(summary(script("SELECT 1; CREATE /* */ TEMP TABLE t(x)")).isTemporary).toBe(true);
 });
 
 test("a request that only begins a transaction commits nothing, whatever texts it stores", () => {
   const stored = { type: "store_sql", sql_id: 1, sql: "DELETE FROM foo" };
   const steps = [{ stmt: { sql: "BEGIN", sql_id: null } }, { stmt: { sql_id: 1 } }];
   const begin = { type: "batch", batch: { steps } };
-  expect(outline(stored, execute("PRAGMA foreign_keys=0"), begin)).toMatchObject({ commits: "never", needsLock: true });
-  expect(outline({ type: "execute", stmt: { sql_id: 1 } }, begin).commits).toBe("implicitly");
-  expect(outline(execute("PRAGMA user_version=2"), begin).commits).toBe("implicitly");
-  expect(outline(batch("BEGIN", "COMMIT", "BEGIN")).commits).toBe("explicitly");
+  expect(summary(stored, execute("PRAGMA foreign_keys=0"), begin)).toMatchObject({ commits: "never", needsLock: true });
+  expect(summary({ type: "execute", stmt: { sql_id: 1 } }, begin).commits).toBe("implicitly");
+  expect(summary(execute("PRAGMA user_version=2"), begin).commits).toBe("implicitly");
+  expect(summary(batch("BEGIN", "COMMIT", "BEGIN")).commits).toBe("explicitly");
 });
 
 test("only a transaction that surely waits for the lock takes it first", () => {
-  expect(outline(execute("BEGIN IMMEDIATE")).needsLock).toBe(true);
-  expect(outline(execute("BEGIN")).needsLock).toBe(false);
-  expect(outline(batch("BEGIN CONCURRENT", "DELETE FROM t")).needsLock).toBe(false);
-  expect(outline(batch("PRAGMA busy_timeout=5", "BEGIN IMMEDIATE")).needsLock).toBe(false);
+  expect(summary(execute("BEGIN IMMEDIATE")).needsLock).toBe(true);
+  expect(summary(execute("BEGIN")).needsLock).toBe(false);
+  expect(summary(batch("BEGIN CONCURRENT", "DELETE FROM t")).needsLock).toBe(false);
+  expect(summary(batch("PRAGMA busy_timeout=5", "BEGIN IMMEDIATE")).needsLock).toBe(false);
   const requests = [execute("BEGIN IMMEDIATE")];
   expect(pipeline({ baton: '0.0.0.0.[["busy_timeout","5"]]', requests }).needsLock).toBe(false);
 });
@@ -67,10 +67,10 @@ test("a long body has its baton at either end, and its end tells whether a trans
   const long = { type: "execute", stmt: { sql: "SELECT ?", args: [{ type: "text", value: "x".repeat(99_000) }] } };
   expect(pipeline({ baton, requests: [long] }).baton).toBe(baton);
   expect(pipeline({ requests: [long], baton }).baton).toBe(baton);
-  expect(outline(long, execute(`SELECT '"baton":"${baton}"'`)).baton).toBeNull();
-  expect(outline(execute("BEGIN"), long, execute("COMMIT"))).toMatchObject({ leavesOpen: null, isPartial: true });
-  expect(outline(execute("BEGIN"), long).leavesOpen).toBe("deferred");
-  expect(outline(script(`CREATE TABLE "t"(x);${"SELECT 1;".repeat(9_000)}`)).writes).toBe(true);
+  expect(summary(long, execute(`SELECT '"baton":"${baton}"'`)).baton).toBeNull();
+  expect(summary(execute("BEGIN"), long, execute("COMMIT"))).toMatchObject({ leavesOpen: null, isPartial: true });
+  expect(summary(execute("BEGIN"), long).leavesOpen).toBe("deferred");
+  expect(summary(script(`CREATE TABLE "t"(x);${"SELECT 1;".repeat(9_000)}`)).writes).toBe(true);
 });
 
 test.each([
@@ -85,7 +85,7 @@ test.each([
   ["", false],
   [`{"a":"INSERT "}`, false],
 ])("%s surely writes: %s", (body, expected) => {
-  expect(outlineOf("json", encoder.encode(body)).writes).toBe(expected);
+  expect(summaryOf("json", encoder.encode(body)).writes).toBe(expected);
 });
 
 const pieces = [
@@ -121,7 +121,7 @@ test("values, blanks and the order of members don't change an outline", () => {
       const requests = statements.map((stmt) => ({ stmt, type: "execute" }));
       const json = JSON.stringify({ requests, baton: given }, null, indent).replace(/^( +"\w+"):/gm, "$1 :");
       const plain = pipeline({ baton: given, requests: statements.map((each) => execute(each.sql)) });
-      expect(outlineOf("pipeline", encoder.encode(json))).toEqual(plain);
+      expect(summaryOf("pipeline", encoder.encode(json))).toEqual(plain);
       expect(plain.baton).toBe(given);
     }),
     { numRuns: 500 },
@@ -133,7 +133,7 @@ test("a body that is cut off anywhere has an outline", () => {
     fc.property(hostile, fc.nat(), (text, cut) => {
       const body = encoder.encode(JSON.stringify({ baton: text, requests: [script(text), batch(text, "BEGIN")] }));
       for (const format of ["pipeline", "cursor", "single", "json", "text"] as const)
-        expect(outlineOf(format, body.slice(0, cut % body.length)).baton).toBeNull();
+        expect(summaryOf(format, body.slice(0, cut % body.length)).baton).toBeNull();
     }),
   );
 });

@@ -193,7 +193,7 @@ export interface Snapshot {
 }
 
 /** Terms, sizes and configurations of the log's entries. The entries themselves are stored by the engine. */
-export class LogOutline {
+export class LogMetadata {
   #terms: TermHistory;
   #sizes: EntrySizes;
   #configurations: ConfigurationHistory;

@@ -11,7 +11,7 @@ import {
   memberOf,
   votersChanged,
   votersOf,
-} from "../../../../src/core/consensus/outline/configuration.ts";
+} from "../../../../src/core/consensus/metadata/configuration.ts";
 import { majorityOf } from "../../../../src/core/consensus/raft/progress.ts";
 
 const ids = ["a", "b", "c", "d", "e", "f"].map(nodeId);

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
-import { lastOf, rangeFault, rangeFrom } from "../../../../src/core/consensus/outline/entry-range.ts";
-import { LogOutline, TermHistory } from "../../../../src/core/consensus/outline/log-outline.ts";
+import { lastOf, rangeFault, rangeFrom } from "../../../../src/core/consensus/metadata/entry-range.ts";
+import { LogMetadata, TermHistory } from "../../../../src/core/consensus/metadata/log-metadata.ts";
 import { rangeOfTerms } from "../raft/one-server.ts";
 
 /** Reference model: term and size of every entry, and the number of entries that are only in the base. */
@@ -27,8 +27,8 @@ const stepArbitrary: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ type: fc.constant("compact" as const), by: fc.nat(8) }),
 );
 
-function play(steps: readonly Step[], check: (log: LogOutline, model: Model) => void): void {
-  const log = new LogOutline({ base: { index: logIndex(0), term: term(0) }, runs: [], bytes: [], configurations: [] });
+function play(steps: readonly Step[], check: (log: LogMetadata, model: Model) => void): void {
+  const log = new LogMetadata({ base: { index: logIndex(0), term: term(0) }, runs: [], bytes: [], configurations: [] });
   const model: Model = { base: 0, terms: [0], bytes: [0] };
   for (const step of steps) {
     const last = model.terms.length - 1;
@@ -121,7 +121,7 @@ test("what is missing of a range that agrees up to some point", () => {
       // Entries of another leader, so with a higher term than any before.
       of += 1;
       const others = tail.map((rise) => (of += rise));
-      const log = new LogOutline({
+      const log = new LogMetadata({
         base: { index: logIndex(0), term: term(0) },
         ...rangeOfTerms(1, own),
       });

@@ -3,7 +3,7 @@ import type { BodyFormat } from "../results/mod.ts";
 import { readStatement, type StatementWords } from "../words/mod.ts";
 import { closeList, closeObject, openList, openObject } from "./json-scanner.ts";
 import { utf8Of } from "./json-text.ts";
-import { OutlineBuilder, plainWrite, type RequestOutline } from "./outline.ts";
+import { plainWrite, type RequestSummary, SummaryBuilder } from "./summary.ts";
 
 /** The main thread reads no more of a body. The worst text of this length takes about 1 ms. */
 const readBytesMax = 64 * 1024;
@@ -22,18 +22,18 @@ const decoder = new TextDecoder();
 const unknownText: StatementWords = { type: "other" };
 
 /** Returns the outline of a body. It does not check the JSON: the thread that runs the body does. */
-export function outlineOf(format: BodyFormat, body: Uint8Array<ArrayBuffer>): RequestOutline {
+export function summaryOf(format: BodyFormat, body: Uint8Array<ArrayBuffer>): RequestSummary {
   const isPartial = body.length >= readBytesMax;
   const head = isPartial ? body.subarray(0, readBytesMax) : body;
   switch (format) {
     case "json":
       return walkStatements(head).takeClosed(isPartial);
     case "text": {
-      const outline = new OutlineBuilder();
+      const summary = new SummaryBuilder();
       const first = readStatement(head);
-      if (first.type === "pragma") outline.addScript(head);
-      else outline.add(first);
-      return outline.takeClosed(isPartial);
+      if (first.type === "pragma") summary.addScript(head);
+      else summary.add(first);
+      return summary.takeClosed(isPartial);
     }
     case "batch":
     case "commit":
@@ -42,50 +42,50 @@ export function outlineOf(format: BodyFormat, body: Uint8Array<ArrayBuffer>): Re
     case "transaction": {
       const inner = decodeContinuation(body);
       if (inner === null) return plainWrite;
-      return { ...plainWrite, baton: inner.baton, changesSchema: outlineOf(inner.format, inner.body).changesSchema };
+      return { ...plainWrite, baton: inner.baton, changesSchema: summaryOf(inner.format, inner.body).changesSchema };
     }
     case "single":
       return walkRequests(head).takeClosed(isPartial);
     case "pipeline":
     case "cursor": {
-      const outline = walkRequests(head);
-      if (!isPartial) return outline.take(false);
+      const summary = walkRequests(head);
+      if (!isPartial) return summary.take(false);
       const end = decoder.decode(body.subarray(-batonBytesMax));
       // libSQL's clients begin their bodies with the baton, and others may end with it.
-      outline.baton ??= lastBaton.exec(end)?.[1] ?? null;
+      summary.baton ??= lastBaton.exec(end)?.[1] ?? null;
       // A long batch is cheaper without a session, and a long first request of a transaction would run twice.
-      if (lastVerb.test(end)) outline.add({ type: "rollback", end: 0 });
-      return outline.take(true);
+      if (lastVerb.test(end)) summary.add({ type: "rollback", end: 0 });
+      return summary.take(true);
     }
   }
 }
 
 /** Collects the statements in rqlite's JSON up to the first write. It has texts, or lists that begin with a text. */
-function walkStatements(json: Uint8Array): OutlineBuilder {
-  const outline = new OutlineBuilder();
+function walkStatements(json: Uint8Array): SummaryBuilder {
+  const summary = new SummaryBuilder();
   let depth = 0;
   let isFirst = false;
   for (let at = 0; at < json.length; at++) {
     const byte = json[at];
     if (byte === quote) {
       const end = closingQuote(json, at);
-      if (depth === 1 || isFirst) outline.add(wordsAt(json, at, end));
-      if (outline.writes) break;
+      if (depth === 1 || isFirst) summary.add(wordsAt(json, at, end));
+      if (summary.writes) break;
       isFirst = false;
       at = end;
     } else if (byte === openObject && depth === 0) break;
     else if (byte === openList || byte === openObject) isFirst = ++depth === 2 && byte === openList;
     else if (byte === closeList || byte === closeObject) depth--;
   }
-  return outline;
+  return summary;
 }
 
 const members = ["sql", "type", "args", "baton", "named_args", "sql_id"] as const;
 const requestTypes = ["sequence", "store_sql", "close"] as const;
 
 /** Collects the statements in the JSON of a libSQL client. */
-function walkRequests(json: Uint8Array): OutlineBuilder {
-  const outline = new OutlineBuilder();
+function walkRequests(json: Uint8Array): SummaryBuilder {
+  const summary = new SummaryBuilder();
   let depth = 0;
   /** The member whose value comes next. */
   let member: (typeof members)[number] | null = null;
@@ -99,34 +99,34 @@ function walkRequests(json: Uint8Array): OutlineBuilder {
       at = closingQuote(json, start);
       if (isFollowedByColon(json, at)) {
         member = oneOf(members, json, start, at);
-        if (member === "sql_id" && depth > requestDepth && !isNull(json, at)) outline.add(unknownText);
+        if (member === "sql_id" && depth > requestDepth && !isNull(json, at)) summary.add(unknownText);
       } else if (member === "sql" && depth === requestDepth) [textStart, textEnd] = [start, at];
-      else if (member === "sql") outline.add(wordsAt(json, start, at));
+      else if (member === "sql") summary.add(wordsAt(json, start, at));
       else if (member === "type" && depth === requestDepth) type = oneOf(requestTypes, json, start, at);
-      else if (member === "baton" && depth === 1) readBaton(json, start, at, outline);
+      else if (member === "baton" && depth === 1) readBaton(json, start, at, summary);
     } else if (byte === openList || byte === openObject) {
       if (member === "args" || member === "named_args") at = closingBracket(json, at);
       else depth++;
       member = null;
     } else if ((byte === closeList || byte === closeObject) && depth-- === requestDepth) {
-      if (textEnd > 0 && type === "sequence") outline.addScript(textAt(json, textStart, textEnd));
-      if (textEnd > 0 && type === "store_sql") outline.addStored(wordsAt(json, textStart, textEnd));
-      outline.isClosed = type === "close";
+      if (textEnd > 0 && type === "sequence") summary.addScript(textAt(json, textStart, textEnd));
+      if (textEnd > 0 && type === "store_sql") summary.addStored(wordsAt(json, textStart, textEnd));
+      summary.isClosed = type === "close";
       type = null;
       textEnd = 0;
     }
   }
   // The body is cut off within a long script.
-  if (textEnd > 0) outline.addStored(wordsAt(json, textStart, textEnd));
-  return outline;
+  if (textEnd > 0) summary.addStored(wordsAt(json, textStart, textEnd));
+  return summary;
 }
 
 /** A baton without a state on the leader lists the stream's settings first. */
-function readBaton(json: Uint8Array, start: number, end: number, outline: OutlineBuilder): void {
+function readBaton(json: Uint8Array, start: number, end: number, summary: SummaryBuilder): void {
   const baton = decoder.decode(json.subarray(start + 1, Math.min(end, start + batonBytesMax)));
-  outline.hasBaton = true;
-  if (wholeBaton.test(baton)) outline.baton = baton;
-  else outline.hasTimeout ||= baton.includes("busy_timeout");
+  summary.hasBaton = true;
+  if (wholeBaton.test(baton)) summary.baton = baton;
+  else summary.hasTimeout ||= baton.includes("busy_timeout");
 }
 
 /** Returns the name that stands between the two quotes, or null. */

@@ -8,7 +8,7 @@ import {
 } from "../words/mod.ts";
 
 /** A guess at a request by the words of its SQL texts. Values have no part in it. A wrong guess costs only time. */
-export interface RequestOutline {
+export interface RequestSummary {
   /** True if a statement surely writes. Otherwise a reader tries the request first. */
   readonly writes: boolean;
   /** The baton of a stream with an open transaction or temporary objects, or null. */
@@ -39,7 +39,7 @@ export interface RequestOutline {
 }
 
 /** The outline of a request whose words have no bearing on its way. */
-const unread: RequestOutline = {
+const unread: RequestSummary = {
   writes: false,
   baton: null,
   leavesOpen: null,
@@ -54,14 +54,14 @@ const unread: RequestOutline = {
   isOnlyPragmas: false,
 };
 
-export const plainWrite: RequestOutline = { ...unread, writes: true };
+export const plainWrite: RequestSummary = { ...unread, writes: true };
 
 const pragmasMax = 32;
 /** PRAGMAs that change the database itself. */
 const writingPragmas: ReadonlySet<string> = new Set(["application_id", "incremental_vacuum", "user_version"]);
 
 /** Collects the statements of a request, in their order. */
-export class OutlineBuilder {
+export class SummaryBuilder {
   baton: string | null = null;
   /** True if the client has set a `busy_timeout`. Only its session knows the value. */
   hasTimeout = false;
@@ -75,7 +75,7 @@ export class OutlineBuilder {
   #hasOthers = false;
   #writes = false;
   #isTemporary = false;
-  #commits: RequestOutline["commits"] = "never";
+  #commits: RequestSummary["commits"] = "never";
   #mode: TransactionMode | null = null;
   /** Mode of the last BEGIN, even if its transaction has ended. */
   #begun: TransactionMode | null = null;
@@ -143,7 +143,7 @@ export class OutlineBuilder {
     if (this.#pragmas.length < pragmasMax) this.#pragmas = [...this.#pragmas, { name, isOn: isOn(argument) }];
   }
 
-  #loneKeys(): RequestOutline["loneKeys"] {
+  #loneKeys(): RequestSummary["loneKeys"] {
     const pragma = this.#pragmas.findLast(({ name }) => name === "foreign_keys");
     if (pragma === undefined) return null;
     if (pragma.isOn) return "on";
@@ -160,14 +160,14 @@ export class OutlineBuilder {
   }
 
   /** Returns the outline of a request without a stream. Nothing of it stays open. */
-  takeClosed(isPartial: boolean): RequestOutline {
+  takeClosed(isPartial: boolean): RequestSummary {
     this.isClosed = true;
-    const outline = this.take(isPartial);
-    if (outline.leavesOpen === null && !outline.isTemporary) return outline;
-    return { ...outline, writes: outline.writes || outline.isTemporary, leavesOpen: null, isTemporary: false };
+    const summary = this.take(isPartial);
+    if (summary.leavesOpen === null && !summary.isTemporary) return summary;
+    return { ...summary, writes: summary.writes || summary.isTemporary, leavesOpen: null, isTemporary: false };
   }
 
-  take(isPartial: boolean): RequestOutline {
+  take(isPartial: boolean): RequestSummary {
     const isTemporary = this.#isTemporary;
     const writes = this.#writes || this.#begun === "immediate" || this.#begun === "exclusive";
     return {

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { sqlOutline } from "../../../../src/core/sql/request/mod.ts";
+import { sqlSummary } from "../../../../src/core/sql/request/mod.ts";
 
-const outlineOf = (sql: string): string => sqlOutline(new TextEncoder().encode(sql));
+const summaryOf = (sql: string): string => sqlSummary(new TextEncoder().encode(sql));
 
 test.each([
   ["SELECT * FROM t1 WHERE a = 'it''s' AND b=12", "SELECT * FROM t1 WHERE a = ? AND b=?"],
@@ -18,13 +18,13 @@ test.each([
   ["SELECT [never closed, and 'secret'", "SELECT ?"],
   ["SELECT 1 /* never closed, and 'secret'", "SELECT ?"],
   ["", ""],
-])("%s", (sql, outline) => {
-  expect(outlineOf(sql)).toBe(outline);
+])("%s", (sql, summary) => {
+  expect(summaryOf(sql)).toBe(summary);
 });
 
 test("a long text is cut, and a value that is cut with it isn't shown", () => {
-  expect(outlineOf(`SELECT ${"column, ".repeat(100)}1`)).toMatch(/^SELECT (?:column, )+c?o?l?u?m?n?,?…$/);
-  expect(outlineOf(`INSERT INTO t VALUES ('${"secret ".repeat(10_000)}')`)).toBe("INSERT INTO t VALUES (?…");
+  expect(summaryOf(`SELECT ${"column, ".repeat(100)}1`)).toMatch(/^SELECT (?:column, )+c?o?l?u?m?n?,?…$/);
+  expect(summaryOf(`INSERT INTO t VALUES ('${"secret ".repeat(10_000)}')`)).toBe("INSERT INTO t VALUES (?…");
 });
 
 test("nothing that stands between quotes is ever shown, nor comments, wherever the text is cut", () => {
@@ -41,9 +41,9 @@ test("nothing that stands between quotes is ever shown, nor comments, wherever t
   fc.assert(
     fc.property(fc.array(token, { maxLength: 12 }), fc.nat(200), (parts, cutAt) => {
       const sql = parts.map(([text]) => text).join(" ");
-      const outline = parts.flatMap(([, shown]) => (shown === "" ? [] : [shown])).join(" ");
-      expect(outlineOf(sql)).toBe(outline);
-      expect(outlineOf(sql.slice(0, cutAt))).not.toContain("S");
+      const summary = parts.flatMap(([, shown]) => (shown === "" ? [] : [shown])).join(" ");
+      expect(summaryOf(sql)).toBe(summary);
+      expect(summaryOf(sql.slice(0, cutAt))).not.toContain("S");
     }),
   );
 });
