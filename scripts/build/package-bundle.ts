@@ -77,7 +77,7 @@ async function packedFiles(): Promise<string> {
   return `import { Buffer } from "node:buffer";
 import { brotliDecompressSync } from "node:zlib";
 export const compileWasm = () => WebAssembly.compile(${await packed(sqliteWasm())});
-export const threadPrograms = () => JSON.parse(${texts});`;
+export const workerScripts = () => JSON.parse(${texts});`;
 }
 
 const files: Plugin = {
@@ -198,12 +198,12 @@ function shared({ outputs }: Metafile, entries: readonly string[]): readonly str
 }
 
 /** Modules that every database loads when it starts. */
-const programs = ["sql/sqlite/mod", "storage/writer/engine-program", "storage/reader/inline-reader"].map(
+const programs = ["sql/sqlite/mod", "storage/writer/engine-worker", "storage/reader/inline-reader"].map(
   (name) => `src/core/${name}.ts`,
 );
 /** The program that every database loads last. */
-const lastProgram = "src/core/storage/background/background-program.ts";
-const readerProgram = "src/core/storage/reader/reader-program.ts";
+const lastProgram = "src/core/storage/background/background-worker.ts";
+const readerProgram = "src/core/storage/reader/reader-worker.ts";
 
 const isProgram = (source: string): boolean => source === lastProgram || programs.includes(source);
 

@@ -1,6 +1,6 @@
 import type { Unchecked } from "../base/mod.ts";
 import type { Logger, Timers, WorkerHandle, Workers } from "../ports/mod.ts";
-import type { CheckPassword, PasswordChecked } from "./password-program.ts";
+import type { CheckPassword, PasswordChecked } from "./password-worker.ts";
 
 /** A password to compare with a hash. */
 export interface PasswordCheck {

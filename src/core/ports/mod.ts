@@ -84,11 +84,11 @@ export {
 } from "./sftp.ts";
 export type { VerifyEd25519 } from "./signatures.ts";
 export type { Completed, OpenTerminal, Terminal, TerminalInput, TerminalOptions } from "./terminal.ts";
-export { type FileAnswer, startFilesProgram, ThreadFiles } from "./thread-files.ts";
+export { type FileAnswer, startFilesWorker, ThreadFiles } from "./thread-files.ts";
 export type {
   WorkerEvents,
   WorkerHandle,
-  WorkerProgram,
+  WorkerMain,
   WorkerRole,
   WorkerScope,
   Workers,

@@ -14,7 +14,7 @@ export type FileAnswer =
 const idleMs = 10_000;
 
 /** Returns the program of the thread for slow disks. `post` sends the answers. */
-export function startFilesProgram(files: Files, post: (answer: FileAnswer) => void): (call: FileCall) => void {
+export function startFilesWorker(files: Files, post: (answer: FileAnswer) => void): (call: FileCall) => void {
   const run = fileCalls(files);
   return (call) => {
     try {

@@ -1,4 +1,4 @@
-/** The program that a thread runs. `storage/programs` starts it, and `server/serving` its own. */
+/** The program that a thread runs. `storage/workers` starts it, and `server/serving` its own. */
 export type WorkerRole = "engine" | "reader" | "background" | "passwords" | "files" | "modules" | "scripts" | "serving";
 
 export interface WorkerHandle {
@@ -30,7 +30,7 @@ export interface WorkerScope {
 }
 
 /** A thread's program. `prepare` loads code for `run` in advance. */
-export interface WorkerProgram {
+export interface WorkerMain {
   prepare(): void;
   run(scope: WorkerScope): void;
 }

@@ -6,7 +6,7 @@ import {
   type WorkerRole,
   type Workers,
 } from "../ports/mod.ts";
-import { runWorker } from "../storage/programs/mod.ts";
+import { runWorker } from "../storage/workers/mod.ts";
 import { OwnedFiles } from "./owned-files.ts";
 
 /** Programs that need no SQLite. They exist to keep the caller's thread free. */
@@ -57,8 +57,8 @@ class CallerThread implements WorkerHandle {
         for (const message of this.#early.splice(0)) receive(message);
       },
     };
-    const programPorts = { files: this.#files, clock, entropy };
-    this.#later(() => runWorker(scope, programPorts, (error) => this.#end(failureText(error))));
+    const threadPorts = { files: this.#files, clock, entropy };
+    this.#later(() => runWorker(scope, threadPorts, (error) => this.#end(failureText(error))));
   }
 
   post(message: unknown, transfer: readonly ArrayBuffer[] = []): void {

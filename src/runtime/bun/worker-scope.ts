@@ -1,5 +1,5 @@
 import process from "node:process";
-import type { WorkerProgram } from "../../core/ports/mod.ts";
+import type { WorkerMain } from "../../core/ports/mod.ts";
 import { Inbox } from "../shared/mod.ts";
 import { closeFiles } from "./files.ts";
 
@@ -13,7 +13,7 @@ declare const self: {
 };
 
 /** Runs a program inside a thread that `createWorkers` started. */
-export function runInScope(program: WorkerProgram): void {
+export function runInScope(program: WorkerMain): void {
   // Bun adds the source line to an error. In a compiled program that line is the whole program.
   process.on("uncaughtException", (error) => {
     throw error.stack ?? String(error);

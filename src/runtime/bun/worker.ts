@@ -1,4 +1,4 @@
-import { prepareWorker, runWorker } from "../../core/storage/programs/mod.ts";
+import { prepareWorker, runWorker } from "../../core/storage/workers/mod.ts";
 import { clock } from "./clock.ts";
 import { entropy } from "./entropy.ts";
 import { files } from "./files.ts";

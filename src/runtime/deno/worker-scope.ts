@@ -1,4 +1,4 @@
-import type { WorkerProgram } from "../../core/ports/mod.ts";
+import type { WorkerMain } from "../../core/ports/mod.ts";
 import { Inbox } from "../shared/mod.ts";
 
 /** Last message of a thread that ends itself, by `process.exit`. Deno has no event for that. */
@@ -12,7 +12,7 @@ declare const self: {
 };
 
 /** Runs a program inside a thread that `createWorkers` started. */
-export function runInScope(program: WorkerProgram): void {
+export function runInScope(program: WorkerMain): void {
   const inbox = new Inbox(program, (message, transfer) => self.postMessage(message, transfer));
   self.addEventListener("unload", () => self.postMessage(endedMessage));
   self.onmessage = ({ data: message }) => inbox.deliver(message);

@@ -1,9 +1,9 @@
 import { parentPort } from "node:worker_threads";
-import type { WorkerProgram } from "../../core/ports/mod.ts";
+import type { WorkerMain } from "../../core/ports/mod.ts";
 import { Inbox } from "../shared/mod.ts";
 
 /** Runs a program inside a thread that `createWorkers` started. */
-export function runInScope(program: WorkerProgram): void {
+export function runInScope(program: WorkerMain): void {
   const port = parentPort;
   if (port === null) throw new Error("not in a worker");
   const inbox = new Inbox(program, (message, transfer) => port.postMessage(message, transfer));

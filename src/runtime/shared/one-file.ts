@@ -10,11 +10,11 @@ export async function portsInOneFile(
   runtime: "node" | "bun" | "deno",
   threadsOf: (program: string) => StartThread,
 ): Promise<RuntimePorts> {
-  const { compileWasm, threadPrograms } = await import("./packed-files.ts");
+  const { compileWasm, workerScripts } = await import("./packed-files.ts");
   const wasm = compileWasm();
   return {
     ...ports,
     process: { ...ports.process, loadWasm: () => wasm },
-    workers: createWorkers(threadsOf(threadPrograms()[runtime])),
+    workers: createWorkers(threadsOf(workerScripts()[runtime])),
   };
 }

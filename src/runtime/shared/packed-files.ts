@@ -10,4 +10,4 @@ const missing = (): never => {
 export const compileWasm: () => Promise<unknown> = missing;
 
 /** Returns the program of a thread for each runtime. */
-export const threadPrograms: () => Readonly<Record<"node" | "bun" | "deno", string>> = missing;
+export const workerScripts: () => Readonly<Record<"node" | "bun" | "deno", string>> = missing;

@@ -1,12 +1,5 @@
 import { garbage } from "../../core/base/mod.ts";
-import type {
-  WorkerEvents,
-  WorkerHandle,
-  WorkerProgram,
-  WorkerRole,
-  WorkerScope,
-  Workers,
-} from "../../core/ports/mod.ts";
+import type { WorkerEvents, WorkerHandle, WorkerMain, WorkerRole, WorkerScope, Workers } from "../../core/ports/mod.ts";
 
 /** First message to a thread that is started before its role is known. */
 const prepareMessage = "prepare";
@@ -135,11 +128,11 @@ class WorkerThread implements WorkerHandle {
 
 /** Receives a thread's messages: maybe `prepareMessage`, then role and data, then those for the program. */
 export class Inbox {
-  readonly #program: WorkerProgram;
+  readonly #program: WorkerMain;
   readonly #post: WorkerScope["post"];
   #deliver: (message: unknown) => void;
 
-  constructor(program: WorkerProgram, post: WorkerScope["post"]) {
+  constructor(program: WorkerMain, post: WorkerScope["post"]) {
     this.#program = program;
     this.#post = post;
     this.#deliver = (message) => this.#start(message);

@@ -6,7 +6,7 @@ import {
   PasswordChecks,
   type Permission,
   parseCredentials,
-  startPasswordProgram,
+  startPasswordWorker,
 } from "../../../src/core/auth/mod.ts";
 import type { Workers } from "../../../src/core/ports/mod.ts";
 import { Loopback } from "../peers/transport/loopback.ts";
@@ -38,7 +38,7 @@ class Gate {
       start: (_role, _data, events) => {
         this.threads++;
         let isOver = false;
-        const started = startPasswordProgram((checked) => events.message(checked));
+        const started = startPasswordWorker((checked) => events.message(checked));
         return {
           post: (message) => {
             this.checks++;

@@ -11,8 +11,8 @@ import type {
 } from "../../../src/core/service/mod.ts";
 import { plainOptions } from "../../../src/core/sql/results/mod.ts";
 import type { FromReader, ToReader } from "../../../src/core/storage/work/mod.ts";
-import { SmallNode } from "../storage/programs/small-node.ts";
-import type { WorkerDouble } from "../storage/programs/worker-double.ts";
+import { SmallNode } from "../storage/workers/small-node.ts";
+import type { WorkerDouble } from "../storage/workers/worker-double.ts";
 import { resultText } from "../storage/writer/group-fixture.ts";
 import { EventClient } from "./event-client.ts";
 import { VirtualTime } from "./virtual-time.ts";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { FileError, ThreadFiles, type WorkerHandle, type Workers } from "../../../src/core/ports/mod.ts";
-import { startFilesProgram } from "../../../src/core/ports/thread-files.ts";
+import { startFilesWorker } from "../../../src/core/ports/thread-files.ts";
 import { files as realFiles } from "../../../src/runtime/node/files.ts";
 
 /** Runs the thread's program in this thread. `answers` false: the disk has hung. */
@@ -16,7 +16,7 @@ class FilesThread implements Workers {
   start(_role: string, _data: unknown, events: Parameters<Workers["start"]>[2]): WorkerHandle {
     this.started++;
     this.#exit = events.exit;
-    const run = startFilesProgram(realFiles, (answer) => queueMicrotask(() => events.message(answer)));
+    const run = startFilesWorker(realFiles, (answer) => queueMicrotask(() => events.message(answer)));
     return {
       post: (message) => this.answers && run(message as Parameters<typeof run>[0]),
       terminate: () => events.exit(null),

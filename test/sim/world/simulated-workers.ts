@@ -9,8 +9,8 @@ import type {
   WorkerRole,
   Workers,
 } from "../../../src/core/ports/mod.ts";
-import { runServing } from "../../../src/core/server/serving/serving-program.ts";
-import { runWorker } from "../../../src/core/storage/programs/mod.ts";
+import { runServing } from "../../../src/core/server/serving/serving-worker.ts";
+import { runWorker } from "../../../src/core/storage/workers/mod.ts";
 import { copied } from "./copied.ts";
 import type { Dice } from "./dice.ts";
 import { Thread } from "./thread.ts";

@@ -5,7 +5,6 @@ import type { RuntimePorts } from "../../ports/mod.ts";
 import { RecentWrites } from "../../requests/local/mod.ts";
 import type { CheckpointOrder } from "../../storage/files/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
-import { loadInlineReader } from "../../storage/programs/mod.ts";
 import {
   type CancelTokenPool,
   FrameHistory,
@@ -16,6 +15,7 @@ import {
   ShortReads,
 } from "../../storage/threads/mod.ts";
 import type { FromEngine, ThreadData } from "../../storage/work/mod.ts";
+import { loadInlineReader } from "../../storage/workers/mod.ts";
 
 export type RecoveredStore = Extract<FromEngine, { type: "recovered" }>;
 

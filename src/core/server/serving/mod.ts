@@ -1,6 +1,6 @@
 /** server/serving: threads that serve the port for clients. They answer short reads, and pass all else to the main thread. */
-import type { WorkerProgram } from "../../ports/mod.ts";
-import type { ServingPorts } from "./serving-program.ts";
+import type { WorkerMain } from "../../ports/mod.ts";
+import type { ServingPorts } from "./serving-worker.ts";
 
 export { BusyPoll } from "./busy-poll.ts";
 export type { ApiSettings, ListenSettings } from "./messages.ts";
@@ -9,7 +9,7 @@ export type { ServingThreads } from "./serving-threads.ts";
 // Each thread loads only its own side.
 export const importServingThreads = (): Promise<typeof import("./serving-threads.ts")> =>
   import("./serving-threads.ts");
-export const servingProgram = (ports: ServingPorts): WorkerProgram => ({
+export const servingWorker = (ports: ServingPorts): WorkerMain => ({
   prepare: () => undefined,
-  run: (scope) => void import("./serving-program.ts").then(({ runServing }) => runServing(scope, ports)),
+  run: (scope) => void import("./serving-worker.ts").then(({ runServing }) => runServing(scope, ports)),
 });

@@ -2,9 +2,9 @@ import { AssertionError, type LogIndex, logIndex, present } from "../../base/mod
 import type { RuntimePorts } from "../../ports/mod.ts";
 import type { Reply, StatementCall } from "../../service/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
-import { loadInlineReader } from "../../storage/programs/mod.ts";
 import { framesAfter, ShortReads } from "../../storage/threads/mod.ts";
 import { mayBeShortRead, type RunCounts } from "../../storage/work/mod.ts";
+import { loadInlineReader } from "../../storage/workers/mod.ts";
 import { readCommits, ringEnd } from "./commit-ring.ts";
 import { packError } from "./link.ts";
 import { type LinkToMain, type ReadingStart, type ReadView, readsCell, type ServingData } from "./messages.ts";

@@ -16,8 +16,8 @@ export type {
   SqlInput,
   SqlValue,
 } from "./registry.ts";
-export type { ScriptThreadData } from "./script-program.ts";
+export type { ScriptThreadData } from "./script-worker.ts";
 export { endChannel } from "./thread-channel.ts";
 
 // Only the threads for users' modules load this program.
-export const importScriptProgram = (): Promise<typeof import("./script-program.ts")> => import("./script-program.ts");
+export const importScriptWorker = (): Promise<typeof import("./script-worker.ts")> => import("./script-worker.ts");

@@ -1,7 +1,7 @@
 import type { ExtensionPack } from "../../config/mod.ts";
 import type { AddedFunction } from "../sqlite/mod.ts";
 import type { RunScript, ScriptModule } from "./script.ts";
-import type { ScriptThreadData } from "./script-program.ts";
+import type { ScriptThreadData } from "./script-worker.ts";
 
 /** An extension's file. `module`: compiled WASM for the loader, or a `ScriptModule`. */
 export interface ExtensionFile {

@@ -2,7 +2,7 @@ import type { FunctionContext, SqlResult } from "../sqlite/mod.ts";
 import { importMsMax } from "./module-thread.ts";
 import type { ScriptCall } from "./script.ts";
 import { packMessage, type ScriptAnswer, unpackMessage } from "./script-messages.ts";
-import type { ScriptThreadData } from "./script-program.ts";
+import type { ScriptThreadData } from "./script-worker.ts";
 import { createChannel, ThreadChannel, waitMs } from "./thread-channel.ts";
 
 /** Limit for one call of a function. */

@@ -1,15 +1,15 @@
 import { freeBytes } from "../../base/mod.ts";
 import { unlessDiskFull } from "../../ports/mod.ts";
 import { fetchFile, type ImageShape, SnapshotFetch } from "../files/mod.ts";
-import type { FromBackground, ImageNames, ProgramPorts, ToBackground } from "../work/mod.ts";
+import type { FromBackground, ImageNames, ThreadPorts, ToBackground } from "../work/mod.ts";
 
 /** Receives databases from other nodes on the background thread, one at a time. Throws FileError. */
 export class BackgroundFetches {
-  readonly #ports: ProgramPorts<FromBackground>;
+  readonly #ports: ThreadPorts<FromBackground>;
   readonly #imageNames: ImageNames;
   #current: { readonly id: number; readonly fetch: SnapshotFetch } | null = null;
 
-  constructor(ports: ProgramPorts<FromBackground>, imageNames: ImageNames) {
+  constructor(ports: ThreadPorts<FromBackground>, imageNames: ImageNames) {
     this.#ports = ports;
     this.#imageNames = imageNames;
   }

@@ -5,5 +5,5 @@ export type { VerifiedFile } from "./verify-file.ts";
 export const importFolderInspection = (): Promise<typeof import("./folder-inspection.ts")> =>
   import("./folder-inspection.ts");
 export const importFileChecks = (): Promise<typeof import("./verify-file.ts")> => import("./verify-file.ts");
-export const importBackgroundProgram = (): Promise<typeof import("./background-program.ts")> =>
-  import("./background-program.ts");
+export const importBackgroundWorker = (): Promise<typeof import("./background-worker.ts")> =>
+  import("./background-worker.ts");

@@ -3,5 +3,5 @@ export type { DirectRow } from "../../sql/results/mod.ts";
 export type { InlineReader, InlineReaderOptions } from "./inline-reader.ts";
 
 // Each thread loads only its own program.
-export const importReaderProgram = (): Promise<typeof import("./reader-program.ts")> => import("./reader-program.ts");
+export const importReaderWorker = (): Promise<typeof import("./reader-worker.ts")> => import("./reader-worker.ts");
 export const importInlineReader = (): Promise<typeof import("./inline-reader.ts")> => import("./inline-reader.ts");

@@ -1,7 +1,7 @@
 import { assert, mayTakeMore, type RequestId } from "../../base/mod.ts";
 import type { ReadRun, ReadStep } from "../../sql/results/mod.ts";
 import { orUnusable } from "../databases/mod.ts";
-import type { FromReader, ProgramPorts, RequestLimit } from "../work/mod.ts";
+import type { FromReader, RequestLimit, ThreadPorts } from "../work/mod.ts";
 
 /** A long result or a backup that is produced chunk by chunk. Call `close` once, also before the end. */
 export type ChunkSource = Pick<ReadRun, "next" | "close">;
@@ -20,10 +20,10 @@ export interface ReadStream {
 /** A reader's long answers. Each produces a chunk when it gets credit. */
 export class ReadStreams {
   readonly #streams = new Map<RequestId, ReadStream>();
-  readonly #post: ProgramPorts<FromReader>["post"];
+  readonly #post: ThreadPorts<FromReader>["post"];
   readonly #countMax: number;
 
-  constructor(post: ProgramPorts<FromReader>["post"], countMax: number) {
+  constructor(post: ThreadPorts<FromReader>["post"], countMax: number) {
     this.#post = post;
     this.#countMax = countMax;
   }

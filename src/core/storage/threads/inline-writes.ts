@@ -8,13 +8,13 @@ import type { FrameHistory } from "./frame-history.ts";
 import { InlineBudget } from "./inline-budget.ts";
 
 /** The used part of `InlineWriter`. */
-export type InlineWriteProgram = Pick<
+export type InlineWriteWorker = Pick<
   InlineWriter,
   "loadSqlite" | "hasSqlite" | "isShared" | "isFull" | "begin" | "run" | "runDirect" | "append" | "sync" | "end"
 >;
 
 /** Loads the writer's program into the main thread. `post` receives the messages that the engine thread would send. */
-export type LoadInlineWriter = (post: (message: FromEngine) => void) => Promise<InlineWriteProgram>;
+export type LoadInlineWriter = (post: (message: FromEngine) => void) => Promise<InlineWriteWorker>;
 
 /** The used ports of the runtime. */
 export interface InlineWritesPorts {
@@ -69,7 +69,7 @@ interface DirectGroup {
 }
 
 /** Runs a group within `limitMs`. Returns false if the engine thread has to run it. */
-type RunInline = (program: InlineWriteProgram, limitMs: number) => boolean;
+type RunInline = (program: InlineWriteWorker, limitMs: number) => boolean;
 
 /** These messages do not depend on the end of the log, so they do not end a lease. */
 const unrelated: ReadonlySet<ToEngine["type"]> = new Set<ToEngine["type"]>(["spare", "spare-failed", "ping"]);
@@ -88,7 +88,7 @@ export class InlineWrites {
   #isPassingOn = false;
   readonly #events: InlineWritesEvents;
   readonly #budget = new InlineBudget();
-  #program: InlineWriteProgram | null = null;
+  #program: InlineWriteWorker | null = null;
   /** True while the program or SQLite is being loaded. Stays true after a failure, so there is no second attempt. */
   #isLoading = false;
   /** "broken": a write has failed. As in the engine thread this is final, and nothing may be written after it. */
@@ -326,14 +326,14 @@ export class InlineWrites {
   }
 
   /** Syncs after `turns` of the event loop. Until then other writes may join, and entries leave for other nodes. */
-  #syncAfter(turns: number, program: InlineWriteProgram): void {
+  #syncAfter(turns: number, program: InlineWriteWorker): void {
     if (this.#isSyncDue) return;
     this.#isSyncDue = true;
     const wait = (left: number): void => this.#timers.soon(() => (left > 1 ? wait(left - 1) : this.#sync(program)));
     wait(turns);
   }
 
-  #sync(program: InlineWriteProgram): void {
+  #sync(program: InlineWriteWorker): void {
     this.#isSyncDue = false;
     if (this.#lease !== "held") return;
     this.#orBreak(() => program.sync());

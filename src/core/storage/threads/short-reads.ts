@@ -8,7 +8,7 @@ import type { FrameHistory } from "./frame-history.ts";
 import { InlineBudget } from "./inline-budget.ts";
 
 /** The used part of `InlineReader`. */
-export type InlineProgram = Pick<InlineReader, "add" | "restart" | "dropThrough" | "read" | "query" | "close">;
+export type InlineReadWorker = Pick<InlineReader, "add" | "restart" | "dropThrough" | "read" | "query" | "close">;
 
 /** The surroundings of short reads in one thread. */
 export interface ShortReadsParts {
@@ -16,7 +16,7 @@ export interface ShortReadsParts {
   /** Time for all short reads of one turn of the event loop. */
   readonly turnMs: number;
   /** Loads SQLite and the reader's program into this thread. Null: the thread runs no SQL. */
-  readonly load: (() => Promise<(base: BaseShape) => InlineProgram>) | null;
+  readonly load: (() => Promise<(base: BaseShape) => InlineReadWorker>) | null;
   /** The reader has versions of pages from after `through` on, until `left`. */
   joined(through: LogIndex): void;
   left(): void;
@@ -50,7 +50,7 @@ export class ShortReads {
   #state: "unused" | "loading" | "ready" | "closed" = "unused";
   /** Resolves once the reader is loaded, or can't be. */
   #loaded: Promise<void> = Promise.resolve();
-  #reader: InlineProgram | null = null;
+  #reader: InlineReadWorker | null = null;
   /** Short reads that came before the reader was loaded. */
   #readsBefore = 0;
   #readsNeeded = readsBeforeLoad;
@@ -184,7 +184,7 @@ export class ShortReads {
   }
 
   /** Adds the frames of new commits. Returns false if there are too many, so that the reader is not up to date. */
-  #addFrames(reader: InlineProgram): boolean {
+  #addFrames(reader: InlineReadWorker): boolean {
     const { history } = this.#parts;
     const { newest } = history;
     if (this.#framesThrough === newest) return true;

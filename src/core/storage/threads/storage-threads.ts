@@ -1,6 +1,5 @@
 import type { NodeEvent } from "../../consensus/node/mod.ts";
 import { failureText, type RuntimePorts, type Timers, type WorkerHandle, type Workers } from "../../ports/mod.ts";
-import { loadInlineWriter } from "../programs/mod.ts";
 import {
   type BackgroundData,
   countAppend,
@@ -14,6 +13,7 @@ import {
   type ToBackground,
   type ToEngine,
 } from "../work/mod.ts";
+import { loadInlineWriter } from "../workers/mod.ts";
 import type { CancelTokenPool } from "./cancel-tokens.ts";
 import type { FrameHistory } from "./frame-history.ts";
 import { InlineWrites, type InlineWritesEvents, type LoadInlineWriter } from "./inline-writes.ts";

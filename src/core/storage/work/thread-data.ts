@@ -36,7 +36,7 @@ export interface FolderPorts extends Pick<RuntimePorts, "files" | "clock" | "ent
 }
 
 /** The surroundings of a program with SQLite that sends these messages. A program gets them in one object with its start data. */
-export interface ProgramPorts<Message> extends FolderPorts {
+export interface ThreadPorts<Message> extends FolderPorts {
   /** Loads an instance, for example because the last one has crashed or grown too large. */
   loadSqlite(): Promise<Sqlite>;
   post(message: Message, transfer?: readonly ArrayBuffer[]): void;

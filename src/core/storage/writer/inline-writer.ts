@@ -14,7 +14,7 @@ import {
 } from "../files/mod.ts";
 import { decodeWireHeader, EntryKind, EntryTable, FrameIndexer, noAnswers } from "../log/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
-import type { FromEngine, ProgramPorts, StatementRequest, StatementSettings, ToEngine } from "../work/mod.ts";
+import type { FromEngine, StatementRequest, StatementSettings, ThreadPorts, ToEngine } from "../work/mod.ts";
 import {
   DeadlineExceeded,
   KnownSlowStatements,
@@ -55,7 +55,7 @@ export interface InlineWriterOptions extends StatementSettings {
 }
 
 /** The inline writer's settings and ports. `post` gets the messages that the engine would send. */
-type InlineWriterParts = InlineWriterOptions & ProgramPorts<FromEngine>;
+type InlineWriterParts = InlineWriterOptions & ThreadPorts<FromEngine>;
 
 /** The state during a write lease. */
 interface LeaseState {

@@ -1,6 +1,6 @@
 import type { LogIndex } from "../../base/mod.ts";
 import type { EntryBatch } from "../files/mod.ts";
-import { buffersOf, type FromEngine, noResults, type ProgramPorts } from "../work/mod.ts";
+import { buffersOf, type FromEngine, noResults, type ThreadPorts } from "../work/mod.ts";
 
 type Report<Type> = Omit<Extract<FromEngine, { type: Type }>, "logBytes" | "syncMs">;
 type Executed = Report<"executed">;
@@ -9,10 +9,10 @@ export type Written = Pick<Executed, "ticket" | "term"> & Partial<Executed>;
 
 /** Reports of new entries. They wait for the next sync of the log. */
 export class LogReports {
-  readonly #ports: ProgramPorts<FromEngine>;
+  readonly #ports: ThreadPorts<FromEngine>;
   #unsynced: ((Executed | Report<"appended">) & { logBytes: number; syncMs: number })[] = [];
 
-  constructor(ports: ProgramPorts<FromEngine>) {
+  constructor(ports: ThreadPorts<FromEngine>) {
     this.#ports = ports;
   }
 

@@ -5,5 +5,5 @@ export { RowCapture } from "./row-capture.ts";
 export { TableCatalog } from "./table-catalog.ts";
 
 // Each thread loads only its own program.
-export const importEngineProgram = (): Promise<typeof import("./engine-program.ts")> => import("./engine-program.ts");
+export const importEngineWorker = (): Promise<typeof import("./engine-worker.ts")> => import("./engine-worker.ts");
 export const importInlineWriter = (): Promise<typeof import("./inline-writer.ts")> => import("./inline-writer.ts");

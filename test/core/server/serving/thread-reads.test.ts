@@ -5,9 +5,9 @@ import { ThreadReads } from "../../../../src/core/server/serving/thread-reads.ts
 import type { ReadLevel } from "../../../../src/core/service/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { createCells, noResults, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
-import { SmallNode } from "../../storage/programs/small-node.ts";
-import { entropy, wasm } from "../../storage/programs/worker-double.ts";
 import { WatchedClock } from "../../storage/work/watched-clock.ts";
+import { SmallNode } from "../../storage/workers/small-node.ts";
+import { entropy, wasm } from "../../storage/workers/worker-double.ts";
 
 const clock = new WatchedClock();
 const versions = createCells(2);

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { compileExtension } from "../../../../src/core/loader/mod.ts";
-import { extensionPorts } from "../../../../src/core/storage/programs/sqlite-loaders.ts";
+import { extensionPorts } from "../../../../src/core/storage/workers/sqlite-loaders.ts";
 import { database, rows, startSqlite } from "../sqlite/sqlite-fixture.ts";
 
 const page = readFileSync("docs/extensions.md", "utf8");

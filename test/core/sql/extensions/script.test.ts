@@ -7,7 +7,7 @@ import { readExtensions } from "../../../../src/core/loader/mod.ts";
 import type { Workers } from "../../../../src/core/ports/mod.ts";
 import { addedFunctions } from "../../../../src/core/sql/extensions/mod.ts";
 import { loadScripts, runnerFor } from "../../../../src/core/sql/extensions/script.ts";
-import { describeModule } from "../../../../src/core/sql/extensions/script-program.ts";
+import { describeModule } from "../../../../src/core/sql/extensions/script-worker.ts";
 import { ports } from "../../../../src/runtime/node/ports.ts";
 import { MemorySnapshots } from "../sqlite/memory-store.ts";
 import { database, prepare, refusal, rows, startSqlite, stepAll, type Value } from "../sqlite/sqlite-fixture.ts";

@@ -1,13 +1,13 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { requestId } from "../../../../src/core/base/mod.ts";
-import { loadInlineReader } from "../../../../src/core/storage/programs/mod.ts";
 import type { InlineReader, InlineResult } from "../../../../src/core/storage/reader/inline-reader.ts";
 import { noResults, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
+import { loadInlineReader } from "../../../../src/core/storage/workers/mod.ts";
 import { makeImage } from "../background/image-fixture.ts";
-import { SmallNode } from "../programs/small-node.ts";
-import { entropy, wasm } from "../programs/worker-double.ts";
 import { WatchedClock } from "../work/watched-clock.ts";
+import { SmallNode } from "../workers/small-node.ts";
+import { entropy, wasm } from "../workers/worker-double.ts";
 import { type Ask, resultText, sqlite } from "../writer/group-fixture.ts";
 
 const clock = new WatchedClock();

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { RowDecoder } from "../../../../src/core/storage/rows/mod.ts";
 import { fill } from "../databases/databases-fixture.ts";
-import { SmallNode } from "../programs/small-node.ts";
+import { SmallNode } from "../workers/small-node.ts";
 import { resultText } from "../writer/group-fixture.ts";
 import { SessionClient } from "./session-client.ts";
 

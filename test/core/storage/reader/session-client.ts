@@ -2,7 +2,7 @@ import type { LogIndex } from "../../../../src/core/base/mod.ts";
 import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
 import { type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { SessionOrder } from "../../../../src/core/storage/work/mod.ts";
-import type { Reader, SmallNode } from "../programs/small-node.ts";
+import type { Reader, SmallNode } from "../workers/small-node.ts";
 import { resultText } from "../writer/group-fixture.ts";
 
 const decoder = new TextDecoder();

@@ -5,7 +5,7 @@ import type { WriteLease } from "../../../../src/core/storage/files/mod.ts";
 import { EntryTable } from "../../../../src/core/storage/log/mod.ts";
 import { PageIndex } from "../../../../src/core/storage/pages/mod.ts";
 import { FrameHistory } from "../../../../src/core/storage/threads/frame-history.ts";
-import { type InlineWriteProgram, InlineWrites } from "../../../../src/core/storage/threads/inline-writes.ts";
+import { InlineWrites, type InlineWriteWorker } from "../../../../src/core/storage/threads/inline-writes.ts";
 import type { FromEngine, StatementRequest, ToEngine } from "../../../../src/core/storage/work/mod.ts";
 import type { DirectWrite } from "../../../../src/core/storage/writer/mod.ts";
 
@@ -53,7 +53,7 @@ let hear: (message: FromEngine) => void;
 /** Said by each sync. */
 let said: FromEngine | null;
 
-const program: InlineWriteProgram = {
+const program: InlineWriteWorker = {
   get isShared() {
     return isShared;
   },

@@ -5,7 +5,7 @@ import type { BaseShape } from "../../../../src/core/storage/pages/mod.ts";
 import type { InlineResult } from "../../../../src/core/storage/reader/inline-reader.ts";
 import type { DirectRow } from "../../../../src/core/storage/reader/mod.ts";
 import { FrameHistory } from "../../../../src/core/storage/threads/frame-history.ts";
-import { type InlineProgram, ShortReads } from "../../../../src/core/storage/threads/short-reads.ts";
+import { type InlineReadWorker, ShortReads } from "../../../../src/core/storage/threads/short-reads.ts";
 import type { InlineRequest } from "../../../../src/core/storage/work/mod.ts";
 import { entryFrames } from "./pool-world.ts";
 
@@ -18,7 +18,7 @@ const baseAt = (index: number): BaseShape => ({
 const work: InlineRequest = { endpoint: "query", format: "json", body: new Uint8Array(2), options: plainOptions };
 
 /** Short reads over a reader that ends each read as it is told to, after so long. */
-class World implements InlineProgram {
+class World implements InlineReadWorker {
   readonly told: string[] = [];
   readonly events: string[] = [];
   readonly history = new FrameHistory(baseAt(0), 0n, []);
@@ -67,7 +67,7 @@ class World implements InlineProgram {
     this.history.commit(logIndex(index));
   }
 
-  add(frames: Parameters<InlineProgram["add"]>[0]): void {
+  add(frames: Parameters<InlineReadWorker["add"]>[0]): void {
     this.told.push(`frames ${frames.map(({ index }) => index)}`);
   }
   restart({ index }: BaseShape): void {

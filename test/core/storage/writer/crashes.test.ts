@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { compileExtension, ExtensionHost } from "../../../../src/core/loader/mod.ts";
 import { decodeFaults, joinBatch } from "../../../../src/core/sql/request/mod.ts";
 import { loadSqlite, type Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
-import { entropy, wasm } from "../programs/worker-double.ts";
+import { entropy, wasm } from "../workers/worker-double.ts";
 import { type Ask, clock, GroupEngine } from "./group-fixture.ts";
 
 const file = new Uint8Array(readFileSync("test/fixtures/extensions/crashes.wasm"));

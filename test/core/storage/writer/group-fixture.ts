@@ -15,7 +15,7 @@ import { type GroupOutcome, GroupRunner } from "../../../../src/core/storage/wri
 import { RowCapture } from "../../../../src/core/storage/writer/row-capture.ts";
 import { Writer } from "../../../../src/core/storage/writer/writer.ts";
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
-import { entropy, wasm } from "../programs/worker-double.ts";
+import { entropy, wasm } from "../workers/worker-double.ts";
 import { GroupStorageDouble } from "./group-storage-double.ts";
 
 /** A clock that only advances by a microsecond per reading. */

@@ -4,13 +4,13 @@ import { createHasher, logIndex, term } from "../../../../src/core/base/mod.ts";
 import type { Entropy } from "../../../../src/core/ports/mod.ts";
 import { verifyWireEntry } from "../../../../src/core/storage/log/mod.ts";
 import { pageHash } from "../../../../src/core/storage/pages/mod.ts";
-import { loadInlineWriter } from "../../../../src/core/storage/programs/mod.ts";
 import { RowDecoder } from "../../../../src/core/storage/rows/mod.ts";
 import { type FromEngine, packRequests, SqlMemory, unpackResults } from "../../../../src/core/storage/work/mod.ts";
+import { loadInlineWriter } from "../../../../src/core/storage/workers/mod.ts";
 import type { DirectWrite, InlineWriter } from "../../../../src/core/storage/writer/mod.ts";
-import { SmallNode } from "../programs/small-node.ts";
-import { entropy, wasm } from "../programs/worker-double.ts";
 import { WatchedClock } from "../work/watched-clock.ts";
+import { SmallNode } from "../workers/small-node.ts";
+import { entropy, wasm } from "../workers/worker-double.ts";
 import { type Ask, resultText } from "./group-fixture.ts";
 
 const clock = new WatchedClock();

@@ -3,7 +3,7 @@ import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import { decodeFaults, joinBatch } from "../../../../src/core/sql/request/mod.ts";
 import { decodeAnswers, type EntryAnswers } from "../../../../src/core/storage/log/mod.ts";
 import { type FromEngine, packRequests, unpackResults } from "../../../../src/core/storage/work/mod.ts";
-import { SmallNode } from "../programs/small-node.ts";
+import { SmallNode } from "../workers/small-node.ts";
 import { type Ask, GroupEngine, sqlite } from "./group-fixture.ts";
 
 /** Returns index, key and response of each entry's stored responses. */

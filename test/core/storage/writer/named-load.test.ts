@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "vitest";
 import { encodeNamedCommit } from "../../../../src/core/storage/work/mod.ts";
 import { fill } from "../databases/databases-fixture.ts";
-import { SmallNode } from "../programs/small-node.ts";
+import { SmallNode } from "../workers/small-node.ts";
 import { resultText } from "./group-fixture.ts";
 
 const node = await SmallNode.startInMemory(16 * 1024 * 1024);

@@ -4,7 +4,7 @@ import { loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { unpackResults } from "../../../../src/core/storage/work/mod.ts";
 import { stuckQueries } from "../../../support/stuck-statements.ts";
 import { ask, DatabasesEngine } from "../databases/databases-fixture.ts";
-import { entropy, wasm } from "../programs/worker-double.ts";
+import { entropy, wasm } from "../workers/worker-double.ts";
 import { resultText } from "./group-fixture.ts";
 
 const stuck = `INSERT INTO t ${stuckQueries.instr}`;

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { compileExtension, ExtensionHost } from "../../../../src/core/loader/mod.ts";
 import { type LoaderServices, loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { RowDecoder } from "../../../../src/core/storage/rows/mod.ts";
-import { entropy, wasm } from "../programs/worker-double.ts";
+import { entropy, wasm } from "../workers/worker-double.ts";
 import { ChangedCopy, rowsOf } from "./changed-copy.ts";
 import { type Ask, clock, GroupEngine, sqlite } from "./group-fixture.ts";
 import { ask, contents, load, schema } from "./random-requests.ts";

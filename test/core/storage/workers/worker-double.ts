@@ -1,6 +1,6 @@
 import type { Entropy, Files, WorkerRole, WorkerScope } from "../../../../src/core/ports/mod.ts";
-import { runWorker } from "../../../../src/core/storage/programs/mod.ts";
 import { SqlMemory } from "../../../../src/core/storage/work/mod.ts";
+import { runWorker } from "../../../../src/core/storage/workers/mod.ts";
 import { clock } from "../../../../src/runtime/node/clock.ts";
 import { files as realFiles } from "../../../../src/runtime/node/files.ts";
 import { wasm } from "../../sql/sqlite/sqlite-fixture.ts";

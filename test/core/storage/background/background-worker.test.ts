@@ -17,7 +17,7 @@ import {
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
 import { MemoryStore } from "../../sql/sqlite/memory-store.ts";
 import { databaseChecksum } from "../pages/database-checksum.ts";
-import { WorkerDouble, wasm } from "../programs/worker-double.ts";
+import { WorkerDouble, wasm } from "../workers/worker-double.ts";
 import { sqlite } from "../writer/group-fixture.ts";
 import { makeImage } from "./image-fixture.ts";
 

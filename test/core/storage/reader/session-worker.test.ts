@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import type { LogIndex } from "../../../../src/core/base/mod.ts";
 import { makeImage } from "../background/image-fixture.ts";
-import { SmallNode } from "../programs/small-node.ts";
+import { SmallNode } from "../workers/small-node.ts";
 import { resultText, sqlite } from "../writer/group-fixture.ts";
 import { SessionClient } from "./session-client.ts";
 

@@ -13,7 +13,7 @@ export interface PasswordChecked {
 /**
  * Starts the program of the thread that checks passwords. Returns the receiver of requests. `post` sends the answers.
  */
-export async function startPasswordProgram(
+export async function startPasswordWorker(
   post: (checked: PasswordChecked) => void,
 ): Promise<(message: CheckPassword) => void> {
   const { default: bcrypt } = await import("bcryptjs");

@@ -1,30 +1,34 @@
 import { assert, type LogIndex } from "../../base/mod.ts";
 import { analyse } from "../../sql/executor/mod.ts";
 import { noSuchDatabase, parseBody, refusedBody } from "../../sql/request/mod.ts";
-import type { ReadStep } from "../../sql/results/mod.ts";
-import { noMemoryForResponse, type RunLimit } from "../../sql/results/mod.ts";
+import { noMemoryForResponse, type ReadStep, type RunLimit } from "../../sql/results/mod.ts";
 import { type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
 import { RecordedPages, SnapshotPages } from "../files/mod.ts";
 import { encodePageChunk, type PageList } from "../pages/mod.ts";
-import type { FromReader, ProgramPorts, ReaderData, StatementRequest, ThreadResult, ToReader } from "../work/mod.ts";
 import {
   beginCancelToken,
   buffersOf,
+  type FromReader,
   failedRequest,
   freeBody,
   handleMessage,
   type MessageHandlers,
+  type ReaderData,
   RequestLimit,
   ResultPacker,
   SlowRequests,
   SqliteRecycler,
+  type StatementRequest,
   scratchName,
+  type ThreadPorts,
+  type ThreadResult,
+  type ToReader,
   unpackRequests,
 } from "../work/mod.ts";
 import { openBackup } from "./backup-source.ts";
 import { type ChunkSource, ReadStreams } from "./read-streams.ts";
-import { SessionProgram } from "./session-program.ts";
+import { SessionWorker } from "./session-worker.ts";
 import {
   orDamage,
   ReaderView,
@@ -44,20 +48,20 @@ const gatherMs = 2;
 type BackupMessage = Extract<ToReader, { type: "backup" }>;
 
 /** The surroundings of a reader's program. */
-interface ReaderParts extends ReaderData, ProgramPorts<FromReader> {
+interface ReaderParts extends ReaderData, ThreadPorts<FromReader> {
   /** Loads an instance for one vacuumed copy, which may be as large as the disk allows. */
   loadForVacuum(): Promise<Sqlite>;
 }
 
 /** Program of a reader thread. It runs batches of reads at one snapshot each, and streams long results. */
-export class ReaderProgram {
+export class ReaderWorker {
   readonly #parts: ReaderParts;
   readonly #view: ReaderView;
   readonly #connections: SnapshotConnections;
   readonly #watchedConnections: SnapshotConnections<RecordedPages>;
   readonly #recycler: SqliteRecycler;
   readonly #streams: ReadStreams;
-  readonly #sessions: SessionProgram;
+  readonly #sessions: SessionWorker;
   readonly #slow: SlowRequests;
   readonly #packer = new ResultPacker();
   #gatheringSinceMs = 0;
@@ -96,7 +100,7 @@ export class ReaderProgram {
     this.#connections = new SnapshotConnections(this.#view, SnapshotPages, longAnswersMax);
     this.#watchedConnections = new SnapshotConnections(this.#view, RecordedPages, 1);
     this.#streams = new ReadStreams(parts.post, longAnswersMax);
-    this.#sessions = new SessionProgram(this.#view, parts);
+    this.#sessions = new SessionWorker(this.#view, parts);
     this.#slow = new SlowRequests(parts);
     this.#view.add(parts.frames);
     parts.post({ type: "ready" });

@@ -4,16 +4,16 @@ import {
   type FileAnswer,
   FileError,
   failureText,
-  startFilesProgram,
+  startFilesWorker,
   type WorkerRole,
   type WorkerScope,
 } from "../../ports/mod.ts";
 import type { ModuleDescription, ScriptPlace, ScriptThreadData } from "../../sql/extensions/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
-import { importBackgroundProgram } from "../background/mod.ts";
+import { importBackgroundWorker } from "../background/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
 import type { InlineReader, InlineReaderOptions } from "../reader/mod.ts";
-import { importInlineReader, importReaderProgram } from "../reader/mod.ts";
+import { importInlineReader, importReaderWorker } from "../reader/mod.ts";
 import type {
   BackgroundData,
   EngineData,
@@ -27,7 +27,7 @@ import type {
 } from "../work/mod.ts";
 import { handleMessage, ReportedCalls, type SharedCalls } from "../work/mod.ts";
 import type { InlineWriter, InlineWriterOptions } from "../writer/mod.ts";
-import { importEngineProgram, importInlineWriter } from "../writer/mod.ts";
+import { importEngineWorker, importInlineWriter } from "../writer/mod.ts";
 import { sqliteLoaders, type WorkerPorts } from "./sqlite-loaders.ts";
 
 type FromWorker = FromEngine | FromReader | FromBackground | PasswordChecked | FileAnswer | ModuleDescription;
@@ -82,10 +82,10 @@ function raise(error: unknown): never {
 export function prepareWorker(): void {
   const sqlite = import("../../sql/sqlite/mod.ts");
   // The same error is reported when the modules are used.
-  Promise.all([sqlite, importEngineProgram()]).catch(() => undefined);
+  Promise.all([sqlite, importEngineWorker()]).catch(() => undefined);
 }
 
-const importScriptProgram = async () => (await import("../../sql/extensions/mod.ts")).importScriptProgram();
+const importScriptWorker = async () => (await import("../../sql/extensions/mod.ts")).importScriptWorker();
 
 /** Functions that start a thread. Each loads only its own program. The main thread loads none. */
 const programs: Record<StorageRole, (scope: WorkerScope, ports: WorkerPorts, post: Post) => Promise<Outcome<Receive>>> =
@@ -94,13 +94,13 @@ const programs: Record<StorageRole, (scope: WorkerScope, ports: WorkerPorts, pos
     reader: startReader,
     background: startBackground,
     passwords: async (_scope, _ports, post) =>
-      done(await (await import("../../auth/mod.ts")).startPasswordProgram(post)),
-    files: async (_scope, { files }, post) => done(startFilesProgram(files, post)),
+      done(await (await import("../../auth/mod.ts")).startPasswordWorker(post)),
+    files: async (_scope, { files }, post) => done(startFilesWorker(files, post)),
     modules: async (_scope, _ports, post) => {
-      const { describeModule } = await importScriptProgram();
+      const { describeModule } = await importScriptWorker();
       return done(async (url: string) => post(await describeModule(url)));
     },
-    scripts: async ({ data }) => (await importScriptProgram()).runScripts(data as ScriptThreadData),
+    scripts: async ({ data }) => (await importScriptWorker()).runScripts(data as ScriptThreadData),
   };
 
 /** Functions of users run in a thread that can be ended: one of their own, or a reader. */
@@ -119,28 +119,28 @@ async function startEngine(scope: WorkerScope, ports: WorkerPorts, post: Post): 
   const loading = loadSqlite();
   // Awaited below.
   loading.catch(() => undefined);
-  const [hasher, { EngineProgram, openStorage }] = await Promise.all([createHasher(), importEngineProgram()]);
+  const [hasher, { EngineWorker, openStorage }] = await Promise.all([createHasher(), importEngineWorker()]);
   const parts = { ...ports, ...data, hasher, loadSqlite, post };
   const opened = openStorage(parts);
   if (!opened.ok) return opened;
-  const program = new EngineProgram(await loading, opened.value, parts);
+  const program = new EngineWorker(await loading, opened.value, parts);
   return done((message) => program.receive(message));
 }
 
 async function startReader(scope: WorkerScope, ports: WorkerPorts, post: Post): Promise<Outcome<Receive>> {
   const data = scope.data as ReaderData;
   const load = sqliteLoaders(data, ports, scriptPlace(scope, data.calls));
-  const [sqlite, hasher, { ReaderProgram }] = await Promise.all([load.reader(), createHasher(), importReaderProgram()]);
+  const [sqlite, hasher, { ReaderWorker }] = await Promise.all([load.reader(), createHasher(), importReaderWorker()]);
   const parts = { ...ports, ...data, hasher, loadSqlite: load.reader, loadForVacuum: load.writer, post };
-  const program = new ReaderProgram(sqlite, parts);
+  const program = new ReaderWorker(sqlite, parts);
   return done((message) => program.receive(message));
 }
 
 async function startBackground(scope: WorkerScope, ports: WorkerPorts, post: Post): Promise<Outcome<Receive>> {
   const data = scope.data as BackgroundData;
-  const [hasher, { backgroundProgram }] = await Promise.all([createHasher(), importBackgroundProgram()]);
+  const [hasher, { backgroundWorker }] = await Promise.all([createHasher(), importBackgroundWorker()]);
   const loadSqlite = sqliteLoaders(data, ports, scriptPlace(scope)).reader;
-  const handlers = backgroundProgram({ ...ports, ...data, hasher, loadSqlite, post });
+  const handlers = backgroundWorker({ ...ports, ...data, hasher, loadSqlite, post });
   return done((message: ToBackground) => handleMessage(handlers, message));
 }
 

@@ -3,7 +3,7 @@ import { unlessDiskFull } from "../../ports/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { hasNamedDatabases } from "../databases/mod.ts";
 import { removeBase, Storage, sumsNameOf } from "../files/mod.ts";
-import type { EngineData, FromEngine, MessageHandlers, ProgramPorts, ToEngine } from "../work/mod.ts";
+import type { EngineData, FromEngine, MessageHandlers, ThreadPorts, ToEngine } from "../work/mod.ts";
 import {
   handleMessage,
   hasMoreAppends,
@@ -18,7 +18,7 @@ import { LogReports, type Written } from "./log-reports.ts";
 import { RowCapture } from "./row-capture.ts";
 import { Writer } from "./writer.ts";
 
-type EngineParts = EngineData & ProgramPorts<FromEngine>;
+type EngineParts = EngineData & ThreadPorts<FromEngine>;
 
 /** A group, and the state of the log at its start. */
 interface BegunGroup extends Pick<Written, "ticket" | "term"> {
@@ -60,7 +60,7 @@ export const openStorage = (parts: EngineParts): Outcome<Storage> =>
   });
 
 /** Program of the engine thread: the only writer and the log's files. It handles one message after another. */
-export class EngineProgram {
+export class EngineWorker {
   readonly #parts: EngineParts;
   readonly #handlers: MessageHandlers<ToEngine>;
   readonly #storage: Storage;

@@ -17,17 +17,17 @@ import {
 } from "../files/mod.ts";
 import { LtxWriter } from "../ltx/mod.ts";
 import { encodePageChunk } from "../pages/mod.ts";
-import type { BackgroundData, FromBackground, MessageHandlers, ProgramPorts, ToBackground } from "../work/mod.ts";
+import type { BackgroundData, FromBackground, MessageHandlers, ThreadPorts, ToBackground } from "../work/mod.ts";
 import { beginCancelToken, declaredBytes, ImageNames, RequestLimit, uploadName } from "../work/mod.ts";
 import { BackgroundFetches } from "./background-fetches.ts";
 import { type CheckedPages, checkImage } from "./image-check.ts";
 
-type BackgroundParts = BackgroundData & ProgramPorts<FromBackground>;
+type BackgroundParts = BackgroundData & ThreadPorts<FromBackground>;
 /** Handlers of the messages whose types begin with this word. */
 type Handlers<Word extends string> = MessageHandlers<Extract<ToBackground, { type: `${Word}-${string}` }>>;
 
 /** Returns the program of the background thread. It runs long tasks that need no connection to the database itself. */
-export function backgroundProgram(parts: BackgroundParts): MessageHandlers<ToBackground> {
+export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBackground> {
   const { files, folder, hasher, post } = parts;
   const imageNames = new ImageNames();
   const fetches = new BackgroundFetches(parts, imageNames);

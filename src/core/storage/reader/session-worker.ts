@@ -3,7 +3,7 @@ import { failedStep, HranaSession, type SessionStep } from "../../sql/executor/m
 import { NoMemoryError, type SqlConnection, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { orUnusable, timeoutMsOf } from "../databases/mod.ts";
 import { PendingPages, PendingRows, SnapshotPages, TransactionPages } from "../files/mod.ts";
-import type { FromReader, ProgramPorts, ReaderData, SessionOrder } from "../work/mod.ts";
+import type { FromReader, ReaderData, SessionOrder, ThreadPorts } from "../work/mod.ts";
 import { beginCancelToken, MeasuredMemory, RequestLimit, transactionName } from "../work/mod.ts";
 import { RowCapture, TableCatalog } from "../writer/mod.ts";
 import { NamedSession, noMemory } from "./named-session.ts";
@@ -11,7 +11,7 @@ import { noSessionMemory, SessionMemory } from "./session-memory.ts";
 import { type ReaderView, SnapshotConnections } from "./snapshot-connections.ts";
 
 type RunOrder = Extract<SessionOrder, { readonly type: "run" }>;
-type SessionParts = ReaderData & ProgramPorts<FromReader>;
+type SessionParts = ReaderData & ThreadPorts<FromReader>;
 
 interface OpenSession {
   readonly session: HranaSession;
@@ -30,7 +30,7 @@ interface OpenSession {
 }
 
 /** Open transactions of clients in a reader thread. */
-export class SessionProgram {
+export class SessionWorker {
   readonly #view: ReaderView;
   readonly #parts: SessionParts;
   readonly #sessions = new Map<number, OpenSession>();
