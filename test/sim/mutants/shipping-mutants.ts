@@ -5,7 +5,7 @@ export const shippingMutants: readonly Mutant[] = [
   {
     name: "unshipped-changes-forgotten",
     about: "changes whose file could not be stored are in no later file",
-    file: "src/core/backup/log/course.ts",
+    file: "src/core/backup/log/shipping-session.ts",
     from: "this.#changed.addSet(changed);",
     to: "",
     where: { ...alone, uses: ["shipping"], suffers: "denied uploads" },

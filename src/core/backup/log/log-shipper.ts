@@ -4,11 +4,11 @@ import type { CommittedEntry, CommittedLog, PlainObject, Snapshots } from "../..
 import type { LtxHeader } from "../../storage/ltx/mod.ts";
 import { ArchivePlan } from "./archive-plan.ts";
 import { ChangeHistory } from "./change-history.ts";
-import { Course } from "./course.ts";
 import type { FilePacker } from "./file-body.ts";
 import type { Replica } from "./replica.ts";
 import { newestOf, snapshotLevel } from "./replica-files.ts";
 import { ShippingReport } from "./shipping-report.ts";
+import { ShippingSession } from "./shipping-session.ts";
 import { type Takeover, takeOver } from "./takeover.ts";
 
 /** The node whose commits are shipped. */
@@ -69,7 +69,7 @@ export class LogShipper {
   readonly #closing = new AbortController();
   #history: ChangeHistory;
   /** Null: this node does not lead, or has not read the replica's position yet. */
-  #course: Course | null = null;
+  #session: ShippingSession | null = null;
   #isProbed = false;
   /** Monotonic time before which a store that was found unfit is not asked again. */
   #probeFromMs = Number.NEGATIVE_INFINITY;
@@ -100,7 +100,7 @@ export class LogShipper {
     await this.#running;
     this.#closing.abort();
     cancel();
-    await this.#course?.ended();
+    await this.#session?.ended();
     if (this.#oldestMs !== null)
       this.#report.say(`${this.#replica.name} lacks the changes since ${goTime(this.#oldestMs)}, and this node stops`);
   }
@@ -114,7 +114,7 @@ export class LogShipper {
       committed: (entry) => this.#committed(history, entry),
       compacted: () => {
         this.#history = this.#follow();
-        this.#course = null;
+        this.#session = null;
       },
     });
     return history;
@@ -123,8 +123,8 @@ export class LogShipper {
   #committed(history: ChangeHistory, entry: CommittedEntry): void {
     const { clock } = this.#ports;
     history.add(entry, clock.monotonicMs());
-    if (this.#course === null) return;
-    this.#course.committed(entry);
+    if (this.#session === null) return;
+    this.#session.committed(entry);
     this.#oldestMs ??= clock.nowMs();
   }
 
@@ -145,22 +145,22 @@ export class LogShipper {
     const { intervalMs } = this.#options;
     const nowMs = this.#ports.clock.nowMs();
     if (!this.#node.isLeader()) {
-      this.#course = null;
+      this.#session = null;
       this.#oldestMs = null;
-    } else if (this.#course === null && this.#history.newest.pageCount > 0) this.#oldestMs ??= nowMs;
+    } else if (this.#session === null && this.#history.newest.pageCount > 0) this.#oldestMs ??= nowMs;
     const cancel = this.#ports.timers.after(slowMs, () => this.#slow());
     try {
       // Followers find out now that they can't use the store, and not after the death of the leader.
       this.#isProbed ||= await this.#probe();
       if (!this.#isProbed) return intervalMs;
       if (this.#node.isLeader()) {
-        const course = this.#course ?? (await this.#takeOver());
-        if (typeof course === "number") return course;
-        if ((await course.ship()) === "lost") {
-          this.#course = null;
+        const session = this.#session ?? (await this.#takeOver());
+        if (typeof session === "number") return session;
+        if ((await session.ship()) === "lost") {
+          this.#session = null;
           return 0;
         }
-        this.#oldestMs = course.isComplete ? null : nowMs;
+        this.#oldestMs = session.isComplete ? null : nowMs;
       }
       this.#failures = 0;
       this.#report.worked();
@@ -191,7 +191,7 @@ export class LogShipper {
   }
 
   /** Reads the replica's position. Returns the time until the next check if this node can't continue from it now. */
-  async #takeOver(): Promise<Course | number> {
+  async #takeOver(): Promise<ShippingSession | number> {
     const replica = this.#replica;
     const { signal } = this.#closing;
     const { clusterId } = this.#node;
@@ -252,10 +252,10 @@ export class LogShipper {
     { changed, isFresh }: Extract<Takeover, { type: "ship" }>,
     newest: LtxHeader | null,
     plan: ArchivePlan,
-  ): Course {
+  ): ShippingSession {
     const { clock, timers } = this.#ports;
     const { snapshots, packer, clusterId } = this.#node;
-    this.#course = new Course(
+    this.#session = new ShippingSession(
       {
         replica: this.#replica,
         snapshots,
@@ -270,7 +270,7 @@ export class LogShipper {
       },
       { newest, changed, isFresh, plan },
     );
-    return this.#course;
+    return this.#session;
   }
 
   /** Age of the oldest change that the replica lacks. Null: another node ships. */
@@ -281,8 +281,8 @@ export class LogShipper {
 
   /** Entries that the replica lacks. Null: another node ships, or this one has not taken over yet. */
   get lagEntries(): number | null {
-    if (this.#course === null) return null;
-    return this.#course.isComplete ? 0 : this.#history.newest.index - (this.#course.newest?.entry?.index ?? 0);
+    if (this.#session === null) return null;
+    return this.#session.isComplete ? 0 : this.#history.newest.index - (this.#session.newest?.entry?.index ?? 0);
   }
 
   /** Files and bytes that this node has stored, by level. */
@@ -297,10 +297,10 @@ export class LogShipper {
   /** `replication` of `/status`. */
   get status(): PlainObject {
     const { fault, failures } = this.#report;
-    const newest = this.#course?.newest ?? null;
+    const newest = this.#session?.newest ?? null;
     return {
       url: this.#replica.name,
-      shipping: this.#course !== null,
+      shipping: this.#session !== null,
       failures,
       ...(fault === null ? {} : { error: fault }),
       ...(newest === null ? {} : { last_txid: newest.last, last_time: goTime(newest.timeMs) }),

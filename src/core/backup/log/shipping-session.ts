@@ -11,7 +11,7 @@ import { changesLevel, isRestorable, prunableFiles, snapshotLevel } from "./repl
 import type { ShippingReport } from "./shipping-report.ts";
 
 /** Everything that a course uses. */
-export interface CourseParts {
+export interface ShippingSessionParts {
   readonly replica: Replica;
   readonly snapshots: Snapshots;
   readonly packer: FilePacker;
@@ -26,7 +26,7 @@ export interface CourseParts {
 }
 
 /** The state from which a leader goes on. */
-export interface CourseStart {
+export interface ShippingStart {
   /** The newest file of level 0. Null: there is none. */
   readonly newest: LtxHeader | null;
   /** The pages that have changed since. */
@@ -47,8 +47,8 @@ const archivePauseMs = 30_000;
 const autoVacuumAt = 52;
 
 /** The shipping of one leader, from its takeover until another node goes on. */
-export class Course {
-  readonly #parts: CourseParts;
+export class ShippingSession {
+  readonly #parts: ShippingSessionParts;
   readonly #plan: ArchivePlan;
   #newest: LtxHeader | null;
   #changed: PageSet;
@@ -58,7 +58,7 @@ export class Course {
   #archiving: Promise<void> | null = null;
   #archiveFromMs = 0;
 
-  constructor(parts: CourseParts, { newest, changed, isFresh, plan }: CourseStart) {
+  constructor(parts: ShippingSessionParts, { newest, changed, isFresh, plan }: ShippingStart) {
     this.#parts = parts;
     this.#newest = newest;
     this.#changed = changed;
