@@ -1,6 +1,7 @@
 /** client: the database that programs use, over any transport. It needs no engine. */
 export { type BatchResponse, batchResults, encodeBatch } from "./batch.ts";
 export { asOpened, ClientDatabase } from "./client-database.ts";
+export { ConcurrencyLimiter } from "./concurrency-limiter.ts";
 export type * from "./database.ts";
 export {
   closedFailure,
@@ -11,7 +12,6 @@ export {
   refusalCode,
   statementFailure,
 } from "./failure.ts";
-export { Line } from "./line.ts";
 export { type BatonHolder, type RawDatabase, type RawRun, rawCalls } from "./raw-calls.ts";
 export { sql } from "./sql-template.ts";
 export { TransactionQueue } from "./transaction-queue.ts";

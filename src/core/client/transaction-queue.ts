@@ -1,7 +1,7 @@
 import type { Timers } from "../ports/mod.ts";
+import { ConcurrencyLimiter } from "./concurrency-limiter.ts";
 import type { TransactionMode } from "./database.ts";
 import { failure } from "./failure.ts";
-import { Line } from "./line.ts";
 
 /** Transactions that may wait in each line. */
 const waitingMax = 10_000;
@@ -19,11 +19,11 @@ const full = (): Error =>
  */
 export class TransactionQueue {
   readonly timers: Pick<Timers, "after">;
-  readonly #writers: Line;
-  readonly #others: Line;
-  readonly #newWriters: () => Line;
+  readonly #writers: ConcurrencyLimiter;
+  readonly #others: ConcurrencyLimiter;
+  readonly #newWriters: () => ConcurrencyLimiter;
   /** Writers of named databases, each of which has a lock of its own. */
-  readonly #named = new Map<string, { readonly line: Line; count: number }>();
+  readonly #named = new Map<string, { readonly line: ConcurrencyLimiter; count: number }>();
 
   constructor(
     timers: Pick<Timers, "after">,
@@ -33,9 +33,9 @@ export class TransactionQueue {
     const writers = Math.max(1, Math.min(writersMax, openMax - 1));
     const others = openMax - writers;
     const limits = { waitingMax, patienceMs: lockMsMax + marginMs, full };
-    this.#newWriters = () => new Line(timers, { ...limits, runningMax: writers });
+    this.#newWriters = () => new ConcurrencyLimiter(timers, { ...limits, runningMax: writers });
     this.#writers = this.#newWriters();
-    this.#others = others > 0 ? new Line(timers, { ...limits, runningMax: others }) : this.#writers;
+    this.#others = others > 0 ? new ConcurrencyLimiter(timers, { ...limits, runningMax: others }) : this.#writers;
   }
 
   /** Runs a transaction when it has its turn, in the order of the calls. */

@@ -8,12 +8,12 @@ import {
   type BatchResponse,
   type BatchStatement,
   batchResults,
+  ConcurrencyLimiter,
   type Database,
   encodeBatch,
   encodeExecution,
   failure,
   type HranaResult,
-  Line,
   type RawDatabase,
   type RawRun,
   rawCalls,
@@ -52,14 +52,14 @@ export class Pool {
   state = newStream;
   /** The stream with the temporary objects, or null. Only one connection at a time can use it. */
   session: Stream | null = null;
-  readonly #line: Line;
+  readonly #limiter: ConcurrencyLimiter;
   #isLent = false;
 
   constructor(database: Database) {
     this.database = Object(database)[rawCalls];
     if (this.database === undefined)
       throw failure("ARGS_INVALID", "an adapter takes a database: the result of await open(…)");
-    this.#line = new Line(this.database, sessionLimits);
+    this.#limiter = new ConcurrencyLimiter(this.database, sessionLimits);
   }
 
   /** Calls `work` with a connection of its own. */
@@ -88,7 +88,7 @@ export class Pool {
         await new Promise<void>((giveBack) => resolve(giveBack));
         this.#isLent = false;
       };
-      this.#line.run(hold).catch(reject);
+      this.#limiter.run(hold).catch(reject);
     });
   }
 

@@ -2,6 +2,7 @@ import { messageOf } from "../../base/mod.ts";
 import type { Timers } from "../../ports/mod.ts";
 import { type ClientOrder, limitsOverHttp } from "../../sql/request/mod.ts";
 import {
+  ConcurrencyLimiter,
   type EventSource,
   encodeStatement,
   eventsOf,
@@ -12,7 +13,6 @@ import {
   type ImportAnswer,
   type ImportData,
   type ImportResult,
-  Line,
   type NodeEvent,
   refusalCode,
   type Transport,
@@ -23,7 +23,7 @@ import { type Order, type Sender, unknown } from "./sender.ts";
 
 const paths = { single: "/v1/execute", pipeline: "/v3/pipeline", cursor: "/v3/cursor" } as const;
 /** Each request under way has a connection. The others wait here, as many as in a node. */
-const lineLimits = {
+const concurrencyLimits = {
   runningMax: 64,
   waitingMax: 16_384,
   patienceMs: 10_000,
@@ -72,7 +72,7 @@ export class HttpTransport implements Transport {
   readonly direct = null;
   readonly #sender: Sender;
   /** Writes may wait for a transaction of this program. So neither its statements nor reads wait for them. */
-  readonly #lines: Readonly<Record<RequestKind, Line | null>>;
+  readonly #lines: Readonly<Record<RequestKind, ConcurrencyLimiter | null>>;
   readonly #timers: Pick<Timers, "after">;
   readonly #named: Named | null;
   /** Settles once a node has shown that it knows named databases. */
@@ -84,7 +84,11 @@ export class HttpTransport implements Transport {
     this.#named = named;
     this.#lines =
       named === null
-        ? { read: new Line(timers, lineLimits), write: new Line(timers, lineLimits), continuation: null }
+        ? {
+            read: new ConcurrencyLimiter(timers, concurrencyLimits),
+            write: new ConcurrencyLimiter(timers, concurrencyLimits),
+            continuation: null,
+          }
         : named.first.#lines;
   }
 

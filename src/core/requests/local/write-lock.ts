@@ -1,12 +1,12 @@
-import { LockLine } from "./lock-line.ts";
+import { LockQueue } from "./lock-queue.ts";
 import { WriteTurn } from "./write-turn.ts";
 import type { WriterShares } from "./writer-shares.ts";
 
 /** Takes a place in one line, and calls `reached` at its front. */
-type Queue = (line: LockLine, reached: () => void) => WriteTurn;
+type Queue = (lockQueue: LockQueue, reached: () => void) => WriteTurn;
 
-const asTransaction: Queue = (line, reached) => line.acquire(reached);
-const asNextTransaction: Queue = (line, reached) => line.acquire(reached, true);
+const asTransaction: Queue = (lockQueue, reached) => lockQueue.acquire(reached);
+const asNextTransaction: Queue = (lockQueue, reached) => lockQueue.acquire(reached, true);
 const noNames: readonly string[] = [];
 
 /**
@@ -14,13 +14,13 @@ const noNames: readonly string[] = [];
  * the first database holds up all writes, because they take pages from the same file. Methods without names mean the first one.
  */
 export class WriteLock {
-  readonly #first = new LockLine();
+  readonly #first = new LockQueue();
   /** Only lines that are in use. */
-  readonly #named = new Map<string, LockLine>();
+  readonly #named = new Map<string, LockQueue>();
 
   /** Whether any transaction may write. */
   get isTaken(): boolean {
-    return this.#first.isTaken || [...this.#named.values()].some((line) => line.isTaken);
+    return this.#first.isTaken || [...this.#named.values()].some((lockQueue) => lockQueue.isTaken);
   }
 
   /** Returns whether a write or a transaction waits for one of these locks. */
@@ -28,7 +28,7 @@ export class WriteLock {
     return names.length === 0 ? this.#first.isWanted : names.some((name) => this.#named.get(name)?.isWanted === true);
   }
 
-  /** Returns whether the transaction that has held these locks for too long must be rolled back. See `LockLine.preempts`. */
+  /** Returns whether the transaction that has held these locks for too long must be rolled back. See `LockQueue.preempts`. */
   preempts(names: readonly string[], shares: Pick<WriterShares, "holdsBackWrite">): boolean {
     return names.length === 0
       ? this.#first.preempts()
@@ -38,7 +38,7 @@ export class WriteLock {
   /** Calls `begin` when an ordinary write to these databases may begin, which may be at once. `isPatient`: see `WriteTurn`. */
   enter(begin: (turn: WriteTurn) => void, names = noNames, isPatient = false): WriteTurn {
     if (names.length === 0) return this.#first.enter(begin, isPatient);
-    return this.#pass([...names.toSorted(), null], (line, reached) => line.enter(reached, isPatient), begin);
+    return this.#pass([...names.toSorted(), null], (lockQueue, reached) => lockQueue.enter(reached, isPatient), begin);
   }
 
   /** Resolves when such a write may begin. */
@@ -53,7 +53,7 @@ export class WriteLock {
 
   /** Does the same for all locks that are taken, before all other transactions. The first database comes last: a COMMIT needs it. */
   acquireTaken(granted: () => void): WriteTurn {
-    const taken = [...this.#named].filter(([, line]) => line.isTaken).map(([name]) => name);
+    const taken = [...this.#named].filter(([, lockQueue]) => lockQueue.isTaken).map(([name]) => name);
     return this.#pass([...taken.sort(), null], asNextTransaction, granted);
   }
 
@@ -67,11 +67,11 @@ export class WriteLock {
       const name = names[place];
       if (name === undefined) turn.start();
       if (name === undefined || turn.hasLeft) return;
-      const line = name === null ? this.#first : this.#lineOf(name);
-      const own = queue(line, () => next(place + 1));
+      const lockQueue = name === null ? this.#first : this.#queueOf(name);
+      const own = queue(lockQueue, () => next(place + 1));
       const leave = (): void => {
         own.leave();
-        if (name !== null && line.isIdle && this.#named.get(name) === line) this.#named.delete(name);
+        if (name !== null && lockQueue.isIdle && this.#named.get(name) === lockQueue) this.#named.delete(name);
       };
       // A write may end as soon as it begins.
       if (turn.hasLeft) leave();
@@ -81,9 +81,9 @@ export class WriteLock {
     return turn;
   }
 
-  #lineOf(name: string): LockLine {
-    const line = this.#named.get(name) ?? new LockLine();
-    this.#named.set(name, line);
-    return line;
+  #queueOf(name: string): LockQueue {
+    const lockQueue = this.#named.get(name) ?? new LockQueue();
+    this.#named.set(name, lockQueue);
+    return lockQueue;
   }
 }

@@ -4,7 +4,7 @@ import type { WriteTurn } from "../../../../src/core/requests/local/write-turn.t
 import { writtenDatabases } from "../../../../src/core/sql/request/mod.ts";
 
 /** A line of writes and transactions, and the order in which they began. */
-function line() {
+function lockQueue() {
   const lock = new WriteLock();
   const began: string[] = [];
   return {
@@ -16,7 +16,7 @@ function line() {
 }
 
 test("writes run together, and a transaction alone", () => {
-  const { lock, began, write, transaction } = line();
+  const { lock, began, write, transaction } = lockQueue();
   const [first, second] = [write("a"), write("b")];
   const holder = transaction("T");
   const third = write("c");
@@ -33,7 +33,7 @@ test("writes run together, and a transaction alone", () => {
 });
 
 test("waiting writes begin after one transaction, however many wait, and then the next one", () => {
-  const { began, write, transaction } = line();
+  const { began, write, transaction } = lockQueue();
   const [first, second] = ["T", "U", "V"].map(transaction);
   const writes = [write("a"), write("b")];
   first?.leave();
@@ -46,7 +46,7 @@ test("waiting writes begin after one transaction, however many wait, and then th
 });
 
 test("who waits no more holds up nobody", () => {
-  const { began, write, transaction } = line();
+  const { began, write, transaction } = lockQueue();
   const holder = transaction("T");
   const [gone, holderGone] = [write("a"), transaction("U")];
   write("b");
@@ -71,7 +71,7 @@ test("a write that ends at once lets the next one begin", () => {
 });
 
 test("a transaction in a named database holds up only writes to it, and one in the first database holds up all", () => {
-  const { lock, began, write, transaction } = line();
+  const { lock, began, write, transaction } = lockQueue();
   const writeTo = (...names: string[]): WriteTurn => lock.enter(() => began.push(names.join("+")), names);
   const holderA = lock.acquire(() => began.push("A"), ["a"]);
   const [toA, toBoth] = [writeTo("a"), writeTo("b", "a")];
@@ -88,7 +88,7 @@ test("a transaction in a named database holds up only writes to it, and one in t
 });
 
 test("a stop waits for the transactions of all databases, and lets them commit", () => {
-  const { lock, began, write } = line();
+  const { lock, began, write } = lockQueue();
   const holders = ["b", "a"].map((name) => lock.acquire(() => undefined, [name]));
   lock.acquire(() => began.push("later"), ["a"]);
   lock.acquireTaken(() => began.push("stop"));
@@ -107,7 +107,7 @@ test("a write waits for the databases that its text attaches", () => {
 });
 
 test("a write that leaves while the one before it begins does not begin, and holds up nobody", () => {
-  const { lock, began, write, transaction } = line();
+  const { lock, began, write, transaction } = lockQueue();
   const holder = transaction("T");
   const first = lock.enter(() => second.leave());
   const second = write("b");

@@ -1,7 +1,7 @@
 import type { Timers } from "../ports/mod.ts";
 import { closedFailure } from "./failure.ts";
 
-interface LineLimits {
+interface ConcurrencyLimits {
   readonly runningMax: number;
   readonly waitingMax: number;
   readonly patienceMs: number;
@@ -18,15 +18,15 @@ interface Waiting {
  * Calls of which `runningMax` run at a time. A running one may wait for another that was made inside it, and this one for
  * its turn. So if none has ended for `patienceMs`, others begin, and the node decides which of them fail.
  */
-export class Line {
+export class ConcurrencyLimiter {
   readonly #timers: Pick<Timers, "after">;
-  readonly #limits: LineLimits;
+  readonly #limits: ConcurrencyLimits;
   readonly #waiting = new Set<Waiting>();
   #running = 0;
   #isClosed = false;
   #cancelPatience: (() => void) | null = null;
 
-  constructor(timers: Pick<Timers, "after">, limits: LineLimits) {
+  constructor(timers: Pick<Timers, "after">, limits: ConcurrencyLimits) {
     this.#timers = timers;
     this.#limits = limits;
   }

@@ -6,7 +6,7 @@ import { WriteTurn } from "./write-turn.ts";
  * together, then the next transaction, in the order in which they came. The lock only keeps transactions from failing: the
  * engine refuses a COMMIT if the database has changed since.
  */
-export class LockLine {
+export class LockQueue {
   readonly #writes: WriteTurn[] = [];
   readonly #transactions: WriteTurn[] = [];
   /** Number of ordinary writes in progress. */
