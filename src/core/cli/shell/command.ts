@@ -17,7 +17,7 @@ export function needed(argument: string, what: string): string {
 
 /** Throws unless the user agrees. */
 export async function confirm(session: Session, question: string): Promise<void> {
-  if (!(await session.manner.confirms(question))) throw new CommandError("cancelled: nothing was changed");
+  if (!(await session.environment.confirms(question))) throw new CommandError("cancelled: nothing was changed");
 }
 
 /** Returns the words of an argument. Quotes keep spaces, and `"\t"` is a tab. */

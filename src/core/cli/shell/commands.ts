@@ -339,15 +339,15 @@ const abbreviable = ["headers", "indexes", "nullvalue", "schema", "separator", "
 const ownCommands = withOwnCommands(rqliteCommands);
 
 /** Returns all dot commands of a session by name. */
-export const commandsOf = ({ manner }: Session): Readonly<Record<string, Command>> =>
-  manner.isRqlite ? rqliteCommands : ownCommands;
+export const commandsOf = ({ environment }: Session): Readonly<Record<string, Command>> =>
+  environment.isRqlite ? rqliteCommands : ownCommands;
 
 /** Returns a command by its name. As in `sqlite3` the start of a name is enough, but only for commands that change nothing. */
 function commandNamed(name: string, session: Session): Command | undefined {
   const commands = commandsOf(session);
   if (Object.hasOwn(commands, name)) return commands[name];
   const whole =
-    session.manner.isRqlite || name.length < 3 ? undefined : abbreviable.find((own) => own.startsWith(name));
+    session.environment.isRqlite || name.length < 3 ? undefined : abbreviable.find((own) => own.startsWith(name));
   return whole === undefined ? undefined : commands[whole];
 }
 
@@ -357,7 +357,7 @@ export async function runLine(session: Session, line: string): Promise<void> {
   const commands = commandsOf(session);
   const command = commandNamed(name.toLowerCase(), session);
   try {
-    if (name === "open" && !session.manner.isRqlite)
+    if (name === "open" && !session.environment.isRqlite)
       throw new CommandError(
         "this shell talks to a node, and opens no file. .restore FILE replaces the node's database, and .use NAME goes to a named one",
       );
@@ -367,7 +367,7 @@ export async function runLine(session: Session, line: string): Promise<void> {
     }
     if (command === undefined) await session.script.add(line);
     await session.script.flush();
-    await command?.run(session, session.manner.isRqlite ? argument : argument.trim());
+    await command?.run(session, session.environment.isRqlite ? argument : argument.trim());
   } catch (error) {
     session.sayError(error);
   }

@@ -112,7 +112,7 @@ export class Script {
     this.#writes.push(sql);
     this.#writesLength += sql.length;
     // A node runs the rest of a list after an error.
-    if (this.#session.manner.bails || this.#writes.length >= writesMax || this.#writesLength >= writesLengthMax)
+    if (this.#session.environment.bails || this.#writes.length >= writesMax || this.#writesLength >= writesLengthMax)
       await this.flush();
   }
 

@@ -23,7 +23,7 @@ const windowRowsLeast = 10;
 type WindowSize = NonNullable<ReturnType<Terminal["window"]>>;
 
 /** Behaviour of a shell that depends on its command line and its terminal. */
-export interface Manner {
+export interface ShellEnvironment {
   /** Whether it has only rqlite's commands. */
   readonly isRqlite: boolean;
   /** Whether the first error ends it. */
@@ -69,7 +69,7 @@ export interface ApiAnswer {
 export class Session {
   readonly client: ApiClient;
   readonly files: Files;
-  readonly manner: Manner;
+  readonly environment: ShellEnvironment;
   readonly look: Look = {
     headers: null,
     nullText: null,
@@ -99,15 +99,15 @@ export class Session {
   /** Whether `/db/request` has refused the user, as it does anyone who lacks `query` or `execute`. */
   #hasOnePermission = false;
 
-  constructor(client: ApiClient, files: Files, manner: Manner) {
+  constructor(client: ApiClient, files: Files, environment: ShellEnvironment) {
     this.client = client;
     this.files = files;
-    this.manner = manner;
+    this.environment = environment;
   }
 
   /** Whether an error has ended this shell's work. */
   get hasBailed(): boolean {
-    return this.#hasFailed && this.manner.bails;
+    return this.#hasFailed && this.environment.bails;
   }
 
   /** The mode, unless it is one of rqlite's. */
@@ -117,12 +117,12 @@ export class Session {
 
   /** Prints to stdout, wherever results go. */
   say(text: string): void {
-    this.manner.print(`${text}\n`);
+    this.environment.print(`${text}\n`);
   }
 
   /** Prints a line that is no result. */
   note(text: string): void {
-    (this.manner.printAside ?? this.manner.print)(`${text}\n`);
+    (this.environment.printAside ?? this.environment.print)(`${text}\n`);
   }
 
   /** Prints a line about a failure. */
@@ -133,7 +133,7 @@ export class Session {
 
   /** Prints the error of a command or of a whole request. */
   sayError(error: unknown): void {
-    this.fail(`${this.manner.errorLabel} ${error instanceof Error ? error.message : String(error)}`);
+    this.fail(`${this.environment.errorLabel} ${error instanceof Error ? error.message : String(error)}`);
   }
 
   /** Prints the error of a statement. */
@@ -144,7 +144,7 @@ export class Session {
 
   /** Prints a line about a statement. As in rqlite it goes with the results, but not into the file of `.once`. */
   #report(text: string): void {
-    if (this.manner.printAside === null) this.#write(`${text}\n`);
+    if (this.environment.printAside === null) this.#write(`${text}\n`);
     else this.note(text);
   }
 
@@ -175,7 +175,9 @@ export class Session {
   /** Whether the next result has the form of an exported file. */
   get #isExport(): boolean {
     const { mode } = this.settings;
-    return (mode === "csv" || mode === "json") && (this.#once !== null || this.manner.exports || this.look.isLossless);
+    return (
+      (mode === "csv" || mode === "json") && (this.#once !== null || this.environment.exports || this.look.isLossless)
+    );
   }
 
   #exportText({ columns, values }: Rows, hasHeaders: boolean): string {
@@ -199,13 +201,13 @@ export class Session {
     const { mode } = this.settings;
     const { rowsMax } = this.look;
     const isCut = (mode === "box" || mode === "table") && rowsMax !== 0 && this.#output === null && this.#once === null;
-    const size = isCut ? this.manner.window() : null;
+    const size = isCut ? this.environment.window() : null;
     return size && { columns: size.columns, rows: rowsMax ?? Math.max(windowRowsLeast, size.rows - marginLines) };
   }
 
   #write(text: string): void {
     if (this.#output === null) {
-      this.manner.print(text);
+      this.environment.print(text);
       return;
     }
     const bytes = new TextEncoder().encode(text);
@@ -247,7 +249,7 @@ export class Session {
     const type = isLoad ? "text/plain" : "application/json";
     const post = (route: string): Promise<ApiAnswer> =>
       this.ask({ method: "POST", path: `db/${route}${query}`, type, body, isUnlimited: isLoad });
-    if (endpoint !== "request" || this.manner.isRqlite) return resultsOf(await post(endpoint));
+    if (endpoint !== "request" || this.environment.isRqlite) return resultsOf(await post(endpoint));
     if (!this.#hasOnePermission) {
       const answer = await post(endpoint);
       if (answer.status !== 401) return resultsOf(answer);
@@ -268,7 +270,7 @@ export class Session {
     const seconds = isObject(result) && isNumber(result.time ?? null) ? secondsOf(result.time ?? null) : null;
     const rows = rowsOf(result);
     // rqlite's shell prints a count for every statement, and scripts that get its output rely on that.
-    const hasCount = (this.ownMode === null && !this.manner.exports) || statementsOf(sql).some(changesRows);
+    const hasCount = (this.ownMode === null && !this.environment.exports) || statementsOf(sql).some(changesRows);
     if (rows !== null || !hasCount) {
       if (rows !== null) this.printRows(rows);
       if (isObject(result) && result.more === true)
