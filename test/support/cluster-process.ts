@@ -5,7 +5,7 @@ import { freePort } from "./free-port.ts";
 import { type RuntimeName, type ServerPorts, ServerProcess } from "./server-process.ts";
 
 const agreementTimeoutMs = 60_000;
-const lookMs = 25;
+const pollMs = 25;
 
 const pause = (delayMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delayMs));
 
@@ -232,7 +232,7 @@ export class ClusterProcess {
       const leader = asked[index];
       if (leader !== undefined && views[index]?.state === "Leader" && views.every((view) => view?.leader === name))
         return leader;
-      await pause(lookMs);
+      await pause(pollMs);
     }
     throw new Error(`no leader that all agree about: ${JSON.stringify(views)}\n${this.said}`);
   }

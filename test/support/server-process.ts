@@ -59,7 +59,7 @@ export function threadFlags(checkout = root): readonly string[] {
 }
 
 /** Time between two looks whether a node is ready. More of them would take processor time from its start. */
-const lookMs = 10;
+const pollMs = 10;
 
 /** Sends one GET request. Returns the status, or 0 if there was no answer. */
 function probe(port: number, path: string): Promise<number> {
@@ -201,7 +201,7 @@ export class ServerProcess {
         this.#child.kill("SIGKILL");
         throw new Error(`${this.#line} was not ready in time:\n${this.said}`);
       }
-      await new Promise((resolve) => setTimeout(resolve, lookMs));
+      await new Promise((resolve) => setTimeout(resolve, pollMs));
     }
     this.#readyMs = performance.now() - this.#startedMs;
   }

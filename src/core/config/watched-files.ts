@@ -5,7 +5,7 @@ import { FileError, type Files, readText, type Timers } from "../ports/mod.ts";
 export type ReadFiles = Pick<Files, "exists" | "open" | "modifiedMs">;
 
 /** Interval between two checks for changed files. */
-const lookMs = 1_000;
+const pollMs = 1_000;
 
 /** Reads a file that a flag names. The error is Go's: `open PATH: …`. */
 export function readNamedFile(files: ReadFiles, path: string): Outcome<string> {
@@ -35,7 +35,7 @@ export class WatchedFiles {
 
   /** `changed` is called after each change, for as long as the program runs. */
   watch(changed: () => void): void {
-    this.#timers.after(lookMs, () => {
+    this.#timers.after(pollMs, () => {
       const modifiedMs = this.#timesOfChange();
       if (modifiedMs !== this.#modifiedMs) changed();
       this.#modifiedMs = modifiedMs;

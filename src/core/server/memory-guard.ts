@@ -174,22 +174,22 @@ export class MemoryGuard {
   #wait(take: WaitingRequest["take"], credentials: string | null): Promise<Response> {
     return new Promise((answer) => {
       this.#waiting.push({ endMs: this.#ports.clock.monotonicMs() + waitMsMax, credentials, take, answer });
-      this.#lookSoon();
+      this.#checkSoon();
     });
   }
 
-  #lookSoon(): void {
+  #checkSoon(): void {
     if (this.#isLooking) return;
     this.#isLooking = true;
-    this.#ports.timers.after(checkIntervalMs, () => this.#look());
+    this.#ports.timers.after(checkIntervalMs, () => this.#check());
   }
 
   /** Watches the memory while requests wait or run. Those that run leave garbage, also when no more arrive. */
-  #look(): void {
+  #check(): void {
     this.#checkFull();
     for (let begun = 0; begun < begunAtOnceMax && this.#settleFirst(); begun++);
     this.#isLooking = false;
-    if (this.#waiting.length + this.#requests > 0) this.#lookSoon();
+    if (this.#waiting.length + this.#requests > 0) this.#checkSoon();
   }
 
   /**
@@ -216,7 +216,7 @@ export class MemoryGuard {
   #count<T>(answer: T | Promise<T>): T | Promise<T> {
     if (answer instanceof Promise) {
       this.#requests++;
-      this.#lookSoon();
+      this.#checkSoon();
       answer.then(this.#answered, this.#answered);
     }
     return answer;

@@ -20,7 +20,7 @@ export interface GuardedResponse {
   writeHead(status: number, headers: Readonly<Record<string, string>>): { end(text: string): unknown };
 }
 
-const lookMs = 1_000;
+const pollMs = 1_000;
 /**
  * Time for the answer to a client that has closed its sending side, and for each further piece of it. A client that has left looks
  * the same until the second write to it fails.
@@ -107,7 +107,7 @@ export class ConnectionGuard {
     });
     this.#count();
     socket.once("close", () => this.#forget(socket));
-    if (!this.#isLooking) this.#look();
+    if (!this.#isLooking) this.#check();
   }
 
   /** Returns false if there are too many connections. The request has been answered then. */
@@ -233,10 +233,10 @@ export class ConnectionGuard {
     return false;
   }
 
-  #look(): void {
+  #check(): void {
     this.#isLooking = this.#connections.size > 0;
     if (!this.#isLooking) return;
-    this.#timers.after(lookMs, () => {
+    this.#timers.after(pollMs, () => {
       let untakenBytes = 0;
       for (const [socket, connection] of this.#connections) {
         untakenBytes += socket.writableLength;
@@ -247,7 +247,7 @@ export class ConnectionGuard {
       }
       while (this.#limits.sharing !== undefined && this.#count() > this.#limits.connectionsMax && this.#makeRoom());
       if (untakenBytes > untakenBytesMax) this.#cutStuck(untakenBytes);
-      this.#look();
+      this.#check();
     });
   }
 
@@ -256,7 +256,7 @@ export class ConnectionGuard {
     const { request, response } = connection;
     connection.looks = connection.bytesRead === socket.bytesRead ? connection.looks + 1 : 0;
     connection.bytesRead = socket.bytesRead;
-    const stillMs = connection.looks * lookMs;
+    const stillMs = connection.looks * pollMs;
     if (request === null) {
       if (idleMsMax > 0 && stillMs >= idleMsMax) socket.destroySoon();
       else if (headMsMax > 0) this.#judgeHead(socket, connection);
@@ -264,7 +264,7 @@ export class ConnectionGuard {
       if (stillMs >= halfClosedMsMax) socket.destroy();
       else if (request.httpVersion === "1.1") response.writeContinue();
     } else if (socket.readableEnded && response !== null && socket.writableLength === 0) {
-      if (Math.min(stillMs, connection.stuckLooks * lookMs) >= halfClosedMsMax) socket.destroy();
+      if (Math.min(stillMs, connection.stuckLooks * pollMs) >= halfClosedMsMax) socket.destroy();
     } else if (response !== null && headMsMax > 0 && stillMs >= headMsMax && isReceiving(connection)) {
       refuseSlow(request, response);
     }
@@ -280,7 +280,7 @@ export class ConnectionGuard {
     const hasNoNewBytes = socket.bytesRead > 0 && socket.bytesRead === connection.earlierBytes;
     const isIdle = hasNoNewBytes && connection.dropped === null && !connection.hasBegunHead;
     // A client that has an answer to read may be waiting for the server to continue.
-    if (isIdle || socket.writableLength > 0 || connection.headLooks++ * lookMs < this.#limits.headMsMax) return;
+    if (isIdle || socket.writableLength > 0 || connection.headLooks++ * pollMs < this.#limits.headMsMax) return;
     if (connection.dropped === null)
       this.broken(
         socket,
@@ -295,7 +295,7 @@ export class ConnectionGuard {
     const { unsentBytesMax = Number.POSITIVE_INFINITY, processMemory } = this.#limits;
     this.#isWatchingUnsent = unsentBytesMax < Number.POSITIVE_INFINITY;
     if (!this.#isWatchingUnsent) return;
-    this.#timers.after(Math.min(lookMs, Math.ceil(unsentBytesMax / answerBytesPerMs)), () => {
+    this.#timers.after(Math.min(pollMs, Math.ceil(unsentBytesMax / answerBytesPerMs)), () => {
       let unsentBytes = 0;
       for (const [socket, connection] of this.#connections) {
         const { writableLength } = socket;

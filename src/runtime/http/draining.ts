@@ -8,7 +8,7 @@ import {
   type Timers,
 } from "../../core/ports/mod.ts";
 
-const lookMs = 10;
+const pollMs = 10;
 /** A client that sends one request after another sends the next one within this time. */
 const pauseMsMax = 100;
 /** Longest time without answers. */
@@ -99,14 +99,14 @@ export async function untilParted(
   let isNoticing = true;
   const watch = async (): Promise<void> => {
     const seen = app.lastRequests;
-    await delay(timers, lookMs);
+    await delay(timers, pollMs);
     // Clients of a serving thread may be silent because the main thread is late.
     const isWaiting = isNoticing && sharing !== undefined && inFlight() > 0;
-    silentMs = app.lastRequests === seen && !isWaiting ? silentMs + lookMs : 0;
+    silentMs = app.lastRequests === seen && !isWaiting ? silentMs + pollMs : 0;
   };
   app.part();
   const watchUntilSilent = async (limitMs: number): Promise<void> => {
-    for (let atMs = 0; atMs <= limitMs && silentMs < pauseMsMax && !isLate; atMs += lookMs) await watch();
+    for (let atMs = 0; atMs <= limitMs && silentMs < pauseMsMax && !isLate; atMs += pollMs) await watch();
   };
   // An answer of one thread would send its client to another one, which may be about to stop listening.
   const awaitOthers = async (step: number): Promise<void> => {
@@ -120,7 +120,7 @@ export async function untilParted(
   await app.hold(async () => {
     await watchUntilSilent(heldMsMax);
     await awaitOthers(2);
-    for (let atMs = 0; atMs <= heldMsMax && hasArrivals?.() === true; atMs += lookMs) await watch();
+    for (let atMs = 0; atMs <= heldMsMax && hasArrivals?.() === true; atMs += pollMs) await watch();
     stopListening();
     await awaitOthers(3);
   });

@@ -2,9 +2,9 @@ import { expect, test, vi } from "vitest";
 import { ConnectionGuard } from "../../../src/runtime/http/connection-guard.ts";
 
 test("a client keeps its connection as long as it reads one long answer", () => {
-  let look = (): void => undefined;
+  let check = (): void => undefined;
   const after = (_delayMs: number, run: () => void) => {
-    look = run;
+    check = run;
     return () => undefined;
   };
   const bytes = 100_000_000;
@@ -19,10 +19,10 @@ test("a client keeps its connection as long as it reads one long answer", () => 
   ).connected(socket);
   for (let seconds = 0; seconds < 20; seconds++) {
     socket._handle.writeQueueSize -= 1_000;
-    look();
+    check();
   }
   expect(socket.destroy).not.toHaveBeenCalled();
-  for (let seconds = 0; seconds < 5; seconds++) look();
+  for (let seconds = 0; seconds < 5; seconds++) check();
   expect(socket.destroy).toHaveBeenCalledOnce();
 });
 

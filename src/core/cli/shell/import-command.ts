@@ -42,7 +42,7 @@ function readArgument(argument: string): readonly [parameters: string[], words: 
 async function importFile(session: Session, argument: string): Promise<void> {
   const [parameters, [file = "", table = tableNameOf(file), extra]] = readArgument(argument);
   if (extra !== undefined) throw new CommandError("write .import FILE TABLE, and put names with spaces in quotes");
-  const { separator } = session.look;
+  const { separator } = session.style;
   // The first value of a parameter counts.
   if (separator !== null) parameters.push(`separator=${encodeURIComponent(separator)}`);
   const path = `db/import?${[`table=${encodeURIComponent(table)}`, ...parameters].join("&")}`;

@@ -35,16 +35,16 @@ export function setMode(session: Session, argument: string): void {
   const isLossless = /^--?lossless$/.test(table);
   if (isLossless && mode !== "csv") throw new CommandError("--lossless is an option of the mode csv only");
   session.settings.mode = mode;
-  session.look.isLossless = isLossless;
-  session.look.table = table;
+  session.style.isLossless = isLossless;
+  session.style.table = table;
 }
 
 const headers: Command = {
   argument: "[on|off]",
   sentence: "Print the names of columns, or leave them out",
-  run({ look }, argument) {
+  run({ style }, argument) {
     if (argument !== "on" && argument !== "off") throw new CommandError("please specify on or off");
-    look.headers = argument === "on";
+    style.headers = argument === "on";
   },
 };
 
@@ -104,9 +104,9 @@ export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Read
   maxrows: {
     argument: "[N|auto|off]",
     sentence: "Set the rows of a box or table in a terminal; off cuts nothing",
-    run({ look }, argument) {
+    run({ style }, argument) {
       if (!/^(?:\d{1,7}|auto|off)$/.test(argument)) throw new CommandError("please specify a number, auto or off");
-      look.rowsMax = argument === "auto" ? null : Number(argument) || 0;
+      style.rowsMax = argument === "auto" ? null : Number(argument) || 0;
     },
   },
   mode: {
@@ -117,8 +117,8 @@ export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Read
   nullvalue: {
     argument: "TEXT",
     sentence: "Set the text for NULL",
-    run({ look }, argument) {
-      look.nullText = wordsOf(argument)[0] ?? "";
+    run({ style }, argument) {
+      style.nullText = wordsOf(argument)[0] ?? "";
     },
   },
   once: {
@@ -153,8 +153,8 @@ export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Read
   separator: {
     argument: "TEXT",
     sentence: "Set the separator for .import and the modes list and quote; nothing sets it back",
-    run({ look }, argument) {
-      look.separator = wordsOf(argument)[0] ?? null;
+    run({ style }, argument) {
+      style.separator = wordsOf(argument)[0] ?? null;
     },
   },
   tables: listing(
@@ -166,11 +166,11 @@ export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Read
   width: {
     argument: "[N …]",
     sentence: "Set the widths of columns; 0 is as needed, and -N aligns to the right",
-    run({ look }, argument) {
+    run({ style }, argument) {
       const words = wordsOf(argument);
       if (!words.every((word) => /^-?\d{1,4}$/.test(word)))
         throw new CommandError("please specify a number for each column");
-      look.widths = words.map(Number);
+      style.widths = words.map(Number);
     },
   },
 });

@@ -100,8 +100,8 @@ async function converse(
         : work.lines.length > 0
           ? "list"
           : "column");
-  session.look.headers = work.headers;
-  session.look.separator = work.separator;
+  session.style.headers = work.headers;
+  session.style.separator = work.separator;
   if (work.mode === "csv") session.csvSeparator = work.separator ?? ",";
   completion = new Completion(session);
   const isGreeting = isRqlite || terminal.isInteractive;

@@ -5,7 +5,7 @@ import { changesRows, isWrite, statementsOf } from "./open-statement.ts";
 import { type Mode, modes, type Rows, rowsText } from "./result-text.ts";
 import { Script } from "./script.ts";
 import { openOutput } from "./shell-files.ts";
-import { exactValue, type Look, type OwnMode, ownModes, tableText } from "./table-text.ts";
+import { exactValue, type OutputStyle, type OwnMode, ownModes, tableText } from "./table-text.ts";
 import { isList, isNumber, isObject, type Json, parseVerbatim, textOf } from "./verbatim-json.ts";
 
 /** Answers are kept in memory while they are printed. */
@@ -70,7 +70,7 @@ export class Session {
   readonly client: ApiClient;
   readonly files: Files;
   readonly environment: ShellEnvironment;
-  readonly look: Look = {
+  readonly style: OutputStyle = {
     headers: null,
     nullText: null,
     separator: null,
@@ -164,27 +164,27 @@ export class Session {
 
   /** Prints rows in the current mode. */
   printRows(rows: Rows): void {
-    const { look, ownMode } = this;
+    const { style, ownMode } = this;
     const mode = modes.find((name) => name === this.settings.mode);
-    const hasHeaders = look.headers !== false;
-    if (ownMode !== null) this.result(tableText(rows, ownMode, look, this.#window?.columns ?? null));
+    const hasHeaders = style.headers !== false;
+    if (ownMode !== null) this.result(tableText(rows, ownMode, style, this.#window?.columns ?? null));
     else if (this.#isExport) this.result(this.#exportText(rows, hasHeaders));
-    else if (mode !== undefined) this.result(rowsText(rows, mode, hasHeaders, look.nullText));
+    else if (mode !== undefined) this.result(rowsText(rows, mode, hasHeaders, style.nullText));
   }
 
   /** Whether the next result has the form of an exported file. */
   get #isExport(): boolean {
     const { mode } = this.settings;
     return (
-      (mode === "csv" || mode === "json") && (this.#once !== null || this.environment.exports || this.look.isLossless)
+      (mode === "csv" || mode === "json") && (this.#once !== null || this.environment.exports || this.style.isLossless)
     );
   }
 
   #exportText({ columns, values }: Rows, hasHeaders: boolean): string {
     const rows = values.map((row) => row.map(exactValue));
     if (this.settings.mode === "json") return jsonParts(columns, rows).join("");
-    const { isLossless } = this.look;
-    const nullText = isLossless ? null : this.look.nullText;
+    const { isLossless } = this.style;
+    const nullText = isLossless ? null : this.style.nullText;
     const format = { isLossless, separator: this.csvSeparator };
     const lines = [...(hasHeaders ? [columns] : []), ...rows].map((row) =>
       csvLine(
@@ -199,7 +199,7 @@ export class Session {
   /** The size to which the next result is cut, or null. */
   get #window(): WindowSize | null {
     const { mode } = this.settings;
-    const { rowsMax } = this.look;
+    const { rowsMax } = this.style;
     const isCut = (mode === "box" || mode === "table") && rowsMax !== 0 && this.#output === null && this.#once === null;
     const size = isCut ? this.environment.window() : null;
     return size && { columns: size.columns, rows: rowsMax ?? Math.max(windowRowsLeast, size.rows - marginLines) };

@@ -7,7 +7,7 @@ export const ownModes = ["box", "table", "markdown", "insert", "list", "tabs", "
 export type OwnMode = (typeof ownModes)[number];
 
 /** Settings for results that rqlite's shell lacks. Null: as the mode has it. */
-export interface Look {
+export interface OutputStyle {
   headers: boolean | null;
   nullText: string | null;
   separator: string | null;
@@ -69,23 +69,23 @@ function narrowed(wanted: readonly number[], windowWidth: number): readonly numb
 function framedText(
   { columns, values }: Rows,
   mode: keyof typeof frames,
-  look: Look,
+  style: OutputStyle,
   windowWidth: number | null,
 ): string {
   const shown = (text: string): string => (mode === "markdown" ? visible(text).replaceAll("|", "\\|") : visible(text));
-  const head = look.headers === false && mode !== "markdown" ? [] : [columns.map(shown)];
+  const head = style.headers === false && mode !== "markdown" ? [] : [columns.map(shown)];
   const body = values.map((row) =>
-    row.map((value) => shown(value === null ? (look.nullText ?? "NULL") : textOf(exactValue(value)))),
+    row.map((value) => shown(value === null ? (style.nullText ?? "NULL") : textOf(exactValue(value)))),
   );
   const lines = [...head, ...body];
   const wanted = columns.map(
     (_, at) =>
-      Math.abs(look.widths[at] ?? 0) || lines.reduce((most, row) => Math.max(most, displayWidth(row[at] ?? "")), 1),
+      Math.abs(style.widths[at] ?? 0) || lines.reduce((most, row) => Math.max(most, displayWidth(row[at] ?? "")), 1),
   );
   const widths = windowWidth === null ? wanted : narrowed(wanted, windowWidth);
   const areRight = columns.map(
     (_, at) =>
-      (look.widths[at] ?? 0) < 0 ||
+      (style.widths[at] ?? 0) < 0 ||
       (values.some((row) => isNumber(row[at] ?? null)) && values.every((row) => typeof row[at] !== "string")),
   );
   const [top, middle, bottom, [across = "", down = ""]] = frames[mode];
@@ -101,30 +101,30 @@ function framedText(
 }
 
 /** Returns rows as text. `windowWidth` is the width to which a box or table is cut, or null. */
-export function tableText(rows: Rows, mode: OwnMode, look: Look, windowWidth: number | null): string {
+export function tableText(rows: Rows, mode: OwnMode, style: OutputStyle, windowWidth: number | null): string {
   const { columns, values } = rows;
   switch (mode) {
     case "box":
     case "table":
     case "markdown":
-      return framedText(rows, mode, look, windowWidth);
+      return framedText(rows, mode, style, windowWidth);
     case "insert": {
-      const names = look.headers === true ? `(${columns.map(quoted).join()})` : "";
-      const start = `INSERT INTO ${quoted(look.table)}${names} VALUES`;
+      const names = style.headers === true ? `(${columns.map(quoted).join()})` : "";
+      const start = `INSERT INTO ${quoted(style.table)}${names} VALUES`;
       return values.map((row) => `${start}(${row.map((value) => literal(exactValue(value))).join()});\n`).join("");
     }
     case "quote": {
       const cell = (value: Json): string => literal(exactValue(value)).replace(/^x'/, "X'");
-      const lines = [...(look.headers === true ? [columns] : []), ...values];
-      return lines.map((row) => `${row.map(cell).join(look.separator ?? ",")}\n`).join("");
+      const lines = [...(style.headers === true ? [columns] : []), ...values];
+      return lines.map((row) => `${row.map(cell).join(style.separator ?? ",")}\n`).join("");
     }
     case "list":
     case "tabs": {
       const texts = values.map((row) =>
-        row.map((value) => (value === null ? (look.nullText ?? "") : textOf(exactValue(value)))),
+        row.map((value) => (value === null ? (style.nullText ?? "") : textOf(exactValue(value)))),
       );
-      const separator = mode === "tabs" ? "\t" : (look.separator ?? "|");
-      return [...(look.headers === true ? [columns] : []), ...texts].map((row) => `${row.join(separator)}\n`).join("");
+      const separator = mode === "tabs" ? "\t" : (style.separator ?? "|");
+      return [...(style.headers === true ? [columns] : []), ...texts].map((row) => `${row.join(separator)}\n`).join("");
     }
   }
 }

@@ -17,7 +17,7 @@ const removalMs = 10_000;
 const tryMs = 5_000;
 const triesMax = 5;
 const triesPauseMs = 250;
-const lookMs = 20;
+const pollMs = 20;
 
 /** Steps that a node takes for its cluster before it stops. */
 export class GracefulLeave {
@@ -92,7 +92,7 @@ export class GracefulLeave {
     const endMs = this.#clock.monotonicMs() + limitMs;
     while (!isSo()) {
       if (this.#clock.monotonicMs() >= endMs) return false;
-      await delay(this.#timers, lookMs);
+      await delay(this.#timers, pollMs);
     }
     return true;
   }

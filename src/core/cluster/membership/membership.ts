@@ -9,7 +9,7 @@ import type { JoinGuard } from "./join-guard.ts";
 /** Interval between checks whether a node has become silent. */
 const pauseMs = 50;
 /** Limit for asking an address for its node. */
-const lookMs = 2_000;
+const pollMs = 2_000;
 /** Number of elections that a member may wait for after it has moved. */
 const electionsMax = 4;
 /** Limit for the changes of one join. More of them mean that others interfere. */
@@ -163,7 +163,7 @@ export class Membership {
 
   async #findNodeAt(address: string): Promise<NodeId | null> {
     if (address === this.#host.cluster.own?.address) return this.#host.cluster.id;
-    const result = await this.#host.network.call(address, "node-meta", {}, { timeoutMs: lookMs });
+    const result = await this.#host.network.call(address, "node-meta", {}, { timeoutMs: pollMs });
     return result.type === "answered" ? result.value.id : null;
   }
 

@@ -5,7 +5,7 @@ import type { LocalOperations } from "../../requests/local/mod.ts";
 import type { NodeHost } from "../host/mod.ts";
 
 /** Interval between checks for silent members. */
-const lookMs = 500;
+const pollMs = 500;
 const waitMsMax = 10_000;
 
 type Limits = Pick<Config, "reapTimeoutMs" | "reapReadOnlyTimeoutMs">;
@@ -57,7 +57,7 @@ export class MemberReaper {
   }
 
   #later(): void {
-    this.#timers.after(lookMs, () => {
+    this.#timers.after(pollMs, () => {
       if (!this.#signal.aborted) this.#check();
     });
   }

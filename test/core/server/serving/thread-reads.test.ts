@@ -108,9 +108,9 @@ test("commits come through the ring, unless the thread is a whole ring behind", 
 });
 
 test("a small read is answered although other processes take the thread's time", () => {
-  clock.lookMs = 2;
+  clock.pollMs = 2;
   expect(read()[0]).toBe(1);
-  clock.lookMs = 0;
+  clock.pollMs = 0;
 });
 
 test("no read is answered while the main thread stands still", () => {

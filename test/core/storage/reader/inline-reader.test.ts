@@ -83,7 +83,7 @@ beforeAll(async () => {
 afterAll(() => quick.close());
 
 beforeEach(() => {
-  clock.lookMs = 0;
+  clock.pollMs = 0;
   // The refused frames are forgotten.
   clock.passedMs += 100_000;
 });
@@ -106,7 +106,7 @@ describe("reads of the program that contains the node", () => {
   test("stop after their time if they have done much, and aren't tried again soon", () => {
     const long =
       "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 1e9) SELECT count(*) AS n FROM c";
-    clock.lookMs = 1;
+    clock.pollMs = 1;
     const attemptMs = (): number => {
       const beganMs = clock.passedMs;
       expect(direct(long)).toBeNull();
@@ -115,7 +115,7 @@ describe("reads of the program that contains the node", () => {
     expect(attemptMs()).toBeGreaterThan(25);
     expect(attemptMs()).toBeLessThan(25);
     // Each look at the clock takes longer than the limit.
-    clock.lookMs = 30;
+    clock.pollMs = 30;
     expect(direct("SELECT count(*) AS n FROM t")).toEqual([{ n: 2000 }]);
   });
 });
@@ -207,14 +207,14 @@ describe("a quick reader", () => {
 
   test("one step that reads many pages ends with the page that comes too late", () => {
     expect(quickly("SELECT 1")).toContain("[[1]]");
-    clock.lookMs = 0.01;
+    clock.pollMs = 0.01;
     expect(quickly("SELECT count(*) FROM big")).toBe("wasted");
     expect(quickly("SELECT count(*) FROM t WHERE size > 3")).toBe("wasted");
     expect(quickly("SELECT count(*) FROM t WHERE size > 3")).toBe("passed");
     expect(quickly("SELECT id FROM t WHERE id = 5")).toContain("[[5]]");
     // Some time later there may be an index.
     clock.passedMs += 10_000;
-    clock.lookMs = 0;
+    clock.pollMs = 0;
     expect(quickly("SELECT count(*) FROM t WHERE size > 3")).toContain("[[1976]]");
   });
 
@@ -259,11 +259,11 @@ describe("a quick reader", () => {
     expect(named("none", "SELECT 1")).toBe("passed");
     expect(named("a", "ATTACH 'b' AS b")).toBe("wasted");
     const ends = new Set<string>();
-    for (let lookMs = 30; lookMs > 0.001; lookMs /= 1.5) {
+    for (let pollMs = 30; pollMs > 0.001; pollMs /= 1.5) {
       clock.passedMs += 100_000;
-      clock.lookMs = lookMs;
+      clock.pollMs = pollMs;
       ends.add(named("a", "SELECT max(name) FROM t").replace(/.*values/, ""));
-      clock.lookMs = 0;
+      clock.pollMs = 0;
       for (const database of ["b", "a"])
         expect(named(database, "SELECT name FROM t WHERE id = 7")).toContain(`[["${database}7"]]`);
       expect(quickly("SELECT name FROM t WHERE id = 3")).toContain('[["name 3"]]');

@@ -4,14 +4,14 @@ import type { Clock } from "../../../../src/core/ports/mod.ts";
 export class WatchedClock implements Clock {
   passedMs = 0;
   /** Time per reading. */
-  lookMs = 0;
+  pollMs = 0;
 
   nowMs(): number {
     return 1_700_000_000_000;
   }
 
   monotonicMs(): number {
-    this.passedMs += this.lookMs;
+    this.passedMs += this.pollMs;
     return this.passedMs;
   }
 }

@@ -63,7 +63,7 @@ const inlineData = (segmentBytes = 256 * 1024) => ({
 });
 
 async function start(segmentBytes: number): Promise<void> {
-  [clock.lookMs, clock.passedMs] = [0, 0];
+  [clock.pollMs, clock.passedMs] = [0, 0];
   node = await SmallNode.startInMemory(segmentBytes);
   const { files } = node;
   said = [];
@@ -297,9 +297,9 @@ describe("a quick writer", () => {
     });
     await during(() => {
       expect(run(insert("a"))).toBe(true);
-      clock.lookMs = 0.5;
+      clock.pollMs = 0.5;
       expect(run({ sql: ["UPDATE t SET n = n + 1"] })).toBe(false);
-      clock.lookMs = 0;
+      clock.pollMs = 0;
       expect(run(insert("b"))).toBe(true);
     });
     expect(await rows()).toContain("[[5002,5002,5002]]");
@@ -311,7 +311,7 @@ describe("a quick writer", () => {
     await node.execute({ sql: Array.from({ length: 50 }, (_, at) => child(at)) });
     await during(() => {
       expect(run(insert("a"))).toBe(true);
-      clock.lookMs = 0.05;
+      clock.pollMs = 0.05;
       expect(run({ sql: ["DELETE FROM t WHERE id = 7"] })).toBe(false);
       expect(run(insert("b"))).toBe(true);
     });
