@@ -115,12 +115,12 @@ export const sendOnce = <T>(path: string, request: Request = {}): Promise<T> =>
 
 export const pause = (delayMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delayMs));
 
-const patienceMs = 15_000;
+const retryTimeoutMs = 15_000;
 
 /** Sends a request that does no harm twice. Repeats it while nodes are away or have no leader. */
 export async function sendPatiently<T>(path: string, request: Request = {}): Promise<T> {
   const isRead = /^db\/(?:query|tables)\b/.test(path);
-  let endMs = performance.now() + patienceMs;
+  let endMs = performance.now() + retryTimeoutMs;
   for (let delayMs = 50; ; delayMs = Math.min(1000, delayMs * 2)) {
     try {
       const signal = AbortSignal.any([leaving.signal, request.signal ?? leaving.signal]);
@@ -128,7 +128,7 @@ export async function sendPatiently<T>(path: string, request: Request = {}): Pro
       return await sendOnce<T>(path + level, { ...request, signal });
     } catch (error) {
       // The page says why the read waits, so it need not give up.
-      if (isRead && lacksMajority.peek()) endMs = performance.now() + patienceMs;
+      if (isRead && lacksMajority.peek()) endMs = performance.now() + retryTimeoutMs;
       const mayPass = error instanceof NoAnswer || (error instanceof Refusal && [408, 503].includes(error.status));
       if (!mayPass || performance.now() > endMs) throw error;
     }

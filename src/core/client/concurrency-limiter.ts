@@ -4,7 +4,7 @@ import { closedFailure } from "./failure.ts";
 interface ConcurrencyLimits {
   readonly runningMax: number;
   readonly waitingMax: number;
-  readonly patienceMs: number;
+  readonly stallTimeoutMs: number;
   /** Returns the error for a call beyond `waitingMax`. */
   full(): Error;
 }
@@ -16,7 +16,7 @@ interface Waiting {
 
 /**
  * Calls of which `runningMax` run at a time. A running one may wait for another that was made inside it, and this one for
- * its turn. So if none has ended for `patienceMs`, others begin, and the node decides which of them fail.
+ * its turn. So if none has ended for `stallTimeoutMs`, others begin, and the node decides which of them fail.
  */
 export class ConcurrencyLimiter {
   readonly #timers: Pick<Timers, "after">;
@@ -24,7 +24,7 @@ export class ConcurrencyLimiter {
   readonly #waiting = new Set<Waiting>();
   #running = 0;
   #isClosed = false;
-  #cancelPatience: (() => void) | null = null;
+  #cancelStallTimer: (() => void) | null = null;
 
   constructor(timers: Pick<Timers, "after">, limits: ConcurrencyLimits) {
     this.#timers = timers;
@@ -54,7 +54,7 @@ export class ConcurrencyLimiter {
     if (this.#waiting.size >= this.#limits.waitingMax) throw this.#limits.full();
     return new Promise((begin, refuse) => {
       this.#waiting.add({ begin, refuse });
-      if (this.#cancelPatience === null) this.#begin(0);
+      if (this.#cancelStallTimer === null) this.#begin(0);
     });
   }
 
@@ -67,10 +67,10 @@ export class ConcurrencyLimiter {
       this.#running++;
       next.begin();
     }
-    this.#cancelPatience?.();
-    this.#cancelPatience =
+    this.#cancelStallTimer?.();
+    this.#cancelStallTimer =
       this.#waiting.size === 0
         ? null
-        : this.#timers.after(this.#limits.patienceMs, () => this.#begin(this.#limits.runningMax));
+        : this.#timers.after(this.#limits.stallTimeoutMs, () => this.#begin(this.#limits.runningMax));
   }
 }

@@ -32,7 +32,7 @@ export class TransactionQueue {
     this.timers = timers;
     const writers = Math.max(1, Math.min(writersMax, openMax - 1));
     const others = openMax - writers;
-    const limits = { waitingMax, patienceMs: lockMsMax + marginMs, full };
+    const limits = { waitingMax, stallTimeoutMs: lockMsMax + marginMs, full };
     this.#newWriters = () => new ConcurrencyLimiter(timers, { ...limits, runningMax: writers });
     this.#writers = this.#newWriters();
     this.#others = others > 0 ? new ConcurrencyLimiter(timers, { ...limits, runningMax: others }) : this.#writers;

@@ -30,7 +30,7 @@ const inUse = (): Error =>
     "SQLITE_BUSY",
     "the connection with the temporary tables is in use: inside a transaction, use only that transaction",
   );
-const sessionLimits = { runningMax: 1, waitingMax: 10_000, patienceMs: 8_000, full: inUse };
+const sessionLimits = { runningMax: 1, waitingMax: 10_000, stallTimeoutMs: 8_000, full: inUse };
 
 /** Streams with temporary objects, the least recently used first. Each counts for `-tx-max`, and ORMs are often never closed. */
 const sessions = new Set<Stream>();

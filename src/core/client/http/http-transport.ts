@@ -26,11 +26,11 @@ const paths = { single: "/v1/execute", pipeline: "/v3/pipeline", cursor: "/v3/cu
 const concurrencyLimits = {
   runningMax: 64,
   waitingMax: 16_384,
-  patienceMs: 10_000,
+  stallTimeoutMs: 10_000,
   full: (): Error => failure("UNAVAILABLE", "too many calls are under way"),
 };
 /** A node sends an event every 15 seconds. */
-const eventsPatience = { quietMs: 16_000, checksMax: 1 };
+const eventsTimeouts = { quietMs: 16_000, checksMax: 1 };
 
 const methods = { create: "POST", change: "PATCH", drop: "DELETE" } as const;
 const orderCodes: Readonly<Record<number, string>> = {
@@ -191,7 +191,7 @@ export class HttpTransport implements Transport {
       signal,
       errors: "codes",
       read: async (response, node, stop) => ({
-        body: this.#sender.bodyOf(response, node, stop, broken, eventsPatience),
+        body: this.#sender.bodyOf(response, node, stop, broken, eventsTimeouts),
         node,
         stop,
       }),

@@ -16,7 +16,7 @@ const freshMs = 1_000;
 const stepMs = 500;
 
 /** Limits for the silence of a response. */
-export interface Patience {
+export interface SilenceTimeouts {
   /** Silence before each check of the node. */
   readonly quietMs: number;
   /** Checks after which the connection counts as dead, even if the node lives. */
@@ -24,7 +24,7 @@ export interface Patience {
 }
 
 /** A statement may take any time. */
-const endless: Patience = { quietMs: freshMs, checksMax: Number.POSITIVE_INFINITY };
+const endless: SilenceTimeouts = { quietMs: freshMs, checksMax: Number.POSITIVE_INFINITY };
 
 /** One node, or a load balancer. `fetch` would wait for minutes if its machine is gone, so a silent node is checked. */
 export class RemoteNode {

@@ -9,7 +9,7 @@ import {
   statementFailure,
 } from "../mod.ts";
 import type { NodeList } from "./node-list.ts";
-import type { Patience, RemoteNode, WebPorts } from "./remote-node.ts";
+import type { RemoteNode, SilenceTimeouts, WebPorts } from "./remote-node.ts";
 import { isUnsent, type RequestKind, sentOnce } from "./repetition.ts";
 
 /** Time from a call's first failure until it gives up. An election or a restart takes far less. */
@@ -144,12 +144,12 @@ export class Sender {
     node: RemoteNode,
     stop: AbortController,
     broken: (reason: string) => Error,
-    patience?: Patience,
+    timeouts?: SilenceTimeouts,
   ): ReadableStream<Uint8Array> {
     const reader = (response.body ?? new Blob([]).stream()).getReader();
     const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
       try {
-        const { done, value } = await node.watch(unlessAborted(stop.signal, reader.read()), stop, patience);
+        const { done, value } = await node.watch(unlessAborted(stop.signal, reader.read()), stop, timeouts);
         if (!done) return controller.enqueue(value);
         this.#bodies.delete(stop);
         controller.close();
