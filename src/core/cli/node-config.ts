@@ -1,10 +1,10 @@
-import { type Config, factsOf, parseCommandLine, versionLine } from "../config/mod.ts";
+import { type Config, hostEnvironmentOf, parseCommandLine, versionLine } from "../config/mod.ts";
 import type { Logger, RuntimePorts } from "../ports/mod.ts";
 
 /** Prints the version (`quolite version`). Returns the exit code. */
 export async function runVersion(ports: RuntimePorts): Promise<0> {
   const { process: system } = ports;
-  system.writeOut(`${versionLine(system.program, factsOf(ports))}\n`);
+  system.writeOut(`${versionLine(system.program, hostEnvironmentOf(ports))}\n`);
   return 0;
 }
 
@@ -14,7 +14,7 @@ export async function runVersion(ports: RuntimePorts): Promise<0> {
 export function readNodeConfig(ports: RuntimePorts, args: readonly string[], log: Logger): Config | number {
   const { process: system } = ports;
   const { program } = system;
-  const commandLine = parseCommandLine(args, program, factsOf(ports));
+  const commandLine = parseCommandLine(args, program, hostEnvironmentOf(ports));
   if (commandLine.type === "run") return commandLine.config;
   if (commandLine.logged) log.log(program, commandLine.error);
   else system.writeError(commandLine.error);

@@ -9,9 +9,9 @@ import type {
   OtlpConfig,
   ReplicateConfig,
 } from "./config.ts";
-import type { Facts } from "./facts.ts";
 import { type ParsedFlags, parseFlags } from "./flag-parser.ts";
 import { helpText } from "./help-text.ts";
+import type { HostEnvironment } from "./host-environment.ts";
 import {
   allExtensions,
   discoveryModes,
@@ -102,7 +102,11 @@ const memoryLeast = 67_108_864n;
  * Parses and checks the command line of a node. The order of the checks decides which error is reported, and is part of the
  * contract.
  */
-export function parseCommandLine(commandLine: readonly string[], program: Program, facts: Facts): CommandLine {
+export function parseCommandLine(
+  commandLine: readonly string[],
+  program: Program,
+  environment: HostEnvironment,
+): CommandLine {
   if (commandLine.length === 0 && program === "rqlited")
     return exit(1, "failed to parse command-line flags: missing required argument: DataPath", true);
   // Under rqlite's name, messages are rqlite's.
@@ -117,7 +121,7 @@ export function parseCommandLine(commandLine: readonly string[], program: Progra
     return exit(2, `${message}${advice} (${program} -h lists all flags)\n`);
   }
   const { values, given, rest } = parsed.value;
-  if (values.version) return exit(0, `${versionLine(program, facts)}\n`);
+  if (values.version) return exit(0, `${versionLine(program, environment)}\n`);
   for (const name of ["raft-reap-node-timeout", "raft-reap-read-only-node-timeout"] as const) {
     if (given.has(name) && values[name] <= 0n) return fatal(`-${name} must be greater than 0`);
   }
@@ -128,9 +132,9 @@ export function parseCommandLine(commandLine: readonly string[], program: Progra
     const advice = next.startsWith("-") ? `write the flags before ${folder}` : "quolite help lists the commands";
     return exit(1, `${refusal}${hint(`; ${advice}`)}\n`);
   }
-  if (program === "quolite" && /^(?:true|false|yes|no|on|off)$/i.test(folder) && !facts.exists(folder))
+  if (program === "quolite" && /^(?:true|false|yes|no|on|off)$/i.test(folder) && !environment.exists(folder))
     return fatal(`a flag takes its value as -flag=${folder}; for a data folder of this name write ./${folder}`);
-  const identity = validate(values, folder.trim(), facts.exists);
+  const identity = validate(values, folder.trim(), environment.exists);
   if ("error" in identity) {
     const isAddress = /address not valid$/.test(identity.error);
     return fatal(`${identity.error}${hint(isAddress ? ": write HOST:PORT, such as localhost:4001" : "")}`);
@@ -141,14 +145,14 @@ export function parseCommandLine(commandLine: readonly string[], program: Progra
   const timingFault = raftTimingFault(timing);
   if (timingFault !== null)
     return exit(1, `failed to open store: creating the raft system failed: ${timingFault}`, true);
-  const dataFolder = facts.resolvePath(folder.trim());
-  const processBytesMax = Number(values["memory-max"]) || facts.memoryBytes;
-  const memoryBytesMax = processBytesMax - facts.runtimeBytes;
+  const dataFolder = environment.resolvePath(folder.trim());
+  const processBytesMax = Number(values["memory-max"]) || environment.memoryBytes;
+  const memoryBytesMax = processBytesMax - environment.runtimeBytes;
   const fitted = { ...values, ...sharesOf(memoryBytesMax, parsed.value) };
   const machine = {
-    os: facts.os,
-    cpus: facts.cpus,
-    systemBytesMax: facts.memoryBytes,
+    os: environment.os,
+    cpus: environment.cpus,
+    systemBytesMax: environment.memoryBytes,
     processBytesMax,
     memoryBytesMax,
   };
@@ -170,10 +174,10 @@ const exit = (code: 0 | 1 | 2, error: string, logged = false): CommandLine => ({
 const fatal = (message: string): CommandLine => exit(1, `fatal: ${message}\n`);
 
 /** Returns the text of `-version`. */
-export function versionLine(program: Program, facts: Facts): string {
-  const runtime = facts.runtime.replaceAll(" ", "-");
-  const build = `commit ${facts.commit}, compiler ${facts.compiler}`;
-  return `${program} ${facts.version} ${facts.os} ${facts.arch} ${runtime} sqlite${facts.sqliteVersion} (${build})`;
+export function versionLine(program: Program, environment: HostEnvironment): string {
+  const runtime = environment.runtime.replaceAll(" ", "-");
+  const build = `commit ${environment.commit}, compiler ${environment.compiler}`;
+  return `${program} ${environment.version} ${environment.os} ${environment.arch} ${runtime} sqlite${environment.sqliteVersion} (${build})`;
 }
 
 function boundFault(values: OptionValues): string | null {
@@ -242,7 +246,8 @@ const toMs = (durationNs: bigint): number => Number(durationNs) / 1e6;
 const notNegative = (value: bigint): number => Math.max(0, Number(value));
 
 /** Share of the machine that a node may use. */
-type Machine = Pick<Facts, "os" | "cpus"> & Pick<Config, "systemBytesMax" | "processBytesMax" | "memoryBytesMax">;
+type Machine = Pick<HostEnvironment, "os" | "cpus"> &
+  Pick<Config, "systemBytesMax" | "processBytesMax" | "memoryBytesMax">;
 
 function buildConfig(
   values: OptionValues,

@@ -9,7 +9,7 @@ import {
   type RemoteOptions,
   TransactionQueue,
 } from "../client/mod.ts";
-import { factsOf, parseCommandLine } from "../config/mod.ts";
+import { hostEnvironmentOf, parseCommandLine } from "../config/mod.ts";
 import type { RuntimePorts } from "../ports/mod.ts";
 import { NodeServer } from "../server/mod.ts";
 import type { NodeOptions } from "./node-options.ts";
@@ -69,7 +69,7 @@ const isRemote = (options: OpenOptions | RemoteOptions): options is RemoteOption
 async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: OpenOptions): Promise<Database> {
   // The program's own name and arguments mean nothing here.
   const ports: RuntimePorts = { ...runtime, process: { ...runtime.process, program: "quolite", commandLine: [] } };
-  const facts = factsOf(ports);
+  const environment = hostEnvironmentOf(ports);
   const { dir, memory = false, log: write, schema: _schema, database: _database, ...options } = given ?? {};
   if (memory === (dir !== undefined)) throw failure("OPEN_FAILED", "open() needs one of dir, url and memory: true");
   if (dir !== undefined && (typeof dir !== "string" || dir === ""))
@@ -83,7 +83,7 @@ async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: 
   const removeFiles = (): void => (memory ? folders.rmSync(folder, { recursive: true, force: true }) : undefined);
   try {
     const flags = flagsOf({ ...(memory && memoryOptions), ...options });
-    const commandLine = parseCommandLine([...flags, facts.resolvePath(folder)], "quolite", facts);
+    const commandLine = parseCommandLine([...flags, environment.resolvePath(folder)], "quolite", environment);
     if (commandLine.type === "exit") throw failure("OPEN_FAILED", optionFault(commandLine.error));
     const { config } = commandLine;
     const start = async (): Promise<Started> => {

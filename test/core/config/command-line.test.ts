@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { nodeId } from "../../../src/core/base/mod.ts";
-import { type CommandLine, type Config, type Facts, parseCommandLine } from "../../../src/core/config/mod.ts";
+import { type CommandLine, type Config, type HostEnvironment, parseCommandLine } from "../../../src/core/config/mod.ts";
 import { optionNames, optionTable } from "../../../src/core/config/option-table.ts";
 import type { Program } from "../../../src/core/ports/mod.ts";
 
-const facts: Facts = {
+const environment: HostEnvironment = {
   version: "v10.3.0",
   commit: "abc123",
   compiler: "none",
@@ -20,7 +20,7 @@ const facts: Facts = {
 };
 
 const parse = (line: string, program: Program = "rqlited"): CommandLine =>
-  parseCommandLine(line === "" ? [] : line.split(" "), program, facts);
+  parseCommandLine(line === "" ? [] : line.split(" "), program, environment);
 
 function configOf(line: string, program: Program = "rqlited"): Config {
   const parsed = parse(line, program);
@@ -58,8 +58,8 @@ describe("the data folder", () => {
     expect(configOf("d", "quolite").dataFolder).toBe("/home/d");
   });
   test("is trimmed, and may not be blank", () => {
-    expect(parseCommandLine(["  d "], "quolite", facts)).toMatchObject({ config: { dataFolder: "/home/d" } });
-    expect(parseCommandLine(["  "], "quolite", facts)).toMatchObject({
+    expect(parseCommandLine(["  d "], "quolite", environment)).toMatchObject({ config: { dataFolder: "/home/d" } });
+    expect(parseCommandLine(["  "], "quolite", environment)).toMatchObject({
       error: "fatal: data directory path is required\n",
     });
   });
@@ -455,13 +455,13 @@ describe("addresses and derived settings", () => {
     expect(configOf(line)).toMatchObject(expected);
   });
   test("give at least one reader on a single core", () => {
-    expect(parseCommandLine([], "quolite", { ...facts, cpus: 1 })).toMatchObject({ config: { readers: 1 } });
+    expect(parseCommandLine([], "quolite", { ...environment, cpus: 1 })).toMatchObject({ config: { readers: 1 } });
   });
 });
 
 test("small machines with many cores have fewer readers, unless a flag says otherwise", () => {
   const readersOf = (line: string, memoryBytes: number): number | null => {
-    const parsed = parseCommandLine(line.split(" "), "quolite", { ...facts, cpus: 8, memoryBytes });
+    const parsed = parseCommandLine(line.split(" "), "quolite", { ...environment, cpus: 8, memoryBytes });
     return parsed.type === "run" ? parsed.config.readers : null;
   };
   expect([2 ** 27, 2 ** 29, 2 ** 31].map((memoryBytes) => readersOf("D", memoryBytes))).toEqual([1, 4, 7]);
@@ -481,13 +481,13 @@ test.for([
   ["-http-threads 0 D", { cpus: 64 }, 0],
   ["-http-threads 3 D", { cpus: 1 }, 3],
 ] as const)("%s on a machine with %j has %i serving threads", ([line, machine, httpThreads]) => {
-  const parsed = parseCommandLine(line.split(" "), "quolite", { ...facts, ...machine });
+  const parsed = parseCommandLine(line.split(" "), "quolite", { ...environment, ...machine });
   expect(parsed).toMatchObject({ config: { httpThreads } });
 });
 
 describe("the node's memory", () => {
   const withMemory = (line: string, memoryBytes: number): readonly number[] => {
-    const parsed = parseCommandLine(line.split(" "), "quolite", { ...facts, memoryBytes });
+    const parsed = parseCommandLine(line.split(" "), "quolite", { ...environment, memoryBytes });
     if (parsed.type !== "run") throw new Error("it does not run");
     const { memoryBytesMax, httpBodyBytesMax, httpConnectionsMax, sqlMemoryBytesMax, statementBounds } = parsed.config;
     const bytes = [memoryBytesMax, httpBodyBytesMax, sqlMemoryBytesMax, statementBounds.resultBytesMax];
@@ -501,13 +501,13 @@ describe("the node's memory", () => {
     expect(withMemory("-memory-max 268435456 D", 2 ** 33)).toEqual([1218, 256, 19, 38, 5]);
   });
   test("is what the runtime leaves of the process's", () => {
-    const parsed = parseCommandLine(["D"], "quolite", { ...facts, memoryBytes: 2 ** 28, runtimeBytes: 2 ** 27 });
+    const parsed = parseCommandLine(["D"], "quolite", { ...environment, memoryBytes: 2 ** 28, runtimeBytes: 2 ** 27 });
     const expected = { processBytesMax: 2 ** 28, memoryBytesMax: 2 ** 27, httpConnectionsMax: 1024, readers: 1 };
     expect(parsed).toMatchObject({ config: expected });
   });
   test("shortens the heads of requests below 256 MiB", () => {
     const headerMax = (line: string, memoryBytes: number): number | null => {
-      const parsed = parseCommandLine(line.split(" "), "quolite", { ...facts, memoryBytes });
+      const parsed = parseCommandLine(line.split(" "), "quolite", { ...environment, memoryBytes });
       return parsed.type === "run" ? parsed.config.httpHeaderBytesMax : null;
     };
     expect([2 ** 27, 2 ** 28].map((memoryBytes) => headerMax("D", memoryBytes))).toEqual([16_384, 65_536]);

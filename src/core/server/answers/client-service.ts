@@ -57,7 +57,7 @@ import type { ClusterWatch } from "../monitoring/mod.ts";
 import type { DatabaseIdentities } from "./database-identities.ts";
 import type { NamedDatabases } from "./named-databases.ts";
 import type { NodeProbes } from "./node-probes.ts";
-import type { StatusFacts, VacuumTimes } from "./status-report.ts";
+import type { StatusSources, VacuumTimes } from "./status-report.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
 /** The parts of a node that answer clients. */
@@ -85,13 +85,13 @@ const notOpen: Refusal = { type: "not-open" };
  * and the store is open, refuses with "not-open".
  */
 export class ClientService implements Service {
-  readonly #facts: StatusFacts;
+  readonly #sources: StatusSources;
   #services: NodeServices | null = null;
   #lastBackupMs: number | null = null;
   #isStopping = false;
 
-  constructor(facts: StatusFacts) {
-    this.#facts = facts;
+  constructor(sources: StatusSources) {
+    this.#sources = sources;
   }
 
   /** Called when the store begins to open. */
@@ -111,7 +111,7 @@ export class ClientService implements Service {
 
   /** Called when the last byte of a backup is ready. */
   backedUp(): void {
-    this.#lastBackupMs = this.#facts.clock.nowMs();
+    this.#lastBackupMs = this.#sources.clock.nowMs();
   }
 
   submit(call: StatementCall, caller: Caller): Reply | Promise<Reply> {
@@ -135,12 +135,12 @@ export class ClientService implements Service {
       choice.database === undefined ? null : ((await services?.databases.refusalOf(choice, caller)) ?? null);
     if (unknown !== null && (unknown.type === "text" || !call.noleader)) return unknown;
     if (wait && isBarrier(body))
-      return this.#facts.queue.add({ body: new Uint8Array(0), statements: 0, wait, timeoutMs, caller, ...choice });
+      return this.#sources.queue.add({ body: new Uint8Array(0), statements: 0, wait, timeoutMs, caller, ...choice });
     const checked = await checkQueued(body, services, caller);
     if (typeof checked !== "number") return checked;
     // The write may wait for long, and must not reach another database that has got the name by then.
     const identity = choice.database === undefined ? undefined : services?.identities.find(choice.database);
-    return this.#facts.queue.add({ body, statements: checked, wait, timeoutMs, caller, ...choice }, identity);
+    return this.#sources.queue.add({ body, statements: checked, wait, timeoutMs, caller, ...choice }, identity);
   }
 
   async analyse(call: AnalyseCall, caller: Caller): Promise<Reply> {
@@ -263,7 +263,7 @@ export class ClientService implements Service {
   async readiness(call: ReadinessCall): Promise<Readiness> {
     if (this.#isStopping) return { type: "stopping" };
     const readiness = (await this.#open?.probes.readiness(call)) ?? { type: "no-leader" };
-    const isEarly = readiness.type === "ready" && this.#facts.webhook.isBeginning;
+    const isEarly = readiness.type === "ready" && this.#sources.webhook.isBeginning;
     return isEarly ? { type: "store-not-ready" } : readiness;
   }
 
@@ -274,26 +274,26 @@ export class ClientService implements Service {
     const vacuums = this.#services?.maintenance.vacuums ?? null;
     const databases = (await this.#open?.databases.count()) ?? null;
     const state = { sizes, databases, lastBackupMs: this.#lastBackupMs, vacuums, hasBegun: this.#hasBegun };
-    return { type: "status", report: statusReport(this.#facts, host, state) };
+    return { type: "status", report: statusReport(this.#sources, host, state) };
   }
 
   processVars(): ProcessVars {
-    const { process: system } = this.#facts;
+    const { process: system } = this.#sources;
     const { residentBytes, heapUsedBytes, heapTotalBytes } = system.memory();
     const memory = { Sys: residentBytes, HeapAlloc: heapUsedBytes, HeapSys: heapTotalBytes };
     return { commandLine: shownCommand(system), memory };
   }
 
   cpuProfile(seconds: number): Promise<string | null> {
-    return this.#facts.profiles.cpu(seconds);
+    return this.#sources.profiles.cpu(seconds);
   }
 
   heapProfile(): Promise<ReadableStream<Uint8Array>> {
-    return this.#facts.profiles.heap();
+    return this.#sources.profiles.heap();
   }
 
   async measure(): Promise<void> {
-    await this.#facts.monitoring.measure();
+    await this.#sources.monitoring.measure();
   }
 
   /** Runs an operation on the leader, which may be this node, or returns the leader's URL. */
@@ -310,7 +310,7 @@ export class ClientService implements Service {
    * expect a node that is ready.
    */
   get #hasBegun(): boolean {
-    return (this.#open?.host.cluster.own ?? null) !== null && !this.#facts.webhook.isBeginning;
+    return (this.#open?.host.cluster.own ?? null) !== null && !this.#sources.webhook.isBeginning;
   }
 
   /** The host, while it answers clients. */
@@ -319,7 +319,7 @@ export class ClientService implements Service {
   }
 
   get #open(): NodeServices | null {
-    const isReady = this.#services?.host.isOpen === true && !this.#facts.backups.isRestoring;
+    const isReady = this.#services?.host.isOpen === true && !this.#sources.backups.isRestoring;
     return isReady ? this.#services : null;
   }
 }

@@ -10,7 +10,7 @@ import type { Monitoring, Profiles } from "../monitoring/mod.ts";
 import { storeReport } from "./store-report.ts";
 
 /** Sources of `/status` besides the store. */
-export interface StatusFacts {
+export interface StatusSources {
   readonly config: Config;
   readonly process: Process;
   readonly clock: Clock;
@@ -52,12 +52,12 @@ interface StatusState {
 
 /** Returns `/status` with rqlite's sections and names, without the values that only rqlite has. */
 export function statusReport(
-  facts: StatusFacts,
+  sources: StatusSources,
   host: NodeHost | null,
   { sizes, databases, lastBackupMs, vacuums, hasBegun }: StatusState,
 ): PlainObject {
-  const { config } = facts;
-  const disco = facts.discovery();
+  const { config } = sources;
+  const disco = sources.discovery();
   return {
     build: {
       build_time: build.buildTime,
@@ -66,14 +66,14 @@ export function statusReport(
       compiler_toolchain: build.compiler,
       version: build.version,
     },
-    http: httpReport(facts),
-    node: nodeReport(facts),
-    os: osReport(facts.process),
-    runtime: runtimeReport(facts.process),
+    http: httpReport(sources),
+    node: nodeReport(sources),
+    os: osReport(sources.process),
+    runtime: runtimeReport(sources.process),
     ...(disco === null ? {} : { disco }),
-    ...facts.monitoring.status,
-    ...facts.backups.status,
-    ...facts.webhook.status,
+    ...sources.monitoring.status,
+    ...sources.backups.status,
+    ...sources.webhook.status,
     ...(lastBackupMs === null ? {} : { last_backup_time: goTime(lastBackupMs) }),
     ...(host === null || sizes === null
       ? { store: { open: false } }
@@ -85,7 +85,7 @@ export function statusReport(
           },
           extensions: { names: host.extensionNames },
           mux: muxReport(config, host.network.stats),
-          network: { interfaces: networkReport(facts.process) },
+          network: { interfaces: networkReport(sources.process) },
           store: {
             ...storeReport(config, host, sizes, hasBegun),
             ...vacuumReport(vacuums),
@@ -104,7 +104,7 @@ function vacuumReport(vacuums: VacuumTimes | null): PlainObject {
   };
 }
 
-function httpReport({ config, boundAddress, httpThreads, queue }: StatusFacts): PlainObject {
+function httpReport({ config, boundAddress, httpThreads, queue }: StatusSources): PlainObject {
   return {
     ...(config.httpAllowOrigin === null ? {} : { allow_origin: config.httpAllowOrigin }),
     body_max: config.httpBodyBytesMax,
@@ -158,7 +158,7 @@ function muxReport({ raftAddress, nodeTls }: Config, stats: NetworkStats): Plain
   };
 }
 
-function nodeReport({ clock, startedMs, startedMonotonicMs }: StatusFacts): PlainObject {
+function nodeReport({ clock, startedMs, startedMonotonicMs }: StatusSources): PlainObject {
   return {
     current_time: goTime(clock.nowMs()),
     start_time: goTime(startedMs),

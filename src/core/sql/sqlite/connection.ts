@@ -130,14 +130,14 @@ export class Connection implements SqlConnection, Caller {
     if (cacheable) {
       const idle = this.#cache.take(sql, from);
       if (idle !== null) {
-        if (this.#mayReuse(idle)) return done({ statement: idle, tail: from + idle.facts.length });
+        if (this.#mayReuse(idle)) return done({ statement: idle, tail: from + idle.info.length });
         this.#finalize(idle);
       }
     }
     const first = this.#prepare(sql, from, cacheable);
     if (first.ok) {
       const { statement } = first.value;
-      if (statement === null || statement.readonly || !this.#guard.suspects(statement.facts.guardedChanges))
+      if (statement === null || statement.readonly || !this.#guard.suspects(statement.info.guardedChanges))
         return first;
       // The changes may be those of a module, which prepares its own statements at a virtual table's first use.
       this.#finalize(statement);
@@ -147,7 +147,7 @@ export class Connection implements SqlConnection, Caller {
     } else return first;
     const second = this.#prepare(sql, from, cacheable);
     if (!second.ok || second.value.statement?.readonly !== false) return second;
-    const refusal = this.#guard.refusal(second.value.statement.facts.guardedChanges);
+    const refusal = this.#guard.refusal(second.value.statement.info.guardedChanges);
     if (refusal === null) return second;
     this.#finalize(second.value.statement);
     return failed(refusal);
@@ -458,7 +458,7 @@ export class Connection implements SqlConnection, Caller {
    * guard can't tell its changes from those of a module.
    */
   #mayReuse(statement: Statement): boolean {
-    return statement.readonly || statement.facts.schemaChanges === this.#schemaChanges;
+    return statement.readonly || statement.info.schemaChanges === this.#schemaChanges;
   }
 
   /** Reads the schema again if another connection may have changed it. */

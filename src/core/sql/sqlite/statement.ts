@@ -12,7 +12,7 @@ export const bindScratchBytes = 16 * 1024;
 const nothing = new Uint8Array(0);
 
 /** Properties of a statement that are known once it is prepared. */
-export interface StatementFacts {
+export interface StatementInfo {
   readonly pointer: number;
   readonly kind: StatementKind;
   /** The statement's text as the cache's key. Empty if the statement must not be cached. */
@@ -28,7 +28,7 @@ export interface StatementFacts {
 
 /** A `sqlite3_stmt`. */
 export class Statement implements SqlStatement {
-  readonly facts: StatementFacts;
+  readonly info: StatementInfo;
   readonly pointer: number;
   readonly text: Uint8Array;
   readonly kind: StatementKind;
@@ -49,17 +49,17 @@ export class Statement implements SqlStatement {
   /** True if a watched statement has returned a row and may have more. `reset` ends it then. */
   #isUnfinished = false;
 
-  constructor(owner: Connection, facts: StatementFacts) {
+  constructor(owner: Connection, info: StatementInfo) {
     const { heap } = owner;
-    const { pointer, kind } = facts;
+    const { pointer, kind } = info;
     this.#owner = owner;
     this.#heap = heap;
     this.#exports = heap.exports;
     this.pointer = pointer;
     this.kind = kind;
-    this.facts = facts;
-    this.text = facts.text;
-    this.outsideTransaction = facts.outsideTransaction;
+    this.info = info;
+    this.text = info.text;
+    this.outsideTransaction = info.outsideTransaction;
     this.readonly = heap.exports.sqlite3_stmt_readonly(pointer) !== 0;
     const explain = heap.exports.sqlite3_stmt_isexplain(pointer);
     this.explain = explain === 1 || explain === 2 ? explain : 0;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { ClientService } from "../../../../src/core/server/answers/client-service.ts";
-import type { StatusFacts } from "../../../../src/core/server/answers/status-report.ts";
+import type { StatusSources } from "../../../../src/core/server/answers/status-report.ts";
 import type { StatementCall } from "../../../../src/core/service/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 
@@ -20,7 +20,7 @@ function callOf(baton: string): StatementCall {
 }
 
 test("a node that opens its store reports errors in bodies, but says nothing of open transactions", async () => {
-  const service = new ClientService({} as StatusFacts);
+  const service = new ClientService({} as StatusSources);
   const caller = { isClosed: () => false, remoteAddress: "", authorization: null };
   expect(await service.submit(callOf("nonsense"), caller)).toMatchObject({ status: 400, message: "unknown baton" });
   // The transaction may be committed: the client repeats its COMMIT because it got no answer.

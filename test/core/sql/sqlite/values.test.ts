@@ -131,7 +131,7 @@ test("bindings don't outlive a release", () => {
 
 test("columns tell name, declared type and table", () => {
   rows(writer, "CREATE TABLE typed(a VARCHAR(36), b TEXT, c); CREATE VIEW seen AS SELECT a AS x, b FROM typed");
-  const facts = (sql: string) => {
+  const info = (sql: string) => {
     const statement = prepare(writer, sql);
     statement.step();
     const columns = Array.from({ length: statement.columnCount() }, (_, at) => [
@@ -142,17 +142,17 @@ test("columns tell name, declared type and table", () => {
     statement.release();
     return columns;
   };
-  expect(facts("SELECT * FROM typed AS t")).toEqual([
+  expect(info("SELECT * FROM typed AS t")).toEqual([
     ["a", "VARCHAR(36)", "typed"],
     ["b", "TEXT", "typed"],
     ["c", null, "typed"],
   ]);
-  expect(facts('SELECT x, b, +b, 1 AS [ä"], CAST(x AS TEXT) FROM seen')).toEqual([
+  expect(info('SELECT x, b, +b, 1 AS [ä"], CAST(x AS TEXT) FROM seen')).toEqual([
     ["x", "VARCHAR(36)", "typed"],
     ["b", "TEXT", "typed"],
     ["+b", null, null],
     ['ä"', null, null],
     ["CAST(x AS TEXT)", null, null],
   ]);
-  expect(facts("INSERT INTO typed VALUES(1,2,3)")).toEqual([]);
+  expect(info("INSERT INTO typed VALUES(1,2,3)")).toEqual([]);
 });

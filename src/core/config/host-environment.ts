@@ -3,7 +3,7 @@ import type { RuntimePorts } from "../ports/mod.ts";
 import { memoryLimit } from "./memory-limit.ts";
 
 /** Facts about the program and its machine that the command line depends on. */
-export interface Facts {
+export interface HostEnvironment {
   /** The build: `v10.3.0`; a commit or `unknown`; the bundler (`none`, `esbuild`, `bun`). */
   readonly version: string;
   readonly commit: string;
@@ -26,7 +26,10 @@ export interface Facts {
 }
 
 /** Returns the facts about this process. */
-export function factsOf({ process: system, files }: Pick<RuntimePorts, "process" | "files">): Facts {
+export function hostEnvironmentOf({
+  process: system,
+  files,
+}: Pick<RuntimePorts, "process" | "files">): HostEnvironment {
   const { os, arch, runtime, cpus, machineMemoryBytes, runtimeBytes } = system;
   return {
     version: build.version,
