@@ -7,9 +7,9 @@ import process from "node:process";
 import {
   type ClosingTimes,
   type ConnectionInfo,
-  type HttpAnswer,
   type HttpApp,
   type HttpRequest,
+  type HttpResponse,
   responseOf,
   type ServeHttp,
   type ServerTls,
@@ -50,8 +50,8 @@ const chunkBytes = 64 * 1024;
 const mebibyte = 1024 * 1024;
 const headers = { "X-Rqlite-Version": "v1", "Access-Control-Allow-Methods": "OPTIONS, GET, POST" };
 const later = (delayMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delayMs));
-const text = (body: string): HttpAnswer => ({ status: 200, headers, body });
-const json = (value: unknown): HttpAnswer => text(JSON.stringify(value));
+const text = (body: string): HttpResponse => ({ status: 200, headers, body });
+const json = (value: unknown): HttpResponse => text(JSON.stringify(value));
 
 const sum = (bytes: Uint8Array): number => {
   let total = 0;
@@ -59,7 +59,7 @@ const sum = (bytes: Uint8Array): number => {
   return total;
 };
 
-async function whole(request: HttpRequest): Promise<HttpAnswer> {
+async function whole(request: HttpRequest): Promise<HttpResponse> {
   const bytes = new Uint8Array(await request.arrayBuffer());
   return json({ length: bytes.length, sum: sum(bytes) });
 }
@@ -67,14 +67,14 @@ async function whole(request: HttpRequest): Promise<HttpAnswer> {
 /** Resolves at the next request of `/go-on`. */
 let held = Promise.withResolvers<void>();
 
-function goOn(): HttpAnswer {
+function goOn(): HttpResponse {
   held.resolve();
   held = Promise.withResolvers();
   return text("gone on");
 }
 
 /** Reads the body in chunks. `isHeld`: it waits for `/go-on` after the first. */
-async function readChunks(request: HttpRequest, isHeld: boolean): Promise<HttpAnswer> {
+async function readChunks(request: HttpRequest, isHeld: boolean): Promise<HttpResponse> {
   const reader = request.body?.getReader();
   let length = 0;
   try {
@@ -92,7 +92,7 @@ async function readChunks(request: HttpRequest, isHeld: boolean): Promise<HttpAn
   return json({ length });
 }
 
-function download(bytes: number, breaksAt: number): HttpAnswer {
+function download(bytes: number, breaksAt: number): HttpResponse {
   let left = bytes;
   const body = new ReadableStream<Uint8Array>(
     {
@@ -115,7 +115,7 @@ function download(bytes: number, breaksAt: number): HttpAnswer {
 }
 
 /** Returns an answer that begins and never ends. */
-function silentStream(): HttpAnswer {
+function silentStream(): HttpResponse {
   const body = new ReadableStream<Uint8Array>({
     start: (controller) => controller.enqueue(new TextEncoder().encode("begun")),
     cancel: () => void stats.cancels++,
@@ -123,7 +123,7 @@ function silentStream(): HttpAnswer {
   return { status: 200, headers, body };
 }
 
-async function waitForLeaving(connection: ConnectionInfo, firstCheckMs: number): Promise<HttpAnswer> {
+async function waitForLeaving(connection: ConnectionInfo, firstCheckMs: number): Promise<HttpResponse> {
   stats.waiting++;
   if (firstCheckMs > 0) await later(firstCheckMs);
   for (let i = 0; i < 10_000 && !connection.isClosed(); i++) await later(5);
@@ -131,7 +131,7 @@ async function waitForLeaving(connection: ConnectionInfo, firstCheckMs: number):
   return text("waited");
 }
 
-async function answer(request: HttpRequest, connection: ConnectionInfo): Promise<HttpAnswer> {
+async function answer(request: HttpRequest, connection: ConnectionInfo): Promise<HttpResponse> {
   const question = request.url.indexOf("?");
   const path = request.url.slice(request.url.indexOf("/", 8), question < 0 ? undefined : question);
   const number = (name: string): number => Number(request.url.match(new RegExp(`[?&]${name}=(\\d+)`))?.[1] ?? 0);

@@ -4,7 +4,7 @@ import { get } from "node:http";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import type { RuntimePorts, WorkerHandle, Workers } from "../../src/core/ports/mod.ts";
-import { type NodeOutcome, NodeServer } from "../../src/core/server/mod.ts";
+import { type NodeExit, NodeServer } from "../../src/core/server/mod.ts";
 import type { Caller, ReadLevel, Service, StatementCall } from "../../src/core/service/mod.ts";
 import { plainOptions, type StatementEndpoint } from "../../src/core/sql/results/mod.ts";
 import { raftTimeouts } from "../cluster/raft-timeouts.ts";
@@ -176,7 +176,7 @@ async function raceForPort(ports: RuntimePorts, home: string): Promise<void> {
   const first = await Member.create(ports, join(home, "race-first"));
   const second = await Member.create(ports, join(home, "race-second"), first.http);
   const rival = second.create(ports, ["-http-threads=1"]);
-  const rivalStart = Promise.withResolvers<NodeOutcome>();
+  const rivalStart = Promise.withResolvers<NodeExit>();
   const workers: Workers = {
     start(role, data, events) {
       const thread = ports.workers.start(role, data, events);
@@ -243,8 +243,8 @@ async function readAfterSuspension(ports: RuntimePorts, home: string): Promise<v
   }
 }
 
-const stopped: NodeOutcome = { ok: true, value: null };
-const failureOf = (outcome: NodeOutcome): string => (outcome.ok ? "none" : outcome.error.type);
+const stopped: NodeExit = { ok: true, value: null };
+const failureOf = (outcome: NodeExit): string => (outcome.ok ? "none" : outcome.error.type);
 
 export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
   "three nodes are one cluster; one stops, misses a write and comes back to the same folder": async () => {

@@ -33,7 +33,7 @@ export const lacksMajority = signal(false);
 export const readsOwnCopy = signal(false);
 
 function repeatRequests(): void {
-  leaving.abort(new NoAnswer());
+  leaving.abort(new NoResponse());
   leaving = new AbortController();
 }
 
@@ -65,7 +65,7 @@ export class Refusal extends Error {
 }
 
 /** A request without a whole answer. It may have been carried out. */
-export class NoAnswer extends Error {
+export class NoResponse extends Error {
   constructor() {
     super("The node does not answer.");
   }
@@ -87,7 +87,7 @@ function leave(url: string): void {
   if (apiUrl.peek() !== url) repeatRequests();
 }
 
-/** Sends a request once, and reads its answer with `read`. After `NoAnswer` the next request goes to another member. */
+/** Sends a request once, and reads its answer with `read`. After `NoResponse` the next request goes to another member. */
 export async function send<T>(path: string, request: Request, read: (response: Response) => Promise<T>): Promise<T> {
   const { body, method = body === undefined ? "GET" : "POST", accept = "application/json", signal = null } = request;
   const isJson = body !== undefined && !(body instanceof Blob);
@@ -105,7 +105,7 @@ export async function send<T>(path: string, request: Request, read: (response: R
     const isSilence = error instanceof TypeError || (error instanceof DOMException && error.name === "TimeoutError");
     if (!isSilence) throw error;
     leave(url);
-    throw new NoAnswer();
+    throw new NoResponse();
   }
 }
 
@@ -129,7 +129,7 @@ export async function sendPatiently<T>(path: string, request: Request = {}): Pro
     } catch (error) {
       // The page says why the read waits, so it need not give up.
       if (isRead && lacksMajority.peek()) endMs = performance.now() + retryTimeoutMs;
-      const mayPass = error instanceof NoAnswer || (error instanceof Refusal && [408, 503].includes(error.status));
+      const mayPass = error instanceof NoResponse || (error instanceof Refusal && [408, 503].includes(error.status));
       if (!mayPass || performance.now() > endMs) throw error;
     }
     await pause(delayMs);

@@ -1,6 +1,6 @@
 /** Statements that go to a node in one request. */
 import type { Row } from "../../core/tabular/writing/mod.ts";
-import { NoAnswer, pause, sendOnce, sendPatiently } from "./connection.ts";
+import { NoResponse, pause, sendOnce, sendPatiently } from "./connection.ts";
 
 export interface Result {
   readonly columns?: readonly string[];
@@ -13,7 +13,7 @@ export interface Result {
   readonly time?: number;
 }
 
-export interface Answer {
+export interface ApiResponse {
   readonly results?: readonly Result[];
   readonly error?: string;
 }
@@ -41,7 +41,7 @@ export const parametersOf = ({ rowsMax, valueBytesMax, timeoutMs }: Limits): str
   ].join("&");
 
 /** Returns the results of an answer. Throws if the request has failed as a whole. */
-export function resultsOf({ results = [], error }: Answer): readonly Result[] {
+export function resultsOf({ results = [], error }: ApiResponse): readonly Result[] {
   if (error !== undefined) throw new Error(error);
   return results;
 }
@@ -56,7 +56,7 @@ export function succeeded(results: readonly Result[]): readonly Result[] {
 export async function read(statements: readonly string[], limits: Limits = {}): Promise<readonly Result[]> {
   if (statements.length === 0) return [];
   for (let attempts = 1; ; attempts++) {
-    const answer = await sendPatiently<Answer>(`db/query?timings&${parametersOf(limits)}`, {
+    const answer = await sendPatiently<ApiResponse>(`db/query?timings&${parametersOf(limits)}`, {
       body: statements,
       signal: limits.signal,
     });
@@ -83,6 +83,6 @@ export async function run(
   try {
     return resultsOf(await sendOnce(path, { body: statements, signal: limits.signal }));
   } catch (error) {
-    throw error instanceof NoAnswer ? new Error(unknownOutcome) : error;
+    throw error instanceof NoResponse ? new Error(unknownOutcome) : error;
   }
 }

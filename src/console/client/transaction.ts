@@ -1,6 +1,6 @@
 /** Writes in an open transaction. Its requests are numbered, so any member may get them again without doubling them. */
 import { pause, Refusal, sendOnce, sendPatiently } from "./connection.ts";
-import { type Answer, type Result, resultsOf, succeeded, unknownOutcome } from "./statements.ts";
+import { type ApiResponse, type Result, resultsOf, succeeded, unknownOutcome } from "./statements.ts";
 
 /** Characters in one request. The smallest nodes take bodies of 2 MiB. */
 const batchLengthMax = 400_000;
@@ -33,7 +33,7 @@ async function attempt(statements: readonly string[], isGood: Check, signal?: Ab
   const results: Result[] = [];
   try {
     for (const body of batchesOf(statements)) {
-      const answer = await sendPatiently<Answer>(next("db/execute"), { body, signal });
+      const answer = await sendPatiently<ApiResponse>(next("db/execute"), { body, signal });
       seq++;
       results.push(...succeeded(resultsOf(answer)));
     }
@@ -46,7 +46,7 @@ async function attempt(statements: readonly string[], isGood: Check, signal?: Ab
     throw error;
   }
   if (!isGood(results)) return rollBack().then(() => results);
-  const answer = await sendPatiently<Answer>(next("db/transaction/commit"), { method: "POST" }).catch((error) => {
+  const answer = await sendPatiently<ApiResponse>(next("db/transaction/commit"), { method: "POST" }).catch((error) => {
     throw error instanceof Refusal && error.status === 409 ? error : new Error(unknownOutcome);
   });
   seq++;

@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useLayoutEffect } from "preact/hooks";
-import { apiUrl, database, inDatabase, NoAnswer, send } from "../client/connection.ts";
+import { apiUrl, database, inDatabase, NoResponse, send } from "../client/connection.ts";
 import { may } from "../client/session.ts";
 import { resultsOf, succeeded, unknownOutcome } from "../client/statements.ts";
 import { type Backup, backupFile, takeBackup } from "../files/chosen-file.ts";
@@ -76,7 +76,7 @@ async function restore({ file }: Backup): Promise<void> {
     succeeded(resultsOf(JSON.parse((await response.text()) || "{}")));
     return response.headers.get("X-Quolite-Warning");
   }).catch((error) => {
-    throw error instanceof NoAnswer ? new Error(unknownOutcome) : error;
+    throw error instanceof NoResponse ? new Error(unknownOutcome) : error;
   });
   close();
   notify(`Loaded ${file.name}${warning === null ? "" : `. Warning: ${warning}`}`, warning !== null);

@@ -11,7 +11,7 @@ import {
   sourceOf,
 } from "../../core/tabular/reading/mod.ts";
 import { tableNameOf } from "../../core/tabular/writing/mod.ts";
-import { NoAnswer, sendOnce } from "../client/connection.ts";
+import { NoResponse, sendOnce } from "../client/connection.ts";
 import { unknownOutcome } from "../client/statements.ts";
 import { useAction } from "../parts/action.ts";
 import { Button, Fault } from "../parts/controls.tsx";
@@ -70,7 +70,7 @@ async function store(file: File, source: Source, table: string, choices: Choices
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(given)) if (value !== undefined) query.set(name, String(value));
   const { rows } = await sendOnce<{ rows: number }>(`db/import?${query}`, { body: file }).catch((error) => {
-    throw error instanceof NoAnswer ? new Error(unknownOutcome) : error;
+    throw error instanceof NoResponse ? new Error(unknownOutcome) : error;
   });
   await loadSchema();
   const name = tableNamed(table)?.name ?? table;

@@ -9,7 +9,7 @@ export interface Count {
   readonly isExact: boolean;
 }
 
-interface TablesAnswer {
+interface TablesResponse {
   readonly tables: readonly { readonly name: string; readonly rows: number | null; readonly rows_exact: boolean }[];
 }
 
@@ -37,7 +37,7 @@ function mark(names: readonly string[]): void {
 
 async function count(names: readonly string[]): Promise<void> {
   const isFew = names.length < Math.min(20, tables.peek()?.length ?? 0) && !names.some((name) => name.includes(","));
-  const answer = await sendPatiently<TablesAnswer>(
+  const answer = await sendPatiently<TablesResponse>(
     `db/tables${isFew ? `?tables=${encodeURIComponent(names.join())}` : ""}`,
   );
   const old = counts.peek();

@@ -1,6 +1,6 @@
 import type { ImportData, ImportOptions, ImportResult } from "./database.ts";
 import { failure, refusalCode } from "./failure.ts";
-import type { ImportAnswer } from "./transport.ts";
+import type { ImportResponse } from "./transport.ts";
 
 const codes: Readonly<Record<number, string>> = {
   400: "FILE_INVALID",
@@ -24,7 +24,7 @@ export function importPath(table: string, data: ImportData, { signal: _, ...choi
 }
 
 /** Returns the result in an answer of `/db/import`, or throws its error. */
-export function importResult(answer: ImportAnswer): ImportResult {
+export function importResult(answer: ImportResponse): ImportResult {
   if ("result" in answer) return answer.result;
   throw failure(
     codes[answer.status] ?? refusalCode(answer.status, answer.message),

@@ -20,7 +20,7 @@ export {
   type EventSource,
   eventsOf,
   formatOf,
-  type ImportAnswer,
+  type ImportResponse,
   type NodeEvent,
   type Transport,
   withDatabase,

@@ -14,7 +14,7 @@ export interface Transport {
   /** Yields events, as many as have come. Ends with `close`. */
   events(source: EventSource, signal: AbortSignal | null): AsyncIterable<readonly NodeEvent[]>;
   /** Answers a request for `/db/import`. */
-  import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportAnswer>;
+  import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportResponse>;
   /** Answers a call of `Database.fetch`. */
   answer(asked: Request | URL | string, options?: RequestInit): Promise<Response>;
   /** Changes the list of named databases. */
@@ -50,7 +50,7 @@ export type NodeEvent = { readonly id?: string } & (
 );
 
 /** An answer of `/db/import`. */
-export type ImportAnswer = { readonly result: ImportResult } | { readonly status: number; readonly message: string };
+export type ImportResponse = { readonly result: ImportResult } | { readonly status: number; readonly message: string };
 
 /** Returns a path or a URL for a named database. */
 export function withDatabase(address: string, name: string | null): string {

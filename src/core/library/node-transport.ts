@@ -11,8 +11,8 @@ import {
   failure,
   formatOf,
   type HranaRequest,
-  type ImportAnswer,
   type ImportData,
+  type ImportResponse,
   type NodeEvent,
   refusalCode,
   type SqlParameters,
@@ -217,7 +217,7 @@ export class NodeTransport implements Transport {
     );
   }
 
-  async import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportAnswer> {
+  async import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportResponse> {
     const options = { method: "POST", body: data, signal, duplex: "half" } as RequestInit;
     const own = withOwnBody(new Request(`http://localhost${withDatabase(path, this.#name)}`, options));
     const { status, body } = await (await this.#node.httpApp()).importAs(callerUntil(signal), own);

@@ -24,20 +24,21 @@ export interface HttpRequest {
 }
 
 /** The parts of a `Response`. Answers with equal headers should share one frozen object, since adapters cache by it. */
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array> | null;
 }
 
 /** Returns the same as an object of the web's API. */
-export const responseOf = ({ status, headers, body }: HttpAnswer): Response => new Response(body, { status, headers });
+export const responseOf = ({ status, headers, body }: HttpResponse): Response =>
+  new Response(body, { status, headers });
 
 /** An app that a server serves. Hono apps have this `fetch`. */
 export interface HttpApp {
   readonly fetch: (request: Request, connection: ConnectionInfo) => Response | Promise<Response>;
   /** Answers frequent requests without making a `Request` and a `Response`. Returns null if `fetch` has to answer. */
-  readonly fastPath: (request: HttpRequest, connection: ConnectionInfo) => HttpAnswer | Promise<HttpAnswer> | null;
+  readonly fastPath: (request: HttpRequest, connection: ConnectionInfo) => HttpResponse | Promise<HttpResponse> | null;
 }
 
 /** Answers a request for which the runtime has already created a `Request`. */
@@ -45,7 +46,7 @@ export function answerRequest(
   app: HttpApp,
   request: Request & HttpRequest,
   connection: ConnectionInfo,
-  toResponse: (answer: HttpAnswer) => Response = responseOf,
+  toResponse: (answer: HttpResponse) => Response = responseOf,
 ): Response | Promise<Response> {
   const answer = app.fastPath(request, connection);
   return answer === null ? app.fetch(request, connection) : andThen(answer, toResponse);

@@ -41,9 +41,9 @@ export {
   type ClientLimits,
   type ClosingTimes,
   type ConnectionInfo,
-  type HttpAnswer,
   type HttpApp,
   type HttpRequest,
+  type HttpResponse,
   type HttpServer,
   type HttpServerOptions,
   type HttpsOptions,
@@ -84,7 +84,7 @@ export {
 } from "./sftp.ts";
 export type { VerifyEd25519 } from "./signatures.ts";
 export type { Completed, OpenTerminal, Terminal, TerminalInput, TerminalOptions } from "./terminal.ts";
-export { type FileAnswer, startFilesWorker, ThreadFiles } from "./thread-files.ts";
+export { type FileReply, startFilesWorker, ThreadFiles } from "./thread-files.ts";
 export type {
   WorkerEvents,
   WorkerHandle,

@@ -5,7 +5,7 @@ import { FileError, type Files } from "./files.ts";
 import type { WorkerHandle, Workers } from "./workers.ts";
 
 /** The thread's answer to a call. Answers come in the order of the calls. */
-export type FileAnswer =
+export type FileReply =
   | { readonly type: "done"; readonly result: unknown }
   /** `code`: of a `FileError`, or null. */
   | { readonly type: "refused"; readonly code: string | null; readonly message: string };
@@ -14,7 +14,7 @@ export type FileAnswer =
 const idleMs = 10_000;
 
 /** Returns the program of the thread for slow disks. `post` sends the answers. */
-export function startFilesWorker(files: Files, post: (answer: FileAnswer) => void): (call: FileCall) => void {
+export function startFilesWorker(files: Files, post: (answer: FileReply) => void): (call: FileCall) => void {
   const run = fileCalls(files);
   return (call) => {
     try {
@@ -57,7 +57,7 @@ export class ThreadFiles {
 
   #start(): WorkerHandle {
     const thread = this.#workers.start("files", null, {
-      message: (message) => this.#receive(message as FileAnswer),
+      message: (message) => this.#receive(message as FileReply),
       exit: (error) => {
         if (this.#thread === thread) this.#ended(error);
       },
@@ -65,7 +65,7 @@ export class ThreadFiles {
     return thread;
   }
 
-  #receive(answer: FileAnswer): void {
+  #receive(answer: FileReply): void {
     const call = this.#pending.shift();
     if (answer.type === "refused") {
       call?.reject(answer.code === null ? new Error(answer.message) : new FileError(answer.code, answer.message));

@@ -3,9 +3,9 @@ import type { Config } from "../config/mod.ts";
 import {
   type Clock,
   type Files,
-  type HttpAnswer,
   type HttpApp,
   type HttpRequest,
+  type HttpResponse,
   privateBytes,
   responseOf,
   type Timers,
@@ -39,7 +39,7 @@ const waitingMax = 256;
 const begunAtOnceMax = 8;
 const shortBytesMax = 16 * 1024;
 
-const refusal: HttpAnswer = Object.freeze({
+const refusal: HttpResponse = Object.freeze({
   status: 503,
   headers: Object.freeze({ "Content-Type": "text/plain; charset=utf-8", "Retry-After": "1" }),
   body: "not enough memory for more requests\n",

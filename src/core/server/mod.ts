@@ -1,5 +1,5 @@
 /** server: builds one node from the other rooms, starts and stops it. */
 export type { NodeSizes } from "../cluster/host/mod.ts";
-export { type NodeFailure, type NodeOutcome, NodeServer, type NodeServerOptions } from "./node-server.ts";
+export { type NodeExit, type NodeFailure, NodeServer, type NodeServerOptions } from "./node-server.ts";
 export { repairNode } from "./repair.ts";
 export { storeSources } from "./store-sources.ts";

@@ -92,7 +92,7 @@ export interface NodeFailure {
   readonly message: string;
 }
 
-export type NodeOutcome = Outcome<null, NodeFailure>;
+export type NodeExit = Outcome<null, NodeFailure>;
 
 /**
  * One run of a node, from `start` to `stop`. For another run on the same data folder, create another `NodeServer`. Several can
@@ -119,8 +119,8 @@ export class NodeServer {
   readonly #stopping = new AbortController();
   /** Aborted once the host is closed: ends what is still waited for. */
   readonly #closing = new AbortController();
-  readonly #started = Promise.withResolvers<NodeOutcome>();
-  readonly #ended = Promise.withResolvers<NodeOutcome>();
+  readonly #started = Promise.withResolvers<NodeExit>();
+  readonly #ended = Promise.withResolvers<NodeExit>();
   #state: "new" | "running" | "stopping" | "failing" = "new";
   /** Settles once ports and data folder are open, or the start has failed. */
   #opening: Promise<void> = Promise.resolve();
@@ -215,12 +215,12 @@ export class NodeServer {
   }
 
   /** Settles once the node has stopped, whether by `stop` or by a failure. */
-  get ended(): Promise<NodeOutcome> {
+  get ended(): Promise<NodeExit> {
     return this.#ended.promise;
   }
 
   /** Resolves once the node is in its cluster and answers requests. After an error the node has stopped. */
-  start(): Promise<NodeOutcome> {
+  start(): Promise<NodeExit> {
     assert(this.#state === "new", "a node starts once");
     this.#state = "running";
     this.#opening = this.#open().then(
@@ -235,7 +235,7 @@ export class NodeServer {
    * leaves the cluster if configured, and closes the data folder. An error says that the node stopped without leaving
    * its cluster, or that it had failed before.
    */
-  stop(): Promise<NodeOutcome> {
+  stop(): Promise<NodeExit> {
     if (this.#state === "new" || this.#state === "running") {
       this.#state = "stopping";
       this.#stopping.abort();
@@ -514,7 +514,7 @@ export class NodeServer {
   }
 
   /** Unlocks the data folder only after the threads have ended, as they may still write. A busy one may end after the node. */
-  async #release(end: NodeOutcome): Promise<void> {
+  async #release(end: NodeExit): Promise<void> {
     this.#closing.abort();
     const unlock = (): void => this.#folder?.unlock();
     try {

@@ -2,8 +2,8 @@ import { andThen } from "../../core/base/mod.ts";
 import {
   type ClosingTimes,
   delay,
-  type HttpAnswer,
   type HttpApp,
+  type HttpResponse,
   type PortSharing,
   type Timers,
 } from "../../core/ports/mod.ts";
@@ -59,7 +59,7 @@ export class DrainingApp implements HttpApp {
   }
 }
 
-const lastAnswer = ({ headers, ...rest }: HttpAnswer): HttpAnswer => ({
+const lastAnswer = ({ headers, ...rest }: HttpResponse): HttpResponse => ({
   ...rest,
   headers: { ...headers, Connection: "close" },
 });

@@ -1,4 +1,4 @@
-import type { HttpAnswer, HttpApp, HttpRequest } from "../../core/ports/mod.ts";
+import type { HttpApp, HttpRequest, HttpResponse } from "../../core/ports/mod.ts";
 import type { ClientSocket, PeerCalls } from "../shared/mod.ts";
 import type { ConnectionGuard, GuardedRequest, GuardedResponse } from "./connection-guard.ts";
 import { LibraryFeed } from "./library-feed.ts";
@@ -37,7 +37,7 @@ const restMsMax = 50;
 const http2Preface = "PRI * HTTP/2.0\r\n";
 
 const arrived: GuardedRequest = { complete: true, httpVersion: "1.1", headers: {} };
-const failure: HttpAnswer = { status: 500, headers: {}, body: null };
+const failure: HttpResponse = { status: 500, headers: {}, body: null };
 
 /**
  * A client's connection in HTTP/1.1. A plain request with a short body goes straight to the app's shortcut, and its answer straight to
@@ -81,7 +81,7 @@ export class Http1Connection implements GuardedResponse {
     this.socket.write(this.#parts.http.Buffer.from("HTTP/1.1 100 Continue\r\n\r\n"));
   }
 
-  writeHead(status: number, headers: HttpAnswer["headers"]): { end(body: string): void } {
+  writeHead(status: number, headers: HttpResponse["headers"]): { end(body: string): void } {
     return { end: (body) => this.#send({ status, headers, body }) };
   }
 
@@ -167,7 +167,7 @@ export class Http1Connection implements GuardedResponse {
     }
   }
 
-  readonly #send = (answer: HttpAnswer): void => {
+  readonly #send = (answer: HttpResponse): void => {
     const { socket } = this;
     const { http } = this.#parts;
     const isLast = this.#head?.isLast === true || answer.headers["Connection"] === "close" || this.#isSilent();

@@ -1,4 +1,4 @@
-import { asksForWebSocket, type HttpAnswer } from "../../core/ports/mod.ts";
+import { asksForWebSocket, type HttpResponse } from "../../core/ports/mod.ts";
 import type { ClientSocket } from "../shared/mod.ts";
 import type { HttpCalls } from "./node-http.ts";
 
@@ -70,7 +70,7 @@ interface HeadStart {
 }
 
 /** The last one for each object that answers share. */
-const starts = new WeakMap<HttpAnswer["headers"], HeadStart>();
+const starts = new WeakMap<HttpResponse["headers"], HeadStart>();
 
 /**
  * Returns the pieces of an answer, or null if a header is not valid. A stream has to follow in chunks. `isLast`: the connection is
@@ -78,7 +78,7 @@ const starts = new WeakMap<HttpAnswer["headers"], HeadStart>();
  */
 export function writeAnswer(
   calls: HttpCalls,
-  answer: HttpAnswer,
+  answer: HttpResponse,
   isLast: boolean,
 ): readonly Uint8Array<ArrayBuffer>[] | null {
   const { body } = answer;
@@ -111,7 +111,7 @@ export async function sendChunks(calls: HttpCalls, socket: ClientSocket, reader:
   socket.write(calls.Buffer.from(`0${headEnd}`));
 }
 
-function headStartOf(calls: HttpCalls, { status, headers }: HttpAnswer, isLast: boolean): HeadStart | null {
+function headStartOf(calls: HttpCalls, { status, headers }: HttpResponse, isLast: boolean): HeadStart | null {
   const second = Math.floor(calls.clock.nowMs() / 1000);
   const known = starts.get(headers);
   if (known?.second === second && known.status === status && known.isLast === isLast) return known;

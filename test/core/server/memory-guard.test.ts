@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import type { ConnectionInfo, HttpAnswer, HttpApp, HttpRequest } from "../../../src/core/ports/mod.ts";
+import type { ConnectionInfo, HttpApp, HttpRequest, HttpResponse } from "../../../src/core/ports/mod.ts";
 import { MemoryGuard, memoryGuardFor } from "../../../src/core/server/memory-guard.ts";
 import { FaultyFiles } from "../../sim/faulty-files.ts";
 import { VirtualTime } from "../cdc/virtual-time.ts";
@@ -24,7 +24,7 @@ let collectionMs: number;
 let collectingMs: number;
 /** Number of times that the other threads were told to collect theirs. */
 let collectedInThreads: number;
-let finish: (answer: HttpAnswer) => void;
+let finish: (answer: HttpResponse) => void;
 let app: HttpApp;
 
 const use = (kb: number): void => files.put("/proc/self/status", Buffer.from(`VmRSS:\t9 kB\nRssAnon:\t  ${kb} kB\n`));

@@ -1,7 +1,7 @@
 import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
 import { FileFault } from "../../tabular/reading/mod.ts";
 import { csvLine, jsonObjects, type Row } from "../../tabular/writing/mod.ts";
-import { type Answer, contentTypes, type RouteContext, textError } from "../http/mod.ts";
+import { type ApiResponse, contentTypes, type RouteContext, textError } from "../http/mod.ts";
 import { chosen, isLosslessIn, markOf } from "./import-options.ts";
 import { ResultSplitter } from "./result-splitter.ts";
 
@@ -66,8 +66,8 @@ async function* piecesOf(
 /** Answers a query as CSV or NDJSON. An error after the first pieces cuts the answer off, so that no client takes it for whole. */
 export async function exportRows(
   context: RouteContext,
-  run: (context: RouteContext) => Answer | Promise<Answer>,
-): Promise<Answer> {
+  run: (context: RouteContext) => ApiResponse | Promise<ApiResponse>,
+): Promise<ApiResponse> {
   let csv: CsvForm | null = null;
   let isLossless: boolean;
   try {

@@ -1,6 +1,6 @@
 import { addedKey, type Choices, creationOf, FileFault, planFor, sourceOf, survey } from "../../tabular/reading/mod.ts";
 import {
-  type Answer,
+  type ApiResponse,
   bodyFaultAnswer,
   jsonAnswer,
   type RouteContext,
@@ -27,7 +27,7 @@ async function store(
   choices: Choices,
   context: RouteContext,
   budget: ImportBudget,
-): Promise<Answer> {
+): Promise<ApiResponse> {
   const { config, parameters } = context;
   const table = query.get("table") ?? "";
   const head = file.subarray(0, 512);
@@ -56,7 +56,7 @@ async function store(
   return jsonAnswer(JSON.stringify(report, null, parameters.pretty ? 4 : 0));
 }
 
-async function receive(request: Request, context: RouteContext): Promise<Answer> {
+async function receive(request: Request, context: RouteContext): Promise<ApiResponse> {
   const { config, bodyMemory, target, parameters } = context;
   const query = new URLSearchParams(target.rawQuery ?? "");
   if (!/^[^\0]+$/.test(query.get("table") ?? "")) return textError(400, "the parameter table is missing");
@@ -77,7 +77,7 @@ async function receive(request: Request, context: RouteContext): Promise<Answer>
 }
 
 /** Stores the file in a request's body in a table, all rows or none. */
-export const importBody = (request: Request, context: RouteContext): Promise<Answer> =>
+export const importBody = (request: Request, context: RouteContext): Promise<ApiResponse> =>
   receive(request, context).catch((error: unknown) => {
     if (error instanceof ImportEnd) return error.answer;
     if (error instanceof FileFault) return textError(400, error.message);

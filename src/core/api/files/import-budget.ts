@@ -1,13 +1,13 @@
 import { Reservation } from "../../base/mod.ts";
 import { endOfTurn } from "../../ports/mod.ts";
 import { FileFault, type Work } from "../../tabular/reading/mod.ts";
-import { type Answer, bodyFaultAnswer, type RouteContext } from "../http/mod.ts";
+import { type ApiResponse, bodyFaultAnswer, type RouteContext } from "../http/mod.ts";
 
 /** Ends an import with an answer. */
 export class ImportEnd extends FileFault {
-  readonly answer: Answer;
+  readonly answer: ApiResponse;
 
-  constructor(answer: Answer) {
+  constructor(answer: ApiResponse) {
     super("the import has ended");
     this.answer = answer;
   }

@@ -1,7 +1,7 @@
 import { freeBytes, joinBytes, type Reservation } from "../../base/mod.ts";
 import { hasOpenTransaction, summaryOf } from "../../sql/request/mod.ts";
 import type { HranaError } from "../../sql/results/mod.ts";
-import type { Answer, Bytes } from "../http/mod.ts";
+import type { ApiResponse, Bytes } from "../http/mod.ts";
 
 /** Beginning of a cursor's last line if all went well. */
 export const cursorEnd = '{"type":"replication_index"';
@@ -19,7 +19,7 @@ export function responseTooLarge(pipeline: Bytes): HranaError {
 
 /** Returns the bytes of an answer. Null: it is a stream of more than `bytesMax`, or `memory` has no room for it. */
 export async function wholeAnswer(
-  body: Answer["body"],
+  body: ApiResponse["body"],
   memory: Reservation,
   bytesMax: number,
 ): Promise<Uint8Array | null> {
@@ -50,7 +50,7 @@ export class AnswerText {
   /** Length of the text that is known to have no line feed. */
   #searched = 0;
 
-  constructor(body: Answer["body"]) {
+  constructor(body: ApiResponse["body"]) {
     if (body instanceof ReadableStream) this.#reader = body.getReader();
     else if (body instanceof Uint8Array) this.#text = this.#decoder.decode(body);
     else this.#text = body ?? "";

@@ -2,16 +2,16 @@ import { done, failed, joinBytes, type Outcome, type Reservation } from "../../b
 import { hasOpenTransaction, isResting, textOf, textsLengthMax } from "../../sql/request/mod.ts";
 import { emptyResult, type HranaFormat } from "../../sql/results/mod.ts";
 import { readTransactionVerb, WordReader } from "../../sql/words/mod.ts";
-import type { Answer, Bytes } from "../http/mod.ts";
+import type { ApiResponse, Bytes } from "../http/mod.ts";
 import { AnswerText, cursorEnd, responseTooLarge, wholeAnswer } from "./answer-text.ts";
 import { type ClientRequest, withTexts } from "./client-message.ts";
 import { noTexts } from "./stored-texts.ts";
 
 /** The JSON of a response, as a text or in UTF-8, or that of an error. */
-export type SocketReply = Outcome<string | Uint8Array>;
+export type SocketResponse = Outcome<string | Uint8Array>;
 
 /** Runs the body of an HTTP request. `always`: also if the client has left. */
-export type RunBody = (format: HranaFormat, body: Bytes, always?: "always") => Promise<Answer>;
+export type RunBody = (format: HranaFormat, body: Bytes, always?: "always") => Promise<ApiResponse>;
 
 /** A request with the stored SQL texts that it names, and its memory, which grows by the response. */
 export interface SocketRequest {
@@ -69,7 +69,7 @@ export class SocketStream {
   }
 
   /** Answers a request. The previous request must have its answer. */
-  async answer(asked: SocketRequest): Promise<SocketReply> {
+  async answer(asked: SocketRequest): Promise<SocketResponse> {
     const { request } = asked;
     const { type } = request;
     if (type === "fetch_cursor")
@@ -88,7 +88,7 @@ export class SocketStream {
   }
 
   /** Copies stored texts into the request. If it names them too often for that, the stream stores them while it runs. */
-  async #runSql({ request, texts, memory }: SocketRequest): Promise<SocketReply> {
+  async #runSql({ request, texts, memory }: SocketRequest): Promise<SocketResponse> {
     const isCursor = request.type === "open_cursor";
     if (isCursor) await this.#closeCursor();
     const inlined = texts.size === 0 ? request.json : withTexts(request.json, texts, textsLengthMax);
@@ -103,7 +103,7 @@ export class SocketStream {
   }
 
   /** Replaces the texts that are stored on the stream. Returns the error, or null. */
-  async #storeTexts(texts: SocketRequest["texts"]): Promise<SocketReply | null> {
+  async #storeTexts(texts: SocketRequest["texts"]): Promise<SocketResponse | null> {
     const requests = [
       ...this.#textIds.map((id) => ({ type: "close_sql", sql_id: id })),
       ...[...texts].map(([id, sql]) => ({ type: "store_sql", sql_id: id, sql })),
@@ -123,7 +123,7 @@ export class SocketStream {
     return enclosed(`{"baton":${JSON.stringify(this.#baton)},"requests":[`, request, "]}");
   }
 
-  async #execute(request: Uint8Array, memory: Reservation): Promise<SocketReply> {
+  async #execute(request: Uint8Array, memory: Reservation): Promise<SocketResponse> {
     const { status, body } = await this.#run("pipeline", this.#pipelineOf(request));
     const json = await wholeAnswer(body, memory, this.#responseBytesMax);
     // The next baton is lost, too.
@@ -141,7 +141,7 @@ export class SocketStream {
   }
 
   /** Answers a request on a transaction that the server has ended. */
-  #afterLoss(request: Uint8Array, lost: string): SocketReply {
+  #afterLoss(request: Uint8Array, lost: string): SocketResponse {
     const ending = endingIn(request);
     if (ending !== null) this.#lost = null;
     // Nothing is left to roll back.
@@ -149,7 +149,7 @@ export class SocketStream {
   }
 
   /** Returns the reply to a request that has failed as a whole. The status 400 ends the stream's state. */
-  #failed(status: number, error: string): SocketReply {
+  #failed(status: number, error: string): SocketResponse {
     if (status === 400 && this.#hasState) {
       this.#lost = error;
       this.#baton = null;
@@ -157,7 +157,7 @@ export class SocketStream {
     return failed(error);
   }
 
-  async #openCursor(request: Uint8Array): Promise<SocketReply> {
+  async #openCursor(request: Uint8Array): Promise<SocketResponse> {
     // The request has the batch. The baton comes first, where the node looks for it, and last, to override one of the client.
     const baton = `"baton":${JSON.stringify(this.#baton)}`;
     const members = request.subarray(request.indexOf(0x7b) + 1, -1);
@@ -171,7 +171,7 @@ export class SocketStream {
   }
 
   /** Returns up to `count` entries, and fewer once the response has `entriesLengthMax`. */
-  async #fetch(count: number): Promise<SocketReply> {
+  async #fetch(count: number): Promise<SocketResponse> {
     if (this.#cursor === null) return failed(errorText("CURSOR_NOT_OPEN", "the cursor is not open"));
     const entries: string[] = [];
     let length = 0;
@@ -202,7 +202,7 @@ function hasAt(bytes: Uint8Array, at: number, ascii: string): boolean {
 export const enclosed = (head: string, middle: Uint8Array, end: string): Bytes =>
   joinBytes([encoder.encode(head), middle, encoder.encode(end)]);
 
-const responseTo = (type: string): SocketReply => done(JSON.stringify({ type }));
+const responseTo = (type: string): SocketResponse => done(JSON.stringify({ type }));
 
 const rolledBack = JSON.stringify({ type: "execute", result: emptyResult });
 

@@ -3,7 +3,7 @@ import type { HttpRequest } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import type { HranaError, HranaFormat } from "../../sql/results/mod.ts";
 import {
-  type Answer,
+  type ApiResponse,
   admit,
   type Bytes,
   boundText,
@@ -34,7 +34,12 @@ const decoder = new TextDecoder();
 export type HranaContext = Pick<RouteContext, "service" | "config" | "parameters" | "caller">;
 
 /** Runs the requests in a body that was read. */
-export type SubmitBody = (format: HranaFormat, body: Bytes, access: Access, context: RouteContext) => Promise<Answer>;
+export type SubmitBody = (
+  format: HranaFormat,
+  body: Bytes,
+  access: Access,
+  context: RouteContext,
+) => Promise<ApiResponse>;
 
 /** Runs the requests in a body of one of libSQL's clients, and returns their results. `submit` knows the body's encoding. */
 export async function submitHrana(
@@ -42,7 +47,7 @@ export async function submitHrana(
   request: HttpRequest,
   context: RouteContext,
   submit: SubmitBody = submitBody,
-): Promise<Answer> {
+): Promise<ApiResponse> {
   const { config, bodyMemory } = context;
   const access = await accessOf(context);
   if (!access.ok) return access.error;
@@ -61,7 +66,7 @@ interface Access {
 }
 
 /** Returns what the caller may do. The error is the answer to a caller who may not even read. */
-export async function accessOf(context: HranaContext): Promise<Outcome<Access, Answer>> {
+export async function accessOf(context: HranaContext): Promise<Outcome<Access, ApiResponse>> {
   let entry = await admit(context, ["query", "execute"]);
   if (entry.ok) return done({ endpoint: "request", parameters: entry.value });
   if (entry.error === "deny") entry = await admit(context, ["query"]);
@@ -81,7 +86,7 @@ export async function submitBody(
   { endpoint, parameters }: Access,
   { service, config, caller }: HranaContext,
   protobufRows = false,
-): Promise<Answer> {
+): Promise<ApiResponse> {
   const { query } = parameters.requestOptions;
   const options = protobufRows ? { ...query.options, protobufRows } : query.options;
   const requestOptions = { ...query, options, level: "linearizable", redirect: false } as const;
@@ -90,7 +95,7 @@ export async function submitBody(
   return answerOf(reply, format);
 }
 
-function answerOf(reply: Reply, format: HranaFormat): Answer {
+function answerOf(reply: Reply, format: HranaFormat): ApiResponse {
   switch (reply.type) {
     case "json":
     case "stream":
@@ -109,7 +114,7 @@ function answerOf(reply: Reply, format: HranaFormat): Answer {
 }
 
 /** Returns the answer to a request that failed as a whole. On a stream of its own, the error may be that of its statement. */
-function failedAnswer(body: Bytes, format: HranaFormat): Answer {
+function failedAnswer(body: Bytes, format: HranaFormat): ApiResponse {
   if (format !== "single") return { status: 400, headers: jsonHeaders, body };
   const { code, message }: HranaError = JSON.parse(decoder.decode(body));
   if (retryLater.has(code)) return { status: 503, headers: retryHeaders, body };
@@ -130,7 +135,7 @@ function refusalCode(authorization: string | null): string {
 }
 
 /** Returns the answer with an error. Some clients read `error`, others `message`. */
-export function errorAnswer(status: keyof typeof codes, message: string, code: string = codes[status]): Answer {
+export function errorAnswer(status: keyof typeof codes, message: string, code: string = codes[status]): ApiResponse {
   const body = JSON.stringify({ message, code, error: message });
   return { status, headers: status === 503 ? retryHeaders : jsonHeaders, body };
 }

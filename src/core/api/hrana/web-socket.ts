@@ -17,8 +17,8 @@ import {
   enclosed,
   errorText,
   type RunBody,
-  type SocketReply,
   type SocketRequest,
+  type SocketResponse,
   SocketStream,
 } from "./socket-stream.ts";
 import { noTexts, SocketTexts } from "./stored-texts.ts";
@@ -406,14 +406,14 @@ class HranaWebSocket implements WebSocketListener {
   }
 
   /** Sends a reply after the answer to `hello`. */
-  #replyLater(id: number, reply: SocketReply): void {
+  #replyLater(id: number, reply: SocketResponse): void {
     this.#greeted
       ?.then(() => this.#untilTaken())
       .then(() => this.#reply(id, reply))
       .catch(this.#broken);
   }
 
-  async #reply(id: number, reply: SocketReply): Promise<void> {
+  async #reply(id: number, reply: SocketResponse): Promise<void> {
     const head = `{"type":"response_${reply.ok ? "ok" : "error"}","request_id":${id},"${reply.ok ? "response" : "error"}":`;
     const value = reply.ok ? reply.value : reply.error;
     const json = typeof value === "string" ? encoder.encode(`${head}${value}}`) : enclosed(head, value, "}");
@@ -431,4 +431,4 @@ class HranaWebSocket implements WebSocketListener {
 }
 
 /** Returns the reply to a long read that has broken off. */
-const brokenOff = (error: unknown): SocketReply => failed(errorText("FAILED", messageOf(error)));
+const brokenOff = (error: unknown): SocketResponse => failed(errorText("FAILED", messageOf(error)));

@@ -1,5 +1,5 @@
 import type { StatusCode } from "hono/utils/http-status";
-import type { HttpAnswer } from "../../ports/mod.ts";
+import type { HttpResponse } from "../../ports/mod.ts";
 import type { Refusal } from "../../service/mod.ts";
 import type { HttpConfig } from "./config.ts";
 import type { ApiContext, RouteContext } from "./context.ts";
@@ -17,31 +17,31 @@ export const contentTypes = {
 } as const;
 export type ContentType = (typeof contentTypes)[keyof typeof contentTypes];
 
-type Headers = HttpAnswer["headers"];
+type Headers = HttpResponse["headers"];
 const noHeaders: Headers = {};
 
 /** An answer made without Hono. Its headers are those that middleware has not set. */
-export interface Answer extends HttpAnswer {
+export interface ApiResponse extends HttpResponse {
   readonly status: StatusCode;
   /** The request has failed although the status is 200. */
   readonly hasFailed?: boolean;
 }
 
 /** Makes a response of an answer and of the headers that middleware has set. */
-export function send(c: ApiContext, { status, headers, body, hasFailed = false }: Answer): Response {
+export function send(c: ApiContext, { status, headers, body, hasFailed = false }: ApiResponse): Response {
   if (hasFailed) c.set("hasFailed", true);
   return c.newResponse(body, status, headers);
 }
 
 /** Returns an error as text: the message and a newline. */
-export function textError(status: StatusCode, message: string, headers: Headers = {}): Answer {
+export function textError(status: StatusCode, message: string, headers: Headers = {}): ApiResponse {
   const retry: Headers = status === 503 ? { "Retry-After": "1" } : {};
   const own: Headers = { "Content-Type": contentTypes.text, "X-Content-Type-Options": "nosniff", ...retry, ...headers };
   return { status, headers: own, body: `${message}\n` };
 }
 
 /** Returns JSON for a route that answers nothing else, so that the type is already set. */
-export const jsonAnswer = (text: string): Answer => ({ status: 200, headers: noHeaders, body: text });
+export const jsonAnswer = (text: string): ApiResponse => ({ status: 200, headers: noHeaders, body: text });
 
 /** The client has not finished its request in time. Nothing more is read from its connection. */
 export const requestTimeout = textError(408, "request timeout", { Connection: "close" });
@@ -79,7 +79,7 @@ export interface NotOpen {
 }
 
 /** Returns the answer of most routes to a refusal. */
-export function refusalAnswer(refusal: Refusal, notOpen: NotOpen, { target, config }: RouteContext): Answer {
+export function refusalAnswer(refusal: Refusal, notOpen: NotOpen, { target, config }: RouteContext): ApiResponse {
   switch (refusal.type) {
     case "text":
       return textError(refusal.status, refusal.message, servedBy(refusal.servedBy ?? null));
@@ -105,7 +105,7 @@ export const refuse = (c: ApiContext, refusal: Refusal, notOpen: NotOpen): Respo
   send(c, refusalAnswer(refusal, notOpen, c.var));
 
 /** Reports an error that a route has thrown, and returns its answer. */
-export function internalError(error: unknown, config: HttpConfig): Answer {
+export function internalError(error: unknown, config: HttpConfig): ApiResponse {
   config.failed(error);
   return textError(500, "internal error");
 }

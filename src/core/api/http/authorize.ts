@@ -1,7 +1,7 @@
 import type { Binding, Decision, Permission, TokenFault } from "../../auth/mod.ts";
 import { andThen, done, failed, isUnchecked, type Outcome, uncheckedTexts } from "../../base/mod.ts";
 import type { Caller } from "../../service/mod.ts";
-import { type Answer, textError } from "./answers.ts";
+import { type ApiResponse, textError } from "./answers.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
 import { inDatabase, type Parameters } from "./parameters.ts";
@@ -61,7 +61,7 @@ export const tokenFaults: Readonly<Record<TokenFault | "elsewhere", string>> = {
 };
 
 /** Returns the answer to a caller who is not allowed to go on. */
-export function deniedAnswer(decision: Refused, permissions: readonly Permission[]): Answer {
+export function deniedAnswer(decision: Refused, permissions: readonly Permission[]): ApiResponse {
   if (typeof decision === "object") return textError(401, boundText(decision));
   if (isUnchecked(decision)) return textError(503, uncheckedTexts[decision]);
   if (decision !== "deny") return textError(401, tokenFaults[decision]);

@@ -1,7 +1,7 @@
 /** api/http: requests and responses: parameters, bodies, errors, permissions. */
 
 export {
-  type Answer,
+  type ApiResponse,
   type ContentType,
   contentTypes,
   fileWarning,

@@ -1,10 +1,10 @@
-import type { HttpAnswer, HttpRequest } from "../../ports/mod.ts";
+import type { HttpRequest, HttpResponse } from "../../ports/mod.ts";
 import type { HttpConfig } from "./config.ts";
 import { hasLoginPage } from "./logins.ts";
 import type { Page } from "./page-guard.ts";
 
 /** Returns the headers of every answer: version, CORS, and the realm if there are users. */
-export function standardHeadersOf({ versionHeader, allowOrigin, authorizer }: HttpConfig): HttpAnswer["headers"] {
+export function standardHeadersOf({ versionHeader, allowOrigin, authorizer }: HttpConfig): HttpResponse["headers"] {
   const origin = allowOrigin ?? "";
   const hasUsers = authorizer !== null;
   return {
@@ -23,8 +23,8 @@ export function standardHeadersOf({ versionHeader, allowOrigin, authorizer }: Ht
 export function headersFor(
   page: Page,
   request: HttpRequest["headers"],
-  standard: HttpAnswer["headers"],
-): HttpAnswer["headers"] {
+  standard: HttpResponse["headers"],
+): HttpResponse["headers"] {
   let headers = standard;
   if (standard["WWW-Authenticate"] !== undefined && hasLoginPage(request)) {
     const { "WWW-Authenticate": _, ...others } = standard;

@@ -2,7 +2,7 @@ import { andThen, done, encodeContinuation, failed, type Outcome, plainMessage }
 import { endOfTurn, type HttpRequest } from "../../ports/mod.ts";
 import type { PlainValue, Reply, StatementCall } from "../../service/mod.ts";
 import { choiceOf, type HranaError, type StatementEndpoint } from "../../sql/results/mod.ts";
-import { type Answer, refusalAnswer, requestTimeout, servedBy, textError } from "./answers.ts";
+import { type ApiResponse, refusalAnswer, requestTimeout, servedBy, textError } from "./answers.ts";
 import { type BodyFault, type Bytes, useBody } from "./body.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
@@ -31,7 +31,7 @@ export function submitBody(
   format: "json" | "text",
   request: HttpRequest,
   context: RouteContext,
-): Answer | Promise<Answer> {
+): ApiResponse | Promise<ApiResponse> {
   const { config, bodyMemory } = context;
   return useBody(request, config.bodyBytesMax, bodyMemory, context.parameters.database, (body) =>
     !body.ok
@@ -60,7 +60,7 @@ export function submit(
   format: "json" | "text",
   body: Bytes,
   context: RouteContext,
-): Answer | Promise<Answer> {
+): ApiResponse | Promise<ApiResponse> {
   const { service, config, parameters, caller } = context;
   const requestOptions = parameters.requestOptions[endpoint];
   const startedMs = requestOptions.options.timings ? config.clock.monotonicMs() : 0;
@@ -78,7 +78,7 @@ export function submit(
 }
 
 /** Returns the answer to a request with statements. `startedMs` counts only with `timings`. */
-export function statementAnswer(reply: Reply, startedMs: number, context: RouteContext): Answer {
+export function statementAnswer(reply: Reply, startedMs: number, context: RouteContext): ApiResponse {
   switch (reply.type) {
     case "json":
     case "stream":
@@ -93,7 +93,7 @@ export function statementAnswer(reply: Reply, startedMs: number, context: RouteC
       return refusalAnswer(reply, { status: 503, message: "store not open" }, context);
   }
 
-  function error(message: string): Answer {
+  function error(message: string): ApiResponse {
     const { config, parameters } = context;
     const elapsedMs = parameters.timings ? config.clock.monotonicMs() - startedMs : null;
     return { status: 200, headers: {}, body: emptyEnvelope(message, elapsedMs, parameters.pretty), hasFailed: true };
@@ -101,7 +101,7 @@ export function statementAnswer(reply: Reply, startedMs: number, context: RouteC
 }
 
 /** Returns the answer to a body that was not read. rqlite has no status 413. */
-export function bodyFaultAnswer(fault: BodyFault, { bodyBytesMax }: HttpConfig): Answer {
+export function bodyFaultAnswer(fault: BodyFault, { bodyBytesMax }: HttpConfig): ApiResponse {
   switch (fault) {
     case "no-memory":
       return textError(503, "too many requests under way");
@@ -122,7 +122,7 @@ export function bodyFormat(request: HttpRequest): "json" | "text" {
 }
 
 /** Puts the statements of a body into the queue (`/db/execute?queue`). They run later, in a batch with others. */
-export function enqueueBody(request: HttpRequest, context: RouteContext): Answer | Promise<Answer> {
+export function enqueueBody(request: HttpRequest, context: RouteContext): ApiResponse | Promise<ApiResponse> {
   const { config, bodyMemory } = context;
   const startedMs = context.parameters.timings ? config.clock.monotonicMs() : 0;
   return useBody(request, config.bodyBytesMax, bodyMemory, context.parameters.database, (body) =>
@@ -130,7 +130,7 @@ export function enqueueBody(request: HttpRequest, context: RouteContext): Answer
   );
 }
 
-async function enqueue(body: Bytes, startedMs: number, context: RouteContext): Promise<Answer> {
+async function enqueue(body: Bytes, startedMs: number, context: RouteContext): Promise<ApiResponse> {
   const { service, config, parameters, caller } = context;
   const { wait, noleader, timeoutMs, timings, pretty } = parameters;
   const choice = choiceOf(parameters.requestOptions.execute.options);
@@ -149,7 +149,7 @@ async function enqueue(body: Bytes, startedMs: number, context: RouteContext): P
 }
 
 const noHeaders = {};
-const envelope = (body: string): Answer => ({ status: 200, headers: noHeaders, body });
+const envelope = (body: string): ApiResponse => ({ status: 200, headers: noHeaders, body });
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
@@ -164,7 +164,7 @@ const isRolledBack = /^transaction rolled back/;
 const retryLater: ReadonlySet<string> = new Set(["TRANSACTION_BUSY", "UNAVAILABLE"]);
 const unknownEnds: ReadonlySet<string> = new Set(["OUTCOME_UNKNOWN", "FAILED"]);
 
-function failureAnswer({ code, message }: HranaError): Answer {
+function failureAnswer({ code, message }: HranaError): ApiResponse {
   const text = (isRolledBack.test(message) ? undefined : messages[code]) ?? plainMessage({ message });
   if (code === "INVALID_BODY") return textError(400, text);
   if (code === "SQLITE_AUTH") return textError(401, text);
@@ -175,7 +175,7 @@ function failureAnswer({ code, message }: HranaError): Answer {
 const errorIn = (body: Uint8Array): HranaError => JSON.parse(decoder.decode(body));
 
 /** Returns the answer to a request on an open transaction that failed as a whole. */
-const failedRequest = (body: Uint8Array): Answer => failureAnswer(errorIn(body));
+const failedRequest = (body: Uint8Array): ApiResponse => failureAnswer(errorIn(body));
 
 /** Runs a BEGIN, COMMIT or ROLLBACK. Returns the next baton, or the answer of a failure. */
 export async function runVerb(
@@ -183,7 +183,7 @@ export async function runVerb(
   baton: string | null,
   endpoint: StatementEndpoint,
   { service, parameters, caller, ...context }: RouteContext,
-): Promise<Outcome<string | null, Answer>> {
+): Promise<Outcome<string | null, ApiResponse>> {
   const body: Bytes = encoder.encode(JSON.stringify({ baton, requests: [{ type: "execute", stmt: { sql } }] }));
   const requestOptions = { ...parameters.requestOptions[endpoint], redirect: false };
   const reply: Reply = await service.submit({ endpoint, format: "pipeline", body, requestOptions }, caller);

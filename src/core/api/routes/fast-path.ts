@@ -1,8 +1,8 @@
 import { andThen } from "../../base/mod.ts";
-import type { HttpAnswer, HttpApp } from "../../ports/mod.ts";
+import type { HttpApp, HttpResponse } from "../../ports/mod.ts";
 import {
-  type Answer,
   type Api,
+  type ApiResponse,
   authorize,
   contentTypes,
   headersFor,
@@ -31,7 +31,7 @@ export function fastPathTo(
         routes.set(method, (routes.get(method) ?? new Map()).set(path, route));
   const standardHeaders = { ...standardHeadersOf(config), "Content-Type": contentTypes.json };
   /** All headers of an answer, keyed by its own headers. Servers cache the text that they make of each object. */
-  const complete = new WeakMap<HttpAnswer["headers"], HttpAnswer["headers"]>();
+  const complete = new WeakMap<HttpResponse["headers"], HttpResponse["headers"]>();
 
   return (request, connection) => {
     const { method } = request;
@@ -45,7 +45,7 @@ export function fastPathTo(
     const caller = new RequestCaller(request, connection, logins);
     const context = { service, config, bodyMemory, caller, target, parameters: target.parameters.value };
 
-    const finish = ({ status, headers, body, hasFailed = false }: Answer): HttpAnswer => {
+    const finish = ({ status, headers, body, hasFailed = false }: ApiResponse): HttpResponse => {
       recorder.record({ method, path: target.path, route: target.route, caller, status, hasFailed, startedMs });
       if (standard !== standardHeaders) return { status, headers: { ...standard, ...headers }, body };
       let all = complete.get(headers);
@@ -55,7 +55,7 @@ export function fastPathTo(
       }
       return { status, headers: all, body };
     };
-    const fail = (error: unknown): HttpAnswer => finish(internalError(error, config));
+    const fail = (error: unknown): HttpResponse => finish(internalError(error, config));
 
     if (page.type === "foreign") return finish(textError(403, page.message));
     if (route.counter !== undefined) config.metrics.http[route.counter]++;

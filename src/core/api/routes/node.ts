@@ -3,9 +3,9 @@
 import { prometheusText } from "../../metrics/mod.ts";
 import type { PlainObject, PlainValue, Readiness } from "../../service/mod.ts";
 import {
-  type Answer,
   type ApiContext,
   type ApiHandler,
+  type ApiResponse,
   compareByBytes,
   contentTypes,
   isAtOwnPort,
@@ -56,7 +56,7 @@ function untyped(value: PlainValue): PlainValue {
   return Array.isArray(value) ? value.map(untyped) : value;
 }
 
-const headers: Answer["headers"] = { "Content-Type": contentTypes.text };
+const headers: ApiResponse["headers"] = { "Content-Type": contentTypes.text };
 
 /** `/readyz`: tells whether the node is ready for requests. One line per check, up to the first that fails. */
 export const readyz: FastPathRoute = {

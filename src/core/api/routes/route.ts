@@ -3,9 +3,9 @@ import { done, failed, type Outcome } from "../../base/mod.ts";
 import type { HttpCounter } from "../../metrics/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import {
-  type Answer,
   type ApiContext,
   type ApiHandler,
+  type ApiResponse,
   admitted,
   authorize,
   type ContentType,
@@ -32,7 +32,7 @@ export function entryTo(
   { permissions, isInDatabase = false }: Rules,
   decision: Decision,
   parameters: Parameters,
-): Outcome<Parameters, Answer> {
+): Outcome<Parameters, ApiResponse> {
   const needed = permissions ?? [];
   if (isInDatabase) {
     const entry = admitted(decision, parameters);
@@ -45,7 +45,7 @@ export function entryTo(
 
 /** A route that works without Hono too: see `fastPath.ts`. */
 export interface FastPathRoute extends Rules {
-  answer(request: HttpRequest, context: RouteContext): Answer | Promise<Answer>;
+  answer(request: HttpRequest, context: RouteContext): ApiResponse | Promise<ApiResponse>;
 }
 
 export interface HonoRoute extends Rules {

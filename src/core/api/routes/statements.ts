@@ -8,10 +8,10 @@ import { choiceOf, type StatementEndpoint } from "../../sql/results/mod.ts";
 import { ownerFinder } from "../../sql/sqlite/mod.ts";
 import { quotedName } from "../../sql/words/mod.ts";
 import {
-  type Answer,
   type Api,
   type ApiContext,
   type ApiHandler,
+  type ApiResponse,
   admit,
   type Bytes,
   bodyFaultAnswer,
@@ -43,7 +43,7 @@ export const execute: FastPathRoute = {
   },
 };
 
-function answerAsJson(request: HttpRequest, context: RouteContext): Answer | Promise<Answer> {
+function answerAsJson(request: HttpRequest, context: RouteContext): ApiResponse | Promise<ApiResponse> {
   if (request.method === "POST") return submitBody("query", bodyFormat(request), request, context);
   // A copy, because the service may transfer the bytes to another thread. Without `q`, the statement is empty.
   return submit("query", "text", context.parameters.q?.slice() ?? new Uint8Array(0), context);
@@ -73,7 +73,7 @@ export const request: FastPathRoute = {
 const modes: ReadonlySet<string> = new Set(["deferred", "immediate", "concurrent", "readonly"]);
 const noHeaders = {};
 
-const ownRoute = (answer: (request: HttpRequest, context: RouteContext) => Promise<Answer>): FastPathRoute => ({
+const ownRoute = (answer: (request: HttpRequest, context: RouteContext) => Promise<ApiResponse>): FastPathRoute => ({
   counter: "requests",
   permissions: null,
   answer,
@@ -135,14 +135,14 @@ async function analyse(c: ApiContext, format: "json" | "text", body: Bytes): Pro
   return send(c, statementAnswer(reply, startedMs, c.var));
 }
 
-const answer = async (request: Request, context: RouteContext): Promise<Answer> =>
+const answer = async (request: Request, context: RouteContext): Promise<ApiResponse> =>
   (await import("../files/mod.ts")).importBody(request, context);
 
 /** `/db/import`: stores a CSV, NDJSON or Excel file in a table. */
 export const importFile: ApiHandler = async (c) => send(c, await answer(c.req.raw, c.var));
 
 /** The same for the node's own program, which needs no permission. */
-export type ImportAs = (caller: Caller, request: Request) => Promise<Answer>;
+export type ImportAs = (caller: Caller, request: Request) => Promise<ApiResponse>;
 
 /** Returns the import of an API for its own program. */
 export const importWithin =

@@ -155,13 +155,13 @@ async function send(httpClient: HttpClient, url: string, text: string): Promise<
   );
   const answer = new TextDecoder().decode(await readResponse(response, answerBytesMax));
   if (response.status !== 200) throw new Error(`received ${response.status} ${response.statusText}`);
-  const { error, results = [] }: Answer = JSON.parse(answer);
+  const { error, results = [] }: ApiResponse = JSON.parse(answer);
   const fault = error ?? results.find((result) => result.error !== undefined)?.error;
   if (fault !== undefined) throw new Error(`received error: ${fault}`);
   if (results.length === 0 && !/[?&]queue/.test(url)) throw new Error("expected at least 1 result, got 0");
 }
 
-interface Answer {
+interface ApiResponse {
   readonly error?: string;
   readonly results?: readonly { readonly error?: string }[];
 }

@@ -36,8 +36,8 @@ export interface ApiClientPorts {
 }
 
 /** No node could be asked, or the last one did not answer. The message is for the user. */
-export class NoAnswerError extends Error {
-  override readonly name = "NoAnswerError";
+export class NoResponseError extends Error {
+  override readonly name = "NoResponseError";
 }
 
 /** Sends requests to the first node that can be reached, and remembers it. */
@@ -75,12 +75,12 @@ export class ApiClient {
     return this.#running !== null;
   }
 
-  /** Sends a request, and returns what `read` makes of the response. Throws NoAnswerError. */
+  /** Sends a request, and returns what `read` makes of the response. Throws NoResponseError. */
   async send<T>(request: ApiRequest, read: (response: HttpClientResponse) => Promise<T>): Promise<T> {
     try {
       return await read(await this.#ask(request));
     } catch (error) {
-      throw error instanceof HttpClientError ? new NoAnswerError(error.message) : error;
+      throw error instanceof HttpClientError ? new NoResponseError(error.message) : error;
     } finally {
       this.#running = null;
     }
@@ -93,17 +93,17 @@ export class ApiClient {
         return await this.#follow(request);
       } catch (error) {
         if (!(error instanceof HttpClientError)) throw error;
-        if (error.code === "aborted") throw new NoAnswerError("interrupted");
+        if (error.code === "aborted") throw new NoResponseError("interrupted");
         // No other node can answer for this one.
-        if (request.base !== undefined) throw new NoAnswerError(error.message);
+        if (request.base !== undefined) throw new NoResponseError(error.message);
         if (request.method !== "GET" && uncertainFaults.includes(error.code))
-          throw new NoAnswerError(`${error.message}; whether this request was carried out is unknown`);
+          throw new NoResponseError(`${error.message}; whether this request was carried out is unknown`);
         this.#ports.log(`host '${this.host}' is unavailable (${error.message}), retrying with the next available host`);
         this.#current = (this.#current + 1) % hosts.length;
       }
     }
     this.#ports.log("none of the available hosts are responsive; name a running node with -H and -p, or start one");
-    throw new NoAnswerError("no host available to perform the request");
+    throw new NoResponseError("no host available to perform the request");
   }
 
   /** Sends the request, also to where a 301 points. */

@@ -1,11 +1,11 @@
 import { nearest } from "../../base/mod.ts";
 import { readText } from "../../ports/mod.ts";
-import { type ApiRequest, NoAnswerError } from "./api-client.ts";
+import { type ApiRequest, NoResponseError } from "./api-client.ts";
 import { type Command, confirm, needed } from "./command.ts";
 import { isContinuation, isOpen } from "./open-statement.ts";
 import { withOwnCommands } from "./own-commands.ts";
 import { modes } from "./result-text.ts";
-import { type ApiAnswer, CommandError, levels, type Session } from "./session.ts";
+import { type ApiResponse, CommandError, levels, type Session } from "./session.ts";
 import { openInput, openOutput, saveBody, upload } from "./shell-files.ts";
 import { isNumber, isObject, type Json, listOf, parseVerbatim, textOf, treeText } from "./verbatim-json.ts";
 
@@ -24,7 +24,7 @@ const switchOf = (name: (typeof switches)[number], sentence: string): Command =>
 });
 
 /** Sends a request whose only good answers are 200 and 204. */
-async function askFor(session: Session, request: ApiRequest, colon = ""): Promise<ApiAnswer> {
+async function askFor(session: Session, request: ApiRequest, colon = ""): Promise<ApiResponse> {
   const answer = await session.ask(request);
   if (answer.status === 401) throw new CommandError("unauthorized");
   if (answer.status !== 200 && answer.status !== 204)
@@ -126,8 +126,8 @@ async function read(session: Session, file: string): Promise<void> {
 }
 
 /** Returns the reason in place of an answer. */
-function unanswered(error: unknown): Pick<ApiAnswer, "line" | "text"> {
-  if (error instanceof NoAnswerError) return { line: error.message, text: "" };
+function unanswered(error: unknown): Pick<ApiResponse, "line" | "text"> {
+  if (error instanceof NoResponseError) return { line: error.message, text: "" };
   throw error;
 }
 

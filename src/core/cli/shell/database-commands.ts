@@ -9,7 +9,7 @@ interface ListPage {
 
 const tooOld = "the node runs a version of quolite without named databases";
 
-/** Makes a named database that of all later statements. Throws CommandError and NoAnswerError. */
+/** Makes a named database that of all later statements. Throws CommandError and NoResponseError. */
 export async function useDatabase(session: Session, name: string): Promise<void> {
   const fault = databaseNameFault(name);
   if (fault !== null) throw new CommandError(fault);

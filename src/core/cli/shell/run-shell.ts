@@ -9,7 +9,7 @@ import {
   type Terminal,
   type Timers,
 } from "../../ports/mod.ts";
-import { ApiClient, NoAnswerError } from "./api-client.ts";
+import { ApiClient, NoResponseError } from "./api-client.ts";
 import { runLine } from "./commands.ts";
 import { Completion } from "./completion.ts";
 import { useDatabase } from "./database-commands.ts";
@@ -43,7 +43,7 @@ export async function runShell(ports: RuntimePorts, args: readonly string[]): Pr
   try {
     return await converse(ports, settings, work, readTls(files, settings));
   } catch (error) {
-    if (!(error instanceof FileError || error instanceof NoAnswerError || error instanceof CommandError)) throw error;
+    if (!(error instanceof FileError || error instanceof NoResponseError || error instanceof CommandError)) throw error;
     const isLoud = work.bails || error instanceof CommandError;
     if (isLoud) system.writeError(`ERR! ${error.message}\n`);
     else system.writeOut(`ERR! ${error.message}\n`);

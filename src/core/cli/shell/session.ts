@@ -57,7 +57,7 @@ export class CommandError extends Error {
 }
 
 /** An answer that was read to its end. */
-export interface ApiAnswer {
+export interface ApiResponse {
   readonly status: number;
   /** `401 Unauthorized` */
   readonly line: string;
@@ -223,15 +223,15 @@ export class Session {
     this.outputName = path;
   }
 
-  /** Throws NoAnswerError. */
-  ask(request: ApiRequest): Promise<ApiAnswer> {
+  /** Throws NoResponseError. */
+  ask(request: ApiRequest): Promise<ApiResponse> {
     return this.client.send(request, async (response) => {
       const text = new TextDecoder().decode(await readResponse(response, answerBytesMax));
       return { status: response.status, line: statusLine(response), headers: response.headers, text };
     });
   }
 
-  /** Runs statements and returns their results. Throws CommandError and NoAnswerError. */
+  /** Runs statements and returns their results. Throws CommandError and NoResponseError. */
   async run(
     endpoint: "request" | "execute" | "load",
     statements: readonly string[],
@@ -247,7 +247,7 @@ export class Session {
     const isLoad = endpoint === "load";
     const body = new TextEncoder().encode(isLoad ? statements.join("\n;") : JSON.stringify(statements));
     const type = isLoad ? "text/plain" : "application/json";
-    const post = (route: string): Promise<ApiAnswer> =>
+    const post = (route: string): Promise<ApiResponse> =>
       this.ask({ method: "POST", path: `db/${route}${query}`, type, body, isUnlimited: isLoad });
     if (endpoint !== "request" || this.environment.isRqlite) return resultsOf(await post(endpoint));
     if (!this.#hasOnePermission) {
@@ -326,7 +326,7 @@ const numberOf = (value: Json | undefined): number =>
 const secondsOf = (value: Json): string => numberOf(value).toFixed(6);
 
 /** Returns the results of the statements. Throws CommandError. */
-function resultsOf({ status, line, text }: ApiAnswer): readonly Json[] {
+function resultsOf({ status, line, text }: ApiResponse): readonly Json[] {
   if (status !== 200) throw new CommandError(`server responded with ${line}: ${text.trim()}`);
   const parsed = parseVerbatim(text);
   const error = textOf(parsed, "error");

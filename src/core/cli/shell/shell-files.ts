@@ -1,5 +1,5 @@
 import { FileError, type FileHandle, type Files, type HttpClientResponse, type StreamedBody } from "../../ports/mod.ts";
-import type { ApiAnswer, Session } from "./session.ts";
+import type { ApiResponse, Session } from "./session.ts";
 
 const chunkBytes = 256 * 1024;
 
@@ -70,7 +70,7 @@ export function openInput(files: Files, path: string): SentFile {
 }
 
 /** Sends a file. Returns the answer. */
-export async function upload(session: Session, file: string, path: string, isSql: boolean): Promise<ApiAnswer> {
+export async function upload(session: Session, file: string, path: string, isSql: boolean): Promise<ApiResponse> {
   const { body, close } = openInput(session.files, file);
   try {
     const type = isSql ? "text/plain" : "application/octet-stream";

@@ -10,8 +10,8 @@ import {
   formatOf,
   type HranaRequest,
   hasCode,
-  type ImportAnswer,
   type ImportData,
+  type ImportResponse,
   type ImportResult,
   type NodeEvent,
   refusalCode,
@@ -47,7 +47,7 @@ const simpleRead: HranaRequest = { stmt: encodeStatement("SELECT 1", [], false) 
 const readJson: Order<unknown>["read"] = (response, node, stop) => node.watch(response.json(), stop);
 
 /** Reads the answer of a route whose errors are plain text. */
-const readPlain: Order<ImportAnswer>["read"] = async (response, node, stop) => {
+const readPlain: Order<ImportResponse>["read"] = async (response, node, stop) => {
   const { status, headers } = response;
   if (response.ok) return { result: (await readJson(response, node, stop)) as ImportResult };
   const message = await node.watch(response.text(), stop);
@@ -198,7 +198,7 @@ export class HttpTransport implements Transport {
     });
   }
 
-  async import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportAnswer> {
+  async import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportResponse> {
     const init = { method: "POST", body: await blobOf(data, signal) };
     return this.#send({ path, init, kind: "write", signal, errors: null, read: readPlain });
   }

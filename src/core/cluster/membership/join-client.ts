@@ -7,7 +7,7 @@ import type { CallResult, ConnectionFault, PeerNetwork } from "../../peers/trans
 import type { CallArguments, CallError, CallName, NodeAddress } from "../../peers/wire/mod.ts";
 import { type Clock, delay, type Entropy, type Logger, type Timers } from "../../ports/mod.ts";
 import { callLeader } from "../../requests/forwarding/mod.ts";
-import type { ChangeOutcome, ClusterEnd } from "../../requests/local/mod.ts";
+import type { ChangeResult, ClusterEnd } from "../../requests/local/mod.ts";
 import type { JoinAddresses } from "../discovery/mod.ts";
 
 /** The parts of a node that form a cluster. */
@@ -27,7 +27,7 @@ export interface FormingNode {
   /** Writes the first entry of the log. Declined if the log has one. */
   bootstrap(clusterId: string, configuration: Configuration): Promise<ClusterEnd>;
   /** See `Membership.recordSelf`. */
-  recordSelf(): Promise<ChangeOutcome>;
+  recordSelf(): Promise<ChangeResult>;
 }
 
 /** Ports of the runtime that form a cluster. */

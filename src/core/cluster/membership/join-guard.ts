@@ -1,7 +1,7 @@
 import type { ClusterState } from "../../consensus/node/mod.ts";
 import type { PeerNetwork } from "../../peers/transport/mod.ts";
 import { type Ability, lacksAbility, type NodeAddress } from "../../peers/wire/mod.ts";
-import type { ChangeOutcome } from "../../requests/local/mod.ts";
+import type { ChangeResult } from "../../requests/local/mod.ts";
 import type { SettingsHistory } from "../../storage/threads/mod.ts";
 
 /** Limit for asking a node for its abilities. */
@@ -33,7 +33,7 @@ export class JoinGuard {
   }
 
   /** Runs `join`, unless the node can't read the log. */
-  async admit(joiner: NodeAddress, join: () => Promise<ChangeOutcome>): Promise<ChangeOutcome> {
+  async admit(joiner: NodeAddress, join: () => Promise<ChangeResult>): Promise<ChangeResult> {
     const needed = (["databases", "row-changes"] as const).find(
       (name) => this.#changes[name] > 0 || this.#isUsed(name),
     );
@@ -43,7 +43,7 @@ export class JoinGuard {
     return joining.finally(() => this.#unchecked.delete(joining));
   }
 
-  async #checked(joiner: NodeAddress, needed: LogAbility, join: () => Promise<ChangeOutcome>): Promise<ChangeOutcome> {
+  async #checked(joiner: NodeAddress, needed: LogAbility, join: () => Promise<ChangeResult>): Promise<ChangeResult> {
     const fault = await this.#faultOf(joiner, needed);
     return fault === null ? join() : { type: "refused", reason: fault };
   }

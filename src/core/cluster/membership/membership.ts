@@ -1,7 +1,7 @@
 import { messageOf, type NodeId } from "../../base/mod.ts";
 import { isLoneVoter, isOtherFolder, type Member, memberOf } from "../../consensus/raft/mod.ts";
 import { type Clock, delay, type Peers, type Timers } from "../../ports/mod.ts";
-import type { ChangeOutcome, LocalOperations, WaitLimit } from "../../requests/local/mod.ts";
+import type { ChangeResult, LocalOperations, WaitLimit } from "../../requests/local/mod.ts";
 import type { NodeHost, RaftSettings } from "../host/mod.ts";
 import { decideJoin, mayFollow } from "./join-decision.ts";
 import type { JoinGuard } from "./join-guard.ts";
@@ -48,7 +48,7 @@ export class Membership {
     this.#timers = timers;
   }
 
-  async join(joiner: Member, limit: WaitLimit): Promise<ChangeOutcome> {
+  async join(joiner: Member, limit: WaitLimit): Promise<ChangeResult> {
     const { cluster } = this.#host;
     if (cluster.leader === null) await this.#followMember(joiner, limit);
     if (cluster.role !== "leader") return { type: "not-leader" };
@@ -57,7 +57,7 @@ export class Membership {
     return this.#guard.admit(joiner, () => this.#admit(joiner, limit));
   }
 
-  async #admit(joiner: Member, limit: WaitLimit): Promise<ChangeOutcome> {
+  async #admit(joiner: Member, limit: WaitLimit): Promise<ChangeResult> {
     const { cluster, metrics } = this.#host;
     // Otherwise the joiner would look for this node at an earlier address, and there would be no majority any more.
     const recorded = isLoneVoter(cluster.configuration, cluster.id) ? await this.recordSelf(limit) : null;
@@ -134,7 +134,7 @@ export class Membership {
    * Writes this node's address and data folder into the configuration, if this node leads. Others can't do it for a
    * leader that has moved.
    */
-  async recordSelf(limit: WaitLimit): Promise<ChangeOutcome> {
+  async recordSelf(limit: WaitLimit): Promise<ChangeResult> {
     const { own, role } = this.#host.cluster;
     if (role !== "leader" || own === null) return { type: "not-leader" };
     const { address, folder } = this.#self;

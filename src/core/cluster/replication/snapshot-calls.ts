@@ -1,6 +1,6 @@
 import { term } from "../../base/mod.ts";
 import { compress } from "../../base/streams/mod.ts";
-import type { CallHandlers, OutgoingAnswer } from "../../peers/transport/mod.ts";
+import type { CallHandlers, OutgoingReply } from "../../peers/transport/mod.ts";
 import type { CallError } from "../../peers/wire/mod.ts";
 import type { SnapshotServer } from "./snapshot-server.ts";
 
@@ -28,7 +28,7 @@ export const snapshotCalls = (
   },
 });
 
-async function answerOf(chunk: Chunk, compressed: boolean): Promise<OutgoingAnswer<"snapshot-ask" | "image-ask">> {
+async function answerOf(chunk: Chunk, compressed: boolean): Promise<OutgoingReply<"snapshot-ask" | "image-ask">> {
   if (chunk === null) return missing;
   return { type: "answered", value: {}, body: compressed ? await compress(chunk) : chunk, isOwned: true };
 }

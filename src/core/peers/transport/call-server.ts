@@ -9,7 +9,7 @@ import {
   decodeCallFrame,
   encodeCallFrame,
   encodeReasonCode,
-  type GroupedAnswer,
+  type GroupedReply,
   type GroupFrame,
   type HeadValue,
   isCallName,
@@ -22,7 +22,7 @@ import {
 } from "../wire/mod.ts";
 import { bodySinkOf } from "./body-sink.ts";
 import { batchBytesMax } from "./call-batcher.ts";
-import { type CallBody, type IncomingCall, isShort, type OutgoingAnswer } from "./call-types.ts";
+import { type CallBody, type IncomingCall, isShort, type OutgoingReply } from "./call-types.ts";
 import { CollectedBody, type FlowControl, type IncomingBody, StreamedBody } from "./incoming-body.ts";
 import { OutgoingBody } from "./outgoing-body.ts";
 import { collectedBytesMax, formOf } from "./outgoing-call.ts";
@@ -31,7 +31,7 @@ import type { PeerConnection } from "./peer-connection.ts";
 /** Sends short answers to statements in one frame, if they are ready in the same turn of the event loop. */
 class AnswerBatcher {
   readonly #write: (frame: GroupFrame<never>, bodies: Uint8Array) => void;
-  #answers: GroupedAnswer[] = [];
+  #answers: GroupedReply[] = [];
   #bodies: Uint8Array[] = [];
   #bytes = 0;
 
@@ -68,7 +68,7 @@ const answersText = "an answer where a call should be";
 /** Handler of incoming calls. */
 export interface CallHandler {
   nowMs(): number;
-  called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingAnswer<N>>;
+  called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>>;
   log(text: string): void;
 }
 
@@ -296,7 +296,7 @@ export class CallServer {
   }
 
   async #answer<N extends CallName>(entry: ActiveCall, call: IncomingCall<N>): Promise<void> {
-    let answer: OutgoingAnswer<N>;
+    let answer: OutgoingReply<N>;
     try {
       answer = await this.#handler.called(call.name, call);
     } catch (error) {
@@ -312,7 +312,7 @@ export class CallServer {
     this.#reply(entry, call.name, answer, body);
   }
 
-  #reply<N extends CallName>(entry: ActiveCall, name: N, answer: OutgoingAnswer<N>, body: CallBody | null): void {
+  #reply<N extends CallName>(entry: ActiveCall, name: N, answer: OutgoingReply<N>, body: CallBody | null): void {
     const { id } = entry;
     if (answer.type === "failed") this.#fail(id, answer.error);
     else if (answer.type === "unanswered")

@@ -34,7 +34,7 @@ export interface IncomingCall<N extends CallName> {
 }
 
 /** Answer to a call. */
-export type OutgoingAnswer<N extends CallName> =
+export type OutgoingReply<N extends CallName> =
   | {
       readonly type: "answered";
       readonly value: CallValues[N];
@@ -49,12 +49,12 @@ export type OutgoingAnswer<N extends CallName> =
 
 /** Handlers of some of the calls, by name. */
 export type CallHandlers<Name extends CallName> = {
-  readonly [N in Name]: (call: IncomingCall<N>) => Promise<OutgoingAnswer<N>>;
+  readonly [N in Name]: (call: IncomingCall<N>) => Promise<OutgoingReply<N>>;
 };
 
 /** Outcome of a call. */
 export type CallResult<N extends CallName> =
-  | OutgoingAnswer<N>
+  | OutgoingReply<N>
   /** The call never left this node. */
   | { readonly type: "unsent"; readonly reason: string; readonly fault?: ConnectionFault | undefined };
 

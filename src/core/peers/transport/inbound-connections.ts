@@ -2,7 +2,7 @@ import type { NodeId } from "../../base/mod.ts";
 import { isOtherFolder, type Message } from "../../consensus/raft/mod.ts";
 import type { PeerSocket, PeerSocketEvents } from "../../ports/mod.ts";
 import type { CallName, NodeAddress } from "../wire/mod.ts";
-import type { IncomingCall, OutgoingAnswer } from "./call-types.ts";
+import type { IncomingCall, OutgoingReply } from "./call-types.ts";
 import { acceptHandshake, type LocalNode, type Peer } from "./handshake.ts";
 import { InboundConnection } from "./inbound-connection.ts";
 import { type ConnectionPorts, type Ending, PeerConnection } from "./peer-connection.ts";
@@ -23,7 +23,7 @@ export interface MembershipClaim {
 /** Handler of what other nodes send. */
 export interface InboundHandler {
   raft(message: Message, batch: EntryPayload | null): void;
-  called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingAnswer<N>>;
+  called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>>;
   /** A node has made a link for its Raft messages. */
   linked(from: NodeAddress): void;
   log(text: string): void;

@@ -6,7 +6,7 @@ export {
   type CallResult,
   type IncomingCall,
   isShort,
-  type OutgoingAnswer,
+  type OutgoingReply,
 } from "./call-types.ts";
 export { otherFolderText } from "./handshake.ts";
 export { isForMembers, provesMembership } from "./membership-proof.ts";

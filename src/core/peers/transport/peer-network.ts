@@ -4,7 +4,7 @@ import type { AppendEntries, Message } from "../../consensus/raft/mod.ts";
 import type { PeerListener, PeerTls, RuntimePorts } from "../../ports/mod.ts";
 import type { CallArguments, CallName, NodeAddress } from "../wire/mod.ts";
 import { CallClient } from "./call-client.ts";
-import type { CallOptions, CallResult, IncomingCall, OutgoingAnswer } from "./call-types.ts";
+import type { CallOptions, CallResult, IncomingCall, OutgoingReply } from "./call-types.ts";
 import { dialHandshake, type Handshake, type LocalNode } from "./handshake.ts";
 import { InboundConnections, type MembershipClaim } from "./inbound-connections.ts";
 import { isForMembers, membershipProof } from "./membership-proof.ts";
@@ -26,7 +26,7 @@ export interface NetworkEvents {
   /** Receives a Raft message. `batch` has the entries of an AppendEntries, else it is null. The receiver owns it. */
   raft(message: Message, batch: EntryPayload | null): void;
   /** Answers a call. If the promise rejects, the caller gets `unanswered`: the outcome is unknown. */
-  called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingAnswer<N>>;
+  called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>>;
   /** A connection to this member's address was refused, so its process has ended. */
   memberStopped(id: NodeId): void;
   log(text: string): void;

@@ -9,7 +9,7 @@ export interface GroupedCall {
 }
 
 /** One answer of a group, with a whole JSON body. See `StatementsValue`. */
-export interface GroupedAnswer {
+export interface GroupedReply {
   readonly id: number;
   readonly bodyBytes: number;
   readonly statements: number;
@@ -44,7 +44,7 @@ export function unpackCalls(packed: Uint8Array, tailBytes: number): Outcome<read
 }
 
 /** Uses 17 bytes for each answer. */
-export function packAnswers(answers: readonly GroupedAnswer[]): Uint8Array {
+export function packAnswers(answers: readonly GroupedReply[]): Uint8Array {
   const view = new DataView(new ArrayBuffer(answers.length * answerBytes));
   let at = 0;
   for (const { id, bodyBytes, statements, served } of answers) {
@@ -58,7 +58,7 @@ export function packAnswers(answers: readonly GroupedAnswer[]): Uint8Array {
 }
 
 /** `tailBytes` is the size of all bodies together. */
-export function unpackAnswers(packed: Uint8Array, tailBytes: number): Outcome<readonly GroupedAnswer[]> {
+export function unpackAnswers(packed: Uint8Array, tailBytes: number): Outcome<readonly GroupedReply[]> {
   return unpack(packed, answerBytes, tailBytes, (view, at, id, bodyBytes) => ({
     id,
     bodyBytes,

@@ -26,7 +26,7 @@ export interface Hello {
 }
 
 /** Answer of the acceptor. */
-export type HelloAnswer =
+export type HelloReply =
   | { readonly type: "welcome"; readonly clusterId: string | null; readonly from: NodeAddress }
   | { readonly type: "refused"; readonly reason: string };
 
@@ -81,19 +81,19 @@ function readAddressee(reader: HeadReader): Addressee {
   return to;
 }
 
-export const encodeHelloAnswer = (answer: HelloAnswer): HeadValue =>
+export const encodeHelloAnswer = (answer: HelloReply): HeadValue =>
   answer.type === "welcome"
     ? [wireVersion, answer.type, answer.clusterId, answer.from.id, answer.from.address]
     : [wireVersion, answer.type, answer.reason];
 
 /** Decodes the answer to a hello. Refusals have the same format in all versions. */
-export function decodeHelloAnswer(head: unknown): Outcome<HelloAnswer> {
+export function decodeHelloAnswer(head: unknown): Outcome<HelloReply> {
   const reader = new HeadReader(head);
   const version = reader.natural();
   const type = reader.oneOf(["refused", "welcome"]);
-  if (type === "refused") return reader.finish<HelloAnswer>({ type, reason: reader.text() });
+  if (type === "refused") return reader.finish<HelloReply>({ type, reason: reader.text() });
   if (reader.isValid && version !== wireVersion) return failed(`speaks version ${version} of the protocol`);
-  return reader.finish<HelloAnswer>({
+  return reader.finish<HelloReply>({
     type,
     clusterId: reader.textOrNull(),
     from: { id: reader.id(), address: reader.text() },

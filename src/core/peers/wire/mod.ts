@@ -11,8 +11,8 @@ export {
   type GroupFrame,
 } from "./call-frames.ts";
 export {
-  type GroupedAnswer,
   type GroupedCall,
+  type GroupedReply,
   packAnswers,
   packCalls,
   unpackAnswers,

@@ -3,7 +3,7 @@ import type { CallResult } from "../../peers/transport/mod.ts";
 import type { IdempotencyToken, NodeAddress, ReasonCode } from "../../peers/wire/mod.ts";
 import { type Entropy, randomInteger } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import type { IdempotentOutcome } from "../local/mod.ts";
+import type { IdempotentResult } from "../local/mod.ts";
 import { attemptOf, type ReplyMapping } from "./leader-replies.ts";
 import { type Attempt, notLeader } from "./leader-retry.ts";
 
@@ -62,7 +62,7 @@ export class ForwardedWrite {
   }
 
   /** Returns the outcome of an attempt at this node. */
-  localAttempt(outcome: IdempotentOutcome): Attempt<Reply> {
+  localAttempt(outcome: IdempotentResult): Attempt<Reply> {
     if (outcome.type === "outdated") return this.#restart(outcome.index);
     if (outcome.type === "unknown") return this.#unanswered(outcome.reason, outcome.code);
     return outcome.type === "not-leader" ? notLeader : { type: "done", value: outcome };

@@ -14,7 +14,7 @@ import type {
   StepdownCall,
 } from "../../service/mod.ts";
 import {
-  type ChangeOutcome,
+  type ChangeResult,
   type LocalOperations,
   type NotLeader,
   refusalReply,
@@ -153,7 +153,7 @@ export class Forwarder {
     };
   }
 
-  #changeAttempt(outcome: ChangeOutcome): Attempt<ActionReply> {
+  #changeAttempt(outcome: ChangeResult): Attempt<ActionReply> {
     if (outcome.type === "not-leader") return notLeader;
     if (outcome.type === "done") return { type: "done", value: { type: "done", servedBy: this.#host.servedBy } };
     const message = outcome.type === "refused" ? outcome.reason : unknownOutcome(outcome.reason);

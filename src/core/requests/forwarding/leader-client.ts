@@ -16,7 +16,7 @@ import { attemptOf, type ReplyMapping } from "./leader-replies.ts";
 import {
   type Attempt,
   type LeaderOperation,
-  type LeaderOutcome,
+  type LeaderResult,
   notLeader,
   retryAtLeader,
   type Unanswered,
@@ -129,7 +129,7 @@ export class LeaderClient {
 type ErrorReply<T> = (message: string) => T;
 
 /** Returns the reply to the client. */
-export function outcomeReply<T>(outcome: LeaderOutcome<T>, errorReply: ErrorReply<T>): T | Refusal {
+export function outcomeReply<T>(outcome: LeaderResult<T>, errorReply: ErrorReply<T>): T | Refusal {
   if (outcome.type === "done") return outcome.value;
   if (outcome.type === "no-leader") return outcome;
   if (outcome.type === "gone") return errorReply("context canceled");

@@ -30,7 +30,7 @@ export interface LeaderOperation<T> {
   there(leader: NodeAddress, leftMs: number, signal: StopSignal): Promise<Attempt<T>>;
 }
 
-export type LeaderOutcome<T> =
+export type LeaderResult<T> =
   | { readonly type: "done"; readonly value: T }
   | { readonly type: "no-leader" }
   /** All attempts were refused. */
@@ -57,7 +57,7 @@ export async function retryAtLeader<T>(
   timeoutMs: number,
   signal: StopSignal,
   lost: Unanswered | null = null,
-): Promise<LeaderOutcome<T>> {
+): Promise<LeaderResult<T>> {
   const { clock, cluster } = watch;
   const deadlineMs = clock.monotonicMs() + Math.max(0, timeoutMs);
   const leftMs = (): number => Math.max(0, deadlineMs - clock.monotonicMs());

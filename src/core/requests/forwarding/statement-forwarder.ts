@@ -20,7 +20,7 @@ import { indexMapping } from "./leader-replies.ts";
 import {
   type Attempt,
   type LeaderOperation,
-  type LeaderOutcome,
+  type LeaderResult,
   retryAtLeader,
   type Unanswered,
 } from "./leader-retry.ts";
@@ -61,7 +61,7 @@ export class StatementForwarder {
     write: ForwardedWrite,
     authorization: string | null,
     signal: StopSignal,
-  ): Promise<LeaderOutcome<Reply>> {
+  ): Promise<LeaderResult<Reply>> {
     const caller: Caller = { isClosed: () => signal.aborted, remoteAddress: "this node", authorization };
     const statements = new ForwardedStatements(this.#runners, call, caller, write);
     const operation: LeaderOperation<Reply> = {

@@ -5,7 +5,7 @@ import { lossTexts, refusalReply } from "./refusal-reply.ts";
 import type { ClusterEnd } from "./task-ends.ts";
 
 /** Outcome of a change of the cluster: of its members or its leader. */
-export type ChangeOutcome =
+export type ChangeResult =
   | { readonly type: "done" }
   | { readonly type: "not-leader" }
   /** Nothing has changed. */
@@ -21,7 +21,7 @@ export interface WaitLimit {
 }
 
 /** Returns the outcome of a change of members; `later`: another change has to end first. */
-export function membersOutcome(end: ClusterEnd): ChangeOutcome | "later" {
+export function membersOutcome(end: ClusterEnd): ChangeResult | "later" {
   if (end.type === "completed") return { type: "done" };
   switch (end.reason) {
     case "not leader":
@@ -63,7 +63,7 @@ export function stepdownFault(
 }
 
 /** Returns the outcome of a step-down. Without `wait` a failure of the transfer is not reported. */
-export function stepdownOutcome(end: ClusterEnd, wait: boolean): ChangeOutcome {
+export function stepdownOutcome(end: ClusterEnd, wait: boolean): ChangeResult {
   if (end.type === "completed") return { type: "done" };
   const { reason } = end;
   if (reason === "not leader") return { type: "not-leader" };

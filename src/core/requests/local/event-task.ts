@@ -3,11 +3,11 @@ import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { SettingsChange } from "../../storage/log/mod.ts";
 import { lossTexts } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
-import { type NodeAnswer, Task } from "./task.ts";
+import { type NodeReply, Task } from "./task.ts";
 
 /** An event of a request. `lost`: the node has failed or no longer leads, so the request may still take effect. */
 export type TaskEvent =
-  | NodeAnswer
+  | NodeReply
   | { readonly type: "refused"; readonly reason: RefusalReason }
   | { readonly type: "cancelled" }
   | { readonly type: "lost"; readonly reason: string };

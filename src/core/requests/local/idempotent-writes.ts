@@ -13,7 +13,7 @@ import type { Fate } from "./statement-task.ts";
 import { StatementTask, type StatementWork } from "./statement-task.ts";
 
 /** The outcome of one attempt of an idempotent write. */
-export type IdempotentOutcome =
+export type IdempotentResult =
   /** `not-leader` is definite for this attempt. */
   | LocalReply
   /** Definite for a first attempt that begins too far back (`CallError`). */
@@ -53,7 +53,7 @@ export class IdempotentWrites {
     this.#host = host;
   }
 
-  async run(work: StatementWork, token: IdempotencyToken, caller: ConnectionInfo): Promise<IdempotentOutcome> {
+  async run(work: StatementWork, token: IdempotencyToken, caller: ConnectionInfo): Promise<IdempotentResult> {
     const { recent } = this.#host;
     const { key, sinceIndex, isRetry } = token;
     for (;;) {
@@ -130,7 +130,7 @@ function shortened(reply: Reply, { format }: StatementWork): Reply {
   return isFaults ? { ...reply, body: shortenFaults(reply.body) } : reply;
 }
 
-function outcomeOf([reply, fate]: WriteEnd, { isRetry }: IdempotencyToken, caller: ConnectionInfo): IdempotentOutcome {
+function outcomeOf([reply, fate]: WriteEnd, { isRetry }: IdempotencyToken, caller: ConnectionInfo): IdempotentResult {
   if (fate === "refused" && isRetry) return { type: "unknown", reason: "message" in reply ? reply.message : "refused" };
   // This node is stopping. Another one may carry out the write.
   if (fate === "stopped" && !caller.isClosed()) return { type: "not-leader", isRead: false };

@@ -9,13 +9,7 @@ import type { RequestSummary } from "../../sql/request/mod.ts";
 import type { SettingsChange } from "../../storage/log/mod.ts";
 import type { BackupOrder } from "../../storage/work/mod.ts";
 import { BackupTask } from "./backup-task.ts";
-import {
-  type ChangeOutcome,
-  membersOutcome,
-  stepdownFault,
-  stepdownOutcome,
-  type WaitLimit,
-} from "./cluster-change.ts";
+import { type ChangeResult, membersOutcome, stepdownFault, stepdownOutcome, type WaitLimit } from "./cluster-change.ts";
 import { askNode, type EventTask } from "./event-task.ts";
 import { LonePragmas } from "./lone-pragmas.ts";
 import { NamedLoads } from "./named-loads.ts";
@@ -195,7 +189,7 @@ export class LocalOperations {
   }
 
   /** Changes the members, if this node leads. Waits for other changes to end. */
-  async change(change: ConfigurationChange, { deadlineMs, signal }: WaitLimit): Promise<ChangeOutcome> {
+  async change(change: ConfigurationChange, { deadlineMs, signal }: WaitLimit): Promise<ChangeResult> {
     for (;;) {
       const outcome = membersOutcome(
         await askNode(this.#host, null, ({ id }) => ({ type: "change", request: id, change }), clusterEnd),
@@ -207,7 +201,7 @@ export class LocalOperations {
     }
   }
 
-  remove(id: NodeId, limit: WaitLimit): Promise<ChangeOutcome> {
+  remove(id: NodeId, limit: WaitLimit): Promise<ChangeResult> {
     return this.change({ type: "remove", id }, limit);
   }
 
@@ -230,10 +224,7 @@ export class LocalOperations {
    * Hands leadership over, if this node leads. Without `wait` returns only faults that are known at once. `writerMsMax`: limit for
    * the transaction that may write.
    */
-  async stepDown(
-    { target, wait }: Pick<StepdownCall, "target" | "wait">,
-    writerMsMax?: number,
-  ): Promise<ChangeOutcome> {
+  async stepDown({ target, wait }: Pick<StepdownCall, "target" | "wait">, writerMsMax?: number): Promise<ChangeResult> {
     const { cluster } = this.#host;
     if (cluster.role !== "leader") return { type: "not-leader" };
     // Raft may get to the transfer only after a group of writes. Without `wait` the response is sent earlier.

@@ -1,8 +1,8 @@
 /** requests/local: requests that this node answers itself, from start to result. */
 
-export { type ChangeOutcome, stepdownFault, type WaitLimit } from "./cluster-change.ts";
+export { type ChangeResult, stepdownFault, type WaitLimit } from "./cluster-change.ts";
 export { EventTask } from "./event-task.ts";
-export { type IdempotentOutcome, IdempotentWrites } from "./idempotent-writes.ts";
+export { type IdempotentResult, IdempotentWrites } from "./idempotent-writes.ts";
 export { localLiveReads } from "./live-reads.ts";
 export { LocalOperations } from "./local-operations.ts";
 export { PendingCommits } from "./pending-commits.ts";

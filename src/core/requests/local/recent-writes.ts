@@ -1,13 +1,13 @@
 import { type LogIndex, logIndex } from "../../base/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import { decodeAnswers, type EntryAnswers, type LoggedAnswer } from "../../storage/log/mod.ts";
+import { decodeAnswers, type EntryAnswers, type LoggedReply } from "../../storage/log/mod.ts";
 
 /** An idempotent write with its answer. */
 export interface RecentWrite {
   readonly key: bigint;
   readonly index: LogIndex;
   readonly answer:
-    | { readonly type: "logged"; readonly response: LoggedAnswer["response"] }
+    | { readonly type: "logged"; readonly response: LoggedReply["response"] }
     /**
      * The write changed nothing, so it is not in the log, or it was refused. Null if the answer was too long to be
      * kept.

@@ -19,7 +19,7 @@ import {
 } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 import { isWrite, mustMove, summaryOfWork } from "./request-routing.ts";
-import type { NodeAnswer } from "./task.ts";
+import type { NodeReply } from "./task.ts";
 import { indexEnd } from "./task-ends.ts";
 import type { WriteTurn } from "./write-turn.ts";
 
@@ -288,7 +288,7 @@ export class StatementTask extends ReadTask {
   }
 
   /** Handles a refusal of a read index by Raft. */
-  override answered(answer: NodeAnswer): void {
+  override answered(answer: NodeReply): void {
     const end = indexEnd(answer);
     if (end.type !== "refused") this.refused("no-leader");
     else if (answer.type === "decline" && answer.reason === "too many reads") this.refused("full");

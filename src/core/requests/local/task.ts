@@ -4,7 +4,7 @@ import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { CancelToken, ThreadResult } from "../../storage/work/mod.ts";
 
 /** An effect with which the node ends a request that runs no statements. */
-export type NodeAnswer = Extract<
+export type NodeReply = Extract<
   NodeEffect,
   { type: "completed" | "decline" | "tell-index" | "answer-checkpoint" | "refuse-install" }
 >;
@@ -67,7 +67,7 @@ export abstract class Task {
     this.answered({ type: "completed", request: this.id });
   }
 
-  answered({ type }: NodeAnswer): void {
+  answered({ type }: NodeReply): void {
     assert(false, `request ${this.id} expects no ${type}`);
   }
 }

@@ -6,7 +6,7 @@ import type { CheckedImage } from "../../storage/files/mod.ts";
 import { type FromBackground, losesDatabases } from "../../storage/work/mod.ts";
 import { lossTexts, unknownOutcome } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
-import type { NodeAnswer } from "./task.ts";
+import type { NodeReply } from "./task.ts";
 import { Task } from "./task.ts";
 
 /** The outcome of an upload. */
@@ -134,7 +134,7 @@ export class UploadTask extends Task {
     return end;
   }
 
-  override answered(answer: NodeAnswer): void {
+  override answered(answer: NodeReply): void {
     if (!("reason" in answer)) this.#end({ type: "installed", warning: this.held?.warning ?? null });
     else if (answer.reason === losesDatabases) this.#end({ type: "text", status: 409, message: losesDatabases });
     else this.#end({ type: "failed", reason: answer.reason });

@@ -3,7 +3,7 @@ import type { Logger } from "../../ports/mod.ts";
 import type { Reply, StatementCall } from "../../service/mod.ts";
 import { type BatchFaults, decodeFaults, joinBatch, notBegun, splitBatch } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
-import type { LeaderOutcome, LeaderWatch, StatementForwarder } from "../forwarding/mod.ts";
+import type { LeaderResult, LeaderWatch, StatementForwarder } from "../forwarding/mod.ts";
 import { internalOptions } from "../local/mod.ts";
 
 /** Queued writes that are sent as one request. */
@@ -95,7 +95,7 @@ export class BatchWriter {
 }
 
 /** Returns the reason why a batch was not written, and the counter for that reason. */
-function failureOf(end: LeaderOutcome<Reply>): readonly [reason: string, counter: keyof Metrics["http"] | null] {
+function failureOf(end: LeaderResult<Reply>): readonly [reason: string, counter: keyof Metrics["http"] | null] {
   if (end.type === "no-leader") return ["leader not found", "queued_executions_no_leader"];
   if (end.type === "failed") return [end.reason, "queued_executions_not_leader"];
   if (end.type === "gone") return ["the node is stopping", null];

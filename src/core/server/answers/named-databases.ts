@@ -4,7 +4,7 @@ import type { SharedSettings } from "../../cluster/settings/mod.ts";
 import { type Clock, delay, type Timers } from "../../ports/mod.ts";
 import { internalOptions, type LocalOperations, type LocalReply, ownCaller } from "../../requests/local/mod.ts";
 import type { Caller, Refusal, Reply, Service, StatementCall } from "../../service/mod.ts";
-import { type DatabaseOrder, type DatabaseOrderAnswer, isListMissing, parseOrder } from "../../sql/request/mod.ts";
+import { type DatabaseOrder, type DatabaseOrderReply, isListMissing, parseOrder } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions, type StatementEndpoint } from "../../sql/results/mod.ts";
 import type { NodeErasure } from "./node-erasure.ts";
 
@@ -278,7 +278,7 @@ export class NamedDatabases {
 }
 
 /** Returns null if the order has failed. */
-const answerIn = (reply: LocalReply): DatabaseOrderAnswer | null =>
+const answerIn = (reply: LocalReply): DatabaseOrderReply | null =>
   reply.type !== "json" || reply.failed ? null : JSON.parse(decoder.decode(reply.body));
 
 const firstResultIn = (reply: LocalReply): { readonly values?: readonly unknown[][]; readonly error?: string } =>

@@ -7,7 +7,7 @@ import { type AppendEntries, type Configuration, isOtherFolder, memberOf } from 
 import {
   type IncomingCall,
   isForMembers,
-  type OutgoingAnswer,
+  type OutgoingReply,
   otherFolderText,
   provesMembership,
 } from "../../peers/transport/mod.ts";
@@ -21,7 +21,7 @@ import {
   reasonTexts,
 } from "../../peers/wire/mod.ts";
 import {
-  type ChangeOutcome,
+  type ChangeResult,
   declinedCode,
   type IdempotentWrites,
   type LocalOperations,
@@ -116,7 +116,7 @@ export function heartbeatOf(
 /** Calls for database files and row changes, which `snapshotCalls` and `RowFeed` answer. */
 type ImageCallName = "snapshot-describe" | "snapshot-ask" | "image-ask" | "rows";
 
-type Answers = { readonly [N in CallName]: (call: IncomingCall<N>) => Promise<OutgoingAnswer<N>> };
+type Answers = { readonly [N in CallName]: (call: IncomingCall<N>) => Promise<OutgoingReply<N>> };
 
 interface PeerServiceOptions {
   readonly host: NodeHost;
@@ -136,7 +136,7 @@ interface PeerServiceOptions {
   /** Called when a node wants to found a cluster with this one. Returns the reason of a refusal, or null. */
   notified(founder: Founder): ReasonCode | null;
   readonly clusterWatch: ClusterWatch;
-  readonly images: { readonly [N in ImageCallName]: (call: IncomingCall<N>) => Promise<OutgoingAnswer<N>> };
+  readonly images: { readonly [N in ImageCallName]: (call: IncomingCall<N>) => Promise<OutgoingReply<N>> };
 }
 
 /** Answers calls of other nodes. Never forwards: a node that is not the leader returns the leader's address. */
@@ -180,13 +180,13 @@ export class PeerService {
   }
 
   /** See `NetworkEvents`. */
-  called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingAnswer<N>> {
+  called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>> {
     const decision = this.#judge(name, call);
     if (decision instanceof Promise) return decision.then((late) => this.#judged(late, name, call));
     return this.#judged(decision, name, call);
   }
 
-  #judged<N extends CallName>(decision: Decision, name: N, call: IncomingCall<N>): Promise<OutgoingAnswer<N>> {
+  #judged<N extends CallName>(decision: Decision, name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>> {
     if (isUnchecked(decision)) return Promise.resolve(failed({ type: "refused", message: uncheckedTexts[decision] }));
     if (!isAllowed(decision, name, call.args)) return Promise.resolve(failed({ type: "unauthorized" }));
     const isWrite = name === "statements" || name === "pipeline" || name === "databases" || name === "load";
@@ -205,7 +205,7 @@ export class PeerService {
     return authorizer({ authorization, remoteAddress: "another node" }, permissions, databaseOf(args));
   }
 
-  async #heartbeat(call: IncomingCall<"heartbeat">): Promise<OutgoingAnswer<"heartbeat">> {
+  async #heartbeat(call: IncomingCall<"heartbeat">): Promise<OutgoingReply<"heartbeat">> {
     const { host, folder } = this.#options;
     const message = heartbeatOf(call, { id: host.cluster.id, folder }, host.cluster.configuration);
     if (message === null) return failed({ type: "refused", message: otherFolderText });
@@ -213,19 +213,19 @@ export class PeerService {
     return answered({});
   }
 
-  async #keepCapturing(): Promise<OutgoingAnswer<"keep-capturing">> {
+  async #keepCapturing(): Promise<OutgoingReply<"keep-capturing">> {
     const reply = await this.#options.settings.keepCapturingHere();
     if (typeof reply === "string") return failed({ type: "refused", message: reply });
     return "since" in reply ? answered(reply) : this.#notLeader();
   }
 
-  async #useDatabases(): Promise<OutgoingAnswer<"use-databases">> {
+  async #useDatabases(): Promise<OutgoingReply<"use-databases">> {
     const fault = await this.#options.settings.useDatabasesHere();
     if (typeof fault === "string") return failed({ type: "refused", message: fault });
     return fault === null ? answered({}) : this.#notLeader();
   }
 
-  async #readIndex(call: IncomingCall<"read-index">): Promise<OutgoingAnswer<"read-index">> {
+  async #readIndex(call: IncomingCall<"read-index">): Promise<OutgoingReply<"read-index">> {
     const { metrics, cluster } = this.#options.host;
     metrics.store.num_verify_leader++;
     const member = memberOf(cluster.configuration, call.from.id);
@@ -243,9 +243,7 @@ export class PeerService {
     }
   }
 
-  async #statements(
-    call: IncomingCall<"statements" | "pipeline" | "databases">,
-  ): Promise<OutgoingAnswer<"statements">> {
+  async #statements(call: IncomingCall<"statements" | "pipeline" | "databases">): Promise<OutgoingReply<"statements">> {
     const { endpoint, format, requestOptions, write } = call.args;
     const { cluster } = this.#options.host.metrics;
     if (endpoint === "query") cluster.num_query_req++;
@@ -291,14 +289,14 @@ export class PeerService {
     }
   }
 
-  async #backup(call: IncomingCall<"backup">): Promise<OutgoingAnswer<"backup">> {
+  async #backup(call: IncomingCall<"backup">): Promise<OutgoingReply<"backup">> {
     this.#options.host.metrics.cluster.num_backup_req++;
     const reply: BackupReply | NotLeader = await this.#options.local.backup(call.args, callerOf(call));
     if (reply.type === "stream") return { type: "answered", value: {}, body: reply.body };
     return this.#refused(reply);
   }
 
-  async #load(call: IncomingCall<"load">): Promise<OutgoingAnswer<"load">> {
+  async #load(call: IncomingCall<"load">): Promise<OutgoingReply<"load">> {
     const { host, local } = this.#options;
     host.metrics.cluster.num_load_req++;
     const { body } = call;
@@ -319,24 +317,24 @@ export class PeerService {
     }
   }
 
-  async #remove(call: IncomingCall<"remove">): Promise<OutgoingAnswer<"remove">> {
+  async #remove(call: IncomingCall<"remove">): Promise<OutgoingReply<"remove">> {
     const { host, local } = this.#options;
     host.metrics.cluster.num_remove_node_req++;
     return this.#changed(await local.remove(nodeId(call.args.id), call));
   }
 
-  async #stepdown(call: IncomingCall<"stepdown">): Promise<OutgoingAnswer<"stepdown">> {
+  async #stepdown(call: IncomingCall<"stepdown">): Promise<OutgoingReply<"stepdown">> {
     const { host, local } = this.#options;
     host.metrics.cluster.num_stepdown_req++;
     return this.#changed(await local.stepDown(call.args));
   }
 
-  async #join(call: IncomingCall<"join">): Promise<OutgoingAnswer<"join">> {
+  async #join(call: IncomingCall<"join">): Promise<OutgoingReply<"join">> {
     this.#options.host.metrics.cluster.num_join_req++;
     return this.#changed(await this.#options.membership.join(call.args, call));
   }
 
-  async #notify(call: IncomingCall<"notify">): Promise<OutgoingAnswer<"notify">> {
+  async #notify(call: IncomingCall<"notify">): Promise<OutgoingReply<"notify">> {
     const { host, membership } = this.#options;
     host.metrics.cluster.num_notify_req++;
     const fault = await membership.resolveFault(call.args.address);
@@ -345,7 +343,7 @@ export class PeerService {
     return code === null ? answered({}) : failed({ type: "refused", message: reasonTexts[code], code });
   }
 
-  #changed(end: ChangeOutcome): OutgoingAnswer<"remove" | "stepdown" | "join"> {
+  #changed(end: ChangeResult): OutgoingReply<"remove" | "stepdown" | "join"> {
     switch (end.type) {
       case "done":
         return answered({});

@@ -1,5 +1,5 @@
 import { gather } from "../../base/streams/mod.ts";
-import { answerRequest, type HttpAnswer, type HttpApp, type HttpRequest, type Timers } from "../../ports/mod.ts";
+import { answerRequest, type HttpApp, type HttpRequest, type HttpResponse, type Timers } from "../../ports/mod.ts";
 import type { Closing, Link } from "./link.ts";
 import type { MainSide } from "./messages.ts";
 
@@ -8,7 +8,7 @@ const ownBodyBytesMax = 64 * 1024;
 
 /** Limit for requests that wait for the main thread. It refuses half as many itself, unless it stands still. */
 const callsMax = 32_768;
-const tooMany: HttpAnswer = {
+const tooMany: HttpResponse = {
   status: 503,
   headers: { "Content-Type": "text/plain; charset=utf-8", "Retry-After": "1" },
   body: "too many requests under way\n",

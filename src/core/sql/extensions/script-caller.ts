@@ -1,7 +1,7 @@
 import type { FunctionContext, SqlResult } from "../sqlite/mod.ts";
 import { importMsMax } from "./module-thread.ts";
 import type { ScriptCall } from "./script.ts";
-import { packMessage, type ScriptAnswer, unpackMessage } from "./script-messages.ts";
+import { packMessage, type ScriptReply, unpackMessage } from "./script-messages.ts";
 import type { ScriptThreadData } from "./script-worker.ts";
 import { createChannel, ThreadChannel, waitMs } from "./thread-channel.ts";
 
@@ -73,7 +73,7 @@ export class ScriptCaller {
 }
 
 function resultIn(bytes: Uint8Array): SqlResult {
-  const answer = unpackMessage(bytes) as ScriptAnswer;
+  const answer = unpackMessage(bytes) as ScriptReply;
   if ("error" in answer) throw new Error(answer.error);
   return answer.result;
 }

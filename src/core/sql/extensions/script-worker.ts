@@ -1,7 +1,7 @@
 import { done, failed, messageOf } from "../../base/mod.ts";
 import type { ModuleDescription } from "./module-thread.ts";
 import { loadScript, loadScripts, runnerFor, type ScriptCall } from "./script.ts";
-import { packMessage, type ScriptAnswer, unpackMessage } from "./script-messages.ts";
+import { packMessage, type ScriptReply, unpackMessage } from "./script-messages.ts";
 import { ThreadChannel } from "./thread-channel.ts";
 
 /** Start data of a thread that runs functions for another thread. */
@@ -13,7 +13,7 @@ export interface ScriptThreadData {
 }
 
 /** Runs a call whose values are views of a message. MessagePack's byte arrays are Node's buffers. */
-function answerTo(run: ReturnType<typeof runnerFor>, [id, values, group]: ScriptCall): ScriptAnswer {
+function answerTo(run: ReturnType<typeof runnerFor>, [id, values, group]: ScriptCall): ScriptReply {
   const own = values.map((value) => (value instanceof Uint8Array ? new Uint8Array(value) : value));
   try {
     return { result: run([id, own, group]) };
@@ -25,7 +25,7 @@ function answerTo(run: ReturnType<typeof runnerFor>, [id, values, group]: Script
 /** Runs functions of users' modules for another thread, until it is terminated. */
 export async function runScripts({ urls, buffer }: ScriptThreadData): Promise<never> {
   const channel = new ThreadChannel(buffer, "thread", () => undefined);
-  const answer = (message: ScriptAnswer): void => channel.send(packMessage(message));
+  const answer = (message: ScriptReply): void => channel.send(packMessage(message));
   const loaded = await loadScripts(urls).catch(messageOf);
   const isLoaded = typeof loaded !== "string";
   answer(isLoaded ? { result: null } : { error: loaded });

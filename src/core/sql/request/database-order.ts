@@ -13,7 +13,7 @@ export type LimitChanges = { readonly [Name in keyof DatabaseLimits]?: number | 
 
 /**
  * A change of the list of named databases: the body of a write in the format `databases`, as JSON. Its answer is a
- * `DatabaseOrderAnswer`, or a text with the status 404 or 409.
+ * `DatabaseOrderReply`, or a text with the status 404 or 409.
  */
 export type DatabaseOrder =
   /** A copy shares the pages of `from`, and begins with its limits. */
@@ -33,7 +33,7 @@ export type DatabaseOrder =
       readonly isAnnounced?: boolean;
     };
 
-export interface DatabaseOrderAnswer {
+export interface DatabaseOrderReply {
   /** True while another `sweep` has work to do. */
   readonly needsSweep: boolean;
   /** Present once the dropped databases' own pages are overwritten. With `needsSweep`, pages that they shared may follow. */

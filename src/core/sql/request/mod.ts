@@ -26,7 +26,7 @@ export {
 export {
   type DatabaseLimits,
   type DatabaseOrder,
-  type DatabaseOrderAnswer,
+  type DatabaseOrderReply,
   fileTooLarge,
   type LimitChanges,
   noSuchDatabase,

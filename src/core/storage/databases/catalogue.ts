@@ -3,7 +3,7 @@ import { unreachable } from "../../base/mod.ts";
 import {
   type ClientOrder,
   type DatabaseOrder,
-  type DatabaseOrderAnswer,
+  type DatabaseOrderReply,
   noSuchDatabase,
 } from "../../sql/request/mod.ts";
 import type { RunResult } from "../../sql/results/mod.ts";
@@ -46,7 +46,7 @@ const identify = (rows: DatabaseRows, id: number, sign: 1 | -1): void => {
   const identity = `json_object('identity', ?2 * ((random() & ${2 ** 47 - 1}) + 1))`;
   rows.run(`UPDATE sqlite_databases SET settings = ${patched("settings", identity)} WHERE id = ?1`, id, sign);
 };
-const answered = (answer: DatabaseOrderAnswer): RunResult => ({
+const answered = (answer: DatabaseOrderReply): RunResult => ({
   type: "json",
   body: encoder.encode(JSON.stringify(answer)),
   failed: false,
@@ -84,7 +84,7 @@ export function carryOut(rows: DatabaseRows, order: DatabaseOrder, first: FirstP
   return answered(left);
 }
 
-function workLeft(rows: DatabaseRows, onlyFrees: boolean): DatabaseOrderAnswer {
+function workLeft(rows: DatabaseRows, onlyFrees: boolean): DatabaseOrderReply {
   const erasure = onlyFrees ? null : erasureState(rows);
   const needsSweep = nextMarked(rows, onlyFrees) !== null || (erasure ?? 0) > 0;
   const isOverwritten = erasure !== null && erasure <= 0 && nextMarked(rows, true) === null;

@@ -12,7 +12,7 @@ const tooLong = 0xffff_ffff;
 const wordBytes = 8;
 
 /** Response to a request that may have changed something. An entry stores it together with the changed pages. */
-export interface LoggedAnswer {
+export interface LoggedReply {
   /** Key of 64 bits, which the forwarding node has chosen. All attempts of the request have the same key. */
   readonly key: bigint;
   /**
@@ -34,7 +34,7 @@ export const noAnswers = new Uint8Array(0);
 const bytesOf = (length: number): number => at.bytes + Math.ceil(length / wordBytes) * wordBytes;
 
 /** Encodes responses to a multiple of 8 bytes. Omits those over the limits. */
-export function encodeAnswers(answers: readonly LoggedAnswer[]): Uint8Array<ArrayBuffer> {
+export function encodeAnswers(answers: readonly LoggedReply[]): Uint8Array<ArrayBuffer> {
   let left = entryAnswersBytesMax;
   let total = 0;
   const kept = answers.map(({ key, response }) => {
@@ -60,9 +60,9 @@ export function encodeAnswers(answers: readonly LoggedAnswer[]): Uint8Array<Arra
 }
 
 /** Decodes responses, as views of `bytes`. Returns null if this version can't read them. */
-export function decodeAnswers(bytes: Uint8Array): readonly LoggedAnswer[] | null {
+export function decodeAnswers(bytes: Uint8Array): readonly LoggedReply[] | null {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const answers: LoggedAnswer[] = [];
+  const answers: LoggedReply[] = [];
   for (let start = 0; start < bytes.length; ) {
     if (start + at.bytes > bytes.length) return null;
     const key = view.getBigUint64(start + at.key, true);

@@ -17,7 +17,7 @@ export { FrameIndexer } from "./frame-indexer.ts";
 export { decodeHardState, encodeHardState, type HardState } from "./hard-state.ts";
 export { decodeImageBody, encodeImageBody } from "./image-body.ts";
 export { keptRoomBytes } from "./kept-room.ts";
-export { decodeAnswers, type EntryAnswers, encodeAnswers, type LoggedAnswer, noAnswers } from "./logged-answers.ts";
+export { decodeAnswers, type EntryAnswers, encodeAnswers, type LoggedReply, noAnswers } from "./logged-answers.ts";
 export { type MembershipEntry, membershipBytesMax } from "./membership-entry.ts";
 export { type PreviousPages, PreviousWords, wordsOf } from "./page-changes.ts";
 export {

@@ -1,8 +1,8 @@
 import type { PasswordChecked } from "../../auth/mod.ts";
 import { AssertionError, createHasher, done, type Outcome } from "../../base/mod.ts";
 import {
-  type FileAnswer,
   FileError,
+  type FileReply,
   failureText,
   startFilesWorker,
   type WorkerRole,
@@ -30,7 +30,7 @@ import type { InlineWriter, InlineWriterOptions } from "../writer/mod.ts";
 import { importEngineWorker, importInlineWriter } from "../writer/mod.ts";
 import { sqliteLoaders, type WorkerPorts } from "./sqlite-loaders.ts";
 
-type FromWorker = FromEngine | FromReader | FromBackground | PasswordChecked | FileAnswer | ModuleDescription;
+type FromWorker = FromEngine | FromReader | FromBackground | PasswordChecked | FileReply | ModuleDescription;
 type StorageRole = Exclude<WorkerRole, "serving">;
 type Post = (message: FromWorker, transfer?: readonly ArrayBuffer[]) => void;
 /** Handles one message. An error or a rejection ends the thread's work. */

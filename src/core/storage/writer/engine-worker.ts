@@ -13,7 +13,7 @@ import {
   SqliteRecycler,
   unpackRequests,
 } from "../work/mod.ts";
-import { type GroupOutcome, GroupRunner } from "./group-runner.ts";
+import { type GroupResult, GroupRunner } from "./group-runner.ts";
 import { LogReports, type Written } from "./log-reports.ts";
 import { RowCapture } from "./row-capture.ts";
 import { Writer } from "./writer.ts";
@@ -245,7 +245,7 @@ export class EngineWorker {
   /** Gives the writer another instance of SQLite, as often as one crashes, and then handles the messages that came meanwhile. */
   async #resumeGroup(begun: BegunGroup): Promise<void> {
     this.#held = [];
-    let outcome: GroupOutcome | null = null;
+    let outcome: GroupResult | null = null;
     while (outcome === null) outcome = this.#runner.resume(await this.#recycler.replaceCrashed());
     this.#finishGroup(begun, outcome);
     const held = this.#held;
@@ -256,7 +256,7 @@ export class EngineWorker {
     await this.#repair;
   }
 
-  #finishGroup({ ticket, term, lastIndex, wasFull }: BegunGroup, { frames, answers, results }: GroupOutcome): void {
+  #finishGroup({ ticket, term, lastIndex, wasFull }: BegunGroup, { frames, answers, results }: GroupResult): void {
     const storage = this.#storage;
     const { fullReason } = storage.room;
     if (fullReason !== null && !wasFull) this.#parts.post({ type: "disk-full", reason: fullReason, isWaiting: false });

@@ -14,7 +14,7 @@ import { commitResult, fullError } from "./named-commits.ts";
 import type { Writer } from "./writer.ts";
 
 /** The result of a group: entries that are in the log but not synced, and an answer for each request. */
-export interface GroupOutcome {
+export interface GroupResult {
   readonly frames: readonly EntryFrames[];
   /** Answers to idempotent requests in those entries. */
   readonly answers: readonly EntryAnswers[];
@@ -86,20 +86,20 @@ export class GroupRunner {
    * Returns null if SQLite has crashed. The writer then needs another instance before `resume`. Throws FileError if the log
    * can't be written. The engine must stop then.
    */
-  run(requests: readonly StatementRequest[], term: Term): GroupOutcome | null {
+  run(requests: readonly StatementRequest[], term: Term): GroupResult | null {
     const jobs = requests.map((request) => this.#admit(request, requests.length));
     this.#group = { jobs, term, frames: [], answers: [], from: 0, before: noCounters, running: null, resultBytes: 0 };
     return this.#finish(this.#group);
   }
 
   /** Continues the group with another instance of SQLite. Returns the same as `run`. */
-  resume(sqlite: Sqlite): GroupOutcome | null {
+  resume(sqlite: Sqlite): GroupResult | null {
     const group = present(this.#group, "a group was interrupted");
     this.#writer.replace(sqlite, group.before);
     return this.#finish(group);
   }
 
-  #finish(group: Group): GroupOutcome | null {
+  #finish(group: Group): GroupResult | null {
     const { jobs, frames, answers } = group;
     try {
       while (group.from < jobs.length) group.from = this.#runStretch(group);

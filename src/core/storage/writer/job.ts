@@ -1,7 +1,7 @@
 import { assert, type LogIndex } from "../../base/mod.ts";
 import { type ParsedBody, shortenFaults } from "../../sql/request/mod.ts";
 import { move, type RunResult, type RunTally, type StatementEndpoint, withRaftIndex } from "../../sql/results/mod.ts";
-import { encodeAnswers, type LoggedAnswer, noAnswers } from "../log/mod.ts";
+import { encodeAnswers, type LoggedReply, noAnswers } from "../log/mod.ts";
 import type { RequestLimit, ResultPacker, StatementRequest } from "../work/mod.ts";
 
 /** A write of a group. A second run replaces its result unless that is `final`. */
@@ -68,7 +68,7 @@ export function packJob(packer: ResultPacker, { request, endpoint, body, result,
  * without changes must not be there.
  */
 export function answersOf(finished: readonly Job[]): Uint8Array<ArrayBuffer> {
-  const answers: LoggedAnswer[] = [];
+  const answers: LoggedReply[] = [];
   for (const { request, result, mayHaveChanged } of finished) {
     const { key } = request;
     if (key !== null && mayHaveChanged) answers.push({ key, response: responseOf(request, result) });
@@ -78,7 +78,7 @@ export function answersOf(finished: readonly Job[]): Uint8Array<ArrayBuffer> {
 
 const encoder = new TextEncoder();
 
-function responseOf({ format }: StatementRequest, result: RunResult): LoggedAnswer["response"] {
+function responseOf({ format }: StatementRequest, result: RunResult): LoggedReply["response"] {
   assert(result.type !== "stopped", "what was stopped is undone");
   if (result.type === "text") return { kind: "text", bytes: encoder.encode(result.message) };
   if (result.failed) return { kind: "json-failed", bytes: result.body };

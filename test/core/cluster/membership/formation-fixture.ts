@@ -10,10 +10,10 @@ import {
   type Member,
   noConfiguration,
 } from "../../../../src/core/consensus/raft/mod.ts";
-import type { IncomingCall, OutgoingAnswer } from "../../../../src/core/peers/transport/call-types.ts";
+import type { IncomingCall, OutgoingReply } from "../../../../src/core/peers/transport/call-types.ts";
 import { PeerNetwork } from "../../../../src/core/peers/transport/peer-network.ts";
 import type { CallName } from "../../../../src/core/peers/wire/mod.ts";
-import type { ChangeOutcome } from "../../../../src/core/requests/local/mod.ts";
+import type { ChangeResult } from "../../../../src/core/requests/local/mod.ts";
 import { Loopback } from "../../peers/transport/loopback.ts";
 import { configOf } from "../host/config-fixture.ts";
 
@@ -126,16 +126,16 @@ export class Machine {
     return Promise.resolve({ type: "completed" } as const);
   }
 
-  recordSelf(): Promise<ChangeOutcome> {
+  recordSelf(): Promise<ChangeResult> {
     return Promise.resolve({ type: this.cluster.role === "leader" ? "done" : "not-leader" });
   }
 
-  async #called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingAnswer<N>> {
-    const answered = { type: "answered", value: {}, body: null } as OutgoingAnswer<N>;
+  async #called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>> {
+    const answered = { type: "answered", value: {}, body: null } as OutgoingReply<N>;
     if (!this.isOpen) return { type: "failed", error: { type: "not-open" } };
     if (name === "read-index") {
       const value = { index: this.removed.has(call.from.id) ? null : logIndex(1) };
-      return { type: "answered", value, body: null } as OutgoingAnswer<N>;
+      return { type: "answered", value, body: null } as OutgoingReply<N>;
     }
     const { args } = call as IncomingCall<"join" | "notify">;
     if ("nonce" in args) {

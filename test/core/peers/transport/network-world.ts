@@ -1,7 +1,7 @@
 /** Networks of several nodes over a loopback. Each node records what it receives. */
 import { createHasher, logIndex, type NodeId, nodeId, term } from "../../../../src/core/base/mod.ts";
 import type { Message } from "../../../../src/core/consensus/raft/mod.ts";
-import type { CallBody, IncomingCall, OutgoingAnswer } from "../../../../src/core/peers/transport/call-types.ts";
+import type { CallBody, IncomingCall, OutgoingReply } from "../../../../src/core/peers/transport/call-types.ts";
 import { type NetworkOptions, PeerNetwork } from "../../../../src/core/peers/transport/peer-network.ts";
 import type { EntryPayload } from "../../../../src/core/peers/transport/raft-link.ts";
 import type { CallName } from "../../../../src/core/peers/wire/mod.ts";
@@ -14,7 +14,7 @@ export const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(by
 
 /** Answers to some of the calls. The others get `not-open`. */
 export type Answers = {
-  [N in CallName]?: (call: IncomingCall<N>) => Promise<OutgoingAnswer<N>> | OutgoingAnswer<N>;
+  [N in CallName]?: (call: IncomingCall<N>) => Promise<OutgoingReply<N>> | OutgoingReply<N>;
 };
 
 export class TestNode {

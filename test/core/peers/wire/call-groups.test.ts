@@ -4,8 +4,8 @@ import { packHead } from "../../../../src/core/peers/wire/head.ts";
 import {
   decodeCallFrame,
   encodeCallFrame,
-  type GroupedAnswer,
   type GroupedCall,
+  type GroupedReply,
   type GroupFrame,
   type HeadValue,
   packAnswers,
@@ -20,7 +20,7 @@ const bodyBytes = fc.nat(2 ** 32 - 1);
 const calls: fc.Arbitrary<GroupedCall[]> = fc.array(fc.record({ id, bodyBytes, key: fc.bigInt(0n, 2n ** 64n - 1n) }), {
   minLength: 1,
 });
-const answers: fc.Arbitrary<GroupedAnswer[]> = fc.array(
+const answers: fc.Arbitrary<GroupedReply[]> = fc.array(
   fc.record({ id, bodyBytes, statements: fc.nat(2 ** 32 - 1), served: fc.boolean() }),
   { minLength: 1 },
 );

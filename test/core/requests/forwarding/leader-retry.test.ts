@@ -4,7 +4,7 @@ import { ClusterState } from "../../../../src/core/consensus/node/cluster-state.
 import type { NodeAddress } from "../../../../src/core/peers/wire/mod.ts";
 import {
   type Attempt,
-  type LeaderOutcome,
+  type LeaderResult,
   retryAtLeader,
 } from "../../../../src/core/requests/forwarding/leader-retry.ts";
 import { LeaderWatch } from "../../../../src/core/requests/forwarding/leader-watch.ts";
@@ -37,7 +37,7 @@ class Node {
   run(
     answers: Readonly<Record<string, (nowMs: number) => Attempt<string>>>,
     timeoutMs = 30_000,
-  ): Promise<LeaderOutcome<string>> {
+  ): Promise<LeaderResult<string>> {
     const startMs = this.world.nowMs;
     const call = async (id: NodeId): Promise<Attempt<string>> => {
       const atMs = this.world.nowMs - startMs;

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import type { IdempotencyToken } from "../../../../src/core/peers/wire/mod.ts";
 import type { ConnectionInfo } from "../../../../src/core/ports/mod.ts";
-import { type IdempotentOutcome, IdempotentWrites } from "../../../../src/core/requests/local/idempotent-writes.ts";
+import { type IdempotentResult, IdempotentWrites } from "../../../../src/core/requests/local/idempotent-writes.ts";
 import { StatementTask, type StatementWork } from "../../../../src/core/requests/local/statement-task.ts";
 import { decodeFaults, encodeFaults } from "../../../../src/core/sql/request/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
@@ -39,7 +39,7 @@ const workWith = (options: Partial<typeof plainOptions> = {}): StatementWork => 
 });
 
 /** Formats an outcome as its type and text. */
-function saidBy(reply: IdempotentOutcome): string {
+function saidBy(reply: IdempotentResult): string {
   if ("reason" in reply) return `${reply.type}: ${reply.reason}`;
   if (reply.type === "json") return new TextDecoder().decode(reply.body);
   return "message" in reply ? `${reply.type}: ${reply.message}` : reply.type;

@@ -2,20 +2,20 @@ import { expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { createMetrics } from "../../../../src/core/metrics/mod.ts";
 import { ForwardedWrite, WriteKeys } from "../../../../src/core/requests/forwarding/forwarded-write.ts";
-import type { LeaderOutcome } from "../../../../src/core/requests/forwarding/leader-retry.ts";
+import type { LeaderResult } from "../../../../src/core/requests/forwarding/leader-retry.ts";
 import { BatchWriter } from "../../../../src/core/requests/queue/batch-writer.ts";
 import type { Reply, StatementCall } from "../../../../src/core/service/mod.ts";
 import { joinBatch, notBegun, splitBatch } from "../../../../src/core/sql/request/mod.ts";
 import { bytesOf, textOf } from "../../peers/transport/network-world.ts";
 
-const json = (text: string, failed = false): LeaderOutcome<Reply> => ({
+const json = (text: string, failed = false): LeaderResult<Reply> => ({
   type: "done",
   value: { type: "json", body: bytesOf(text), failed },
 });
 const written = json('[["no such table: t",[1]]]');
 
 /** Writes a batch whose errands end like this, one after the other; `keys`: under which each was run. */
-async function write(...ends: readonly LeaderOutcome<Reply>[]) {
+async function write(...ends: readonly LeaderResult<Reply>[]) {
   const stop = new AbortController();
   const metrics = createMetrics();
   const log: string[] = [];
@@ -25,7 +25,7 @@ async function write(...ends: readonly LeaderOutcome<Reply>[]) {
   const given = new WriteKeys({ fill: (into) => into.fill(1) });
   const forwarder = {
     newWrite: () => new ForwardedWrite(given, logIndex(1)),
-    write: async (call: StatementCall, one: ForwardedWrite): Promise<LeaderOutcome<Reply>> => {
+    write: async (call: StatementCall, one: ForwardedWrite): Promise<LeaderResult<Reply>> => {
       bodies.push(splitBatch(call.body)?.map(textOf).join());
       const { key } = one.token(0);
       if (!used.includes(key)) used.push(key);

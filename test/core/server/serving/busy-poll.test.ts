@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import type { ConnectionInfo, HttpAnswer, HttpApp, HttpRequest } from "../../../../src/core/ports/mod.ts";
+import type { ConnectionInfo, HttpApp, HttpRequest, HttpResponse } from "../../../../src/core/ports/mod.ts";
 import { BusyPoll } from "../../../../src/core/server/serving/busy-poll.ts";
 
 const request: HttpRequest = {
@@ -10,7 +10,7 @@ const request: HttpRequest = {
   arrayBuffer: async () => new ArrayBuffer(0),
 };
 const connection: ConnectionInfo = { isClosed: () => false, remoteAddress: "" };
-const answer: HttpAnswer = { status: 200, headers: {}, body: null };
+const answer: HttpResponse = { status: 200, headers: {}, body: null };
 const appOf = (fastPath: HttpApp["fastPath"]): HttpApp => ({ fastPath, fetch: () => new Response() });
 
 let nowMs: number;
@@ -55,7 +55,7 @@ describe("after an answer main", () => {
   });
 
   test("sleeps while others wait for something else", async () => {
-    let end = (_: HttpAnswer): void => undefined;
+    let end = (_: HttpResponse): void => undefined;
     const clock = { nowMs: () => 0, monotonicMs: () => nowMs };
     const slow = new BusyPoll({ clock, timers: { soon: (run) => soon.push(run) } }).around(
       appOf(

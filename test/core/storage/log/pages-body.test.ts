@@ -6,7 +6,7 @@ import {
   encodeAnswers,
   encodePagesHead,
   framesIn,
-  type LoggedAnswer,
+  type LoggedReply,
   noAnswers,
   pagesBodyBytes,
   pagesHeadBytes,
@@ -16,7 +16,7 @@ import { decodePagesHead, pgnosOf } from "../../../../src/core/storage/log/pages
 const pageSize = 512;
 const word = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 
-const answer: fc.Arbitrary<LoggedAnswer> = fc.record({
+const answer: fc.Arbitrary<LoggedReply> = fc.record({
   key: word,
   response: fc.option(
     fc.record({
@@ -103,7 +103,7 @@ describe("what an entry keeps of keyed requests", () => {
   });
 
   test("of long responses is only that there was one", () => {
-    const ofLength = (length: number): LoggedAnswer["response"] => ({ kind: "json", bytes: new Uint8Array(length) });
+    const ofLength = (length: number): LoggedReply["response"] => ({ kind: "json", bytes: new Uint8Array(length) });
     const one = (length: number) => decodeAnswers(encodeAnswers([{ key: 7n, response: ofLength(length) }]));
     expect(one(1024)).toEqual([{ key: 7n, response: ofLength(1024) }]);
     expect(one(1025)).toEqual([{ key: 7n, response: null }]);

@@ -11,7 +11,7 @@ import {
   stopCancelToken,
 } from "../../../../src/core/storage/work/cancel-tokens.ts";
 import { type StatementRequest, type UnpackedResult, unpackResults } from "../../../../src/core/storage/work/mod.ts";
-import { type GroupOutcome, GroupRunner } from "../../../../src/core/storage/writer/group-runner.ts";
+import { type GroupResult, GroupRunner } from "../../../../src/core/storage/writer/group-runner.ts";
 import { RowCapture } from "../../../../src/core/storage/writer/row-capture.ts";
 import { Writer } from "../../../../src/core/storage/writer/writer.ts";
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
@@ -101,7 +101,7 @@ export class GroupEngine {
     };
   }
 
-  runGroup(requests: readonly StatementRequest[]): GroupOutcome {
+  runGroup(requests: readonly StatementRequest[]): GroupResult {
     let outcome = this.runner.run(requests, term(1));
     while (outcome === null) outcome = this.runner.resume(present(this.spares.pop(), "SQLite has crashed too often"));
     return outcome;
