@@ -138,7 +138,7 @@ const shortened = (message: string): string =>
 /** Checks that read the source. */
 export const sourceChecks: readonly Step[] = [
   script("types", "check/types"),
-  script("rooms", "check/rooms"),
+  script("modules", "check/modules"),
   script("tidy", "check/tidy"),
   script("flags", "build/flags-table", "--check"),
 ];

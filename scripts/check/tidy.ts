@@ -74,7 +74,7 @@ const rules: readonly Rule[] = [
     pattern: /\basync\b|\bawait\b|\bPromise\b/g,
     where: /^src\/core\/(?:consensus\/(?:raft|node)|storage\/(?:log|pages)|peers\/wire)\//,
     within: "code",
-    message: "this room is synchronous: hand the work out as an output and take its completion as an input",
+    message: "this module is synchronous: hand the work out as an output and take its completion as an input",
   },
   {
     pattern: /\b(?:timeout|delay|interval|elapsed|deadline|latency)\??: (?:readonly )?(?:number|bigint)\b/gi,

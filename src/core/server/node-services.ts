@@ -8,7 +8,7 @@ import {
   GracefulLeave,
   JoinGuard,
   LogFormat,
-  MajorityRoom,
+  MajoritySpace,
   MemberReaper,
   Membership,
 } from "../cluster/membership/mod.ts";
@@ -119,7 +119,7 @@ export class NodeServices {
     this.clusterWatch = new ClusterWatch(host, { clock, process: ports.process, isOnLoopback, memberUrlsChanged });
     this.subscriptions = new Subscriptions(this, options.service, { clock, timers, log }, config);
     const fullLeader = new FullLeader(this, { clock, timers, log, signal: stopping });
-    new MajorityRoom(host, timers, stopping);
+    new MajoritySpace(host, timers, stopping);
     new LogFormat(host, { timers, log, signal: stopping });
     this.probes = new NodeProbes(host, fullLeader, clock, timers, closing);
     const node = {

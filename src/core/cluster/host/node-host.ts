@@ -284,7 +284,7 @@ export class NodeHost implements RequestContext {
     return pageSize * pageCount;
   }
 
-  /** See `DiskRoom.majorityBytesMax`. */
+  /** See `DiskSpaceGuard.majorityBytesMax`. */
   limitGrowth(databaseBytesMax: number): void {
     if (!this.#lifeCycle.isOver)
       this.#lifeCycle.guard(() => this.#threads.toEngine({ type: "limit-growth", databaseBytesMax }));

@@ -18,7 +18,7 @@ const stuckMs = 15_000;
 const needed: Ability = "disk-room";
 
 /** Bytes by which the database could grow on a voter's disk. */
-export interface VoterRoom {
+export interface VoterSpace {
   readonly id: NodeId;
   readonly roomBytes: number;
 }
@@ -30,7 +30,7 @@ export interface VoterRoom {
  * successor is the voter with the least room in the roomiest majority: it stops the growth while that majority still stores.
  * It needs more than twice the leader's room, so leadership never goes back and forth between disks that are alike.
  */
-export function chooseSuccessor(others: readonly VoterRoom[], voters: number, ownBytes: number): NodeId | null {
+export function chooseSuccessor(others: readonly VoterSpace[], voters: number, ownBytes: number): NodeId | null {
   const least = others.toSorted((left, right) => right.roomBytes - left.roomBytes)[Math.floor(voters / 2)];
   return least !== undefined && least.roomBytes > 2 * ownBytes ? least.id : null;
 }

@@ -4,7 +4,7 @@ export { FullLeader } from "./full-leader.ts";
 export { JoinGuard } from "./join-guard.ts";
 export { GracefulLeave } from "./leave.ts";
 export { LogFormat } from "./log-format.ts";
-export { MajorityRoom } from "./majority-room.ts";
+export { MajoritySpace } from "./majority-space.ts";
 export { Membership } from "./membership.ts";
 export { MemberReaper } from "./reaper.ts";
 export { removeFromOutside, setAside } from "./repair.ts";

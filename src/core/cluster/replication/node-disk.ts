@@ -1,5 +1,5 @@
 import type { DiskSpace, Files } from "../../ports/mod.ts";
-import { keptRoomBytes } from "../../storage/log/mod.ts";
+import { reservedSpaceBytes } from "../../storage/log/mod.ts";
 
 const asSize = (bytes: number): number => Math.min(Math.max(0, Math.floor(bytes)), Number.MAX_SAFE_INTEGER);
 
@@ -31,7 +31,7 @@ export class NodeDisk {
   }
 
   #keptBytes({ totalBytes }: DiskSpace): number {
-    return keptRoomBytes(this.#segmentBytes, totalBytes);
+    return reservedSpaceBytes(this.#segmentBytes, totalBytes);
   }
 
   #space(): DiskSpace | null {

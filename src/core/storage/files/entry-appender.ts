@@ -79,7 +79,7 @@ export interface AppendedEntries {
 }
 
 /** The disk is full. The caller may try again. */
-export interface NoRoom {
+export interface NoSpace {
   readonly fullDisk: string;
 }
 
@@ -286,7 +286,7 @@ export class EntryAppender {
     from: LogIndex,
     images: readonly CheckedImage[],
     logBytesMax = Number.POSITIVE_INFINITY,
-  ): Outcome<AppendedEntries, string | NoRoom> {
+  ): Outcome<AppendedEntries, string | NoSpace> {
     assert(!this.writerStore.isTouched, "a node that follows writes nothing of its own");
     const incoming = readIncoming(bytes, from, images, this.#hasher);
     if (!incoming.ok) return incoming;

@@ -24,12 +24,12 @@ import type { EntryFrames } from "../pages/mod.ts";
 import type { EntryRows } from "../rows/mod.ts";
 import { removeBase } from "./base-sums.ts";
 import { dropSnapshotSettings, RecordFile, renameBase, saveSnapshot } from "./checkpoint-file.ts";
-import { DiskRoom } from "./disk-room.ts";
+import { DiskSpaceGuard } from "./disk-space.ts";
 import {
   type AppendedEntries,
   EntryAppender,
   imageFrames,
-  type NoRoom,
+  type NoSpace,
   type TransactionRefusal,
 } from "./entry-appender.ts";
 import { EntryLog } from "./entry-log.ts";
@@ -108,7 +108,7 @@ export class Storage {
   readonly #past: PastSegments;
 
   /** Room on the disk for this node's transactions. */
-  readonly room: DiskRoom;
+  readonly room: DiskSpaceGuard;
   /** Page versions with all appended entries. */
   readonly versions: PageVersions;
   /** The database's rolling checksum at the checkpoint that recovery found. */
@@ -140,7 +140,7 @@ export class Storage {
     for (const entryFrames of log.frames) this.versions.index.add(entryFrames);
     const pendingPath = `${folder}/${pendingFile}`;
     this.#appender = new EntryAppender({ ...options, pendingPath }, this.#log, this.versions, this.#hardState.term);
-    this.room = new DiskRoom(options, {
+    this.room = new DiskSpaceGuard(options, {
       writer: this.#log.writer,
       spares: this.#spares,
       appender: this.#appender,
@@ -304,7 +304,7 @@ export class Storage {
     bytes: Uint8Array,
     from: LogIndex,
     images: readonly CheckedImage[],
-  ): Outcome<AppendedEntries, string | NoRoom> {
+  ): Outcome<AppendedEntries, string | NoSpace> {
     const room = this.room.checkLog();
     if (!room.ok) return failed({ fullDisk: room.error });
     const appended = this.#appender.appendEntries(bytes, from, images);

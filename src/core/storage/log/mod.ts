@@ -16,7 +16,6 @@ export { aligned } from "./fields.ts";
 export { FrameIndexer } from "./frame-indexer.ts";
 export { decodeHardState, encodeHardState, type HardState } from "./hard-state.ts";
 export { decodeImageBody, encodeImageBody } from "./image-body.ts";
-export { keptRoomBytes } from "./kept-room.ts";
 export { decodeAnswers, type EntryAnswers, encodeAnswers, type LoggedReply, noAnswers } from "./logged-answers.ts";
 export { type MembershipEntry, membershipBytesMax } from "./membership-entry.ts";
 export { type PreviousPages, PreviousWords, wordsOf } from "./page-changes.ts";
@@ -33,6 +32,7 @@ export {
   recordedRows,
 } from "./pages-body.ts";
 export { type LogEnd, LogRecovery, type RecoveredLog, repairAdvice } from "./recovery.ts";
+export { reservedSpaceBytes } from "./reserved-space.ts";
 export {
   decodeSegmentHeader,
   encodeSegmentHeader,

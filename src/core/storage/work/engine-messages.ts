@@ -70,7 +70,7 @@ export type ToEngine =
   | { readonly type: "share-entries"; readonly isOn: boolean }
   /** If on, new entries may have differences of pages. Off at the start. No answer. */
   | { readonly type: "keep-differences"; readonly isOn: boolean }
-  /** See `DiskRoom.majorityBytesMax`. */
+  /** See `DiskSpaceGuard.majorityBytesMax`. */
   | { readonly type: "limit-growth"; readonly databaseBytesMax: number }
   /**
    * Reads entries for a slow follower: as many as fit into `bytesMax`, but at least one if there is one. Answered by

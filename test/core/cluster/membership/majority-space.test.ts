@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
-import { MajorityRoom } from "../../../../src/core/cluster/membership/majority-room.ts";
+import { MajoritySpace } from "../../../../src/core/cluster/membership/majority-space.ts";
 import { ClusterState } from "../../../../src/core/consensus/node/cluster-state.ts";
 import type { PeerNetwork } from "../../../../src/core/peers/transport/mod.ts";
 import { Loopback } from "../../peers/transport/loopback.ts";
@@ -20,7 +20,7 @@ function leaderWith(rooms: (number | "old")[]) {
   const node = { commitIndex: logIndex(1) };
   const network = { call: call as PeerNetwork["call"] };
   const host = { cluster, network, node, databaseBytes: 0, limitGrowth: (bytes: number) => limits.push(bytes) };
-  new MajorityRoom(host, world.timers, new AbortController().signal);
+  new MajoritySpace(host, world.timers, new AbortController().signal);
   const become = (role: "leader" | "follower") =>
     cluster.setRole({ type: "tell-role", role, term: term(1), leader: nodeId("a"), ticking: true });
   become("leader");

@@ -26,7 +26,7 @@ interface LeadingNode {
  * Keeps a leader from letting the database outgrow the disks of its followers. A follower can refuse nothing, so once a majority
  * had no room for the log, not even the deletes that would help could be committed.
  */
-export class MajorityRoom {
+export class MajoritySpace {
   readonly #host: LeadingNode;
   readonly #timers: Timers;
   readonly #signal: AbortSignal;

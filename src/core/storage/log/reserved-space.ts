@@ -6,5 +6,5 @@ const keptBytesMin = 64 * 1024 * 1024;
 const keptShareMax = 1 / 4;
 
 /** Returns the room on a disk of `totalBytes` that is kept for the log, and into which the database may not grow. */
-export const keptRoomBytes = (segmentBytes: number, totalBytes = Number.POSITIVE_INFINITY): number =>
+export const reservedSpaceBytes = (segmentBytes: number, totalBytes = Number.POSITIVE_INFINITY): number =>
   Math.min(Math.max(keptSegments * segmentBytes, keptBytesMin), totalBytes * keptShareMax);

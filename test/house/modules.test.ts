@@ -1,16 +1,16 @@
 import { describe, expect, test } from "vitest";
-import { checkRooms, drawRooms, tableCycles } from "../../scripts/check/rooms.ts";
+import { checkModules, drawModules, tableCycles } from "../../scripts/check/modules.ts";
 
-const door = (room: string): { path: string; text: string } => ({
-  path: `src/core/${room}/mod.ts`,
-  text: `/** ${room}: what it is for. */\n`,
+const entry = (module: string): { path: string; text: string } => ({
+  path: `src/core/${module}/mod.ts`,
+  text: `/** ${module}: what it is for. */\n`,
 });
 
 function messages(path: string, text: string): readonly string[] {
   const doors = ["base", "ports", "consensus/raft", "storage/writer", "service", "sql/results", "api/routes"].filter(
-    (room) => path !== `src/core/${room}/mod.ts`,
+    (module) => path !== `src/core/${module}/mod.ts`,
   );
-  return checkRooms([...doors.map(door), { path, text }]).map((finding) => finding.message);
+  return checkModules([...doors.map(entry), { path, text }]).map((finding) => finding.message);
 }
 
 describe("allowed", () => {
@@ -34,11 +34,11 @@ describe("refused, with the way out", () => {
     [
       "src/core/consensus/raft/a.ts",
       `import { x } from "../../storage/writer/mod.ts";`,
-      "may not import room storage/writer",
+      "may not import module storage/writer",
     ],
     ["src/core/storage/writer/a.ts", `import { x } from "../../base/brand.ts";`, "through its mod.ts"],
     ["src/core/storage/writer/a.ts", `import { x } from "../log/entry.ts";`, "through its mod.ts"],
-    ["src/core/storage/writer/a.ts", `import { x } from "./mod.ts";`, "inside a room import the file itself"],
+    ["src/core/storage/writer/a.ts", `import { x } from "./mod.ts";`, "inside a module import the file itself"],
     ["src/core/storage/writer/a.ts", `import { x } from "./b";`, "file's ending"],
     ["src/core/storage/writer/a.ts", `import { readFileSync } from "node:fs";`, "port"],
     ["src/core/storage/writer/a.ts", `import { serve } from "bun";`, "port"],
@@ -46,22 +46,22 @@ describe("refused, with the way out", () => {
     ["src/core/storage/writer/a.ts", `import { x } from "../../../runtime/node/files.ts";`, "core imports core only"],
     ["src/core/storage/writer/a.ts", `import { x } from "../../../runtime/shared/mod.ts";`, "core imports core only"],
     ["src/core/service/a.ts", `import { runQuery } from "../sql/results/mod.ts";`, `write "import type"`],
-    ["src/core/fog/mod.ts", `/** fog: nobody knows. */`, "room fog has no arrows yet"],
-    ["src/core/storage/writer/mod.ts", `export {};`, "begin with the room's purpose"],
-    ["src/core/peers/wire/frames.ts", `export {};`, "room peers/wire has no door"],
-    ["src/core/storage/a.ts", `export {};`, "room storage has no door"],
+    ["src/core/fog/mod.ts", `/** fog: nobody knows. */`, "module fog has no arrows yet"],
+    ["src/core/storage/writer/mod.ts", `export {};`, "begin with the module's purpose"],
+    ["src/core/peers/wire/frames.ts", `export {};`, "module peers/wire has no entry"],
+    ["src/core/storage/a.ts", `export {};`, "module storage has no entry"],
     ["src/core/api/http/routes/a.ts", `export {};`, "two levels at most"],
     ["src/runtime/bun/main.ts", `import { files } from "../node/files.ts";`, "a runtime never imports another"],
     ["src/runtime/bun/main.ts", `import { x } from "../../core/base/brand.ts";`, "through its mod.ts"],
     ["src/runtime/bun/main.ts", `import { x } from "../shared/threads.ts";`, "through its mod.ts"],
     ["src/runtime/qjs/main.ts", `export {};`, "the runtimes are node, bun, deno"],
-    ["src/main.ts", `import "./core/base/mod.ts";`, "outside the rooms"],
+    ["src/main.ts", `import "./core/base/mod.ts";`, "outside the modules"],
   ])("%s %s", (path, text, message) => expect(messages(path, text).join("\n")).toContain(message));
 
   test("a cycle among files, but not one of types", () => {
     const cycle = (word: string): readonly string[] =>
-      checkRooms([
-        door("ports"),
+      checkModules([
+        entry("ports"),
         { path: "src/core/ports/a.ts", text: `import { b } from "./b.ts";` },
         { path: "src/core/ports/b.ts", text: `${word} { a } from "./a.ts";` },
       ]).map((finding) => finding.message);
@@ -72,9 +72,9 @@ describe("refused, with the way out", () => {
   });
 });
 
-test("a cycle among rooms, and one among top-level folders, even of types only", () => {
+test("a cycle among modules, and one among top-level folders, even of types only", () => {
   const found = (imports: Readonly<Record<string, readonly string[]>>): readonly string[] =>
-    tableCycles(Object.fromEntries(Object.entries(imports).map(([room, types]) => [room, { rooms: [], types }]))).map(
+    tableCycles(Object.fromEntries(Object.entries(imports).map(([module, types]) => [module, { modules: [], types }]))).map(
       (cycle) => cycle.join(" "),
     );
   expect(found({ "a/x": ["a/y"], "a/y": ["a/x"] })).toEqual(["a/x a/y a/x"]);
@@ -82,22 +82,24 @@ test("a cycle among rooms, and one among top-level folders, even of types only",
   expect(found({ a: [], "a/x": ["a"], "a/y": ["a/x"], b: ["a/y", "a"] })).toEqual([]);
 });
 
-test("the graph names each room with the rooms that it really imports", () => {
+test("the graph names each module with the modules that it really imports", () => {
   const sources = [
-    door("base"),
-    door("consensus/raft"),
+    entry("base"),
+    entry("consensus/raft"),
     { path: "src/core/consensus/raft/a.ts", text: `import { term } from "../../base/mod.ts";\n` },
   ];
-  expect(drawRooms(sources)).toBe(
+  expect(drawModules(sources)).toBe(
     "base                  1 files      1 lines  -> nothing\nconsensus/raft        2 files      2 lines  -> base",
   );
 });
 
-test("a room has 40 files at most", () => {
-  const room = (count: number) => [
-    door("base"),
+test("a module has 40 files at most", () => {
+  const module = (count: number) => [
+    entry("base"),
     ...Array.from({ length: count - 1 }, (_, nth) => ({ path: `src/core/base/f${nth}.ts`, text: "" })),
   ];
-  expect(checkRooms(room(40))).toEqual([]);
-  expect(checkRooms(room(41)).map(({ message }) => message)).toEqual(["room base has 41 files: find its two purposes"]);
+  expect(checkModules(module(40))).toEqual([]);
+  expect(checkModules(module(41)).map(({ message }) => message)).toEqual([
+    "module base has 41 files: find its two purposes",
+  ]);
 });

@@ -1,5 +1,5 @@
 import { done, failed, type Outcome, type SegmentId } from "../../base/mod.ts";
-import { keptRoomBytes } from "../log/mod.ts";
+import { reservedSpaceBytes } from "../log/mod.ts";
 import type { EntryAppender } from "./entry-appender.ts";
 import type { StorageOptions } from "./open-folder.ts";
 import type { PageVersions } from "./page-versions.ts";
@@ -11,7 +11,7 @@ const scarceSegments = 8;
 const noGrowth = "the disk is full: the database can't grow, but rows can be deleted and replaced";
 
 /** The parts of the data folder that decide about room. */
-export interface RoomUsers {
+export interface SpaceUsers {
   readonly writer: { readonly segment: SegmentId; readonly roomBytes: number };
   readonly spares: Pick<Spares, "readyBytes" | "trim">;
   readonly appender: Pick<EntryAppender, "writerStore" | "pendingBytes">;
@@ -22,9 +22,9 @@ export interface RoomUsers {
  * Decides which transactions the disk has room for. The database stops growing while there is still room for the next
  * checkpoint and some log. So rows can always be deleted, and others can take their place.
  */
-export class DiskRoom {
+export class DiskSpaceGuard {
   readonly #options: Pick<StorageOptions, "files" | "folder" | "segmentBytes" | "wantCheckpoint">;
-  readonly #users: RoomUsers;
+  readonly #users: SpaceUsers;
   /** The segment that asked for the last early checkpoint. */
   #askedIn: SegmentId | null = null;
   #isTight = false;
@@ -33,7 +33,10 @@ export class DiskRoom {
   /** On a leader: the largest database that the disks of a majority of the voters can hold. */
   majorityBytesMax = Number.POSITIVE_INFINITY;
 
-  constructor(options: Pick<StorageOptions, "files" | "folder" | "segmentBytes" | "wantCheckpoint">, users: RoomUsers) {
+  constructor(
+    options: Pick<StorageOptions, "files" | "folder" | "segmentBytes" | "wantCheckpoint">,
+    users: SpaceUsers,
+  ) {
     this.#options = options;
     this.#users = users;
   }
@@ -79,9 +82,9 @@ export class DiskRoom {
     const { files, folder, segmentBytes } = this.#options;
     const { freeBytes, totalBytes } = files.space(folder);
     const leftBytes = freeBytes - this.#checkpointBytes - newSegmentBytes;
-    this.#isTight = leftBytes < keptRoomBytes(segmentBytes, totalBytes);
+    this.#isTight = leftBytes < reservedSpaceBytes(segmentBytes, totalBytes);
     if (this.#isTight && this.#users.spares.trim()) return this.#check(newSegmentBytes, isGrowing);
-    if (leftBytes < keptRoomBytes(segmentBytes) + scarceSegments * segmentBytes) this.#askForCheckpoint();
+    if (leftBytes < reservedSpaceBytes(segmentBytes) + scarceSegments * segmentBytes) this.#askForCheckpoint();
     if (isGrowing && this.#isTight) return failed(noGrowth);
     if (isGrowing && this.#exceedsMajority) return failed(`${noGrowth} (most voters have no room)`);
     if (newSegmentBytes > 0 && leftBytes < 0)

@@ -1,24 +1,24 @@
-/** The rooms of the source, and what each may import. `scripts/check/rooms.ts` checks it. */
+/** The modules of the source, and what each may import. `scripts/check/modules.ts` checks it. */
 
-/** The imports that one room may have. */
-export interface Room {
-  /** Rooms that it may import. */
-  readonly rooms: readonly string[];
-  /** Rooms of which it may import only types. */
+/** The imports that one module may have. */
+export interface Module {
+  /** Modules that it may import. */
+  readonly modules: readonly string[];
+  /** Modules of which it may import only types. */
   readonly types?: readonly string[];
   /** Packages that it may import, by name. */
   readonly packages?: readonly string[];
 }
 
-/** Allowed imports of each room. Add a new room here first, with as few imports as possible. */
-export const table: Readonly<Record<string, Room>> = {
-  base: { rooms: [], packages: ["xxhash-wasm"] },
-  "base/streams": { rooms: ["base"] },
-  ports: { rooms: ["base"] },
-  config: { rooms: ["base", "ports"] },
-  metrics: { rooms: ["base"] },
+/** Allowed imports of each module. Add a new module here first, with as few imports as possible. */
+export const table: Readonly<Record<string, Module>> = {
+  base: { modules: [], packages: ["xxhash-wasm"] },
+  "base/streams": { modules: ["base"] },
+  ports: { modules: ["base"] },
+  config: { modules: ["base", "ports"] },
+  metrics: { modules: ["base"] },
   "metrics/otlp": {
-    rooms: ["base"],
+    modules: ["base"],
     types: ["metrics"],
     packages: [
       "@grpc/grpc-js",
@@ -28,41 +28,41 @@ export const table: Readonly<Record<string, Room>> = {
       "@opentelemetry/sdk-metrics",
     ],
   },
-  auth: { rooms: ["base", "config"], types: ["ports"], packages: ["@noble/hashes", "bcryptjs"] },
-  "sql/wasm": { rooms: ["base"] },
-  "sql/sqlite": { rooms: ["base", "sql/wasm", "sql/words"], types: ["ports"] },
-  loader: { rooms: ["base", "sql/wasm", "sql/sqlite", "sql/extensions"], types: ["ports"], packages: ["fflate"] },
+  auth: { modules: ["base", "config"], types: ["ports"], packages: ["@noble/hashes", "bcryptjs"] },
+  "sql/wasm": { modules: ["base"] },
+  "sql/sqlite": { modules: ["base", "sql/wasm", "sql/words"], types: ["ports"] },
+  loader: { modules: ["base", "sql/wasm", "sql/sqlite", "sql/extensions"], types: ["ports"], packages: ["fflate"] },
   "sql/extensions": {
-    rooms: ["base", "ports", "sql/sqlite"],
+    modules: ["base", "ports", "sql/sqlite"],
     types: ["config"],
     packages: ["@noble/hashes", "msgpackr", "re2js"],
   },
-  "sql/words": { rooms: [] },
-  "sql/results": { rooms: ["base", "sql/sqlite"], types: ["ports"] },
-  "sql/request": { rooms: ["base", "sql/words", "sql/sqlite", "sql/results"], types: ["ports"] },
-  "sql/dump": { rooms: ["base", "sql/words", "sql/sqlite", "sql/results"] },
+  "sql/words": { modules: [] },
+  "sql/results": { modules: ["base", "sql/sqlite"], types: ["ports"] },
+  "sql/request": { modules: ["base", "sql/words", "sql/sqlite", "sql/results"], types: ["ports"] },
+  "sql/dump": { modules: ["base", "sql/words", "sql/sqlite", "sql/results"] },
   "sql/executor": {
-    rooms: ["base", "sql/words", "sql/sqlite", "sql/results", "sql/request", "sql/dump"],
+    modules: ["base", "sql/words", "sql/sqlite", "sql/results", "sql/request", "sql/dump"],
     types: ["ports"],
   },
-  "tabular/writing": { rooms: [] },
-  "tabular/excel": { rooms: [], packages: ["fflate", "saxen"] },
-  "tabular/reading": { rooms: ["tabular/writing", "tabular/excel"] },
-  "consensus/metadata": { rooms: ["base"] },
-  "consensus/raft": { rooms: ["base", "consensus/metadata"] },
-  "consensus/node": { rooms: ["base", "consensus/raft"] },
-  "storage/pages": { rooms: ["base"] },
-  "storage/log": { rooms: ["base", "storage/pages"] },
-  "storage/rows": { rooms: ["base"] },
-  "storage/ltx": { rooms: ["base"] },
+  "tabular/writing": { modules: [] },
+  "tabular/excel": { modules: [], packages: ["fflate", "saxen"] },
+  "tabular/reading": { modules: ["tabular/writing", "tabular/excel"] },
+  "consensus/metadata": { modules: ["base"] },
+  "consensus/raft": { modules: ["base", "consensus/metadata"] },
+  "consensus/node": { modules: ["base", "consensus/raft"] },
+  "storage/pages": { modules: ["base"] },
+  "storage/log": { modules: ["base", "storage/pages"] },
+  "storage/rows": { modules: ["base"] },
+  "storage/ltx": { modules: ["base"] },
   "storage/files": {
-    rooms: ["base", "ports", "storage/pages", "storage/log", "storage/rows"],
+    modules: ["base", "ports", "storage/pages", "storage/log", "storage/rows"],
     types: ["sql/sqlite"],
   },
-  "storage/archive": { rooms: ["base", "ports", "storage/log", "storage/rows", "storage/files"] },
-  "storage/inspection": { rooms: ["base", "ports", "storage/files", "storage/archive"], types: ["storage/log"] },
+  "storage/archive": { modules: ["base", "ports", "storage/log", "storage/rows", "storage/files"] },
+  "storage/inspection": { modules: ["base", "ports", "storage/files", "storage/archive"], types: ["storage/log"] },
   "storage/work": {
-    rooms: ["base", "ports", "sql/results", "sql/request"],
+    modules: ["base", "ports", "sql/results", "sql/request"],
     types: [
       "sql/sqlite",
       "sql/extensions",
@@ -76,11 +76,11 @@ export const table: Readonly<Record<string, Room>> = {
     ],
   },
   "storage/databases": {
-    rooms: ["base", "sql/sqlite", "sql/request", "storage/files"],
+    modules: ["base", "sql/sqlite", "sql/request", "storage/files"],
     types: ["sql/results", "sql/executor", "storage/pages"],
   },
   "storage/writer": {
-    rooms: [
+    modules: [
       "storage/databases",
       "base",
       "ports",
@@ -97,7 +97,7 @@ export const table: Readonly<Record<string, Room>> = {
     ],
   },
   "storage/reader": {
-    rooms: [
+    modules: [
       "storage/databases",
       "base",
       "ports",
@@ -113,7 +113,7 @@ export const table: Readonly<Record<string, Room>> = {
     ],
   },
   "storage/background": {
-    rooms: [
+    modules: [
       "storage/databases",
       "base",
       "ports",
@@ -129,7 +129,7 @@ export const table: Readonly<Record<string, Room>> = {
     types: ["sql/results", "storage/log"],
   },
   "storage/workers": {
-    rooms: [
+    modules: [
       "base",
       "ports",
       "auth",
@@ -144,7 +144,7 @@ export const table: Readonly<Record<string, Room>> = {
     types: ["storage/pages"],
   },
   "storage/threads": {
-    rooms: [
+    modules: [
       "base",
       "ports",
       "metrics",
@@ -158,20 +158,20 @@ export const table: Readonly<Record<string, Room>> = {
     types: ["sql/executor", "storage/pages", "storage/ltx", "storage/files", "storage/writer", "storage/reader"],
   },
   "peers/wire": {
-    rooms: ["base", "consensus/raft"],
+    modules: ["base", "consensus/raft"],
     types: ["sql/results", "storage/pages", "storage/rows", "storage/files"],
     packages: ["msgpackr"],
   },
   "peers/transport": {
-    rooms: ["base", "base/streams", "config", "consensus/raft", "peers/wire"],
+    modules: ["base", "base/streams", "config", "consensus/raft", "peers/wire"],
     types: ["ports", "storage/files"],
   },
   service: {
-    rooms: [],
+    modules: [],
     types: ["base", "ports", "sql/results", "storage/log", "storage/rows", "storage/work", "storage/writer"],
   },
   "requests/local": {
-    rooms: [
+    modules: [
       "base",
       "base/streams",
       "ports",
@@ -196,15 +196,15 @@ export const table: Readonly<Record<string, Room>> = {
     ],
   },
   "requests/forwarding": {
-    rooms: ["base", "base/streams", "ports", "sql/results", "peers/wire", "peers/transport", "requests/local"],
+    modules: ["base", "base/streams", "ports", "sql/results", "peers/wire", "peers/transport", "requests/local"],
     types: ["metrics", "consensus/raft", "consensus/node", "service"],
   },
   "requests/queue": {
-    rooms: ["base", "ports", "sql/results", "sql/request", "requests/local"],
+    modules: ["base", "ports", "sql/results", "sql/request", "requests/local"],
     types: ["config", "metrics", "service", "requests/forwarding"],
   },
   "cluster/replication": {
-    rooms: ["base", "ports", "base/streams", "consensus/raft", "storage/log", "storage/rows"],
+    modules: ["base", "ports", "base/streams", "consensus/raft", "storage/log", "storage/rows"],
     types: [
       "consensus/node",
       "storage/pages",
@@ -219,7 +219,7 @@ export const table: Readonly<Record<string, Room>> = {
     ],
   },
   "cluster/host": {
-    rooms: [
+    modules: [
       "base",
       "ports",
       "consensus/raft",
@@ -232,9 +232,9 @@ export const table: Readonly<Record<string, Room>> = {
     ],
     types: ["config", "metrics", "sql/extensions", "storage/pages", "storage/files", "peers/transport"],
   },
-  "cluster/discovery": { rooms: ["base", "ports", "config", "auth"], types: ["consensus/node", "service"] },
+  "cluster/discovery": { modules: ["base", "ports", "config", "auth"], types: ["consensus/node", "service"] },
   "cluster/membership": {
-    rooms: [
+    modules: [
       "base",
       "ports",
       "consensus/raft",
@@ -247,7 +247,7 @@ export const table: Readonly<Record<string, Room>> = {
     types: ["config", "auth", "consensus/node", "storage/threads", "peers/transport", "service"],
   },
   "cluster/settings": {
-    rooms: ["ports"],
+    modules: ["ports"],
     types: [
       "base",
       "consensus/node",
@@ -259,34 +259,34 @@ export const table: Readonly<Record<string, Room>> = {
       "cluster/membership",
     ],
   },
-  "backup/objects": { rooms: ["base", "ports"] },
+  "backup/objects": { modules: ["base", "ports"] },
   "backup/log": {
-    rooms: ["base", "ports", "storage/ltx"],
+    modules: ["base", "ports", "storage/ltx"],
     types: ["service", "backup/objects", "backup/scheduled"],
   },
   "backup/scheduled": {
-    rooms: ["base", "base/streams", "ports", "backup/objects"],
+    modules: ["base", "base/streams", "ports", "backup/objects"],
     types: ["metrics", "service"],
   },
-  cdc: { rooms: ["base", "ports", "sql/results", "storage/rows"], types: ["service"] },
+  cdc: { modules: ["base", "ports", "sql/results", "storage/rows"], types: ["service"] },
   "api/http": {
-    rooms: ["base", "base/streams", "ports", "metrics", "sql/results"],
+    modules: ["base", "base/streams", "ports", "metrics", "sql/results"],
     types: ["auth", "service"],
     packages: ["hono"],
   },
   "api/hrana": {
-    rooms: ["base", "ports", "sql/words", "sql/request", "sql/results", "api/http"],
+    modules: ["base", "ports", "sql/words", "sql/request", "sql/results", "api/http"],
     types: ["auth", "service"],
   },
-  "api/middleware": { rooms: ["api/http"], types: ["ports"], packages: ["hono"] },
+  "api/middleware": { modules: ["api/http"], types: ["ports"], packages: ["hono"] },
   "api/files": {
-    rooms: ["base", "ports", "sql/results", "tabular/writing", "tabular/reading", "api/http"],
+    modules: ["base", "ports", "sql/results", "tabular/writing", "tabular/reading", "api/http"],
     types: ["service"],
   },
-  "api/console": { rooms: [] },
-  "api/openapi": { rooms: ["base", "auth", "sql/request"] },
+  "api/console": { modules: [] },
+  "api/openapi": { modules: ["base", "auth", "sql/request"] },
   "api/routes": {
-    rooms: [
+    modules: [
       "base",
       "base/streams",
       "metrics",
@@ -307,11 +307,11 @@ export const table: Readonly<Record<string, Room>> = {
     packages: ["hono"],
   },
   "server/monitoring": {
-    rooms: ["base", "ports", "config", "metrics", "metrics/otlp", "cluster/host"],
+    modules: ["base", "ports", "config", "metrics", "metrics/otlp", "cluster/host"],
     types: ["consensus/raft", "peers/wire", "service"],
   },
   "server/answers": {
-    rooms: [
+    modules: [
       "base",
       "ports",
       "config",
@@ -337,7 +337,7 @@ export const table: Readonly<Record<string, Room>> = {
     ],
   },
   "server/serving": {
-    rooms: [
+    modules: [
       "base",
       "base/streams",
       "ports",
@@ -351,7 +351,7 @@ export const table: Readonly<Record<string, Room>> = {
     types: ["auth", "storage/pages", "storage/reader", "service", "cluster/host", "api/http"],
   },
   server: {
-    rooms: [
+    modules: [
       "base",
       "ports",
       "config",
@@ -381,30 +381,30 @@ export const table: Readonly<Record<string, Room>> = {
     types: ["metrics", "sql/extensions", "consensus/node", "service", "api/http"],
   },
   cli: {
-    rooms: ["base", "config", "server", "cli/shell", "cli/bench", "cli/inspect", "cli/manual", "cli/restore"],
+    modules: ["base", "config", "server", "cli/shell", "cli/bench", "cli/inspect", "cli/manual", "cli/restore"],
     types: ["ports"],
   },
-  client: { rooms: ["base", "ports", "sql/words", "sql/results", "sql/request"], types: ["sql/extensions"] },
+  client: { modules: ["base", "ports", "sql/words", "sql/results", "sql/request"], types: ["sql/extensions"] },
   "client/adapters": {
-    rooms: ["sql/sqlite", "sql/words", "sql/results", "sql/request", "client"],
+    modules: ["sql/sqlite", "sql/words", "sql/results", "sql/request", "client"],
     types: ["sql/extensions"],
     packages: ["drizzle-orm", "kysely"],
   },
-  "client/http": { rooms: ["base", "ports", "sql/words", "sql/results", "sql/request", "client"] },
+  "client/http": { modules: ["base", "ports", "sql/words", "sql/results", "sql/request", "client"] },
   library: {
-    rooms: ["client", "client/http", "base", "base/streams", "ports", "config", "server", "sql/results"],
+    modules: ["client", "client/http", "base", "base/streams", "ports", "config", "server", "sql/results"],
     types: ["sql/extensions", "sql/request", "service"],
   },
-  "cli/bench": { rooms: ["base", "ports", "config"] },
+  "cli/bench": { modules: ["base", "ports", "config"] },
   "cli/inspect": {
-    rooms: ["base", "ports", "config", "storage/background", "cluster/replication", "cluster/host"],
+    modules: ["base", "ports", "config", "storage/background", "cluster/replication", "cluster/host"],
     types: ["consensus/raft"],
   },
-  "cli/manual": { rooms: ["base", "config"] },
+  "cli/manual": { modules: ["base", "config"] },
   "cli/restore": {
-    rooms: ["base", "ports", "config", "storage/ltx", "storage/background", "backup/objects", "backup/log", "server"],
+    modules: ["base", "ports", "config", "storage/ltx", "storage/background", "backup/objects", "backup/log", "server"],
   },
-  "cli/shell": { rooms: ["base", "ports", "auth", "tabular/writing"], types: ["config"] },
-  "runtime/shared": { rooms: ["base", "ports", "sql/wasm"] },
-  "runtime/http": { rooms: ["base", "ports", "runtime/shared"] },
+  "cli/shell": { modules: ["base", "ports", "auth", "tabular/writing"], types: ["config"] },
+  "runtime/shared": { modules: ["base", "ports", "sql/wasm"] },
+  "runtime/http": { modules: ["base", "ports", "runtime/shared"] },
 };

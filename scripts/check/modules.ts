@@ -1,32 +1,32 @@
 /**
- * Checks the imports of the architecture. A folder with a `mod.ts` is a room. `src/core` has two levels of them: `base`,
- * `storage/log`. A room imports other rooms only where `room-table.ts` allows it, and only their `mod.ts`. Neither the rooms
+ * Checks the imports of the architecture. A folder with a `mod.ts` is a module. `src/core` has two levels of them: `base`,
+ * `storage/log`. A module imports other modules only where `module-table.ts` allows it, and only their `mod.ts`. Neither the modules
  * nor the top-level folders import each other in a cycle, types included. Runtimes never import each other.
- * Prints the graph. `node scripts/check/rooms.ts`
+ * Prints the graph. `node scripts/check/modules.ts`
  */
 import { dirname, join } from "node:path";
-import { type Room, table } from "./room-table.ts";
+import { type Module, table } from "./module-table.ts";
 import { type Finding, importsOf, lineAt, readSources, report, type SourceFile } from "./source-text.ts";
 
 /** `web` has only the client, for browsers and edge functions. */
-/** A larger room has more than one purpose. */
+/** A larger module has more than one purpose. */
 const filesMax = 40;
 
 const runtimes = ["node", "bun", "deno", "web"];
 
-/** The rooms outside `src/core`: code that the adapters of several runtimes share. */
+/** The modules outside `src/core`: code that the adapters of several runtimes share. */
 const shared = ["runtime/shared", "runtime/http"];
 
 /** The program of the console's page. It knows a node only by its HTTP API. */
 const browser = "src/console/";
 
-const folderOf = (room: string): string => (shared.includes(room) ? `src/${room}` : `src/core/${room}`);
+const folderOf = (module: string): string => (shared.includes(module) ? `src/${module}` : `src/core/${module}`);
 
-/** The top-level folder of a room. */
-const topOf = (room: string): string => room.split("/")[0] ?? room;
+/** The top-level folder of a module. */
+const topOf = (module: string): string => module.split("/")[0] ?? module;
 
 type Place =
-  | { readonly kind: "room"; readonly name: string }
+  | { readonly kind: "module"; readonly name: string }
   | { readonly kind: "runtime"; readonly name: string }
   | { readonly kind: "elsewhere" };
 
@@ -34,10 +34,10 @@ function placeOf(path: string): Place {
   const [top, kind, ...folders] = path.split("/").slice(0, -1);
   if (top !== "src" || folders.length === 0) return { kind: "elsewhere" };
   const name = folders.join("/");
-  if (kind === "core") return { kind: "room", name };
+  if (kind === "core") return { kind: "module", name };
   if (kind !== "runtime") return { kind: "elsewhere" };
-  const room = `runtime/${name}`;
-  return shared.includes(room) ? { kind: "room", name: room } : { kind: "runtime", name: folders[0] ?? "" };
+  const module = `runtime/${name}`;
+  return shared.includes(module) ? { kind: "module", name: module } : { kind: "runtime", name: folders[0] ?? "" };
 }
 
 const packageOf = (specifier: string): string =>
@@ -55,11 +55,11 @@ function judge(path: string, specifier: string, typeOnly: boolean): string | nul
     return (target.startsWith(browser) || /^src\/core\/tabular\/\w+\/mod\.ts$/.test(target)) &&
       !isRuntimeModule(specifier)
       ? null
-      : "the console imports its own files, the rooms of tabular, and packages only";
+      : "the console imports its own files, the modules of tabular, and packages only";
   if (path === "src/core/api/console/files.ts" && target === "dist/console/files.js") return null;
   const from = placeOf(path);
   if (from.kind === "elsewhere")
-    return `${path} lies outside the rooms; put it in a room of src/core or in src/runtime/<runtime>`;
+    return `${path} lies outside the modules; put it in a module of src/core or in src/runtime/<runtime>`;
   if (!specifier.startsWith(".")) {
     if (from.kind === "runtime") return null;
     if (isRuntimeModule(specifier))
@@ -67,7 +67,7 @@ function judge(path: string, specifier: string, typeOnly: boolean): string | nul
     const allowed = table[from.name]?.packages ?? [];
     return allowed.includes(packageOf(specifier))
       ? null
-      : `room ${from.name} may not import the package "${specifier}"`;
+      : `module ${from.name} may not import the package "${specifier}"`;
   }
   if (!/\.(?:ts|json|wasm)$/.test(specifier)) return `write the file's ending: "${specifier}.ts"`;
   // The version stands only there.
@@ -79,20 +79,20 @@ function judge(path: string, specifier: string, typeOnly: boolean): string | nul
         ? null
         : `a runtime never imports another: move what both need to src/runtime/shared`;
     }
-    if (to.kind === "room") return target.endsWith("/mod.ts") ? null : `enter room ${to.name} through its mod.ts`;
-    return "a runtime imports rooms, its own files and packages only";
+    if (to.kind === "module") return target.endsWith("/mod.ts") ? null : `enter module ${to.name} through its mod.ts`;
+    return "a runtime imports modules, its own files and packages only";
   }
-  if (to.kind === "room" && to.name === from.name) {
-    return target.endsWith("/mod.ts") ? "inside a room import the file itself, not the room's door" : null;
+  if (to.kind === "module" && to.name === from.name) {
+    return target.endsWith("/mod.ts") ? "inside a module import the file itself, not the module's entry" : null;
   }
-  if (to.kind !== "room" || (shared.includes(to.name) && !shared.includes(from.name)))
+  if (to.kind !== "module" || (shared.includes(to.name) && !shared.includes(from.name)))
     return `core imports core only; hand "${specifier}" in through a port`;
-  if (!target.endsWith("/mod.ts")) return `enter room ${to.name} through its mod.ts`;
-  const room = table[from.name];
-  if (room?.rooms.includes(to.name) || (typeOnly && room?.types?.includes(to.name))) return null;
-  if (room?.types?.includes(to.name))
-    return `room ${from.name} may import only types of ${to.name}: write "import type"`;
-  return `room ${from.name} may not import room ${to.name} (the arrows are in scripts/check/room-table.ts)`;
+  if (!target.endsWith("/mod.ts")) return `enter module ${to.name} through its mod.ts`;
+  const module = table[from.name];
+  if (module?.modules.includes(to.name) || (typeOnly && module?.types?.includes(to.name))) return null;
+  if (module?.types?.includes(to.name))
+    return `module ${from.name} may import only types of ${to.name}: write "import type"`;
+  return `module ${from.name} may not import module ${to.name} (the arrows are in scripts/check/module-table.ts)`;
 }
 
 /** Returns the cycles of a graph, each once. */
@@ -116,11 +116,11 @@ function cycles(edges: ReadonlyMap<string, readonly string[]>): readonly (readon
   return found;
 }
 
-/** Returns the cycles among the rooms of a table, and among their top-level folders. Types count. */
-export function tableCycles(rooms: Readonly<Record<string, Room>>): readonly (readonly string[])[] {
+/** Returns the cycles among the modules of a table, and among their top-level folders. Types count. */
+export function tableCycles(modules: Readonly<Record<string, Module>>): readonly (readonly string[])[] {
   const inner = new Map<string, readonly string[]>();
   const outer = new Map<string, readonly string[]>();
-  for (const [name, { rooms: values, types = [] }] of Object.entries(rooms)) {
+  for (const [name, { modules: values, types = [] }] of Object.entries(modules)) {
     const top = topOf(name);
     const imported = [...values, ...types];
     inner.set(name, imported);
@@ -130,14 +130,14 @@ export function tableCycles(rooms: Readonly<Record<string, Room>>): readonly (re
 }
 
 /** Checks the sources under `src/`. */
-export function checkRooms(sources: readonly SourceFile[]): readonly Finding[] {
+export function checkModules(sources: readonly SourceFile[]): readonly Finding[] {
   const findings: Finding[] = [];
   const edges = new Map<string, string[]>();
   const seen = new Map<string, SourceFile | null>();
   for (const source of sources) {
     if (source.path.endsWith(".d.ts")) continue;
     const place = placeOf(source.path);
-    if (place.kind === "room") {
+    if (place.kind === "module") {
       if (!seen.has(place.name)) seen.set(place.name, null);
       if (source.path === `${folderOf(place.name)}/mod.ts`) seen.set(place.name, source);
     }
@@ -152,27 +152,27 @@ export function checkRooms(sources: readonly SourceFile[]): readonly Finding[] {
     }
     edges.set(source.path, files);
   }
-  for (const [name, door] of seen) {
+  for (const [name, entry] of seen) {
     const path = `${folderOf(name)}/mod.ts`;
     if (table[name] === undefined) {
       findings.push({
         path,
         line: 1,
-        message: `room ${name} has no arrows yet: add it to the table in scripts/check/room-table.ts`,
+        message: `module ${name} has no arrows yet: add it to the table in scripts/check/module-table.ts`,
       });
     }
-    if (name.split("/").length > 2) findings.push({ path, line: 1, message: `rooms have two levels at most: ${name}` });
+    if (name.split("/").length > 2) findings.push({ path, line: 1, message: `modules have two levels at most: ${name}` });
     const files = sources.filter((source) => dirname(source.path) === folderOf(name)).length;
     if (files > filesMax)
-      findings.push({ path, line: 1, message: `room ${name} has ${files} files: find its two purposes` });
-    if (door === null) findings.push({ path, line: 1, message: `room ${name} has no door: write its mod.ts` });
-    else if (!door.text.startsWith(`/** ${name}: `) && !door.text.startsWith(`/**\n * ${name}: `)) {
-      findings.push({ path, line: 1, message: `begin with the room's purpose: /** ${name}: one sentence. */` });
+      findings.push({ path, line: 1, message: `module ${name} has ${files} files: find its two purposes` });
+    if (entry === null) findings.push({ path, line: 1, message: `module ${name} has no entry: write its mod.ts` });
+    else if (!entry.text.startsWith(`/** ${name}: `) && !entry.text.startsWith(`/**\n * ${name}: `)) {
+      findings.push({ path, line: 1, message: `begin with the module's purpose: /** ${name}: one sentence. */` });
     }
   }
   for (const cycle of tableCycles(table)) {
     findings.push({
-      path: "scripts/check/room-table.ts",
+      path: "scripts/check/module-table.ts",
       line: 1,
       message: `the table has a cycle: ${cycle.join(" -> ")}`,
     });
@@ -183,8 +183,8 @@ export function checkRooms(sources: readonly SourceFile[]): readonly Finding[] {
   return findings;
 }
 
-/** Returns the rooms with their files, lines and actual imports. */
-export function drawRooms(sources: readonly SourceFile[]): string {
+/** Returns the modules with their files, lines and actual imports. */
+export function drawModules(sources: readonly SourceFile[]): string {
   const names = Object.keys(table);
   const lines: string[] = [];
   for (const name of names) {
@@ -194,7 +194,7 @@ export function drawRooms(sources: readonly SourceFile[]): string {
     for (const source of own) {
       for (const { specifier } of importsOf(source.text)) {
         const to = specifier.startsWith(".") ? placeOf(join(dirname(source.path), specifier)) : null;
-        if (to?.kind === "room" && to.name !== name) used.add(to.name);
+        if (to?.kind === "module" && to.name !== name) used.add(to.name);
       }
     }
     const size = own.reduce((sum, source) => sum + lineAt(source.text, source.text.length) - 1, 0);
@@ -208,6 +208,6 @@ export function drawRooms(sources: readonly SourceFile[]): string {
 
 if (import.meta.main) {
   const sources = readSources(join(import.meta.dirname, "../.."), ["src"]);
-  console.log(drawRooms(sources));
-  process.exitCode = report(checkRooms(sources), "rooms: every arrow points where it may");
+  console.log(drawModules(sources));
+  process.exitCode = report(checkModules(sources), "modules: every arrow points where it may");
 }
