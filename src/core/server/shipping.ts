@@ -47,7 +47,7 @@ export class Shipping {
     if (this.#plan === null) return;
     const { place, options } = this.#plan;
     const isRestored = restoredFrom === place.name;
-    const { LogShipper, Replica } = await import("../backup/log/mod.ts");
+    const { LogShipper, BackupReplica } = await import("../backup/log/mod.ts");
     const { clock, timers } = this.#ports;
     const caller = { isClosed: () => false, remoteAddress: "this node" };
     const node: ShippedNode = {
@@ -61,7 +61,7 @@ export class Shipping {
       confirmLeadership: async () => (await local.readIndex(null, caller)).type === "index",
     };
     const ports = { clock, timers, log: this.#log };
-    this.#shipper = new LogShipper(new Replica(place), node, { ...options, isRestored }, ports);
+    this.#shipper = new LogShipper(new BackupReplica(place), node, { ...options, isRestored }, ports);
     this.#shipper.start();
     addMetrics(this.#registry, this.#shipper);
   }

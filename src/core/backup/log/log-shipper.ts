@@ -5,7 +5,7 @@ import type { LtxHeader } from "../../storage/ltx/mod.ts";
 import { ArchivePlan } from "./archive-plan.ts";
 import { ChangeHistory } from "./change-history.ts";
 import type { FilePacker } from "./file-body.ts";
-import type { Replica } from "./replica.ts";
+import type { BackupReplica } from "./replica.ts";
 import { newestOf, snapshotLevel } from "./replica-files.ts";
 import { ShippingReport } from "./shipping-report.ts";
 import { ShippingSession } from "./shipping-session.ts";
@@ -59,7 +59,7 @@ const unfitPauseMs = 600_000;
  * lately, so that any of them can go on.
  */
 export class LogShipper {
-  readonly #replica: Replica;
+  readonly #replica: BackupReplica;
   readonly #node: ShippedNode;
   readonly #options: ShippingOptions;
   readonly #ports: ShippingPorts;
@@ -79,7 +79,7 @@ export class LogShipper {
   #oldestMs: number | null = null;
   #running: Promise<void> = Promise.resolve();
 
-  constructor(replica: Replica, node: ShippedNode, options: ShippingOptions, ports: ShippingPorts) {
+  constructor(replica: BackupReplica, node: ShippedNode, options: ShippingOptions, ports: ShippingPorts) {
     this.#replica = replica;
     this.#node = node;
     this.#options = options;

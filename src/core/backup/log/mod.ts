@@ -1,6 +1,6 @@
 /** backup/log: a replica of the database with every commit, in Litestream's format; loaded only if configured. */
 export { LogShipper, type ShippedNode, type ShippingOptions } from "./log-shipper.ts";
-export { Replica } from "./replica.ts";
+export { BackupReplica } from "./replica.ts";
 export { ReplicaReader, type ReplicaState, type RestoreEvents } from "./replica-reader.ts";
 export { ReplicaSource } from "./replica-source.ts";
 export { RestoreProgress } from "./restore-progress.ts";

@@ -3,7 +3,7 @@ import { endOfTurn, type FileHandle, type Timers } from "../../ports/mod.ts";
 import type { LtxHeader, Txid } from "../../storage/ltx/mod.ts";
 import type { ReplicaPlace } from "../objects/mod.ts";
 import { DatabaseFile } from "./database-file.ts";
-import { fileFault, Replica } from "./replica.ts";
+import { BackupReplica, fileFault } from "./replica.ts";
 import type { ReplicaFile } from "./replica-files.ts";
 import { planRestore, type ReplicaPlan, restorableStates } from "./replica-plan.ts";
 import type { RestoreTarget } from "./restore-target.ts";
@@ -40,7 +40,7 @@ type Content = ReadableStream<Uint8Array> | readonly Uint8Array[];
 /** Restores databases from a replica. Calls reject if the store fails. Other errors are the replica's. */
 export class ReplicaReader {
   readonly #place: ReplicaPlace;
-  readonly #replica: Replica;
+  readonly #replica: BackupReplica;
   readonly #hasher: Hasher;
   readonly #timers: Pick<Timers, "soon">;
   readonly #signal: AbortSignal;
@@ -50,7 +50,7 @@ export class ReplicaReader {
   /** After the abort of `signal`, calls reject with its reason. */
   constructor(place: ReplicaPlace, hasher: Hasher, timers: Pick<Timers, "soon">, signal: AbortSignal) {
     this.#place = place;
-    this.#replica = new Replica(place);
+    this.#replica = new BackupReplica(place);
     this.#hasher = hasher;
     this.#timers = timers;
     this.#signal = signal;

@@ -31,7 +31,7 @@ export interface ReplicaOwner {
 export type FilePlace = Pick<ReplicaFile, "level" | "first" | "last">;
 
 /** The files of a replica in its store. Calls reject with an error for the operator. */
-export class Replica {
+export class BackupReplica {
   readonly name: string;
   readonly #place: ReplicaPlace;
 

@@ -6,13 +6,13 @@ import type { ArchivePlan, ArchiveTask } from "./archive-plan.ts";
 import type { ChangeHistory } from "./change-history.ts";
 import { type FilePacker, fileBody } from "./file-body.ts";
 import { PageSet } from "./page-set.ts";
-import type { Replica } from "./replica.ts";
+import type { BackupReplica } from "./replica.ts";
 import { changesLevel, isRestorable, prunableFiles, snapshotLevel } from "./replica-files.ts";
 import type { ShippingReport } from "./shipping-report.ts";
 
 /** Everything that a course uses. */
 export interface ShippingSessionParts {
-  readonly replica: Replica;
+  readonly replica: BackupReplica;
   readonly snapshots: Snapshots;
   readonly packer: FilePacker;
   readonly history: ChangeHistory;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { LogShipper, type ShippingOptions } from "../../../../src/core/backup/log/log-shipper.ts";
-import { Replica } from "../../../../src/core/backup/log/replica.ts";
+import { BackupReplica } from "../../../../src/core/backup/log/replica.ts";
 import { Prng } from "../../../../src/core/base/mod.ts";
 import { delay } from "../../../../src/core/ports/mod.ts";
 import { MemoryStore } from "./memory-store.ts";
@@ -25,7 +25,7 @@ interface Shipping {
 function ship(store: MemoryStore, node: ModelNode, changes: Partial<ShippingOptions> = {}): Shipping {
   const lines: string[] = [];
   const log = { log: (_: string, text: string) => void lines.push(text) };
-  const shipper = new LogShipper(new Replica(store.place), node, { ...options, ...changes }, { ...time, log });
+  const shipper = new LogShipper(new BackupReplica(store.place), node, { ...options, ...changes }, { ...time, log });
   shipper.start();
   return { shipper, lines };
 }
