@@ -1,5 +1,5 @@
 import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
-import { FileFault } from "../../tabular/reading/mod.ts";
+import { InvalidFileError } from "../../tabular/reading/mod.ts";
 import { csvLine, jsonObjects, type Row } from "../../tabular/writing/mod.ts";
 import { type ApiResponse, contentTypes, type RouteContext, textError } from "../http/mod.ts";
 import { chosen, isLosslessIn, markOf } from "./import-options.ts";
@@ -8,7 +8,7 @@ import { ResultSplitter } from "./result-splitter.ts";
 const encoder = new TextEncoder();
 
 /** A fault of the query or of the request's form. */
-class QueryFault extends Error {}
+class QueryError extends Error {}
 
 /** Returns the context in which a query gives its values as they are stored, in the form that `ResultSplitter` reads. */
 function exactly(context: RouteContext): RouteContext {
@@ -28,12 +28,12 @@ interface CsvForm {
   readonly lineOf: (row: Row) => string;
 }
 
-/** Throws a `FileFault` for a wrong parameter. */
+/** Throws a `InvalidFileError` for a wrong parameter. */
 function csvFormOf(query: URLSearchParams, isLossless: boolean): CsvForm {
   const separator = chosen(query, "separator", { comma: ",", semicolon: ";" } as const);
   const format = { separator, mark: markOf(query), isLossless };
   if (isLossless && (format.mark ?? ".") !== ".")
-    throw new FileFault("a lossless file has decimal points, so leave out decimal");
+    throw new InvalidFileError("a lossless file has decimal points, so leave out decimal");
   return { start: query.has("bom") ? "\ufeff" : "", lineOf: (row) => csvLine(row, format) };
 }
 
@@ -57,8 +57,8 @@ async function* piecesOf(
     yield head + rows.map(lineOf).join("");
   }
   const { results, error = results.find((result) => result.error !== undefined)?.error } = splitter.end();
-  if (error !== undefined) throw new QueryFault(error);
-  if (results.length > 1) throw new QueryFault("CSV and NDJSON hold the rows of one statement");
+  if (error !== undefined) throw new QueryError(error);
+  if (results.length > 1) throw new QueryError("CSV and NDJSON hold the rows of one statement");
   const columns = results[0]?.columns;
   if (csv !== null && lineOf === null && columns !== undefined) yield csv.start + csv.lineOf(columns);
 }
@@ -75,7 +75,7 @@ export async function exportRows(
     isLossless = isLosslessIn(query);
     if (context.parameters.rowFormat === "csv") csv = csvFormOf(query, isLossless);
   } catch (error) {
-    if (!(error instanceof FileFault)) throw error;
+    if (!(error instanceof InvalidFileError)) throw error;
     return textError(400, error.message);
   }
   const answer = await run(exactly(context));
@@ -95,7 +95,7 @@ export async function exportRows(
     } while (!(body instanceof ReadableStream));
   } catch (error) {
     return textError(
-      error instanceof QueryFault && answer.hasFailed !== true ? 400 : 500,
+      error instanceof QueryError && answer.hasFailed !== true ? 400 : 500,
       error instanceof Error ? error.message : String(error),
     );
   }

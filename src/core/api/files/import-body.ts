@@ -1,4 +1,12 @@
-import { addedKey, type Choices, creationOf, FileFault, planFor, sourceOf, survey } from "../../tabular/reading/mod.ts";
+import {
+  addedKey,
+  type Choices,
+  creationOf,
+  InvalidFileError,
+  planFor,
+  sourceOf,
+  survey,
+} from "../../tabular/reading/mod.ts";
 import {
   type ApiResponse,
   bodyFaultAnswer,
@@ -80,6 +88,6 @@ async function receive(request: Request, context: RouteContext): Promise<ApiResp
 export const importBody = (request: Request, context: RouteContext): Promise<ApiResponse> =>
   receive(request, context).catch((error: unknown) => {
     if (error instanceof ImportEnd) return error.answer;
-    if (error instanceof FileFault) return textError(400, error.message);
+    if (error instanceof InvalidFileError) return textError(400, error.message);
     throw error;
   });

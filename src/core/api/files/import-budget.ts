@@ -1,10 +1,10 @@
 import { Reservation } from "../../base/mod.ts";
 import { endOfTurn } from "../../ports/mod.ts";
-import { FileFault, type Work } from "../../tabular/reading/mod.ts";
+import { InvalidFileError, type Work } from "../../tabular/reading/mod.ts";
 import { type ApiResponse, bodyFaultAnswer, type RouteContext } from "../http/mod.ts";
 
 /** Ends an import with an answer. */
-export class ImportEnd extends FileFault {
+export class ImportEnd extends InvalidFileError {
   readonly answer: ApiResponse;
 
   constructor(answer: ApiResponse) {
@@ -31,7 +31,7 @@ export class ImportBudget {
   take(bytes: number): void {
     const { config } = this.#context;
     if (this.#memory.bytes + bytes > config.bodyBytesMax)
-      throw new FileFault(
+      throw new InvalidFileError(
         `This file needs more than ${config.bodyBytesMax} bytes of memory (-http-body-max). Split it. Excel files need far less as CSV.`,
       );
     if (!this.#memory.add(bytes)) throw new ImportEnd(bodyFaultAnswer("no-memory", config));

@@ -3,7 +3,7 @@ import {
   type ColumnType,
   columnTypes,
   type DecimalMark,
-  FileFault,
+  InvalidFileError,
   isWorkbook,
   type Source,
 } from "../../tabular/reading/mod.ts";
@@ -14,7 +14,7 @@ export function chosen<T>(query: URLSearchParams, name: string, meanings: Readon
   if (given === undefined) return undefined;
   const meaning = Object.entries(meanings).find(([word, value]) => given === word || given === String(value));
   if (meaning === undefined)
-    throw new FileFault(`${name} must be one of ${Object.keys(meanings).filter(Boolean).join(", ")}`);
+    throw new InvalidFileError(`${name} must be one of ${Object.keys(meanings).filter(Boolean).join(", ")}`);
   return meaning[1];
 }
 
@@ -28,14 +28,14 @@ function encodingOf(name: string | null): string | undefined {
   try {
     return name === null ? undefined : new TextDecoder(name).encoding;
   } catch {
-    throw new FileFault("encoding must be a name such as utf-8, utf-16le or windows-1250");
+    throw new InvalidFileError("encoding must be a name such as utf-8, utf-16le or windows-1250");
   }
 }
 
 function typeOf(word: string): ColumnType | undefined {
   const type = columnTypes.find((own) => own === word.trim().toUpperCase());
   if (type === undefined && word.trim() !== "")
-    throw new FileFault(
+    throw new InvalidFileError(
       "types must be a list such as text,,real: integer, real, text, blob or nothing for each column",
     );
   return type;
@@ -43,7 +43,7 @@ function typeOf(word: string): ColumnType | undefined {
 
 function skipOf(text: string | null): number | undefined {
   if (text !== null && !/^\d{1,9}$/.test(text))
-    throw new FileFault("skip must be the number of lines above the table, such as 4");
+    throw new InvalidFileError("skip must be the number of lines above the table, such as 4");
   return text === null ? undefined : Number(text);
 }
 
@@ -57,17 +57,18 @@ function columnsOf(json: string | null): Choices["columns"] {
   } catch {
     // The message below also covers bad JSON and items that are not strings.
   }
-  throw new FileFault(
+  throw new InvalidFileError(
     'columns must be a JSON array such as ["day",null,"amount"]: a distinct name or null for each column, and at least one name',
   );
 }
 
-/** Returns the choices in the query string of an import. Throws a `FileFault` for a wrong one. */
+/** Returns the choices in the query string of an import. Throws a `InvalidFileError` for a wrong one. */
 export function choicesOf(query: URLSearchParams): Choices {
   const separator = query.get("separator");
   const isLossless = isLosslessIn(query);
   const guess = ["decimal", "dates", "types", "sheet"].find((name) => isLossless && query.has(name));
-  if (guess !== undefined) throw new FileFault(`a lossless file states the type of each value, so leave out ${guess}`);
+  if (guess !== undefined)
+    throw new InvalidFileError(`a lossless file states the type of each value, so leave out ${guess}`);
   return {
     separator:
       separator !== null && /^[^\w"\r\n]$/.test(separator)
@@ -99,6 +100,6 @@ export function pageOf(
   const isGuess = names.length > 1 || source[0]?.isHidden === true;
   if (name === null) return { page: 0, remarks: isGuess ? [`Only the first of these sheets is read: ${listed}.`] : [] };
   const page = names.findIndex((own) => own.toLowerCase() === name.toLowerCase());
-  if (page < 0) throw new FileFault(`This file has no such sheet. Those with cells are: ${listed}.`);
+  if (page < 0) throw new InvalidFileError(`This file has no such sheet. Those with cells are: ${listed}.`);
   return { page, remarks: [] };
 }

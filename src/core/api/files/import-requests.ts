@@ -1,6 +1,6 @@
 import { freeBytes, joinBytes, plainMessage } from "../../base/mod.ts";
 import { type BodyFormat, choiceOf, plainOptions } from "../../sql/results/mod.ts";
-import { FileFault } from "../../tabular/reading/mod.ts";
+import { InvalidFileError } from "../../tabular/reading/mod.ts";
 import { type Bytes, type RouteContext, refusalAnswer, textError } from "../http/mod.ts";
 import { type ImportBudget, ImportEnd } from "./import-budget.ts";
 
@@ -120,6 +120,6 @@ export class ImportRequests {
     if (error === undefined) return response;
     const message = plainMessage({ message: error });
     if (noRoom.test(message)) throw this.roomFault(message);
-    throw /constraint failed/.test(message) ? new FileFault(message) : new ImportEnd(textError(500, message));
+    throw /constraint failed/.test(message) ? new InvalidFileError(message) : new ImportEnd(textError(500, message));
   }
 }

@@ -1,6 +1,6 @@
 import { waitingPrefix } from "../../base/mod.ts";
 import { randomHex } from "../../ports/mod.ts";
-import { FileFault, insertOf, type Plan, rowsOf, type TableColumn } from "../../tabular/reading/mod.ts";
+import { InvalidFileError, insertOf, type Plan, rowsOf, type TableColumn } from "../../tabular/reading/mod.ts";
 import { literal } from "../../tabular/writing/mod.ts";
 import { type HttpConfig, textError } from "../http/mod.ts";
 import { type ImportBudget, ImportEnd } from "./import-budget.ts";
@@ -62,7 +62,7 @@ export class TableWriter {
   }
 
   /**
-   * Stores all rows of a file, or none. Throws a `FileFault` that names the line which SQLite refuses. `isIdle`: no other client is
+   * Stores all rows of a file, or none. Throws a `InvalidFileError` that names the line which SQLite refuses. `isIdle`: no other client is
    * writing. Only then a large file may go in one request, which is faster but keeps the writer busy for twice as long at a time.
    */
   async store(plan: Plan, creation: string | null, fileBytes: number, isIdle: boolean): Promise<void> {
@@ -184,9 +184,11 @@ const placesOf = ({ columns }: Plan): string => columns.map((_, at) => `c${at}`)
 
 const isAboutRow = ({ message }: Failure): boolean => !noRoom.test(message) && !stopped.test(message);
 
-function faultOf(failure: Failure, requests: ImportRequests): FileFault {
+function faultOf(failure: Failure, requests: ImportRequests): InvalidFileError {
   const { span, message } = failure;
   if (noRoom.test(message)) return requests.roomFault(message);
-  if (span === null || !isAboutRow(failure)) return new FileFault(message);
-  return new FileFault(`${span[0] === span[1] ? `Line ${span[0]}` : `Lines ${span[0]} to ${span[1]}`}: ${message}`);
+  if (span === null || !isAboutRow(failure)) return new InvalidFileError(message);
+  return new InvalidFileError(
+    `${span[0] === span[1] ? `Line ${span[0]}` : `Lines ${span[0]} to ${span[1]}`}: ${message}`,
+  );
 }

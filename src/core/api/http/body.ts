@@ -15,7 +15,7 @@ import type { HttpRequest, Timers } from "../../ports/mod.ts";
  * Reason why a body was not read. `no-memory`: other bodies take it. `aborted`: the client has closed the connection.
  * `damaged`: it can't be unpacked.
  */
-export type BodyFault = "too-large" | "no-memory" | "aborted" | "timeout" | "damaged";
+export type InvalidBodyError = "too-large" | "no-memory" | "aborted" | "timeout" | "damaged";
 export type Bytes = Uint8Array<ArrayBuffer>;
 
 /** Smaller bodies are not counted: the number of connections limits their memory. */
@@ -73,7 +73,7 @@ export class BodyMemoryLimit extends Budget {
 }
 
 /** Receives a body, or the reason why there is none. Returns the answer to its request. */
-type UseBody<T> = (body: Outcome<Bytes, BodyFault>) => T | Promise<T>;
+type UseBody<T> = (body: Outcome<Bytes, InvalidBodyError>) => T | Promise<T>;
 
 /**
  * Reads a request's whole body, `bytesMax` at most, and returns what `use` makes of it. Until then the body counts for `database`.
@@ -100,11 +100,11 @@ export const readBody = async (
   request: HttpRequest,
   bytesMax: number,
   memory: BodyMemoryLimit,
-): Promise<Outcome<Bytes, BodyFault>> => useBody(request, bytesMax, memory, null, (body) => body);
+): Promise<Outcome<Bytes, InvalidBodyError>> => useBody(request, bytesMax, memory, null, (body) => body);
 
-const wrap = (buffer: ArrayBuffer | "timeout"): Outcome<Bytes, BodyFault> =>
+const wrap = (buffer: ArrayBuffer | "timeout"): Outcome<Bytes, InvalidBodyError> =>
   buffer === "timeout" ? failed(buffer) : done(new Uint8Array(buffer));
-const aborted = (): Outcome<Bytes, BodyFault> => failed("aborted");
+const aborted = (): Outcome<Bytes, InvalidBodyError> => failed("aborted");
 
 type Reader = ReadableStreamDefaultReader<Uint8Array>;
 
@@ -187,7 +187,7 @@ async function collect(
   memory: BodyMemoryLimit,
   share: Reservation,
   parts: BodyParts,
-): Promise<Outcome<Bytes, BodyFault>> {
+): Promise<Outcome<Bytes, InvalidBodyError>> {
   let length = 0;
   try {
     for (;;) {

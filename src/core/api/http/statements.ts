@@ -3,7 +3,7 @@ import { endOfTurn, type HttpRequest } from "../../ports/mod.ts";
 import type { PlainValue, Reply, StatementCall } from "../../service/mod.ts";
 import { choiceOf, type HranaError, type StatementEndpoint } from "../../sql/results/mod.ts";
 import { type ApiResponse, refusalAnswer, requestTimeout, servedBy, textError } from "./answers.ts";
-import { type BodyFault, type Bytes, useBody } from "./body.ts";
+import { type Bytes, type InvalidBodyError, useBody } from "./body.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
 import { writeJson } from "./json-text.ts";
@@ -101,7 +101,7 @@ export function statementAnswer(reply: Reply, startedMs: number, context: RouteC
 }
 
 /** Returns the answer to a body that was not read. rqlite has no status 413. */
-export function bodyFaultAnswer(fault: BodyFault, { bodyBytesMax }: HttpConfig): ApiResponse {
+export function bodyFaultAnswer(fault: InvalidBodyError, { bodyBytesMax }: HttpConfig): ApiResponse {
   switch (fault) {
     case "no-memory":
       return textError(503, "too many requests under way");

@@ -1,7 +1,7 @@
 import { assert, done, failed, type Outcome } from "../../base/mod.ts";
 import { type BodyFormat, isHrana, notUtf8, toUtf8, utf16Of } from "../results/mod.ts";
 import { type BatchPart, splitBatch } from "./batch.ts";
-import { BodyFault, BodyReader, noMemory, type ParseMemory, refuse } from "./body-reader.ts";
+import { BodyReader, InvalidBodyError, noMemory, type ParseMemory, refuse } from "./body-reader.ts";
 import { disallowedPragma, isDisallowedPragma } from "./disallowed-pragma.ts";
 import { parseHrana } from "./hrana-parser.ts";
 import { closeList, NotJson, openList, openObject } from "./json-scanner.ts";
@@ -101,7 +101,7 @@ function parseJson(json: BodyReader): Outcome<ParsedBody> {
     });
     return statements.length === 0 ? failed("no statements") : done({ statements, disallowedPragma: isDisallowed });
   } catch (error) {
-    if (error instanceof BodyFault) return failed(error.message);
+    if (error instanceof InvalidBodyError) return failed(error.message);
     if (!(error instanceof NotJson)) throw error;
     const isMisencoded = error.wrongByte >= 0 || utf16Of(json.bytes) !== null;
     return failed(isMisencoded ? notUtf8(json.bytes, error.wrongByte) : "invalid JSON body");

@@ -21,11 +21,11 @@ const unkeptListParts = 32;
 export const noMemory = "not enough memory for the values of this request: send fewer at a time";
 
 /** Thrown for JSON that is no request. The message is for the client. */
-export class BodyFault extends Error {}
+export class InvalidBodyError extends Error {}
 
 /** Ends the parsing of a body with this error. */
 export function refuse(message: string): never {
-  throw new BodyFault(message);
+  throw new InvalidBodyError(message);
 }
 
 type ReadItem<T> = (json: BodyReader, place: number) => T;

@@ -1,5 +1,5 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import { BodyFault, BodyReader, type ParseMemory, refuse } from "./body-reader.ts";
+import { BodyReader, InvalidBodyError, type ParseMemory, refuse } from "./body-reader.ts";
 import type { HranaBody, HranaCondition, HranaRequest, HranaStatement, HranaStep } from "./hrana-body.ts";
 import { decodeBaton, type HranaStream, newStream } from "./hrana-stream.ts";
 import { readNamedValue, readValue } from "./hrana-values.ts";
@@ -102,7 +102,7 @@ export function parseHrana(
         : onlyRequest(form, stmt, batch, stream);
     return done({ form, stream, requests: list, statements: new StatementsOf(list, count), isClosed, texts });
   } catch (error) {
-    if (error instanceof BodyFault) return failed(error.message);
+    if (error instanceof InvalidBodyError) return failed(error.message);
     if (error instanceof NotJson) return failed("the body is not JSON in UTF-8");
     throw error;
   }

@@ -1,5 +1,5 @@
 /** Readers for the JSON of libSQL's clients. Its members may come in any order, and unknown ones are ignored. */
-import { BodyFault, type BodyReader, refuse } from "./body-reader.ts";
+import { type BodyReader, InvalidBodyError, refuse } from "./body-reader.ts";
 import { closeList, closeObject, type JsonScanner, openList, openObject } from "./json-scanner.ts";
 import { type JsonString, textOf, utf8Of } from "./json-text.ts";
 
@@ -67,7 +67,7 @@ export const deferred =
       const value = read(json, context);
       return () => value;
     } catch (error) {
-      if (!(error instanceof BodyFault)) throw error;
+      if (!(error instanceof InvalidBodyError)) throw error;
       json.at = start;
       json.skipValue();
       return () => refuse(error.message);

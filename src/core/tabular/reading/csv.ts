@@ -1,5 +1,5 @@
 /** Reads CSV as spreadsheets and people write it. */
-import { type Field, FileFault, type Line } from "./lines.ts";
+import { type Field, InvalidFileError, type Line } from "./lines.ts";
 
 export const separators = [",", ";", "\t", "|"] as const;
 /** One character. Those of `separators` are guessed. */
@@ -69,7 +69,8 @@ class RecordScanner<F extends Field> {
         let close = firstQuote;
         // Two quotes in a row are a part of the field.
         while (close >= 0 && text.charCodeAt(close + 1) === 0x22) close = text.indexOf('"', close + 2);
-        if (close < 0 && this.#isRest) throw new FileFault(`The quote in line ${this.line + breaks} is never closed.`);
+        if (close < 0 && this.#isRest)
+          throw new InvalidFileError(`The quote in line ${this.line + breaks} is never closed.`);
         if (close < 0) return null;
         for (end = close + 1; !this.#isEnd(end) && text[end]?.trim() === ""; ) end++;
         if (end > lastEnd) return null;
@@ -95,7 +96,7 @@ class RecordScanner<F extends Field> {
       this.line += 1 + breaks;
       return { number, fields };
     }
-    throw new FileFault(`Line ${this.line} has more than ${fieldsMax} values.`);
+    throw new InvalidFileError(`Line ${this.line} has more than ${fieldsMax} values.`);
   }
 
   #isEnd(at: number): boolean {
@@ -121,7 +122,9 @@ export function* csvLines<F extends Field = string>(
   while (!isRest) {
     text = text.slice(at);
     if (text.length > lengthMax)
-      throw new FileFault(`Line ${number} has more than ${lengthMax} characters. Is a quote in it never closed?`);
+      throw new InvalidFileError(
+        `Line ${number} has more than ${lengthMax} characters. Is a quote in it never closed?`,
+      );
     // Doubling keeps the work for a long record linear. Unlike `+`, `join` makes a flat string, which is faster to read.
     for (const wanted = text.length * 2 + 16; text.length < wanted && !isRest; ) {
       const piece = pieces.next();

@@ -1,5 +1,5 @@
 /** The text of a file whose encoding nobody states. */
-import { type FileBytes, FileFault, type Work } from "./lines.ts";
+import { type FileBytes, InvalidFileError, type Work } from "./lines.ts";
 
 /** Returns the kind of UTF-16 that a byte order mark or the zeros in Latin text show, or null. */
 function utf16Of(bytes: FileBytes): string | null {
@@ -58,7 +58,7 @@ export function* textLines(pieces: Iterable<string>, lengthMax: number): Generat
     const [first, ...others] = piece.slice(isAfterReturn && piece.startsWith("\n") ? 1 : 0).split(/\r\n?|\n/);
     isAfterReturn = piece.endsWith("\r");
     rest += first;
-    if (rest.length > lengthMax) throw new FileFault(`Line ${number} has more than ${lengthMax} characters.`);
+    if (rest.length > lengthMax) throw new InvalidFileError(`Line ${number} has more than ${lengthMax} characters.`);
     for (const next of others) {
       yield [number++, rest];
       rest = next;

@@ -1,11 +1,13 @@
 /** The parts that all kinds of files have in common. */
 
 /** A fault of a file. Its message is for the person who has sent it. */
-export class FileFault extends Error {}
+export class InvalidFileError extends Error {}
 
 /** Returns the fault of a file that has no line after the `skip` skipped ones. */
-export const nothingBelow = (skip = 0): FileFault =>
-  new FileFault(skip ? `This file has nothing below line ${skip}. Choose a smaller skip.` : "This file is empty.");
+export const nothingBelow = (skip = 0): InvalidFileError =>
+  new InvalidFileError(
+    skip ? `This file has nothing below line ${skip}. Choose a smaller skip.` : "This file is empty.",
+  );
 
 /** Long work that yields often, so that its caller can pause. */
 export type Work<T> = Generator<void, T>;

@@ -1,7 +1,7 @@
 /** Reads lossless CSV, in which every value states its type, so that nothing is guessed. */
 import {
   type Field,
-  FileFault,
+  InvalidFileError,
   type Line,
   nothingBelow,
   type Sheet,
@@ -19,7 +19,7 @@ function typed(field: Field, line: number): TypedField {
   if (field === "") return { type: null, text: "" };
   if (isBlobText(field)) return { type: "BLOB", text: field };
   if (/^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(field)) return { type: typeOfNumber(field), text: field };
-  throw new FileFault(
+  throw new InvalidFileError(
     `Line ${line} has “${field.slice(0, 40)}”, but a lossless file has quotes around every text. Export it with lossless, or import it without.`,
   );
 }
@@ -47,7 +47,7 @@ export function* losslessSheet(lines: () => Iterable<Line>, hasHead: boolean, sk
     *rows() {
       for (const { number, fields } of lines()) {
         if (number > skip && fields.length !== width)
-          throw new FileFault(`Line ${number} has ${fields.length} values for ${width} columns.`);
+          throw new InvalidFileError(`Line ${number} has ${fields.length} values for ${width} columns.`);
         yield number < first.number + (hasHead ? 1 : 0)
           ? null
           : { number, fields: fields.map((field) => typed(field, number)) };

@@ -1,7 +1,7 @@
 /** Reads JSON objects, one on each line or in an array. */
 import { bytesOf, hexOf } from "../writing/mod.ts";
 import { textLines } from "./decoding.ts";
-import { columnsMax, FileFault, type Sheet, type TypedField } from "./lines.ts";
+import { columnsMax, InvalidFileError, type Sheet, type TypedField } from "./lines.ts";
 import { typeOfNumber } from "./numbers.ts";
 
 const absent: TypedField = { type: null, text: "" };
@@ -37,7 +37,7 @@ function membersOf(text: string, number: number, isLossless: boolean): readonly 
   } catch {
     // The runtimes' own messages differ.
   }
-  throw new FileFault(
+  throw new InvalidFileError(
     `Line ${number} is no JSON object. Expected a whole object on each line, or an array of objects.`,
   );
 }
@@ -70,7 +70,7 @@ function* arrayItems(pieces: Iterable<string>, lengthMax: number): Generator<rea
         if (depth === 0) yield [itemLine, item + piece.slice(from, at + 1)];
       } else if (sign.trim() !== "") {
         if (!expected.includes(sign))
-          throw new FileFault(
+          throw new InvalidFileError(
             `Line ${line} has “${sign}” instead of ${[...expected].map((own) => `“${own}”`).join(" or ") || "the end of the file"}. Expected one JSON array of objects.`,
           );
         expected = { "[": "{]", "{": ",]", ",": "{" }[sign] ?? "";
@@ -80,10 +80,10 @@ function* arrayItems(pieces: Iterable<string>, lengthMax: number): Generator<rea
     }
     if (depth > 0) item += piece.slice(from);
     if (item.length > lengthMax)
-      throw new FileFault(`The object in line ${itemLine} has more than ${lengthMax} characters.`);
+      throw new InvalidFileError(`The object in line ${itemLine} has more than ${lengthMax} characters.`);
     yield [line, ""];
   }
-  if (expected !== "") throw new FileFault(`The JSON array is cut off in line ${line}.`);
+  if (expected !== "") throw new InvalidFileError(`The JSON array is cut off in line ${line}.`);
 }
 
 /** Returns the table with a column for each name that any line has. */
@@ -104,7 +104,7 @@ export function jsonSheet(pieces: () => Iterable<string>, start: string, lengthM
         const fields = heads.map(() => absent);
         for (const [name, field] of membersOf(text, number, isLossless)) {
           const place = places.get(name) ?? heads.push(name.replaceAll("\0", "")) - 1;
-          if (place >= columnsMax) throw new FileFault(`Line ${number} makes more than ${columnsMax} columns.`);
+          if (place >= columnsMax) throw new InvalidFileError(`Line ${number} makes more than ${columnsMax} columns.`);
           places.set(name, place);
           fields[place] = field;
         }

@@ -2,7 +2,7 @@
 import { affinityOf, literal, quoted, unguarded } from "../writing/mod.ts";
 import { isMissing } from "./column-types.ts";
 import { dateIn } from "./dates.ts";
-import { type Field, FileFault, type Line } from "./lines.ts";
+import { type Field, InvalidFileError, type Line } from "./lines.ts";
 import { isBlobText } from "./lossless.ts";
 import { type DecimalMark, numberIn } from "./numbers.ts";
 import type { Column, Reading } from "./reading.ts";
@@ -80,7 +80,7 @@ export function planFor(
   const width = (columns.at(-1)?.place ?? 0) + 1;
   const inOrder = width < existing.length && existing[0]?.isKey === true ? existing.slice(1) : existing;
   if (!hasNames && width !== inOrder.length)
-    throw new FileFault(`This file has ${width} columns without names, but ${table} has these: ${listed}.`);
+    throw new InvalidFileError(`This file has ${width} columns without names, but ${table} has these: ${listed}.`);
   const byName = new Map([
     ...existing.map((own) => [plain(own.name), own] as const),
     ...existing.map((own) => [own.name.toLowerCase(), own] as const),
@@ -91,7 +91,7 @@ export function planFor(
       ? (byName.get(column.name.toLowerCase()) ?? byName.get(plain(column.name) || column.name))
       : inOrder[column.place];
     if (own === undefined || taken.has(own))
-      throw new FileFault(
+      throw new InvalidFileError(
         `${table} has no column for “${column.name.slice(0, 80)}”. Its columns are ${listed}. If the first row has values, choose no header.`,
       );
     taken.add(own);

@@ -10,7 +10,7 @@ import {
   columnsMax,
   type Field,
   type FileBytes,
-  FileFault,
+  InvalidFileError,
   type Line,
   type Sheet,
   textIn,
@@ -80,23 +80,25 @@ const unlimited: Allowance = { take: () => undefined, pause: async () => undefin
 export async function sourceOf(bytes: FileBytes, allowance = unlimited): Promise<Source> {
   const start = String.fromCharCode(...bytes.subarray(0, 16));
   if (start.startsWith("\xd0\xcf\x11\xe0"))
-    throw new FileFault("This Excel file is of the old kind, or has a password. Save it as .xlsx or CSV.");
+    throw new InvalidFileError("This Excel file is of the old kind, or has a password. Save it as .xlsx or CSV.");
   if (start.startsWith("PK\x03\x04")) {
     const { readExcel } = await import("../excel/mod.ts");
     return readExcel(bytes, allowance).catch((error: unknown) => {
-      if (error instanceof FileFault) throw error;
-      throw new FileFault("This file is damaged, or an archive that is no Excel file. Save it as .xlsx or CSV.");
+      if (error instanceof InvalidFileError) throw error;
+      throw new InvalidFileError("This file is damaged, or an archive that is no Excel file. Save it as .xlsx or CSV.");
     });
   }
   if (start === "SQLite format 3\0")
-    throw new FileFault("This file is a SQLite database. Load it with .restore or /db/load.");
+    throw new InvalidFileError("This file is a SQLite database. Load it with .restore or /db/load.");
   const text = startOf(bytes, 2000);
   const controls = text.replace(/[\t\r\n -\uffff]/g, "").length;
   if (start.startsWith("%PDF") || controls > 2 + text.length / 50)
-    throw new FileFault("This file is neither CSV, NDJSON nor Excel.");
+    throw new InvalidFileError("This file is neither CSV, NDJSON nor Excel.");
   // A first field such as `<TICKER>` is a name.
   if (/^\s*(?:\[\s*[["\d]|\{\s*\n\s*"|<[?!]|<[a-z](?![^<>]*>"?[,;\t|])(?:[^>]*=|[\s\S]*(?:<\/|\/>)))/i.test(text))
-    throw new FileFault("This file looks like JSON or XML. Save it as CSV, as NDJSON, or as a JSON array of objects.");
+    throw new InvalidFileError(
+      "This file looks like JSON or XML. Save it as CSV, as NDJSON, or as a JSON array of objects.",
+    );
   return bytes;
 }
 
@@ -150,7 +152,7 @@ function swallowsRows(text: string, place: number, width: number, separator: Sep
   );
 }
 
-/** Reads a whole file once to find its table. `lengthMax` limits the characters of a line. Throws a `FileFault`. */
+/** Reads a whole file once to find its table. `lengthMax` limits the characters of a line. Throws a `InvalidFileError`. */
 export function* survey(source: Source, choices: Choices, lengthMax: number): Work<Reading> {
   let isDamaged = false;
   const [sheet, used] = yield* openSheet(source, choices, lengthMax, (piece) => {
@@ -160,7 +162,7 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
   let tallyCount = 0;
   function newTally(place: number): ColumnTally {
     // Refusing early bounds the memory. Only the first `columnsMax` tallies can belong to blank columns.
-    if (++tallyCount > 2 * columnsMax) throw new FileFault(tooManyColumns);
+    if (++tallyCount > 2 * columnsMax) throw new InvalidFileError(tooManyColumns);
     return new ColumnTally(Math.max(place + 1, sheet.heads.length), used.separator ?? ",");
   }
   const tallyAt = (place: number): ColumnTally => (tallies[place] ??= newTally(place));
@@ -206,12 +208,12 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
   const places = Array.from({ length: Math.max(sheet.heads.length, tallies.length) }, (_, place) => place).filter(
     (place) => sheet.heads[place] || tallies[place]?.isEmpty === false,
   );
-  if (places.length === 0) throw new FileFault("This file is empty.");
-  if (places.length >= columnsMax) throw new FileFault(tooManyColumns);
+  if (places.length === 0) throw new InvalidFileError("This file is empty.");
+  if (places.length >= columnsMax) throw new InvalidFileError(tooManyColumns);
   if ((choices.types?.length ?? 0) > places.length)
-    throw new FileFault(`This file has ${places.length} columns, but there are more types.`);
+    throw new InvalidFileError(`This file has ${places.length} columns, but there are more types.`);
   if (choices.columns !== undefined && choices.columns.length !== places.length)
-    throw new FileFault(
+    throw new InvalidFileError(
       `This file has ${places.length} columns, but the parameter columns has ${choices.columns.length} items. Give a name or null for each column.`,
     );
   const surveyed = places.map(tallyAt);

@@ -1,5 +1,5 @@
 /** The table within the lines of a file: its heads and its rows. */
-import { type Field, FileFault, type Line, nothingBelow, type Sheet, textIn, type Work } from "./lines.ts";
+import { type Field, InvalidFileError, type Line, nothingBelow, type Sheet, textIn, type Work } from "./lines.ts";
 import { footerTest, hasGap, isHead, isValue, nearMax, tableStart } from "./table-start.ts";
 import { Occurrences } from "./warnings.ts";
 
@@ -74,7 +74,7 @@ export function* sheetOf(
   function rowOf(line: Line): Line | null {
     const { number, fields } = line;
     if (hasHead && fields.length > first.length && fields.slice(first.length).some(isFilled))
-      throw new FileFault(
+      throw new InvalidFileError(
         `Line ${number} has ${fields.length} values for ${first.length} columns. Choose another separator, put values that contain it in quotes, or skip the lines above the table.`,
       );
     // Concatenated files repeat their header.
