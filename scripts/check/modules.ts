@@ -161,7 +161,8 @@ export function checkModules(sources: readonly SourceFile[]): readonly Finding[]
         message: `module ${name} has no arrows yet: add it to the table in scripts/check/module-table.ts`,
       });
     }
-    if (name.split("/").length > 2) findings.push({ path, line: 1, message: `modules have two levels at most: ${name}` });
+    if (name.split("/").length > 2)
+      findings.push({ path, line: 1, message: `modules have two levels at most: ${name}` });
     const files = sources.filter((source) => dirname(source.path) === folderOf(name)).length;
     if (files > filesMax)
       findings.push({ path, line: 1, message: `module ${name} has ${files} files: find its two purposes` });

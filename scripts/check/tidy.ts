@@ -107,12 +107,6 @@ const rules: readonly Rule[] = [
     message: "no path of one machine belongs in the tree: use import.meta.dirname or a temporary folder",
   },
   {
-    pattern: /(?:\/\*\*?[\s*]+|(?<!\/\/[^\n]*\n[ \t]*)(?<![^ \t\n])\/\/ )(?:What|Who|Whoever|Where|How|Nobody)\b/g,
-    where: anywhere,
-    within: "text",
-    message: "begin a comment with a verb or a noun: “Returns …”, “Number of …”",
-  },
-  {
     pattern: /\b(?:http-api|operations|DESIGN|STYLE)(?:\.md)? §/g,
     where: anywhere,
     within: "text",

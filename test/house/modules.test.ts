@@ -74,9 +74,9 @@ describe("refused, with the way out", () => {
 
 test("a cycle among modules, and one among top-level folders, even of types only", () => {
   const found = (imports: Readonly<Record<string, readonly string[]>>): readonly string[] =>
-    tableCycles(Object.fromEntries(Object.entries(imports).map(([module, types]) => [module, { modules: [], types }]))).map(
-      (cycle) => cycle.join(" "),
-    );
+    tableCycles(
+      Object.fromEntries(Object.entries(imports).map(([module, types]) => [module, { modules: [], types }])),
+    ).map((cycle) => cycle.join(" "));
   expect(found({ "a/x": ["a/y"], "a/y": ["a/x"] })).toEqual(["a/x a/y a/x"]);
   expect(found({ "a/x": ["b/x"], "a/y": [], "b/x": ["a/y"] })).toEqual(["a b a"]);
   expect(found({ a: [], "a/x": ["a"], "a/y": ["a/x"], b: ["a/y", "a"] })).toEqual([]);

@@ -84,7 +84,7 @@ test("no thread loads the main thread's code", () => {
     const text = readFileSync(join(packageFolder, file), "utf8");
     for (const [, next = ""] of text.matchAll(/\bimport(?:\{[^{}]*\}from)?"\.\/([\w-]+\.js)"/g)) load(next);
   };
-  for (const program of ["worker", "threads", "background", "reader-program"])
+  for (const program of ["worker", "threads", "background", "reader-worker"])
     load(files.find((file) => file.startsWith(program)) ?? program);
   expect(loaded).toContain("common.js");
   expect(loaded).not.toContain("library-core.js");
