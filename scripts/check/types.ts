@@ -1,5 +1,5 @@
 /**
- * Type-checks each part of the source with only the platform types that it may use. The rooms of `tsconfig.core.json`
+ * Type-checks each part of the source with only the platform types that it may use. The modules of `tsconfig.core.json`
  * see plain ECMAScript, those of `tsconfig.web.json` the web's types, each runtime its own, and the console a browser's.
  * `node scripts/check/types.ts`
  */
