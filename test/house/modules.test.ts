@@ -58,18 +58,19 @@ describe("refused, with the way out", () => {
     ["src/main.ts", `import "./core/base/mod.ts";`, "outside the modules"],
   ])("%s %s", (path, text, message) => expect(messages(path, text).join("\n")).toContain(message));
 
-  test("a cycle among files, but not one of types", () => {
-    const cycle = (word: string): readonly string[] =>
-      checkModules([
+  test.each([`import { a } from "./a.ts";`, `import type { A } from "./a.ts";`, `await import("./a.ts");`])(
+    "a cycle between files: %s",
+    (text) => {
+      const findings = checkModules([
         entry("ports"),
         { path: "src/core/ports/a.ts", text: `import { b } from "./b.ts";` },
-        { path: "src/core/ports/b.ts", text: `${word} { a } from "./a.ts";` },
-      ]).map((finding) => finding.message);
-    expect(cycle("import").join()).toContain(
-      "import cycle: src/core/ports/a.ts -> src/core/ports/b.ts -> src/core/ports/a.ts",
-    );
-    expect(cycle("import type")).toEqual([]);
-  });
+        { path: "src/core/ports/b.ts", text },
+      ]);
+      expect(findings.map(({ message }) => message)).toEqual([
+        "import cycle: src/core/ports/a.ts -> src/core/ports/b.ts -> src/core/ports/a.ts",
+      ]);
+    },
+  );
 });
 
 test("a cycle among modules, and one among top-level folders, even of types only", () => {

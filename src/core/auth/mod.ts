@@ -11,9 +11,10 @@ export {
   type RequestOrigin,
 } from "./credential-store.ts";
 export { type CredentialsFile, parseCredentials, type User } from "./credentials-file.ts";
-export { type NodeCredentials, openCredentials } from "./node-credentials.ts";
+export { openCredentials } from "./node-credentials.ts";
 export { PasswordChecks } from "./password-checks.ts";
 export { type CheckPassword, type PasswordChecked, startPasswordWorker } from "./password-worker.ts";
 export { clientPermissions, isAboutData, type Permission } from "./permission.ts";
 export { readHttpTls, readNodeTls } from "./tls-files.ts";
+export type { NodeCredentials } from "./watched-credentials.ts";
 export { type TokenFault, webTokenOf } from "./web-tokens.ts";

@@ -1,25 +1,6 @@
 import { done, failed, type Outcome } from "../base/mod.ts";
-import type { Config, ReadFiles } from "../config/mod.ts";
-import type { Logger, RuntimePorts } from "../ports/mod.ts";
-import type { Authorizer, FindUser } from "./credential-store.ts";
-
-/** Permissions of clients, and this node's own credentials. */
-export interface NodeCredentials {
-  /** Null: everybody may do everything. */
-  readonly authorizer: Authorizer | null;
-  /** Without users it knows nobody. */
-  readonly userOf: FindUser;
-  /** The `Authorization` header for this node's own calls to others (`-join-as`); null: none. */
-  readonly own: string | null;
-  /** Calls `changed` after each change of the users or of the key for tokens. */
-  onChange(changed: () => void): void;
-}
-
-export type CredentialPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "workers" | "verifyEd25519"> & {
-  readonly files: ReadFiles;
-};
-
-export type CredentialConfig = Pick<Config, "authFile" | "authTokenKeyFile" | "authAudience" | "joinAs">;
+import type { Logger } from "../ports/mod.ts";
+import type { CredentialConfig, CredentialPorts, NodeCredentials } from "./watched-credentials.ts";
 
 /**
  * Reads the `-auth` file and the keys for tokens, and again after each change. If one is invalid then, the last ones stay in use.

@@ -1,11 +1,30 @@
 import { done, failed, type Outcome } from "../base/mod.ts";
+import type { Config, ReadFiles } from "../config/mod.ts";
 import { readNamedFile, WatchedFiles } from "../config/mod.ts";
-import type { Logger } from "../ports/mod.ts";
+import type { Logger, RuntimePorts } from "../ports/mod.ts";
+import type { Authorizer, FindUser } from "./credential-store.ts";
 import { CredentialStore } from "./credential-store.ts";
 import { parseCredentials, type User } from "./credentials-file.ts";
-import type { CredentialConfig, CredentialPorts, NodeCredentials } from "./node-credentials.ts";
 import { PasswordChecks } from "./password-checks.ts";
 import { readTokenKeys, WebTokens } from "./web-tokens.ts";
+
+/** Permissions of clients, and this node's own credentials. */
+export interface NodeCredentials {
+  /** Null: everybody may do everything. */
+  readonly authorizer: Authorizer | null;
+  /** Without users it knows nobody. */
+  readonly userOf: FindUser;
+  /** The `Authorization` header for this node's own calls to others (`-join-as`); null: none. */
+  readonly own: string | null;
+  /** Calls `changed` after each change of the users or of the key for tokens. */
+  onChange(changed: () => void): void;
+}
+
+export type CredentialPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "workers" | "verifyEd25519"> & {
+  readonly files: ReadFiles;
+};
+
+export type CredentialConfig = Pick<Config, "authFile" | "authTokenKeyFile" | "authAudience" | "joinAs">;
 
 /** Users, and what checks their tokens. */
 interface Sources {

@@ -5,8 +5,8 @@ import { type Command, confirm, needed } from "./command.ts";
 import { isContinuation, isOpen } from "./open-statement.ts";
 import { withOwnCommands } from "./own-commands.ts";
 import { modes } from "./result-text.ts";
-import { type ApiResponse, CommandError, levels, type Session } from "./session.ts";
-import { openInput, openOutput, saveBody, upload } from "./shell-files.ts";
+import { type ApiResponse, CommandError, levels, type Session, upload } from "./session.ts";
+import { openInput, openOutput, saveBody } from "./shell-files.ts";
 import { isNumber, isObject, type Json, listOf, parseVerbatim, textOf, treeText } from "./verbatim-json.ts";
 
 const switches = ["blobarray", "changes", "forcewrites", "timer"] as const;

@@ -1,7 +1,6 @@
 import { tableNameOf } from "../../tabular/writing/mod.ts";
 import { type Command, needed, wordsOf } from "./command.ts";
-import { CommandError, type Session } from "./session.ts";
-import { upload } from "./shell-files.ts";
+import { CommandError, type Session, upload } from "./session.ts";
 
 /** The answer of `/db/import`. */
 interface Report {

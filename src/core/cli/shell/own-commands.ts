@@ -2,7 +2,8 @@ import { literal } from "../../tabular/writing/mod.ts";
 import { type Command, confirm, needed, wordsOf } from "./command.ts";
 import { databases, use } from "./database-commands.ts";
 import { importCommand } from "./import-command.ts";
-import { allModes, CommandError, type Session } from "./session.ts";
+import { CommandError, type Session } from "./session.ts";
+import { allModes } from "./table-text.ts";
 import { goText } from "./verbatim-json.ts";
 
 /**

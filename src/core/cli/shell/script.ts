@@ -1,5 +1,5 @@
 import { codeOf, statementsOf } from "./open-statement.ts";
-import type { Session } from "./session.ts";
+import type { Json } from "./verbatim-json.ts";
 
 /** Limits for the writes of one request, outside of transactions. */
 const writesMax = 1000;
@@ -23,6 +23,22 @@ const dumped = /^(?:pragma\s+writable_schema|insert\s+into\s+"?sqlite_|insert\b.
 
 const savepointOf = (written: string | undefined): string | undefined => written?.replace(/["`[\]]/g, "").toLowerCase();
 
+/** Sends a script's requests and prints their results. */
+interface ScriptRunner {
+  readonly hasBailed: boolean;
+  readonly environment: { readonly bails: boolean };
+  readonly settings: { readonly forcewrites: boolean };
+  run(
+    endpoint: "request" | "execute" | "load",
+    sql: readonly string[],
+    options?: readonly string[],
+  ): Promise<readonly Json[]>;
+  printResult(result: Json, sql: string): boolean;
+  failResult(message: string): void;
+  sayError(error: unknown): void;
+  note(text: string): void;
+}
+
 /** A transaction whose end has not come yet. */
 interface Transaction {
   readonly statements: string[];
@@ -35,14 +51,14 @@ interface Transaction {
  * request, so this class sends a transaction whole and repeats the settings.
  */
 export class Script {
-  readonly #session: Session;
+  readonly #session: ScriptRunner;
   #settings: ReadonlyMap<string, string> = new Map();
   #transaction: Transaction | null = null;
   /** Writes that wait for `flush`. */
   #writes: string[] = [];
   #writesLength = 0;
 
-  constructor(session: Session) {
+  constructor(session: ScriptRunner) {
     this.#session = session;
   }
 
@@ -150,7 +166,7 @@ export class Script {
   }
 
   /** Returns whether all statements have worked, or null if the request has failed as a whole. */
-  async #print(texts: readonly string[], ask: () => ReturnType<Session["run"]>): Promise<boolean | null> {
+  async #print(texts: readonly string[], ask: () => Promise<readonly Json[]>): Promise<boolean | null> {
     try {
       return (await ask()).map((result, at) => this.#session.printResult(result, texts[at] ?? "")).every(Boolean);
     } catch (error) {

@@ -4,7 +4,7 @@ import type { ApiClient, ApiRequest } from "./api-client.ts";
 import { changesRows, isWrite, statementsOf } from "./open-statement.ts";
 import { type Mode, modes, type Rows, rowsText } from "./result-text.ts";
 import { Script } from "./script.ts";
-import { openOutput } from "./shell-files.ts";
+import { openInput, openOutput } from "./shell-files.ts";
 import { exactValue, type OutputStyle, type OwnMode, ownModes, tableText } from "./table-text.ts";
 import { isList, isNumber, isObject, type Json, parseVerbatim, textOf } from "./verbatim-json.ts";
 
@@ -13,8 +13,6 @@ const answerBytesMax = 1024 * 1024 * 1024;
 
 export const levels = ["none", "weak", "linearizable", "strong"] as const;
 export type Level = (typeof levels)[number];
-
-export const allModes = [...ownModes, ...modes] as const;
 
 /** Lines of a window for all but the rows of a result: statement, frame, head, note and prompt. */
 const marginLines = 7;
@@ -89,7 +87,7 @@ export class Session {
   };
   /** The separator of exported CSV, which only `-separator` changes. */
   csvSeparator = ",";
-  readonly script = new Script(this);
+  readonly script: Script = new Script(this);
   /** Name of the file that results go to; null: stdout. */
   outputName: string | null = null;
   #output: { readonly file: FileHandle; position: number } | null = null;
@@ -344,4 +342,18 @@ function rowsOf(result: Json): Rows | null {
     columns: isList(columns) ? columns.map((name) => (typeof name === "string" ? name : "")) : [],
     values: isList(values) ? values.flatMap((row) => (isList(row) ? [row] : [])) : [],
   };
+}
+
+/** Sends a file. Returns the answer. */
+export async function upload(session: Session, file: string, path: string, isSql: boolean): Promise<ApiResponse> {
+  const { body, close } = openInput(session.files, file);
+  try {
+    const type = isSql ? "text/plain" : "application/octet-stream";
+    const answer = await session.ask({ method: "POST", path, type, body, isUnlimited: true });
+    const warning = answer.headers.get("x-quolite-warning");
+    if (warning !== undefined) session.say(`warning: ${warning}`);
+    return answer;
+  } finally {
+    close();
+  }
 }

@@ -1,5 +1,4 @@
 import { FileError, type FileHandle, type Files, type HttpClientResponse, type StreamedBody } from "../../ports/mod.ts";
-import type { ApiResponse, Session } from "./session.ts";
 
 const chunkBytes = 256 * 1024;
 
@@ -67,18 +66,4 @@ export function openInput(files: Files, path: string): SentFile {
     body: { stream, sizeBytes: file.sizeBytes() },
     close: () => file.close(),
   };
-}
-
-/** Sends a file. Returns the answer. */
-export async function upload(session: Session, file: string, path: string, isSql: boolean): Promise<ApiResponse> {
-  const { body, close } = openInput(session.files, file);
-  try {
-    const type = isSql ? "text/plain" : "application/octet-stream";
-    const answer = await session.ask({ method: "POST", path, type, body, isUnlimited: true });
-    const warning = answer.headers.get("x-quolite-warning");
-    if (warning !== undefined) session.say(`warning: ${warning}`);
-    return answer;
-  } finally {
-    close();
-  }
 }

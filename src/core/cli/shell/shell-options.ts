@@ -1,6 +1,6 @@
 import { databaseNameFault, done, failed, type Outcome, parseGoDuration } from "../../base/mod.ts";
 import type { ListedOption } from "../../config/mod.ts";
-import { allModes } from "./session.ts";
+import { allModes } from "./table-text.ts";
 
 /** Option of the shell. The names, defaults and ways to write them are rqlite's. */
 interface ShellOption {

@@ -1,6 +1,6 @@
 /** Results in the modes that only `quolite sql` has. They get values as they are stored. */
 import { literal, quoted, textOf, type Value } from "../../tabular/writing/mod.ts";
-import { displayWidth, type Rows, visible } from "./result-text.ts";
+import { displayWidth, modes, type Rows, visible } from "./result-text.ts";
 import { goText, isNumber, isObject, type Json } from "./verbatim-json.ts";
 
 export const ownModes = ["box", "table", "markdown", "insert", "list", "tabs", "quote"] as const;
@@ -128,3 +128,5 @@ export function tableText(rows: Rows, mode: OwnMode, style: OutputStyle, windowW
     }
   }
 }
+
+export const allModes = [...ownModes, ...modes] as const;

@@ -1,10 +1,10 @@
 import { done, type Outcome } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
+import type { DiscoveryPorts, JoinAddresses } from "./address-source.ts";
 import { ConsulRegistry, readConsulSettings } from "./consul-registry.ts";
 import { readDiscoSettings } from "./disco-settings.ts";
 import { DnsAddresses, readDnsSettings } from "./dns-addresses.ts";
 import { EtcdRegistry, readEtcdSettings } from "./etcd-registry.ts";
-import type { DiscoveryPorts, JoinAddresses } from "./join-addresses.ts";
 import type { LeaderRecord, LeaderRegistry } from "./leader-registry.ts";
 import { RegisteredLeader } from "./registered-leader.ts";
 

@@ -2,7 +2,7 @@ import { done, failed, goTime, type MemberReader, messageOf, type Outcome } from
 import { type Config, isUnspecifiedIp, parseAddress, systemText } from "../../config/mod.ts";
 import type { DnsService } from "../../ports/mod.ts";
 import type { PlainObject } from "../../service/mod.ts";
-import type { DiscoveryPorts, JoinAddresses } from "./join-addresses.ts";
+import type { DiscoveryPorts, JoinAddresses } from "./address-source.ts";
 
 /** The records to look up. */
 type DnsSettings =

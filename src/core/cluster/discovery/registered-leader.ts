@@ -2,7 +2,7 @@ import { goTime, messageOf } from "../../base/mod.ts";
 import type { ClusterState } from "../../consensus/node/mod.ts";
 import { delay } from "../../ports/mod.ts";
 import type { PlainObject } from "../../service/mod.ts";
-import type { DiscoveryPorts, JoinAddresses } from "./join-addresses.ts";
+import type { DiscoveryPorts, JoinAddresses } from "./address-source.ts";
 import type { LeaderRecord, LeaderRegistry } from "./leader-registry.ts";
 
 /** Interval at which a leader writes its record. */

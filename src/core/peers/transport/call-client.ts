@@ -16,6 +16,7 @@ import {
 import { bodySinkOf } from "./body-sink.ts";
 import { CallBatcher } from "./call-batcher.ts";
 import { type CallOptions, type CallResult, isShort } from "./call-types.ts";
+import type { ConnectionFault } from "./handshake.ts";
 import { CollectedBody, type FlowControl, StreamedBody } from "./incoming-body.ts";
 import { OutgoingBody } from "./outgoing-body.ts";
 import {
@@ -26,7 +27,7 @@ import {
   OutgoingCall,
   StatementsCall,
 } from "./outgoing-call.ts";
-import type { ConnectionEvents, ConnectionFault, Ending, PeerConnection } from "./peer-connection.ts";
+import type { ConnectionEvents, Ending, PeerConnection } from "./peer-connection.ts";
 
 /** Timers may fire this much too early. */
 const timerSlackMs = 1;

@@ -1,6 +1,6 @@
 import type { StopSignal } from "../../base/streams/mod.ts";
 import type { CallArguments, CallError, CallName, CallValues, NodeAddress, ReasonCode } from "../wire/mod.ts";
-import type { ConnectionFault } from "./peer-connection.ts";
+import type { ConnectionFault } from "./handshake.ts";
 
 /** Body of a call or of an answer. */
 export type CallBody = Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array>;

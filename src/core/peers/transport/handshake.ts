@@ -18,7 +18,9 @@ import {
   type ReasonCode,
   reasonTexts,
 } from "../wire/mod.ts";
-import type { ConnectionFault } from "./peer-connection.ts";
+
+/** Failures that callers act upon. `no-listener`: the machine answers, but nobody listens at the address. */
+export type ConnectionFault = ReasonCode | "http-server" | "no-listener";
 
 /** This node, as it introduces itself. */
 export interface LocalNode extends NodeAddress {

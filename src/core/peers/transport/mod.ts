@@ -8,9 +8,9 @@ export {
   isShort,
   type OutgoingReply,
 } from "./call-types.ts";
+export type { ConnectionFault } from "./handshake.ts";
 export { otherFolderText } from "./handshake.ts";
 export { isForMembers, provesMembership } from "./membership-proof.ts";
 export { NoNetwork } from "./no-network.ts";
-export type { ConnectionFault } from "./peer-connection.ts";
 export { type Network, type NetworkEvents, type NetworkStats, PeerNetwork } from "./peer-network.ts";
 export type { EntryPayload } from "./raft-link.ts";

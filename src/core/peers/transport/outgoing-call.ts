@@ -12,9 +12,9 @@ import {
   writeArguments,
 } from "../wire/mod.ts";
 import type { CallBody, CallResult } from "./call-types.ts";
+import type { ConnectionFault } from "./handshake.ts";
 import type { IncomingBody } from "./incoming-body.ts";
 import type { OutgoingBody } from "./outgoing-body.ts";
-import type { ConnectionFault } from "./peer-connection.ts";
 
 /** Limit for bodies that are sent as bytes. The receiver holds them in memory. */
 export const collectedBytesMax = 1024 * 1024 * 1024;

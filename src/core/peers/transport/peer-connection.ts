@@ -8,10 +8,9 @@ import {
   type HeadValue,
   helloBytesMax,
   helloTimeoutMs,
-  type ReasonCode,
   unpackHead,
 } from "../wire/mod.ts";
-import type { Handshake, HandshakeFailure, Peer } from "./handshake.ts";
+import type { ConnectionFault, Handshake, HandshakeFailure, Peer } from "./handshake.ts";
 import type { NetworkCounters } from "./network-counters.ts";
 
 /** Frames are sent before the end of the turn once they have this size. */
@@ -31,9 +30,6 @@ export interface ConnectionPorts {
   readonly hasher: Hasher;
   readonly counters: NetworkCounters;
 }
-
-/** Failures that callers act upon. `no-listener`: the machine answers, but nobody listens at the address. */
-export type ConnectionFault = ReasonCode | "http-server" | "no-listener";
 
 /** Reason why a connection has ended. */
 export interface Ending {

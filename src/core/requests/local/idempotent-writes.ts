@@ -9,8 +9,9 @@ import type { RecentWrite } from "./recent-writes.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 import { canceled, type UnknownOutcome } from "./refusal-reply.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
+import type { StatementWork } from "./request-routing.ts";
 import type { Fate } from "./statement-task.ts";
-import { StatementTask, type StatementWork } from "./statement-task.ts";
+import { StatementTask } from "./statement-task.ts";
 
 /** The outcome of one attempt of an idempotent write. */
 export type IdempotentResult =

@@ -5,8 +5,8 @@ import { type EarlierKeys, failedReply, isHrana, type JsonReply } from "../../sq
 import { pragmaRules } from "../../sql/sqlite/mod.ts";
 import type { KeysOff } from "../../storage/log/mod.ts";
 import type { RequestContext } from "./request-context.ts";
+import type { StatementWork } from "./request-routing.ts";
 import { summaryOfWork } from "./request-routing.ts";
-import type { StatementWork } from "./statement-task.ts";
 
 const endsAtOnce = "it ends with its request or stream, so send it together with the statements that it is meant for";
 const keysAdvice = ". libSQL's clients have foreign keys on, and migrate() turns them off; other clients follow -fk";

@@ -21,6 +21,7 @@ export {
   unsoundReply,
 } from "./refusal-reply.ts";
 export type { RequestContext } from "./request-context.ts";
+export type { StatementWork } from "./request-routing.ts";
 export {
   forSession,
   impatient,
@@ -35,7 +36,6 @@ export {
   summaryOfWork,
 } from "./request-routing.ts";
 export { RequestTable } from "./request-table.ts";
-export type { StatementWork } from "./statement-task.ts";
 export { Task } from "./task.ts";
 export type { ClusterEnd } from "./task-ends.ts";
 export { Transactions } from "./transactions.ts";

@@ -1,11 +1,11 @@
 import type { DatabaseIdentity } from "../../base/mod.ts";
 import { type ConnectionInfo, type Entropy, randomInteger } from "../../ports/mod.ts";
+import type { Caller } from "../../service/mod.ts";
 import { fileTooLarge, listedDatabase, listedIdentity, listQuery, noSuchDatabase } from "../../sql/request/mod.ts";
 import { plainOptions } from "../../sql/results/mod.ts";
 import { encodeNamedCommit } from "../../storage/work/mod.ts";
-import type { LocalOperations } from "./local-operations.ts";
 import type { LocalReply } from "./refusal-reply.ts";
-import { internalOptions, ownCaller } from "./request-routing.ts";
+import { internalOptions, ownCaller, type StatementWork } from "./request-routing.ts";
 import type { HeldUpload, UploadEnd } from "./upload-task.ts";
 import type { WriteLock } from "./write-lock.ts";
 
@@ -20,7 +20,12 @@ const wholeBackup = "the file holds named databases, so it can only replace all 
 
 /** A checked file, and the database for which it was sent. */
 type HeldLoad = HeldUpload & { readonly identity: DatabaseIdentity };
-type Operations = Pick<LocalOperations, "statements" | "check" | "databases">;
+
+interface Operations {
+  readonly databases: { sweep(): void } | null;
+  statements(work: StatementWork, caller: Caller): LocalReply | Promise<LocalReply>;
+  check(body: ReadableStream<Uint8Array>, caller: ConnectionInfo, msMax: () => number): Promise<HeldUpload | UploadEnd>;
+}
 
 /** Loads of files into named databases. A file is checked like any other, and goes into the log in pieces, between other writes. */
 export class NamedLoads {

@@ -10,8 +10,8 @@ import type { ReaderSession, SessionEvents } from "../../storage/threads/mod.ts"
 import type { SessionOrder } from "../../storage/work/mod.ts";
 import { EventTask, type TaskEvent } from "./event-task.ts";
 import type { RequestContext } from "./request-context.ts";
+import type { StatementWork } from "./request-routing.ts";
 import { impatient } from "./request-routing.ts";
-import type { StatementWork } from "./statement-task.ts";
 import type { WriteTurn } from "./write-turn.ts";
 
 /** Interval between checks whether a write waits for the lock, and whether the client's node is still there. */

@@ -3,8 +3,31 @@ import type { Caller, RequestOptions } from "../../service/mod.ts";
 import { isLeftOpen } from "../../sql/executor/mod.ts";
 import { plainWrite, type RequestSummary, summaryOf } from "../../sql/request/mod.ts";
 import { isHrana, plainOptions } from "../../sql/results/mod.ts";
+import type { StatementRequest, WatchedResults } from "../../storage/work/mod.ts";
+import type { DirectWrite } from "../../storage/writer/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
-import type { StatementWork } from "./statement-task.ts";
+
+/** The parts of a request with statements. `analyse` only describes them. */
+export interface StatementWork {
+  readonly endpoint: StatementRequest["endpoint"];
+  readonly format: StatementRequest["format"];
+  /** A long body is transferred to the engine thread. The task replaces it if the request has to run again. */
+  body: Uint8Array<ArrayBuffer>;
+  /** The same as `body`, which is read only if this can't run. */
+  readonly direct?: DirectWrite;
+  readonly requestOptions: Pick<RequestOptions, "options" | "level" | "freshnessMs" | "freshnessStrict"> &
+    Partial<Pick<RequestOptions, "timeoutMs">>;
+  /** Receives the results of live queries. The reply is empty then. */
+  watched?(results: WatchedResults): void;
+  /** True if another node has sent it. */
+  readonly isForwarded?: boolean;
+  /** For writes that must run only once (`IdempotentWrites`). */
+  readonly write?: {
+    readonly key: bigint;
+    /** Called when the request is about to become a write. */
+    isAllowed(): boolean;
+  };
+}
 
 /** Returns the outline of a request. Does not read a body whose words can't change the way. */
 export function summaryOfWork(work: StatementWork): RequestSummary {

@@ -2,10 +2,10 @@ import { freeBytes, joinBytes, type LogIndex } from "../../base/mod.ts";
 import type { StopSwitch } from "../../base/streams/mod.ts";
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
-import type { Reply, RequestOptions } from "../../service/mod.ts";
+import type { Reply } from "../../service/mod.ts";
 import { type RequestSummary, writtenDatabases } from "../../sql/request/mod.ts";
 import { withRaftIndex } from "../../sql/results/mod.ts";
-import type { StatementRequest, ThreadResult, WatchedResults } from "../../storage/work/mod.ts";
+import type { StatementRequest, ThreadResult } from "../../storage/work/mod.ts";
 import type { DirectWrite } from "../../storage/writer/mod.ts";
 import { ReadTask } from "./read-task.ts";
 import {
@@ -18,6 +18,7 @@ import {
   unknownReply,
 } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
+import type { StatementWork } from "./request-routing.ts";
 import { isWrite, mustMove, summaryOfWork } from "./request-routing.ts";
 import type { NodeReply } from "./task.ts";
 import { indexEnd } from "./task-ends.ts";
@@ -30,28 +31,6 @@ import type { WriteTurn } from "./write-turn.ts";
 export type Fate = "written" | "refused" | "stopped" | UnknownOutcome | null;
 
 type StatementEnded = (reply: LocalReply, fate: Fate) => void;
-
-/** The parts of a request with statements. `analyse` only describes them. */
-export interface StatementWork {
-  readonly endpoint: StatementRequest["endpoint"];
-  readonly format: StatementRequest["format"];
-  /** A long body is transferred to the engine thread. The task replaces it if the request has to run again. */
-  body: Uint8Array<ArrayBuffer>;
-  /** The same as `body`, which is read only if this can't run. */
-  readonly direct?: DirectWrite;
-  readonly requestOptions: Pick<RequestOptions, "options" | "level" | "freshnessMs" | "freshnessStrict"> &
-    Partial<Pick<RequestOptions, "timeoutMs">>;
-  /** Receives the results of live queries. The reply is empty then. */
-  watched?(results: WatchedResults): void;
-  /** True if another node has sent it. */
-  readonly isForwarded?: boolean;
-  /** For writes that must run only once (`IdempotentWrites`). */
-  readonly write?: {
-    readonly key: bigint;
-    /** Called when the request is about to become a write. */
-    isAllowed(): boolean;
-  };
-}
 
 const leaderLevels: ReadonlySet<string> = new Set(["weak", "linearizable", "strong"]);
 

@@ -11,8 +11,8 @@ import { answerLost, expired, failure, notKept, OpenTransaction } from "./open-t
 import { type LocalReply, type NotLeader, unknownReply } from "./refusal-reply.ts";
 import { copyOf, RepeatedAnswers } from "./repeated-answers.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
+import type { StatementWork } from "./request-routing.ts";
 import { internalOptions, mayArriveAgain, ownCaller, summaryOfWork } from "./request-routing.ts";
-import type { StatementWork } from "./statement-task.ts";
 import type { IndexEnd } from "./task-ends.ts";
 
 /** Errors that are remembered for clients whose transaction the server has ended. */

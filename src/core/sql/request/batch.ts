@@ -1,16 +1,3 @@
-/**
- * Format of a batch of queued writes: the bodies of many requests, each after its length. A second format lists the
- * requests that failed.
- */
-import type { Statements } from "./parsed-body.ts";
-
-/** One request of a batch. */
-export interface BatchPart {
-  readonly statements: Statements;
-  /** The error of a request that can't run; null if it can. */
-  readonly fault: string | null;
-}
-
 /** Error messages, each with the positions of the requests that failed with it. */
 export type BatchFaults = ReadonlyMap<string, readonly number[]>;
 

@@ -1,12 +1,13 @@
 import { assert, done, failed, type Outcome } from "../../base/mod.ts";
 import { type BodyFormat, isHrana, notUtf8, toUtf8, utf16Of } from "../results/mod.ts";
-import { type BatchPart, splitBatch } from "./batch.ts";
+import { splitBatch } from "./batch.ts";
 import { BodyReader, InvalidBodyError, noMemory, type ParseMemory, refuse } from "./body-reader.ts";
 import { disallowedPragma, isDisallowedPragma } from "./disallowed-pragma.ts";
 import { parseHrana } from "./hrana-parser.ts";
 import { closeList, NotJson, openList, openObject } from "./json-scanner.ts";
 import { utf8Of } from "./json-text.ts";
 import { readParameters } from "./parameter-reader.ts";
+import type { BatchPart } from "./parsed-body.ts";
 import { type Parameter, type ParsedBody, type ParsedStatement, type Statements, upToNul } from "./parsed-body.ts";
 
 /** Returns the statement error of the first name that doesn't begin with a letter, or null. */

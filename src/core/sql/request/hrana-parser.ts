@@ -1,6 +1,5 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
 import { BodyReader, InvalidBodyError, type ParseMemory, refuse } from "./body-reader.ts";
-import type { HranaBody, HranaCondition, HranaRequest, HranaStatement, HranaStep } from "./hrana-body.ts";
 import { decodeBaton, type HranaStream, newStream } from "./hrana-stream.ts";
 import { readNamedValue, readValue } from "./hrana-values.ts";
 import {
@@ -19,7 +18,17 @@ import {
 } from "./json-members.ts";
 import { NotJson, openObject } from "./json-scanner.ts";
 import { utf8Of } from "./json-text.ts";
-import { type Items, type ParsedStatement, type Statements, upToNul } from "./parsed-body.ts";
+import {
+  type HranaBody,
+  type HranaCondition,
+  type HranaRequest,
+  type HranaStatement,
+  type HranaStep,
+  type Items,
+  type ParsedStatement,
+  type Statements,
+  upToNul,
+} from "./parsed-body.ts";
 import { StoredTexts } from "./stored-text.ts";
 
 const conditionDepthMax = 100;

@@ -1,6 +1,6 @@
 import { type DatabaseIdentity, databaseIdentity, done, failed, type Outcome } from "../../base/mod.ts";
+import type { HranaError } from "../results/mod.ts";
 import type { ChangeCounters, ConnectionSettings, SqlConnection } from "../sqlite/mod.ts";
-import { storeText, textsLengthMax } from "./stored-text.ts";
 
 /** State of a connection that a client's stream keeps between two requests. */
 export interface ConnectionState {
@@ -40,6 +40,9 @@ export function restoreCounters(connection: SqlConnection, { counters, totalChan
   connection.totalChanges = totalChanges;
 }
 
+const textsMax = 150;
+/** Limit for all stored texts together. For streams over HTTP they travel in the baton. */
+export const textsLengthMax = 256 * 1024;
 /** Clients can forge batons. In a real one, JSON escapes make the stored texts six times as long at most. */
 const batonLengthMax = 7 * textsLengthMax;
 const pattern = /^0\.(-?\d{1,19})\.(\d{1,15})\.(\d{1,15})(?:\.(\[.+))?$/s;
@@ -99,4 +102,16 @@ function listOf(json: string | undefined): readonly unknown[] {
   } catch {
     return [null];
   }
+}
+
+/** Stores an SQL text under a number of the client's choice, and replaces an earlier text with that number. Returns the error, or null. */
+export function storeText<Id>(texts: Map<Id, string>, id: Id, sql: string): HranaError | null {
+  texts.delete(id);
+  if (texts.size >= textsMax)
+    return { code: "SQL_STORE_TOO_MANY", message: `more than ${textsMax} SQL texts are stored` };
+  let { length } = sql;
+  for (const text of texts.values()) length += text.length;
+  if (length > textsLengthMax) return { code: "SQL_STORE_TOO_LARGE", message: "the stored SQL texts are too long" };
+  texts.set(id, sql);
+  return null;
 }

@@ -2,7 +2,6 @@
 
 export {
   type BatchFaults,
-  type BatchPart,
   decodeFaults,
   encodeFaults,
   joinBatch,
@@ -32,7 +31,6 @@ export {
   noSuchDatabase,
 } from "./database-order.ts";
 export { disallowedPragma } from "./disallowed-pragma.ts";
-export type { HranaBody, HranaCondition, HranaRequest, HranaStatement, HranaStep } from "./hrana-body.ts";
 export { parseHrana } from "./hrana-parser.ts";
 export {
   decodeBaton,
@@ -45,13 +43,21 @@ export {
   newStream,
   restoreCounters,
   stateOf,
+  storeText,
+  textsLengthMax,
 } from "./hrana-stream.ts";
 export { isString, scalar } from "./json-members.ts";
 export { closeList, closeObject, JsonScanner, NotJson } from "./json-scanner.ts";
 export { textOf, utf8Of } from "./json-text.ts";
 export { type ClientOrder, limitRules, limitsOverHttp, parseOrder } from "./parse-order.ts";
 export {
+  type BatchPart,
   foreignKeysOf,
+  type HranaBody,
+  type HranaCondition,
+  type HranaRequest,
+  type HranaStatement,
+  type HranaStep,
   type Parameter,
   type ParsedBody,
   type ParsedStatement,
@@ -59,6 +65,5 @@ export {
 } from "./parsed-body.ts";
 export { summaryOf } from "./read-summary.ts";
 export { sqlSummary } from "./sql-summary.ts";
-export { storeText, textsLengthMax } from "./stored-text.ts";
 export { plainWrite, type RequestSummary } from "./summary.ts";
 export { writtenDatabases } from "./written-databases.ts";

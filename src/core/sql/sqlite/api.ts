@@ -1,6 +1,4 @@
 import type { DatabaseIdentity, Outcome } from "../../base/mod.ts";
-import type { Clock, Entropy } from "../../ports/mod.ts";
-import type { Heap } from "./heap.ts";
 import type { StatementKind } from "./statement-kind.ts";
 
 /**
@@ -519,65 +517,3 @@ export interface SqlGroupFunction extends Omit<SqlFunction, "call" | "inWasm"> {
 }
 
 export type AddedFunction = SqlFunction | SqlAggregate | SqlGroupFunction;
-
-/** An instance's inside, for code that starts extensions in it. */
-export interface LoaderServices {
-  readonly heap: Heap;
-  readonly memory: WebAssembly.Memory;
-  /** Returns the Unix time that SQL sees. */
-  nowMs(): number;
-  /** Returns whether the running statement has to stop. */
-  shouldInterrupt(): boolean;
-}
-
-/** Extensions that were started in an instance. */
-export interface ExtensionLoader {
-  /**
-   * Adds the extensions to a connection. `refusing` is the pointer of a function that replaces their functions, for short statements; null on other
-   * connections. Returns the reason if one fails.
-   */
-  register(database: number, refusing: number | null): string | null;
-  /** See `SqlConnection`. */
-  isShadowName(module: string | null, ending: string): boolean;
-  /** Frees the extensions' data of a connection that is about to close. */
-  closing(database: number): void;
-}
-
-/** Services that replace those of the operating system. */
-export interface SqlitePorts {
-  readonly clock: Clock;
-  readonly entropy: Entropy;
-  /** Functions of all connections, except those for short statements. Default: none. */
-  readonly functions?: readonly AddedFunction[];
-  /** Starts extensions in a new instance. Throws if one can't be started. */
-  readonly loadExtensions?: (services: LoaderServices) => ExtensionLoader;
-  /** Time for which a statement may ignore its interrupt before it is aborted. Default: 100. */
-  readonly graceMs?: number;
-  /**
-   * Set if an abort must not harm the other connections. The memory of the aborted one then stays in use until the instance is
-   * replaced. Default: the call throws StatementAborted, and the instance is lost.
-   */
-  readonly survivesAborts?: boolean;
-  /** Limits the instance's memory. Default: the runtime's limit. */
-  readonly memory?: SharedMemory;
-  /** Page caches of connections without a size of their own. Default: see `ConnectionOptions.cacheBytes`. */
-  readonly writerCacheBytes?: number;
-  readonly readerCacheBytes?: number | null;
-  /**
-   * Memory in use, without the stack, from which on page caches don't grow. It also bounds those of temporary tables, to each
-   * of which SQLite gives 16 MiB. Default: no limit.
-   */
-  readonly softHeapBytes?: number | null;
-  /** Limit for temporary files in memory. Default: 8 MiB. */
-  readonly scratchMemoryBytesMax?: number;
-  /**
-   * Size limit for the instance's temporary files, with half as much again as headroom (`Budget`). Beyond it, statements
-   * fail with SQLITE_FULL. Default: 1 GiB.
-   */
-  readonly scratchBytesMax?: number;
-  /**
-   * Creates a disk file for long temporary files, or returns null if the disk is full. Default: temporary files are in
-   * memory.
-   */
-  readonly openScratchDisk?: () => ScratchDisk | null;
-}

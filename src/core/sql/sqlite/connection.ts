@@ -6,7 +6,6 @@ import {
   NoMemoryError,
   type PreparedText,
   type SharedMemory,
-  type SqlConnection,
   type SqlError,
   SqliteCrash,
   type SqlStatement,
@@ -17,10 +16,10 @@ import { Attachments } from "./attachments.ts";
 import { type AuthorizerContext, actionRefusal, changesNamedDatabases } from "./authorizer.ts";
 import { Action, LimitId, outOfMemory, preparePersistent, ResultCode, Verdict } from "./codes.ts";
 import { Settings } from "./connection-settings.ts";
-import type { Caller, Heap } from "./heap.ts";
+import type { Heap } from "./heap.ts";
 import { InnerTableGuard } from "./inner-tables.ts";
-import type { InstanceState } from "./instance-state.ts";
-import type { ObservedWrites } from "./observed-writes.ts";
+import type { InstanceState, NativeConnection } from "./instance-state.ts";
+import { type ObservedWrites, savepointTable } from "./observed-writes.ts";
 import { ParsedSchema } from "./parsed-schema.ts";
 import { pragmaRules } from "./pragma-rules.ts";
 import {
@@ -38,7 +37,6 @@ import { statementKind } from "./statement-kind.ts";
 import { hasDeferredViolations, memoryUse } from "./status-counters.ts";
 import { textRows } from "./text-rows.ts";
 import type { Watchdog } from "./watchdog.ts";
-import { savepointTable } from "./write-hooks.ts";
 
 /** Steps of the VM between two interrupt checks: about 20 to 50 µs. */
 const stepsPerCheck = 2_000;
@@ -59,13 +57,12 @@ const interrupted: SqlError = { code: ResultCode.interrupt, message: "interrupte
 type Prepared = PreparedText & { readonly statement: Statement | null };
 
 /** A `sqlite3` object, opened and configured by `loadSqlite`. */
-export class Connection implements SqlConnection, Caller {
+export class Connection implements NativeConnection {
   readonly heap: Heap;
   readonly memory: SharedMemory | null;
   readonly settings: Settings;
   readonly watchdog: Watchdog;
   readonly shared: InstanceState;
-  /** Pointer to the `sqlite3`, and the number by which the C callbacks identify the connection. */
   readonly database: number;
   readonly number: number;
   closed = false;

@@ -7,7 +7,7 @@
 import { done, type Outcome } from "../../base/mod.ts";
 import type { SqlConnection, SqlError } from "./api.ts";
 import { Action, ResultCode } from "./codes.ts";
-import type { Connection } from "./connection.ts";
+import type { NativeConnection } from "./instance-state.ts";
 import type { ParsedSchema } from "./parsed-schema.ts";
 import { textRows } from "./text-rows.ts";
 import { innerEndings, moduleOf } from "./virtual-table.ts";
@@ -69,14 +69,14 @@ export function ownerFinder(
 
 /** Finds the changes of inner tables among those that the authorizer reports while a statement is prepared. */
 export class InnerTableGuard {
-  readonly #connection: Connection;
+  readonly #connection: NativeConnection;
   readonly #schema: ParsedSchema;
   #isWatching = false;
   /** Pointer to the name of the last changed table. */
   #lastName = 0;
   #changes: TableChange[] | null = null;
 
-  constructor(connection: Connection, schema: ParsedSchema) {
+  constructor(connection: NativeConnection, schema: ParsedSchema) {
     this.#connection = connection;
     this.#schema = schema;
   }

@@ -6,7 +6,6 @@ import {
   type SnapshotStore,
   type SqlConnection,
   type Sqlite,
-  type SqlitePorts,
   StatementAborted,
   type TransactionStore,
   type WritablePageStore,
@@ -16,8 +15,8 @@ import { CSystem } from "./c-system.ts";
 import { configPageCache, DatabaseConfig, LimitId, OpenFlag, ResultCode } from "./codes.ts";
 import { Connection } from "./connection.ts";
 import { Heap, ScratchBuffer, stackBytes } from "./heap.ts";
-import type { InstanceState } from "./instance-state.ts";
-import { ObservedWrites } from "./observed-writes.ts";
+import type { InstanceState, SqlitePorts, WriteHooks } from "./instance-state.ts";
+import { makeWriteHooks, ObservedWrites } from "./observed-writes.ts";
 import { type PageFile, ReaderFile, WriterFile } from "./page-file.ts";
 import { isShortFunction, scalarFunctions, shortExpressionDepthMax, shortValueBytesMax } from "./short-statements.ts";
 import { type Definition, define, SqlFunctions } from "./sql-functions.ts";
@@ -27,7 +26,6 @@ import { builtInModules } from "./virtual-table.ts";
 import type { WasmExports } from "./wasm-exports.ts";
 import { WasmMemory } from "./wasm-memory.ts";
 import { Watchdog } from "./watchdog.ts";
-import { makeWriteHooks, type WriteHooks } from "./write-hooks.ts";
 
 /** Length limit of strings, blobs and rows. */
 const valueBytesMax = 256 * 1024 * 1024;

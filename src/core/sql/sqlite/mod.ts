@@ -3,6 +3,7 @@ export * from "./api.ts";
 export { outOfMemory } from "./codes.ts";
 export { type Heap, wasmFunction } from "./heap.ts";
 export { isInnerTable, ownerFinder, virtualTablesOf } from "./inner-tables.ts";
+export type { ExtensionLoader, LoaderServices, SqlitePorts } from "./instance-state.ts";
 export { loadSqlite } from "./load.ts";
 export { pragmaRules } from "./pragma-rules.ts";
 export { textRows } from "./text-rows.ts";

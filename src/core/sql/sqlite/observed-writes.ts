@@ -1,10 +1,60 @@
 import { assert } from "../../base/mod.ts";
-import type { WriteObserver } from "./api.ts";
+import type { SqlStatement, WriteObserver, WritingStatement } from "./api.ts";
 import { ResultCode } from "./codes.ts";
-import type { Connection } from "./connection.ts";
+import type { Heap } from "./heap.ts";
+import type { NativeConnection, WriteHooks } from "./instance-state.ts";
 import { HookedRow } from "./row-change.ts";
-import type { Statement } from "./statement.ts";
-import { savepointTable } from "./write-hooks.ts";
+
+/** Name of the virtual table that reports savepoints. SQLite lets no client create a table with this prefix. */
+export const savepointTable = "sqlite_savepoints";
+
+/** A `sqlite3_vtab`, followed by its connection's number. */
+const vtab = { number: 12, bytes: 16 } as const;
+
+/** Version and size of the `sqlite3_module`, and the places of its methods. SQLite never calls the others here. */
+const moduleVersion = 2;
+const moduleWords = 25;
+const at = {
+  ...{ version: 0, connect: 2, bestIndex: 3, disconnect: 4 },
+  ...{ update: 13, begin: 14, commit: 16, rollback: 17, savepoint: 20, rollbackTo: 22 },
+} as const;
+
+/** Makes the hooks of an instance. `find` returns the receiver of a connection's number. */
+export function makeWriteHooks(heap: Heap, find: (number: number) => ObservedWrites): WriteHooks {
+  const declaration = heap.permanentString("CREATE TABLE x(a)");
+  const hook = (signature: string, work: (...values: never[]) => unknown): number =>
+    heap.installGuarded(signature, ResultCode.error, work);
+  const receiver = (table: number): ObservedWrites => find(heap.word(table + vtab.number));
+  const connect = (database: number, number: number, _count: number, _arguments: number, result: number): number => {
+    const table = heap.allocate(vtab.bytes);
+    if (table === 0) return ResultCode.noMemory;
+    heap.view(table, vtab.bytes).fill(0);
+    heap.setWord(table + vtab.number, number);
+    heap.setWord(result, table);
+    return heap.exports.sqlite3_declare_vtab(database, declaration);
+  };
+  return {
+    preupdate: hook(
+      "v(ppippjj)",
+      (number: number, _: number, action: number, database: number, table: number, oldId: bigint, newId: bigint) =>
+        find(number).rowChanges(action, database, table, oldId, newId),
+    ),
+    rollback: hook("v(p)", (number: number) => find(number).rolledBack()),
+    name: heap.permanentString(savepointTable),
+    module: heap.permanentWords(moduleWords, {
+      [at.version]: moduleVersion,
+      [at.connect]: hook("i(ppippp)", connect),
+      [at.bestIndex]: hook("i(pp)", () => ResultCode.ok),
+      [at.disconnect]: hook("i(p)", (table: number) => heap.exports.sqlite3_free(table)),
+      [at.update]: hook("i(pipp)", () => ResultCode.error),
+      [at.begin]: hook("i(p)", (table: number) => receiver(table).joined()),
+      [at.commit]: hook("i(p)", (table: number) => receiver(table).committed()),
+      [at.rollback]: hook("i(p)", (table: number) => receiver(table).rolledBack()),
+      [at.savepoint]: hook("i(pi)", (table: number, number: number) => receiver(table).observer.savepoint(number)),
+      [at.rollbackTo]: hook("i(pi)", (table: number, number: number) => receiver(table).observer.rollbackTo(number)),
+    }),
+  };
+}
 
 /** First byte of `main`. Without an ATTACH, SQLite's other databases are `temp` and those of VACUUM. */
 const mainInitial = 0x6d;
@@ -14,20 +64,20 @@ const joinTransaction = `DELETE FROM ${savepointTable} WHERE 0`;
 
 /** Reports a connection's writes to its observer. */
 export class ObservedWrites {
-  readonly #connection: Connection;
+  readonly #connection: NativeConnection;
   readonly observer: WriteObserver;
   readonly #row: HookedRow;
   /** True if SQLite reports the savepoints of the open transaction. */
   #isJoined = false;
   /** The client's statement that is running, or null. */
-  #running: Statement | null = null;
+  #running: WritingStatement | null = null;
   /** False while no reports are needed. */
   #isOn = true;
   /** True while the observer, or this class, runs statements itself. They are not reported. */
   isPaused = false;
 
   /** No statement that writes may be prepared before, because it might delete rows unseen. */
-  constructor(connection: Connection, observer: WriteObserver) {
+  constructor(connection: NativeConnection, observer: WriteObserver) {
     this.#connection = connection;
     this.observer = observer;
     this.#row = new HookedRow(connection);
@@ -55,7 +105,7 @@ export class ObservedWrites {
     return name !== 0 && heap.bytes[name] === savepointInitial && heap.string(name) === savepointTable;
   }
 
-  beforeStep(statement: Statement): void {
+  beforeStep(statement: WritingStatement & Pick<SqlStatement, "readonly">): void {
     if (!this.#isOn || this.isPaused || this.#running !== null || statement.readonly) return;
     this.#running = statement;
     this.isPaused = true;
@@ -71,7 +121,7 @@ export class ObservedWrites {
   }
 
   /** Called when the statement has ended. */
-  ended(statement: Statement): void {
+  ended(statement: WritingStatement): void {
     if (this.isPaused || this.#running !== statement) return;
     this.#running = null;
     this.isPaused = true;

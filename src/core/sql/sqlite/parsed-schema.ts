@@ -1,5 +1,5 @@
 import { ResultCode } from "./codes.ts";
-import type { Connection } from "./connection.ts";
+import type { NativeConnection } from "./instance-state.ts";
 
 const encoder = new TextEncoder();
 /** SQLite compares the schema's version with the file's when a table is missing. No client can create this table. */
@@ -7,9 +7,9 @@ const missingTable = "SELECT 1 FROM main.sqlite_missing";
 
 /** The schema that a connection holds in memory. Unlike queries, these calls leave no lock or snapshot behind. */
 export class ParsedSchema {
-  readonly #owner: Connection;
+  readonly #owner: NativeConnection;
 
-  constructor(owner: Connection) {
+  constructor(owner: NativeConnection) {
     this.#owner = owner;
   }
 

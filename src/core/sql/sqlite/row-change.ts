@@ -1,7 +1,7 @@
 import type { ChangedValue, RowChange } from "./api.ts";
 import { Action, ResultCode } from "./codes.ts";
-import type { Connection } from "./connection.ts";
 import type { Heap } from "./heap.ts";
+import type { NativeConnection } from "./instance-state.ts";
 
 const operations: Readonly<Record<number, RowChange["operation"]>> = {
   [Action.insert]: "insert",
@@ -27,7 +27,7 @@ export class HookedRow implements RowChange, ChangedValue {
   #nameBytes = new Uint8Array(0);
   #nameText = "";
 
-  constructor({ heap, database, shared }: Connection) {
+  constructor({ heap, database, shared }: NativeConnection) {
     this.#heap = heap;
     this.#database = database;
     this.#outPointer = shared.outPointer;

@@ -1,7 +1,8 @@
 import { Budget } from "../../base/mod.ts";
-import type { ScratchDisk, SqlitePorts, Tenant } from "./api.ts";
+import type { ScratchDisk, Tenant } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { Caller, Heap } from "./heap.ts";
+import type { SqlitePorts } from "./instance-state.ts";
 import type { VfsFile } from "./vfs-file.ts";
 
 const chunkBytes = 64 * 1024;

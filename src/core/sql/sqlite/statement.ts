@@ -1,8 +1,8 @@
 import type { Decode, SqlError, SqlStatement } from "./api.ts";
 import { ResultCode, statusPreparations, statusRuns, statusScanSteps, transientDestructor } from "./codes.ts";
-import type { Connection } from "./connection.ts";
 import type { Heap } from "./heap.ts";
 import type { TableChange } from "./inner-tables.ts";
+import type { NativeConnection } from "./instance-state.ts";
 import type { StatementKind } from "./statement-kind.ts";
 import type { WasmExports } from "./wasm-exports.ts";
 
@@ -26,6 +26,15 @@ export interface StatementInfo {
   readonly schemaChanges: number;
 }
 
+interface Owner extends NativeConnection {
+  readonly closed: boolean;
+  readonly observed: object | null;
+  failure(code: number): SqlError;
+  beforeStep(statement: Statement): void;
+  afterStep(statement: Statement, ended: boolean): void;
+  releaseStatement(statement: Statement): void;
+}
+
 /** A `sqlite3_stmt`. */
 export class Statement implements SqlStatement {
   readonly info: StatementInfo;
@@ -38,7 +47,7 @@ export class Statement implements SqlStatement {
   readonly outsideTransaction: boolean;
   readonly countsChanges: boolean;
   readonly parameterCount: number;
-  readonly #owner: Connection;
+  readonly #owner: Owner;
   readonly #heap: Heap;
   readonly #exports: WasmExports;
   /** True if the connection needs `beforeStep` and `afterStep`. */
@@ -49,7 +58,7 @@ export class Statement implements SqlStatement {
   /** True if a watched statement has returned a row and may have more. `reset` ends it then. */
   #isUnfinished = false;
 
-  constructor(owner: Connection, info: StatementInfo) {
+  constructor(owner: Owner, info: StatementInfo) {
     const { heap } = owner;
     const { pointer, kind } = info;
     this.#owner = owner;

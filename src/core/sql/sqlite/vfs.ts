@@ -1,7 +1,7 @@
 import { assert, present } from "../../base/mod.ts";
-import type { SqlitePorts } from "./api.ts";
 import { OpenFlag, ResultCode } from "./codes.ts";
 import type { Caller, Heap } from "./heap.ts";
+import type { SqlitePorts } from "./instance-state.ts";
 import { ReaderFile } from "./page-file.ts";
 import { ScratchBudget, ScratchFile } from "./scratch-file.ts";
 import type { VfsFile } from "./vfs-file.ts";
