@@ -20,23 +20,18 @@ import { Writer } from "./writer.ts";
 
 type EngineParts = EngineData & ThreadPorts<FromEngine>;
 
-/** A group, and the state of the log at its start. */
+/** A write group, and the state of the log when the group started. */
 interface BegunGroup extends Pick<Written, "ticket" | "term"> {
   readonly lastIndex: LogIndex;
   readonly wasFull: boolean;
 }
 
-/** Most messages that share a sync, because the leader waits for the first. */
+/** Maximum number of `append-entries` messages per sync. Bounded because the leader is waiting for the first of them. */
 const unsyncedMax = 16;
 
-/**
- * Most messages that wait while the disk is full. Raft's window for a follower is smaller, and few other messages come.
- */
+/** Bound on the messages queued while the disk is full. Raft's window for a follower is smaller, and other messages are rare. */
 const waitingMax = 10_000;
-/**
- * Messages that may overtake waiting ones. They free disk space, or change neither the log's content nor this node's
- * promises.
- */
+/** Messages that may bypass the disk-full queue: they free disk space, or change neither the log's content nor the hard state. */
 const passing: ReadonlySet<ToEngine["type"]> = new Set<ToEngine["type"]>([
   "read-entries",
   "describe-snapshot",
@@ -50,7 +45,7 @@ const passing: ReadonlySet<ToEngine["type"]> = new Set<ToEngine["type"]>([
   "stop",
 ]);
 
-/** Opens the data folder for the program. */
+/** Opens and recovers the data directory for the engine worker. */
 export const openStorage = (parts: EngineParts): Outcome<Storage> =>
   Storage.open({
     ...parts,
@@ -59,7 +54,7 @@ export const openStorage = (parts: EngineParts): Outcome<Storage> =>
     wantCheckpoint: () => parts.post({ type: "want-checkpoint" }),
   });
 
-/** Program of the engine thread: the only writer and the log's files. It handles one message after another. */
+/** The engine thread's worker. It owns the only write connection and the log files, and handles messages one at a time. */
 export class EngineWorker {
   readonly #parts: EngineParts;
   readonly #handlers: MessageHandlers<ToEngine>;
@@ -67,17 +62,17 @@ export class EngineWorker {
   readonly #writer: Writer;
   readonly #runner: GroupRunner;
   readonly #recycler: SqliteRecycler;
-  /** Messages that wait for room on the disk. The first has entries of the leader, a term or a vote. */
+  /** Messages waiting for free disk space. The first one carries the leader's entries or the hard state (term and vote). */
   #waiting: ToEngine[] = [];
-  /** The replacement of SQLite that is in progress. */
+  /** Pending while a crashed SQLite instance is being replaced. */
   #repair: Promise<void> | undefined;
   /** Number of `append-entries` received so far. */
   #appends = 0;
-  /** Messages that wait while SQLite is replaced after a crash. Null: it works. */
+  /** Messages queued while a crashed SQLite instance is being replaced. Null in normal operation. */
   #held: ToEngine[] | null = null;
   readonly #reports: LogReports;
 
-  /** Reports the result of the recovery. Throws FileError. */
+  /** Posts the result of recovery to the main thread. Throws FileError. */
   constructor(sqlite: Sqlite, storage: Storage, parts: EngineParts) {
     this.#parts = parts;
     this.#storage = storage;
@@ -106,7 +101,7 @@ export class EngineWorker {
     });
   }
 
-  /** Returns a promise if SQLite has to be replaced first. Later messages wait for that. */
+  /** Returns a promise if a crashed SQLite instance has to be replaced first. Later messages are queued until then. */
   receive(message: ToEngine): Promise<void> | undefined {
     if (message.type === "append-entries") this.#appends = (this.#appends + 1) | 0;
     this.#take(message);
@@ -124,7 +119,7 @@ export class EngineWorker {
     assert(this.#waiting.length <= waitingMax, "a follower with a full disk isn't sent more than its window");
   }
 
-  /** Repeats the waiting messages in order. If one has no room again, it and all later ones wait again. */
+  /** Retries the waiting messages in order. If the disk is still too full for one, it and all later ones keep waiting. */
   #tryAgain(): void {
     const waiting = this.#waiting;
     const { room } = this.#storage;
@@ -180,7 +175,7 @@ export class EngineWorker {
         const entryFrames = storage.installSnapshot(snapshot, image);
         post({ type: "snapshot-installed", ticket, entryFrames, settings: snapshot.settings });
       },
-      // The hard state may wait for room, because nothing is promised before it is saved.
+      // Saving the hard state can wait for free space, because Raft promises nothing until it is saved.
       "save-hard-state": (message) => {
         const save = (): FromEngine => {
           storage.saveHardState(message.term, message.votedFor);
@@ -236,13 +231,13 @@ export class EngineWorker {
     };
   }
 
-  /** Keeps a message until the disk has room. Returns the report of that. */
+  /** Queues a message until the disk has free space, and returns the `disk-full` report to post. */
   #waitForRoom(message: ToEngine, reason: string): FromEngine {
     this.#waiting.push(message);
     return { type: "disk-full", reason, isWaiting: true };
   }
 
-  /** Gives the writer another instance of SQLite, as often as one crashes, and then handles the messages that came meanwhile. */
+  /** Replaces crashed SQLite instances until the group completes, then handles the messages that arrived meanwhile. */
   async #resumeGroup(begun: BegunGroup): Promise<void> {
     this.#held = [];
     let outcome: GroupResult | null = null;
@@ -252,7 +247,7 @@ export class EngineWorker {
     this.#held = null;
     this.#repair = undefined;
     for (const message of held) this.#take(message);
-    // One of them may have crashed the new instance.
+    // One of those messages may have crashed the new instance.
     await this.#repair;
   }
 
@@ -260,8 +255,7 @@ export class EngineWorker {
     const storage = this.#storage;
     const { fullReason } = storage.room;
     if (fullReason !== null && !wasFull) this.#parts.post({ type: "disk-full", reason: fullReason, isWaiting: false });
-    // The group may have read old data if another node is leader already. A committed entry of its own proves that
-    // there was none.
+    // A group without changes may have read stale data under a deposed leader. Committing a no-op proves that it has not.
     if (storage.lastIndex === lastIndex && storage.isShared) mustAppend(storage.appendNoop(term));
     this.#executed({ ticket, term, frames, results, answers });
     this.#recycler.check((sqlite) => this.#writer.renew(sqlite));
@@ -304,7 +298,7 @@ export class EngineWorker {
     if (!waits) this.#reports.sync(storage);
   }
 
-  /** Deletes files of an ended process: incomplete uploads, vacuumed copies, images without an entry. */
+  /** Deletes files left by an earlier process: incomplete uploads, vacuumed copies, and images that no log entry refers to. */
   #removeLeftovers(): void {
     const { files, folder } = this.#parts;
     const used = new Set([this.#storage.versions.index.base.file, ...this.#storage.frames.map(({ image }) => image)]);
@@ -316,7 +310,7 @@ export class EngineWorker {
   }
 }
 
-/** Raft can't do without these entries, even if the disk is full. */
+/** Throws if the append failed, because Raft needs these entries even when the disk is full. */
 function mustAppend(appended: Outcome<LogIndex>): void {
   if (!appended.ok) throw new Error(`no entry can be written to the log: ${appended.error}`);
 }

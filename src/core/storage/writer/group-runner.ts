@@ -13,15 +13,15 @@ import { JobRunner } from "./job-runner.ts";
 import { commitResult, fullError } from "./named-commits.ts";
 import type { Writer } from "./writer.ts";
 
-/** The result of a group: entries that are in the log but not synced, and an answer for each request. */
+/** The result of a write group: entries that are in the log but not yet synced, and one result per request. */
 export interface GroupResult {
   readonly frames: readonly EntryFrames[];
-  /** Answers to idempotent requests in those entries. */
+  /** The stored replies to the idempotent requests in those entries. */
   readonly answers: readonly EntryAnswers[];
   readonly results: PackedResults;
 }
 
-/** The parts of the data folder that a group uses. */
+/** The part of `Storage` that a group uses. */
 export type GroupStorage = Pick<Storage, "lastIndex" | "takeTransaction" | "appendPending" | "discardPending"> & {
   readonly writerStore: Pick<Storage["writerStore"], "isTouched">;
 };
@@ -34,37 +34,36 @@ interface Group {
   readonly term: Term;
   readonly frames: EntryFrames[];
   readonly answers: EntryAnswers[];
-  /** Place of the current stretch's first request. */
+  /** Index in `jobs` of the current stretch's first request. */
   from: number;
-  /** The connection's counters at the start of that stretch. */
+  /** The connection's change counters at the start of the current stretch. */
   before: ChangeCounters;
   /** The request whose statements are running. */
   running: Job | null;
-  /** Length of the results so far. They stay in memory until the whole group is committed. */
+  /** Total size of the results so far. They stay in memory until the whole group is committed. */
   resultBytes: number;
 }
 
 const noStatements: ParsedBody = { statements: [], disallowedPragma: false };
 
-/** Returns whether a request has the pages of an open transaction in the first database. */
+/** Whether a request commits the changed pages of a session in the default database. */
 const isFirstCommit = ({ request }: Job): boolean =>
   request.format === "commit" && request.options.database === undefined;
 
-/** Returns whether a request writes rows of named databases. */
+/** Whether a request writes to named databases, whose pages are stored as rows of the default database. */
 const isNested = ({ request }: Job): boolean =>
   request.options.database !== undefined || request.format === "databases";
 
-/** Returns whether the first database enforces foreign keys for a request. Users' keys must not act on the list of databases. */
+/** The default database's `foreign_keys` setting for a request. Users' foreign keys must not act on the catalog of databases. */
 const foreignKeysFor = ({ request, body }: Job): boolean | null =>
   request.format === "databases" || request.format === "commit" ? false : foreignKeysOf(body);
 
 /**
- * Runs groups of requests on the writer. Each gets the same result as if it ran alone, one after the other. A group is
- * divided into stretches: several requests in one outer transaction, or a single request without one. Each stretch with
- * changes becomes one entry. A request that can't share a transaction (`Move`) ends its stretch, or the
- * stretch is undone and run again without it. So each request runs at most once more than necessary.
- *
- * If SQLite crashes, or the watchdog aborts it, the stretch is undone, too. The request that ran gets an error, and the others run again.
+ * Group commit: runs a group of requests on the writer, with the same results as if they had run one by one. A group is split
+ * into stretches: either several requests in one outer transaction, or a single request on its own. Each stretch that changes
+ * data becomes one log entry. A request that can't share a transaction (`Move`) ends its stretch; if it has already had an
+ * effect, the stretch is rolled back and rerun without it. So a request runs at most once more than necessary. If SQLite crashes
+ * or the watchdog aborts it, the stretch is rolled back too: the running request fails, and the others run again.
  */
 export class GroupRunner {
   readonly #writer: Writer;
@@ -72,7 +71,7 @@ export class GroupRunner {
   readonly #parts: GroupParts;
   readonly #jobs: JobRunner;
   readonly #packer = new ResultPacker();
-  /** Null between two groups. */
+  /** Null between groups. */
   #group: Group | null = null;
 
   constructor(writer: Writer, storage: GroupStorage, parts: GroupParts) {
@@ -83,8 +82,8 @@ export class GroupRunner {
   }
 
   /**
-   * Returns null if SQLite has crashed. The writer then needs another instance before `resume`. Throws FileError if the log
-   * can't be written. The engine must stop then.
+   * Returns null if SQLite has crashed; call `resume` with a new instance then. Throws FileError if the log can't be
+   * written, after which the engine must stop.
    */
   run(requests: readonly StatementRequest[], term: Term): GroupResult | null {
     const jobs = requests.map((request) => this.#admit(request, requests.length));
@@ -92,7 +91,7 @@ export class GroupRunner {
     return this.#finish(this.#group);
   }
 
-  /** Continues the group with another instance of SQLite. Returns the same as `run`. */
+  /** Continues an interrupted group on a new SQLite instance. Returns the same as `run`. */
   resume(sqlite: Sqlite): GroupResult | null {
     const group = present(this.#group, "a group was interrupted");
     this.#writer.replace(sqlite, group.before);
@@ -114,7 +113,7 @@ export class GroupRunner {
       const { id, body, format, key } = job.request;
       packJob(this.#packer, job);
       if (format === "commit" || body.length < longBodyBytes) continue;
-      // The sender of a write with a key has a copy. Any other write may have to run again, in a session or on the next leader.
+      // The sender of an idempotent write keeps a copy of the body. Other writes need theirs back to rerun in a session or on a new leader.
       if (key === null || job.isPostponed) returned.push({ id, body });
       else freeBytes(body);
     }
@@ -122,7 +121,7 @@ export class GroupRunner {
     return { frames, answers, results: returned.length === 0 ? results : { ...results, returned } };
   }
 
-  /** Undoes the stretch in which SQLite has crashed. Throws the error if no request can be the cause. */
+  /** Rolls back the stretch in which SQLite crashed. Rethrows the crash if no request can be blamed for it. */
   #undoCrashed(group: Group, crash: SqliteCrash): void {
     const { jobs, running } = group;
     this.#storage.discardPending();
@@ -131,7 +130,7 @@ export class GroupRunner {
       group.running = null;
       return;
     }
-    // The crash came in a COMMIT for several requests. Alone, each has a COMMIT of its own.
+    // The crash happened in a COMMIT shared by several requests. Rerun each with its own COMMIT to find the cause.
     const suspects = jobs.filter((job) => job.limit !== null && !job.final && !job.alone);
     if (suspects.length === 0) throw crash;
     for (const job of suspects) job.alone = true;
@@ -146,15 +145,15 @@ export class GroupRunner {
       : `${crash.message}; nothing of this request was written`;
     if (isAborted && job.limit?.stopReason() === "stopped") settle(job, stoppedResult);
     else if (parts === undefined) fail(job, isAborted ? "SQLITE_INTERRUPT" : "SQLITE_ERROR", message);
-    // Queued writes get their full time only when their batch runs alone (`BatchLimit`).
+    // Queued writes get their full time limit only when their batch runs alone (`BatchLimit`).
     else if (isAborted && !job.alone) job.alone = true;
-    // A batch has the queued writes of many clients. Only the running one fails, and the others run again.
+    // A batch holds the queued writes of many clients. Fail only the write that was running, and rerun the others.
     else if ((parts[place]?.statements.length ?? 0) > 0) job.body = withFailedPart(job.body, place, message);
-    // No statement is the cause, but their named database. The queue would repeat a batch that fails as a whole.
+    // The named database itself is at fault. Fail each write separately, because the queue would retry a batch that fails as a whole.
     else settle(job, { type: "json", body: encodeFaults(new Map([[message, [...parts.keys()]]])), failed: false });
   }
 
-  /** `groupSize`: number of requests that share the memory for parsing. */
+  /** Parses a request into a job. The `groupSize` requests of the group share the memory limit for parsing. */
   #admit(request: StatementRequest, groupSize: number): Job {
     const { format, body } = request;
     const job = createJob(request, noStatements);
@@ -165,9 +164,7 @@ export class GroupRunner {
     return job;
   }
 
-  /**
-   * Runs requests from `from` on. Returns the start of the next stretch, which is `from` again if this one was undone.
-   */
+  /** Runs one stretch, starting at `group.from`. Returns the start of the next one, or `from` again after a rollback. */
   #runStretch(group: Group): number {
     const { jobs, from } = group;
     const first = jobs[from];
@@ -209,12 +206,12 @@ export class GroupRunner {
     return next + 1;
   }
 
-  /** Runs a single request. Its statements commit as they would for a lone client, and still make one entry. */
+  /** Runs a request on its own. Its statements commit as they would on a private connection, but still form one log entry. */
   #runAlone(job: Job, group: Group): void {
     const limit = this.#begin(job, group);
     if (limit === null) return;
     this.#writer.connection.setForeignKeys(foreignKeysFor(job));
-    // Rows of pages are written only within a transaction of the first database.
+    // A named database's pages are rows, which may only be written inside a transaction of the default database.
     if (isNested(job)) this.#beginTransaction();
     const outcome = this.#runJob(job, group, "alone", limit);
     assert(outcome.type !== "move", "a request by itself is judged");
@@ -233,8 +230,8 @@ export class GroupRunner {
   }
 
   /**
-   * Commits the named database of the requests before `next`, unless it is this one. Returns false if that has failed: the
-   * stretch is undone then, and that database's requests have to run alone.
+   * Commits the current named database, unless the request at `next` also uses it. Returns false if the commit failed:
+   * the stretch has then been rolled back, and that database's requests must run alone.
    */
   #leaveFor(database: string | undefined, group: Group, next: number): boolean {
     const { current } = this.#writer.named;
@@ -244,7 +241,7 @@ export class GroupRunner {
     return false;
   }
 
-  /** Runs a request, and notes its result unless it has to move. */
+  /** Runs a request and records its result, unless it turns out that the request has to run alone. */
   #runJob(job: Job, group: Group, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
     group.running = job;
     const outcome = this.#jobs.run(job, scope, limit);
@@ -254,11 +251,11 @@ export class GroupRunner {
     return outcome;
   }
 
-  /** Makes an entry of the pages that an open transaction has changed. */
+  /** Commits a session by turning the pages that it has changed into a log entry. */
   #takeTransaction(job: Job, group: Group): void {
     if (this.#begin(job, group) === null) return;
     group.before = this.#writer.counters ?? noCounters;
-    // The pages bypass SQLite.
+    // These pages bypass the writer's connection, so its page cache becomes stale.
     this.#writer.outdate(group.before);
     const refusal = this.#storage.takeTransaction(job.request.body);
     if (refusal !== null) {
@@ -271,15 +268,12 @@ export class GroupRunner {
     this.#append([job], group);
   }
 
-  /**
-   * Commits the outer transaction around the stretch's requests up to `next`. Returns false if it was undone and the
-   * requests have to run alone.
-   */
+  /** Commits the stretch's outer transaction. Returns false if it was rolled back instead, and the requests must run alone. */
   #commit(group: Group, next: number): boolean {
     if (!this.#leaveFor(undefined, group, next)) return false;
     const ran = group.jobs.slice(group.from, next).filter((job) => !job.final);
     if (this.#writer.connection.run("COMMIT").ok) {
-      // The request that ended the stretch may have changed a setting while it was prepared.
+      // Preparing the request that ended the stretch may have changed a connection setting.
       this.#writer.connection.resetState();
       if (this.#append(ran, group)) return true;
     } else this.#undo(group.before);
@@ -288,8 +282,8 @@ export class GroupRunner {
   }
 
   /**
-   * Makes an entry of the committed changes. If there is no room, the changes are undone for all requests of the
-   * stretch. Returns false if they have to run alone then: one database must not fail the writes of another.
+   * Appends the committed changes as a log entry. If the disk is full, the whole stretch is rolled back. Returns false
+   * if its requests must then run alone, so that one database can't fail the writes of another.
    */
   #append(ran: readonly Job[], group: Group): boolean {
     const answers = answersOf(ran);
@@ -309,19 +303,18 @@ export class GroupRunner {
     return true;
   }
 
-  /** Undoes everything since the start of the stretch. */
+  /** Rolls back everything since the start of the stretch. */
   #undo(before: ChangeCounters): void {
     this.#writer.named.close();
     this.#writer.connection.resetState();
     if (this.#storage.writerStore.isTouched) {
-      // Pages were committed, or written early for lack of memory. SQLite's cache depends on them, and they are to
-      // disappear.
+      // Pages were committed or spilled from the cache. Discarding them invalidates SQLite's cache, so close the connection.
       this.#storage.discardPending();
       this.#writer.close(before);
     } else this.#writer.connection.restoreCounters(before);
   }
 
-  /** Begins a request and returns its limit. Returns null if it is postponed, or if the main thread has cancelled it or taken it back. */
+  /** Starts a request and returns its time limit. Null if it is postponed, or if the main thread has cancelled or reclaimed it. */
   #begin(job: Job, { resultBytes }: Group): RequestLimit | null {
     const { cancelToken, options } = job.request;
     job.isPostponed = this.#jobs.mustWait(job, resultBytes);
@@ -333,7 +326,7 @@ export class GroupRunner {
   }
 }
 
-/** Returns a batch whose request at `place` fails without running. That has used up a database's time, so the later ones wait. */
+/** Marks the write at `place` as failed without running. It has used up its database's time, so the later writes are deferred. */
 function withFailedPart(batch: ParsedBody, place: number, fault: string): ParsedBody {
   const parts = present(batch.parts, "the body is a batch").map((part, at) => {
     if (at === place) return { statements: [], fault };
@@ -342,7 +335,7 @@ function withFailedPart(batch: ParsedBody, place: number, fault: string): Parsed
   return { ...batch, parts };
 }
 
-/** Settles a request of which nothing was written. */
+/** Fails a request that has written nothing. */
 function fail(job: Job, code: string, message: string): void {
   const elapsedMs = job.request.options.timings ? (job.limit?.elapsedMs ?? null) : null;
   settle(job, failedRequest(job.request, code, message, elapsedMs));

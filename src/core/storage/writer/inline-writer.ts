@@ -32,21 +32,18 @@ type Bytes = Uint8Array<ArrayBuffer>;
 type AppendEntries = Extract<ToEngine, { type: "append-entries" }>;
 
 const cacheBytes = 8 * 1024 * 1024;
-/** Short transactions change few pages. */
+/** Small, because short transactions change few pages. */
 const transactionBytes = 4 * 1024 * 1024;
-/** Time for a group that opens a connection, because SQLite reads the whole schema then. */
+/** Time limit for a group that has to open the connection, which makes SQLite read the whole schema. */
 const openingMs = 20;
-/** Checks of the limit that never stop a group: some tenths of a ms of work. */
+/** The first deadline checks never stop a group. This many correspond to a few tenths of a millisecond of work. */
 const questionsMin = 20;
-/**
- * Most changed bytes of a group or of another node's entries. More would take long to write, and much more would need
- * several entries.
- */
+/** Limit on the changed bytes of a group or of replicated entries. More would be slow to write, or even need several entries. */
 const changedBytesMax = 128 * 1024;
-/** The same for each direct write of a group that changes more. Random updates change a page each, or two. */
+/** A large group of direct writes may instead change this much per write. A random update changes one or two pages. */
 const directBytesMax = 8 * 1024;
 
-/** Kinds of entries that the inline writer accepts from other nodes. */
+/** The kinds of replicated entries that the inline writer can append. */
 const ordinaryKinds: readonly EntryKind[] = [EntryKind.pages, EntryKind.changes, EntryKind.noop];
 
 /** Settings of the inline writer. */
@@ -54,31 +51,31 @@ export interface InlineWriterOptions extends StatementSettings {
   readonly segmentBytes: number;
 }
 
-/** The inline writer's settings and ports. `post` gets the messages that the engine would send. */
+/** The inline writer's settings and ports. `post` receives the messages that the engine thread would otherwise send. */
 type InlineWriterParts = InlineWriterOptions & ThreadPorts<FromEngine>;
 
-/** The state during a write lease. */
+/** State that exists only while the write lease is held. */
 interface LeaseState {
   readonly lease: WriteLease;
   readonly log: EntryLog;
   readonly known: KnownVersions;
   readonly appender: EntryAppender;
   writer: Writer | null;
-  /** Values such as the last row ID that clients see of earlier statements. */
+  /** What clients can see of earlier statements, such as `last_insert_rowid()`. */
   counters: ChangeCounters | null;
 }
 
-/** Page versions of all entries after `base`, of which `last` is the newest. */
+/** The page index for all entries after `base`. `last` is the newest entry in it. */
 interface KnownVersions {
   readonly versions: PageVersions;
   readonly base: BaseShape;
   last: EntryFrames | null;
 }
 
-/** Entries that change members or settings are left to the engine. */
+/** Not needed here, because the engine thread handles all entries that change membership or settings. */
 const unknownStart = { membership: null, settings: null };
 
-/** Starting a segment takes long, so that is left to the engine. */
+/** Starting a log segment is slow, so it is left to the engine thread. */
 const noSegments: SegmentSource = {
   ensure: () => failed("the segment is full"),
   take: () => {
@@ -88,9 +85,9 @@ const noSegments: SegmentSource = {
 };
 
 /**
- * Writes to the log on the main thread while the engine lends it the end of the log (`WriteLease`). It handles groups
- * of short statements and small entries of other nodes, and sends the engine's messages. Work that would take long is
- * left to the engine, without any effect here. Throws FileError and AssertionError, after which the node must stop.
+ * Appends to the log on the main thread while it holds the `WriteLease`. Handles groups of short statements and small
+ * replicated entries, and posts the same messages as the engine thread. Work that would be slow is rejected without any
+ * effect, and goes to the engine thread. Throws FileError and AssertionError, after which the node must stop.
  */
 export class InlineWriter {
   readonly #parts: InlineWriterParts;
@@ -98,14 +95,14 @@ export class InlineWriter {
   readonly #refused = new KnownSlowStatements();
   readonly #packer = new ResultPacker();
   readonly #direct: DirectRunner;
-  /** Tables that earlier leases have read, too. */
+  /** Kept across leases, so that the schema need not be read again for each. */
   readonly #catalog = new TableCatalog();
-  /** Moving average of the changed bytes of a direct write. */
+  /** Moving average of the bytes that one direct write changes. */
   #directBytes = 0;
   #isFull = false;
   #sqlite: Sqlite | null = null;
   #state: LeaseState | null = null;
-  /** Page index of the last lease. The next lease adds only what is new, instead of indexing the whole log in some 10 ms. */
+  /** The previous lease's page index. A new lease only adds newer entries, because indexing the whole log takes tens of ms. */
   #known: KnownVersions | null = null;
   readonly #reports: LogReports;
 
@@ -116,12 +113,12 @@ export class InlineWriter {
     this.#direct = new DirectRunner(parts.clock);
   }
 
-  /** Whether the entries go to other nodes, too. */
+  /** Whether entries are replicated to other nodes. */
   get isShared(): boolean {
     return this.#state?.lease.isShared === true;
   }
 
-  /** Whether the last writes were direct ones that did not run because the segment seemed to have no room for them. */
+  /** Whether the last group of direct writes was rejected because it was not expected to fit into the current log segment. */
   get isFull(): boolean {
     return this.#isFull;
   }
@@ -131,12 +128,12 @@ export class InlineWriter {
     return this.#sqlite !== null;
   }
 
-  /** Loads SQLite, also after a crash. */
+  /** Loads a SQLite instance, at first use or after a crash. */
   async loadSqlite(): Promise<void> {
     this.#sqlite = await this.#parts.loadSqlite();
   }
 
-  /** Begins a lease. `frames` are those of all entries after `base`, committed or not. */
+  /** Starts a lease. `frames` covers all entries after `base`, committed or not. */
   begin(lease: WriteLease, base: BaseShape, frames: readonly EntryFrames[]): void {
     assert(this.#state === null, "there is one lease at a time");
     const { files, folder, hasher, clock, entropy, segmentBytes } = this.#parts;
@@ -155,8 +152,8 @@ export class InlineWriter {
   }
 
   /**
-   * Runs requests as one group within `limitMs`. Returns false if that was not possible. Sends `logged` at once if
-   * entries are shared; `sync` sends `executed`.
+   * Runs requests as one group within `limitMs`, or returns false. If entries are replicated, posts `logged`
+   * immediately. `sync` posts `executed`.
    */
   run(ticket: number, term: Term, requests: readonly StatementRequest[], limitMs: number): boolean {
     this.#isFull = false;
@@ -176,13 +173,13 @@ export class InlineWriter {
     return this.#try(limitMs, refuse, work);
   }
 
-  /** The same for writes that get their `effect` instead of a result. */
+  /** Like `run`, for direct writes, which get their `effect` set instead of a result. */
   runDirect(ticket: number, term: Term, writes: readonly DirectWrite[], limitMs: number): boolean {
     const { clock, slowMs } = this.#parts;
     const beganMs = clock.monotonicMs();
     const { length } = writes;
     const { log, appender } = this.#leased;
-    // Without this estimate, a lack of room would show only after all the work.
+    // Without this estimate, a full segment would only be noticed after all the work was done.
     this.#isFull = log.writer.roomBytes < this.#directBytes * length;
     if (this.#isFull || !writes.every(({ sql }) => this.#direct.mayRun(sql, beganMs))) return false;
     const refuse = (): void => {
@@ -191,7 +188,7 @@ export class InlineWriter {
     return this.#try(limitMs, refuse, ({ connection }) => {
       // See `foreignKeysOf`.
       connection.setForeignKeys(true);
-      // A lone statement is a transaction by itself. The recorder of row changes knows only those with a COMMIT.
+      // A single statement can use autocommit, except during change capture, which only sees explicit COMMITs.
       const isAlone = length === 1 && !appender.pendingRows.isOn;
       if (!isAlone && !connection.run("BEGIN").ok) return false;
       connection.setInterrupt(() => this.#limit.stopReason() !== null);
@@ -209,7 +206,7 @@ export class InlineWriter {
     });
   }
 
-  /** Appends another node's entries if they are ordinary ones. Returns false if not. `sync` sends `appended`. */
+  /** Appends the leader's entries, or returns false if the engine thread has to. `sync` posts `appended`. */
   append({ ticket, truncateFrom, from, bytes, images }: AppendEntries): boolean {
     const state = this.#leased;
     const { log, appender, known } = state;
@@ -226,12 +223,12 @@ export class InlineWriter {
     return true;
   }
 
-  /** Syncs everything written since the last call and reports it. */
+  /** Syncs everything written since the last call, and posts the reports for it. */
   sync(): void {
     if (this.#state !== null) this.#reports.sync(this.#state.log);
   }
 
-  /** Ends the lease. Returns null if the engine already has all changes. */
+  /** Ends the lease and returns what was written during it. Null if the engine thread has nothing to catch up on. */
   end(): LeasedEntries | null {
     const state = this.#leased;
     const { lease, log, known, appender, counters } = state;
@@ -242,7 +239,7 @@ export class InlineWriter {
     known.versions.close();
     log.close();
     const { columns: entries } = log.table;
-    // Statements without changes affect the connection's counters, too.
+    // Statements that change no data can still change the connection's counters.
     if (entries.terms.length === 0 && counters === lease.counters) return null;
     return { entries, pages: known.versions.index.entriesAfter(lease.last.index), counters };
   }
@@ -251,11 +248,11 @@ export class InlineWriter {
     return present(this.#state, "the log's end is here");
   }
 
-  /** Returns an index with all `frames`, which are those after `base`. */
+  /** Returns a page index that covers `frames`, the entries after `base`. Reuses the previous index if possible. */
   #knowAll(base: BaseShape, frames: readonly EntryFrames[]): KnownVersions {
     const { files, folder, hasher } = this.#parts;
     const before = this.#known;
-    // If the newest known entry is still in the log, so are all before it.
+    // If the newest indexed entry is still in the log, so are all earlier ones.
     const place = before?.base === base && before.last !== null ? frames.lastIndexOf(before.last) : -1;
     const versions = before === null || place === -1 ? new PageVersions(files, folder, hasher, base) : before.versions;
     for (const entryFrames of frames.slice(place + 1)) versions.index.add(entryFrames);
@@ -263,7 +260,7 @@ export class InlineWriter {
     return this.#known;
   }
 
-  /** Returns null if a request is not suitable for the main thread. */
+  /** Parses the requests into jobs. Returns null if any of them is unsuitable for the main thread. */
   #admit(requests: readonly StatementRequest[]): Job[] | null {
     const jobs: Job[] = [];
     const nowMs = this.#parts.clock.monotonicMs();
@@ -276,15 +273,15 @@ export class InlineWriter {
   }
 
   /**
-   * Lets `work` use the writer for `limitMs`. If it returns false, or takes longer, nothing has happened. `refuse` is called after a
-   * crash of SQLite: the same work might break the next instance, too.
+   * Runs `work` on the writer. If it returns false or exceeds `limitMs`, all its effects are discarded. Calls `refuse`
+   * if SQLite crashes, because the same statements might crash the next instance too.
    */
   #try(limitMs: number, refuse: (nowMs: number) => void, work: (writer: Writer) => boolean): boolean {
     const sqlite = this.#sqlite;
     const state = this.#leased;
     if (sqlite === null || state.log.writer.hasTakenReserve) return false;
     try {
-      // The first run takes longer.
+      // The first run has to open the connection.
       const mayTakeMs = state.writer === null ? openingMs : limitMs;
       const writer = this.#writerOf(state, sqlite);
       this.#limit.begin(this.#parts.clock.monotonicMs() + mayTakeMs, questionsMin);
@@ -292,7 +289,7 @@ export class InlineWriter {
     } catch (error) {
       if (error instanceof FileError || error instanceof AssertionError) throw error;
       if (!(error instanceof DeadlineExceeded)) {
-        // The instance is broken and has written nothing.
+        // The instance has crashed, and nothing has reached the log.
         refuse(this.#parts.clock.monotonicMs());
         sqlite.abandon();
         this.#sqlite = null;
@@ -304,7 +301,7 @@ export class InlineWriter {
     return false;
   }
 
-  /** Logs what the writer has committed. `pack` adds the results to the packer. Returns false if the engine has to do it. */
+  /** Logs the committed changes. `pack` adds the results to the packer. Returns false if the engine thread must take over. */
   #log(ticket: number, term: Term, answers: Bytes, bytesMax: number, pack: (index: LogIndex) => void): boolean {
     const state = this.#leased;
     const { log, appender, known, writer } = state;
@@ -312,7 +309,7 @@ export class InlineWriter {
     const appended = appender.appendPending(term, answers);
     if (!appended.ok) return false;
     const entryFrames = appended.value;
-    // If another node could be leader, a group without changes makes a no-op, because it may have read old data.
+    // In a cluster, a group without changes appends a no-op, because a deposed leader may have read stale data.
     if (entryFrames === null && state.lease.isShared && !appender.appendNoop(term).ok) return false;
     state.counters = writer?.counters ?? null;
     known.last = entryFrames ?? known.last;
@@ -324,7 +321,7 @@ export class InlineWriter {
     return true;
   }
 
-  /** Runs and commits all requests. Returns false if one of them is unsuitable. The transaction is still open then. */
+  /** Runs and commits all requests. If one is unsuitable for the main thread, returns false and leaves the transaction open. */
   #attempt({ connection, runner }: Writer, jobs: readonly Job[]): boolean {
     const { clock, slowMs } = this.#parts;
     const foreignKeys = jobs.map(({ body }) => foreignKeysOf(body));
@@ -337,7 +334,7 @@ export class InlineWriter {
       const outcome = runner.runWrite(endpoint, body, request.options, "group", this.#limit);
       const { mayHaveChanged, tally } = runner;
       const endedMs = clock.monotonicMs();
-      // Other errors may come from the limits of this connection.
+      // Only constraint errors are final. Other errors may be caused by this connection's tighter limits.
       const isPlain =
         outcome.type === "done" &&
         outcome.result.type === "json" &&
@@ -355,9 +352,9 @@ export class InlineWriter {
     return connection.run("COMMIT").ok;
   }
 
-  /** Closes the writer and discards everything that SQLite still holds. */
+  /** Closes the write connection, discarding any uncommitted changes. */
   #closeWriter(state: LeaseState): void {
-    // The rollback may have to read pages.
+    // Lift the deadline, because the rollback may have to read pages.
     this.#limit.begin(Number.POSITIVE_INFINITY);
     state.writer?.close();
     state.writer = null;
@@ -373,7 +370,7 @@ export class InlineWriter {
     return state.writer;
   }
 
-  /** Returns whether the entries change no configuration and leave no transaction incomplete. */
+  /** Whether all entries are ordinary: none changes the configuration or leaves a transaction incomplete. */
   #isOrdinary(bytes: Uint8Array): boolean {
     for (let position = 0; position < bytes.length; ) {
       const entry = decodeWireHeader(bytes, position, this.#parts.hasher);
@@ -384,7 +381,7 @@ export class InlineWriter {
   }
 }
 
-/** Returns whether all statements can be prepared. Otherwise the body fails with any parameters. */
+/** Whether all statements can be prepared. If not, the body would fail whatever its parameters. */
 function canBePrepared(connection: SqlConnection, { statements }: ParsedBody): boolean {
   return Array.from(statements).every(({ sql }) => {
     const prepared = connection.prepare(sql, 0);

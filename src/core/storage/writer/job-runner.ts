@@ -7,20 +7,20 @@ import { RequestLimit, SlowRequests } from "../work/mod.ts";
 import type { Job } from "./job.ts";
 import type { Writer } from "./writer.ts";
 
-/** Time in one group after which a named database begins no further request. */
+/** Once a named database has used this much time in a group, its remaining requests are postponed. */
 const groupShareMs = 100;
-/** Length of a group's results after which it begins no further request that could add much to them. */
+/** Once a group's results reach this size, requests that could return large results are postponed. */
 const groupResultBytes = 2 * 1024 * 1024;
 
-/** Runs one request of a group in its database, and measures the time that named databases take. */
+/** Runs one request of a group in its database, and accounts for the writer time that each named database uses. */
 export class JobRunner {
   readonly #writer: Writer;
   readonly #parts: LimitParts;
   readonly #slow: SlowRequests;
   readonly #uses = new Map<string, WriterUse>();
-  /** By database, the time of its requests in this group that were aborted or ran alone. Unlike others, these are never undone. */
+  /** Per database, the time of this group's requests that were aborted or ran alone. Unlike others, they are never rerun. */
   readonly #settledMs = new Map<string, number>();
-  /** Time limit of the last request in a named database, or 0. The COMMIT after it gets as much. */
+  /** Timeout of the last request in a named database, or 0 for none. The COMMIT that follows gets the same timeout. */
   #timeoutMs = 0;
 
   constructor(writer: Writer, parts: LimitParts & SlowParts) {
@@ -29,7 +29,7 @@ export class JobRunner {
     this.#slow = new SlowRequests(parts);
   }
 
-  /** Runs a request. The first database must have an open transaction, unless the request has statements for that database. */
+  /** Runs a request. Unless it consists of SQL for the default database, that database must have an open transaction. */
   run(job: Job, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
     const { format, body, options } = job.request;
     job.mayHaveChanged = false;
@@ -50,17 +50,17 @@ export class JobRunner {
   }
 
   /**
-   * Returns whether a request has to wait for a later group, because this one has long results already, or because the request's
-   * database has had its time in it. The main thread can only estimate both when it forms a group.
+   * Whether a request must be postponed to a later group, because this group's results are already large or the
+   * request's database has used up its time slice. The main thread can only estimate both when it forms a group.
    */
   mustWait({ request: { options, format }, limit, body }: Job, resultBytes: number): boolean {
-    // A COMMIT holds the lock, and costs no more than its pages.
+    // A session's COMMIT holds the write lock, and only costs the time to copy its pages.
     if (format === "commit") return false;
-    // Queued writes and changes of the list of databases have short results, and their order matters.
+    // Queued writes and changes to the catalog of databases have small results, and must stay in order.
     if (resultBytes > groupResultBytes && limit === null && format !== "batch" && format !== "databases") return true;
     if (options.database === undefined) return false;
     if (limit === null) return (this.#uses.get(options.database)?.ms ?? 0) >= groupShareMs;
-    // A request that was undone waits only behind one that has its answer, so that each group makes progress.
+    // A rolled-back request is postponed only behind one that has a final result, so that every group makes progress.
     return body.parts === undefined && (this.#settledMs.get(options.database) ?? 0) >= groupShareMs;
   }
 
@@ -78,7 +78,7 @@ export class JobRunner {
     }
   }
 
-  /** Adds the times since the last call to a group's results. */
+  /** Adds the writer time used per database since the last call to a group's results. */
   withUses(results: PackedResults): PackedResults {
     if (this.#uses.size === 0) return results;
     const uses = [...this.#uses.values()];
@@ -94,7 +94,7 @@ export class JobRunner {
     if (shown === null) return { type: "done", result: noSuchDatabase(name) };
     const timeoutMs = timeoutMsOf(options, shown.limits, true);
     this.#timeoutMs = timeoutMs;
-    // A run that is undone because of a neighbour does not count against the limit.
+    // A run that was rolled back because of another request does not count against the timeout.
     const leftMs = Math.max(Number.MIN_VALUE, timeoutMs - job.spentMs);
     const isBatch = job.body.parts !== undefined;
     if (isBatch && timeoutMs > 0) job.body = { ...job.body, partMsMax: timeoutMs };
@@ -106,7 +106,7 @@ export class JobRunner {
     try {
       outcome = this.#runStatements(job, shown.runner, scope, own);
     } finally {
-      // A request that is aborted has used the writer, too.
+      // An aborted request has used writer time too.
       const tookMs = this.#parts.clock.monotonicMs() - beganMs;
       use.ms += tookMs;
       use.requests++;

@@ -4,24 +4,24 @@ import { move, type RunResult, type RunTally, type StatementEndpoint, withRaftIn
 import { encodeAnswers, type LoggedReply, noAnswers } from "../log/mod.ts";
 import type { RequestLimit, ResultPacker, StatementRequest } from "../work/mod.ts";
 
-/** A write of a group. A second run replaces its result unless that is `final`. */
+/** One write request of a group. Rerunning it replaces its result, unless `final` is set. */
 export interface Job {
   readonly request: StatementRequest;
   readonly endpoint: StatementEndpoint;
   body: ParsedBody;
   result: RunResult;
   final: boolean;
-  /** Whether its changes are in the entry. A failed statement may have changed something, too. */
+  /** Whether the log entry may contain its changes. Even a failed statement can leave some. */
   mayHaveChanged: boolean;
   /** Null if it has not run. */
   tally: RunTally | null;
-  /** Null until the request begins in the engine thread. */
+  /** Null until the request starts in the engine thread. */
   limit: RequestLimit | null;
   /** Whether it needs a transaction of its own. */
   alone: boolean;
-  /** True if it has not run, and the main thread has to submit it again. */
+  /** True if it was not run, and the main thread has to resubmit it. */
   isPostponed: boolean;
-  /** Time that it has used of its database's limit before it had to run alone. */
+  /** How much of its database's timeout it had used before it was told to run alone. */
   spentMs: number;
 }
 
@@ -47,13 +47,13 @@ export function createJob(request: StatementRequest, body: ParsedBody): Job {
   };
 }
 
-/** Gives a job the result that no other run replaces. */
+/** Sets a job's final result, which no rerun replaces. */
 export function settle(job: Job, result: RunResult): void {
   job.result = result;
   job.final = true;
 }
 
-/** Adds the request's answer and counts its statements. */
+/** Adds the request's result to the packer and counts its statements. */
 export function packJob(packer: ResultPacker, { request, endpoint, body, result, tally, isPostponed }: Job): void {
   const { id, options } = request;
   const statements = body.statements.length;
@@ -64,8 +64,8 @@ export function packJob(packer: ResultPacker, { request, endpoint, body, result,
 }
 
 /**
- * Returns the answers that the entry keeps. A token in the log means that the request was carried out. So a request
- * without changes must not be there.
+ * Encodes the replies that the log entry stores for idempotent requests. An idempotency key in the log means that the
+ * request was applied, so requests without changes must be left out.
  */
 export function answersOf(finished: readonly Job[]): Uint8Array<ArrayBuffer> {
   const answers: LoggedReply[] = [];
@@ -85,7 +85,7 @@ function responseOf({ format }: StatementRequest, result: RunResult): LoggedRepl
   return { kind: "json", bytes: format === "batch" ? shortenFaults(result.body) : result.body };
 }
 
-/** Adds the entry's index to an answer. */
+/** Returns the job's result with the entry's Raft index added, if the client has asked for it. */
 export function withIndex({ request, result }: Job, index: LogIndex): RunResult {
   if (!request.options.raftIndex || result.type !== "json" || result.failed || index === 0) return result;
   return { ...result, body: withRaftIndex(result.body, request.options.pretty, index) };

@@ -4,10 +4,10 @@ import { buffersOf, type FromEngine, noResults, type ThreadPorts } from "../work
 
 type Report<Type> = Omit<Extract<FromEngine, { type: Type }>, "logBytes" | "syncMs">;
 type Executed = Report<"executed">;
-/** Result of a job that writes this node's own entries. */
+/** The outcome of an operation that appends this node's own entries. */
 export type Written = Pick<Executed, "ticket" | "term"> & Partial<Executed>;
 
-/** Reports of new entries. They wait for the next sync of the log. */
+/** Holds back the reports about new entries until the log has been synced. */
 export class LogReports {
   readonly #ports: ThreadPorts<FromEngine>;
   #unsynced: ((Executed | Report<"appended">) & { logBytes: number; syncMs: number })[] = [];
@@ -20,7 +20,7 @@ export class LogReports {
     return this.#unsynced.length;
   }
 
-  /** Adds this node's own entries. `entries`: their bytes for other nodes, which are reported at once, or null. */
+  /** Reports this node's own entries. `entries`, unless null, are posted immediately so that replication overlaps the sync. */
   executed(written: Written, lastIndex: LogIndex, rows: Executed["rows"], entries: EntryBatch | null): void {
     const { ticket, term, frames = [], results = noResults, settings = null } = written;
     let { answers = [] } = written;
@@ -43,12 +43,12 @@ export class LogReports {
     });
   }
 
-  /** Adds entries of another node. */
+  /** Reports entries received from the leader. */
   appended(report: Omit<Report<"appended">, "type">): void {
     this.#unsynced.push({ type: "appended", ...report, logBytes: 0, syncMs: 0 });
   }
 
-  /** Syncs the log and sends the reports, if any wait. The first report has the figures of all. */
+  /** Syncs the log and posts the waiting reports, if there are any. The first report carries the bytes and sync time of all. */
   sync(log: { flush(): number }): void {
     const reports = this.#unsynced;
     if (reports[0] === undefined) return;

@@ -4,6 +4,6 @@ export type { InlineWriter, InlineWriterOptions } from "./inline-writer.ts";
 export { RowCapture } from "./row-capture.ts";
 export { TableCatalog } from "./table-catalog.ts";
 
-// Each thread loads only its own program.
+// Imported lazily, so that each thread loads only its own code.
 export const importEngineWorker = (): Promise<typeof import("./engine-worker.ts")> => import("./engine-worker.ts");
 export const importInlineWriter = (): Promise<typeof import("./inline-writer.ts")> => import("./inline-writer.ts");

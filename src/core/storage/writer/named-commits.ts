@@ -23,17 +23,17 @@ import {
 import type { RowCapture } from "./row-capture.ts";
 
 /**
- * The surroundings of a commit. Pages that are too many for a message come from the data folder. The first database's transaction
- * is open, and must be rolled back after a refusal.
+ * What a commit of pages needs. Pages that don't fit into a message are read from the data directory. The default
+ * database's transaction is open, and must be rolled back if the commit is rejected.
  */
 export interface CommitPlace extends FolderPorts {
   readonly rows: DatabaseRows;
-  /** Null while no changes are recorded. */
+  /** Null while change capture is off. */
   readonly capture: RowCapture | null;
 }
 
 export const fullError: HranaError = { code: "SQLITE_FULL", message: "SQLite error: database or disk is full" };
-/** The main thread has given the request up, and has removed its file. */
+/** The main thread has abandoned the request and deleted its file. */
 const abandoned: RunResult = { type: "stopped" };
 const brokenOff: RunResult = {
   type: "text",
@@ -41,14 +41,14 @@ const brokenOff: RunResult = {
   message: "another leader or the load of all databases has broken this load off: nothing has changed",
 };
 
-/** Returns the answer to a commit. */
+/** Returns the result of a commit. A null `error` means success. */
 export const commitResult = (error: HranaError | null): RunResult => ({
   type: "json",
   body: new TextEncoder().encode(JSON.stringify(error ?? {})),
   failed: error !== null,
 });
 
-/** Writes the pages of an open transaction, if no page that it has read has changed. Returns the refusal, or null. */
+/** Writes a session's pages, provided that no page it has read has changed since. Returns the error result, or null on success. */
 export function takeTransaction({ databases, rows }: NamedTransaction, place: CommitPlace): RunResult | null {
   if (place.capture !== null && rows === null) return commitResult(changedError);
   for (const changes of databases) {
@@ -61,9 +61,9 @@ export function takeTransaction({ databases, rows }: NamedTransaction, place: Co
   return null;
 }
 
-/** Returns whether the pages that were read have the same content. So copies, sweeps and writes of neighbours are no conflict. */
+/** Whether the pages that were read are unchanged. Compares content, so that copies, sweeps and other tenants cause no conflict. */
 function isCurrent({ firstPage, read, hashes, pgnos }: DatabaseChanges, pages: DatabasePages, hasher: Hasher): boolean {
-  // Other transactions may have changed the size if this one has not.
+  // If this transaction has not written page 1, other transactions may have changed the size fields in it.
   const isSame = pgnos.includes(1) ? equalBytes : hasOnlyNewSizes;
   if (!isSame(firstPage, pages.firstPage)) return false;
   const page = new Uint8Array(pages.pageSize);
@@ -97,7 +97,7 @@ function write(changes: DatabaseChanges, store: DatabasePages, files: Files): Ru
   }
 }
 
-/** Writes a piece of a load. The last one replaces the database, whose copies keep the old pages. Returns the refusal, or null. */
+/** Writes one chunk of a load. The last chunk replaces the database, whose copies keep the old pages. Returns the error or null. */
 export function takeLoad(load: NamedLoad, { rows, files, folder, capture }: CommitPlace): RunResult | null {
   const { name, file, pageSize, pageCount, key, from, through } = load;
   const old = rows.find(name, load.identity);
@@ -110,7 +110,7 @@ export function takeLoad(load: NamedLoad, { rows, files, folder, capture }: Comm
   if (handle === null) return abandoned;
   const pages = new Uint8Array((through - from + 1) * pageSize);
   handle.readAt(pages, (from - 1) * pageSize);
-  // Copies of this database must not get what was deleted from the file.
+  // Deleted content left in the file must not leak into copies of this database.
   const clean = pageCleaner(new FilePages(handle, pageSize));
   handle.close();
   if (from === 1) setPageCount(pages, pageCount);

@@ -13,15 +13,15 @@ import { decodeNamedCommit, type FolderPorts } from "../work/mod.ts";
 import { commitResult, takeLoad, takeTransaction } from "./named-commits.ts";
 import type { RowCapture } from "./row-capture.ts";
 
-/** The database of the last requests. Requests of a group that follow each other share its transaction. */
+/** The named database in use. Consecutive requests of a group share its transaction. */
 interface Entered {
   readonly name: string;
   readonly shown: ShownDatabase;
-  /** Makes the first database's counters forget the rows of pages. */
+  /** Restores the default database's change counters, so that clients don't see the rows written to store pages. */
   readonly restoreCounters: () => void;
 }
 
-/** Writes to named databases, one after the other, within the open transaction of the first one. */
+/** Writes to named databases, one at a time, inside the default database's open transaction. */
 export class NamedWriter {
   readonly #named: NamedConnection;
   readonly #first: FirstPages;
@@ -29,7 +29,7 @@ export class NamedWriter {
   readonly #ports: FolderPorts;
   #entered: Entered | null = null;
 
-  /** `capture` observes the connection, while changes are recorded. */
+  /** `capture` observes the connection. It is null while change capture is off. */
   constructor(named: NamedConnection, first: FirstPages, capture: RowCapture | null, ports: FolderPorts) {
     this.#named = named;
     this.#first = first;
@@ -37,7 +37,7 @@ export class NamedWriter {
     this.#ports = ports;
   }
 
-  /** Name of the database that needs a `commit` before anything else runs. */
+  /** The named database that must be committed before anything else runs, if any. */
   get current(): string | undefined {
     return this.#entered?.name;
   }
@@ -46,7 +46,7 @@ export class NamedWriter {
     return this.#entered?.shown.runner;
   }
 
-  /** Makes a database ready for a request. Returns null if there is none. */
+  /** Prepares a named database for a request. Returns null if it does not exist. */
   enter(name: string, choice: DatabaseChoice, scope: TransactionScope, foreignKeys: true | null): ShownDatabase | null {
     const { isConfined = false, identity } = choice;
     if (this.#entered === null) {
@@ -64,7 +64,7 @@ export class NamedWriter {
     return this.#entered.shown;
   }
 
-  /** Makes rows of the current database's changed pages. Returns false if it has no room for them. */
+  /** Commits the current named database, storing its changed pages as rows. Returns false if it has no space for them. */
   commit(limit: RunLimit): boolean {
     if (this.#entered === null) return true;
     const { shown, restoreCounters } = this.#entered;
@@ -91,12 +91,11 @@ export class NamedWriter {
     if (vacated === undefined) return;
     capture?.reset(vacated, "dropped");
     if (order.type !== "change" || order.newName === undefined) return;
-    // See `resetReasons`.
     capture?.reset(vacated, "dropped");
     capture?.reset(order.newName, "created");
   }
 
-  /** Takes pages that bypass SQLite (`NamedCommit`), as the only request of the first database's transaction. */
+  /** Applies pages that bypass SQLite (`NamedCommit`). Must be the only request in the default database's transaction. */
   takeCommit(body: Uint8Array): GroupRunResult {
     const commit = decodeNamedCommit(body);
     const place = { ...this.#ports, rows: this.#named.rows, capture: this.#capture };
@@ -107,14 +106,14 @@ export class NamedWriter {
     return refusal === null ? { type: "done", result: commitResult(null) } : { type: "undone", result: refusal };
   }
 
-  /** Forgets what SQLite has in memory. Must come before a rollback of the first database. */
+  /** Discards the named connection's cached state. Must be called before the default database is rolled back. */
   close(): void {
     this.#named.close();
     this.#entered?.restoreCounters();
     this.#entered = null;
   }
 
-  /** Makes the first database ready for writes of rows. Returns the function that restores its counters. */
+  /** Prepares the default database for storing pages as rows. Returns a function that restores its change counters. */
   #prepareFirst(): () => void {
     const { connection } = this.#named.rows;
     connection.settings.setSecureDelete(true);

@@ -12,55 +12,55 @@ import type { PendingRows, RowSource } from "../files/mod.ts";
 import { RecordKind, type ResetReason } from "../rows/mod.ts";
 import { type CatalogTable, TableCatalog } from "./table-catalog.ts";
 
-/** The schema's own table, as SQLite reports it. Only a load of a dump writes to it. */
+/** The name under which SQLite reports the schema table. Only loading a dump writes to it directly. */
 const schemaTable = "sqlite_master";
 const noBytes = new Uint8Array(0);
 const noneAttached: SqlConnection["attached"] = new Map();
 
-/** A database of the connection. */
+/** The connection's main database or an attached one. */
 interface Schema {
-  /** Null: the first one. */
+  /** Null for the default database. */
   database: string | null;
   readonly catalog: TableCatalog;
 }
 
-/** Records what the writer changes (`storage/rows`), for the next entry. */
+/** Change capture: records the rows that the writer changes (see `storage/rows`) for the next log entry. */
 export class RowCapture implements WriteObserver {
   readonly #rows: PendingRows;
   readonly #source: RowSource;
   readonly #main: Schema;
-  /** The attached databases by their aliases, and the connection's list from which they were made. */
+  /** The attached databases by alias. `#attachedNames` is the connection's list from which the map was built. */
   #attached = new Map<string, Schema>();
   #attachedNames = noneAttached;
-  /** False if a schema may differ from its catalog. */
+  /** False if a catalog may be out of date. */
   #isCatalogValid = false;
-  /** True if the open transaction has changed the schema. A rollback changes it again. */
+  /** True if the open transaction has changed the schema, in which case a rollback changes it again. */
   #hasNewSchema = false;
-  /** True while a statement runs that can't create tables. */
+  /** True while an INSERT, UPDATE or DELETE runs, which can't create tables. */
   #isData = false;
-  /** Positions of the old values of an update, and their end. */
+  /** Offsets of an update's old values in the encoder, followed by the end offset of the last one. */
   readonly #oldStarts: number[] = [];
 
-  /** Another writer's catalog spares reading the whole schema again. */
+  /** Passing an earlier writer's catalog avoids reading the whole schema again. */
   constructor(rows: PendingRows, catalog = new TableCatalog(), source: RowSource = "first") {
     this.#rows = rows;
     this.#main = { database: null, catalog };
     this.#source = source;
   }
 
-  /** Returns the observer for a connection to named databases, whose transactions lie within this one's. */
+  /** Returns an observer for the connection to named databases, whose transactions are nested in this observer's. */
   nested(): RowCapture {
     return new RowCapture(this.#rows, new TableCatalog(), "nested");
   }
 
-  /** Begins with a named database, outside of its transactions. */
+  /** Switches to a named database. Must be called outside of that database's transactions. */
   enter(database: string): void {
     this.#main.database = database;
     this.commit();
     this.restart();
   }
 
-  /** Records that a named database has other content now, or none. */
+  /** Records that a named database was created, replaced or dropped. */
   reset(database: string, reason: ResetReason): void {
     this.#rows.enter(database);
     this.#rows.encoder.reset(reason);
@@ -68,12 +68,12 @@ export class RowCapture implements WriteObserver {
     this.commit();
   }
 
-  /** True if changes have to be recorded. The writer's connection must be a new one then. */
+  /** Whether change capture is on. When it is turned on, the writer must open a new connection. */
   get isOn(): boolean {
     return this.#rows.isOn;
   }
 
-  /** Adds the changes that an open transaction has recorded (`PendingRows.handOver`), as the only ones of the entry. */
+  /** Adds the changes that a session has recorded (`PendingRows.handOver`). They must be the entry's only changes. */
   take(changes: Uint8Array | string): void {
     if (typeof changes === "string") this.fail(changes);
     else this.#rows.encoder.copy(changes.subarray(1));
@@ -81,7 +81,7 @@ export class RowCapture implements WriteObserver {
     this.commit();
   }
 
-  /** Begins with another connection, or on another snapshot. */
+  /** Call this after switching to another connection or snapshot. */
   restart(): void {
     this.#isCatalogValid = false;
     this.#hasNewSchema = false;
@@ -147,7 +147,7 @@ export class RowCapture implements WriteObserver {
     if (!isGone && created.length > 0) {
       for (const table of created) if (!table.isInternal) this.#addCreated(connection, catalog, table);
     }
-    // Only a load of a dump sets the schema's version.
+    // A PRAGMA changes the schema version only while a dump is loaded.
     else if (kind !== "pragma") this.#addSql(sql.trim().replace(/;$/, ""));
   }
 
@@ -188,7 +188,7 @@ export class RowCapture implements WriteObserver {
     this.#rows.ended();
   }
 
-  /** Adds a new table with its rows: `CREATE TABLE … AS` has numbered them from 1, and SQLite has not reported them. */
+  /** Records a new table and its rows. SQLite does not report the rows of `CREATE TABLE … AS`, whose row IDs count from 1. */
   #addCreated(connection: SqlConnection, { schema }: TableCatalog, table: CatalogTable): void {
     this.#addSql(table.sql);
     if (table.isVirtual) return;
@@ -221,7 +221,7 @@ export class RowCapture implements WriteObserver {
     else if (columns[at]?.isVirtual === false) this.#write(change.newValue(at));
   }
 
-  /** Writes the new values of an update after the old ones. Returns whether one of them is different. */
+  /** Writes an update's new values after the old ones. Returns whether any value has changed. */
   #writeChanged(table: CatalogTable, change: RowChange): boolean {
     const { encoder } = this.#rows;
     let isChanged = false;
@@ -235,7 +235,7 @@ export class RowCapture implements WriteObserver {
     return isChanged;
   }
 
-  /** Writes a value. Null: SQLite had no memory for it. */
+  /** Encodes a value. Null means that SQLite ran out of memory while fetching it. */
   #write(value: ChangedValue | null): void {
     const { encoder } = this.#rows;
     switch (value?.type) {
@@ -263,7 +263,7 @@ export class RowCapture implements WriteObserver {
   }
 }
 
-/** Returns a value of a row that was read. It asks only for the form of the value's type, because SQLite would convert it. */
+/** Reads a column of a result row. Uses only the accessors for the value's own type, because others make SQLite convert it. */
 function columnValue(row: SqlStatement, column: number): ChangedValue {
   const type = row.columnType(column);
   const isBytes = type === StorageClass.text || type === StorageClass.blob;

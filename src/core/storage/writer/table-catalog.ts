@@ -11,13 +11,13 @@ export interface CatalogTable extends ChangedTable {
   readonly isVirtual: boolean;
   /** False for tables whose changes are not recorded. */
   readonly isRecorded: boolean;
-  /** Place of the INTEGER PRIMARY KEY, which is the row ID; -1: there is none. */
+  /** Index of the INTEGER PRIMARY KEY column, which aliases the row ID, or -1. */
   readonly rowIdColumn: number;
 }
 
 /**
- * Inner tables of FTS5 whose changes are not recorded. FTS5 writes them inside of savepoint callbacks, so it is unknown which
- * changes SQLite has undone. Only FTS5 can read their content.
+ * FTS5 shadow tables whose changes are not recorded. FTS5 writes them inside savepoint callbacks, so we can't tell
+ * which changes SQLite has rolled back. Only FTS5 can interpret their content anyway.
  */
 const unrecorded = /_(?:data|idx)$/;
 
@@ -26,22 +26,22 @@ const hasRealAffinity = (type: string): boolean =>
   /REAL|FLOA|DOUB/i.test(type) && !/INT|CHAR|CLOB|TEXT|BLOB/i.test(type);
 const virtualColumn = "2";
 
-/** The schema's tables as SQLite has them. */
+/** A cache of the table definitions in one schema. */
 export class TableCatalog {
-  /** Replaced by `refresh`, never changed. */
+  /** `refresh` replaces this map and never mutates it. */
   tables: ReadonlyMap<string, CatalogTable>;
   /** Value of `PRAGMA schema_version`. */
   version = -1;
   /** The schema's name in SQL, quoted. */
   readonly schema: string;
 
-  /** Tables of another catalog spare describing them again. `alias`: that of an attached database. */
+  /** `known`: tables from another catalog, reused if unchanged. `alias`: the schema name, for an attached database. */
   constructor(known: ReadonlyMap<string, CatalogTable> = new Map(), alias = "main") {
     this.tables = known;
     this.schema = quotedName(alias);
   }
 
-  /** Reads the schema. Tables that have not changed stay the same objects. Returns SQLite's message if that fails. */
+  /** Rereads the schema. Unchanged tables keep their object identity. Returns SQLite's error message, or null. */
   refresh(connection: SqlConnection): string | null {
     const rows = textRows(
       connection,
@@ -72,7 +72,7 @@ export class TableCatalog {
     return null;
   }
 
-  /** Returns whether the schema has another version than at the last call. */
+  /** Whether the schema version has changed since the last call. */
   hasNewVersion(connection: SqlConnection): boolean {
     const before = this.version;
     connection.read(`PRAGMA ${this.schema}.schema_version`, (row) => {
@@ -82,7 +82,7 @@ export class TableCatalog {
   }
 }
 
-/** Returns SQLite's message if that fails. */
+/** Reads a table's columns and key. Returns SQLite's error message on failure. */
 function describe(
   connection: SqlConnection,
   schema: string,
@@ -99,7 +99,7 @@ function describe(
     keyPosition: Number(key),
     isVirtual: hidden === virtualColumn,
   }));
-  // No index has a table's name, and of the tables only those without row IDs are an index.
+  // `index_info` returns rows for a table's name only if it is a WITHOUT ROWID table.
   const hasRowIds = index.value.length === 0;
   const hasKeyIndex = indexes.value.some(([, , , origin]) => origin === "pk");
   const rowIdColumn = hasKeyIndex ? -1 : columns.findIndex(({ keyPosition }) => keyPosition > 0);

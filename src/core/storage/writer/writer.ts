@@ -22,9 +22,9 @@ interface Opened {
 }
 
 /**
- * The only writing connection, and the way to a fresh one. `close` discards everything that SQLite holds in
- * memory, `outdate` only the pages. A closed connection is opened at its next use, and so is another one when capture is
- * turned on or off: statements that were prepared before would delete rows without a report.
+ * Manages the only write connection. `close` discards everything that SQLite has cached, `outdate` only the pages. A
+ * closed connection is reopened on its next use. It is also reopened when change capture is turned on or off, because
+ * statements prepared earlier would delete rows without reporting them.
  */
 export class Writer {
   #sqlite: Sqlite;
@@ -65,12 +65,12 @@ export class Writer {
     return this.#get().named;
   }
 
-  /** Values that clients see of earlier statements. Null if there are none. */
+  /** What clients can see of earlier statements, such as `last_insert_rowid()`. Null if there is nothing. */
   get counters(): ChangeCounters | null {
     return this.#opened?.connection.counters() ?? this.#past;
   }
 
-  /** Closes the connection. `past` has the values that clients see of earlier statements after the connection is opened again. */
+  /** Closes the connection. The change counters `past` are restored when it is reopened. */
   close(past: ChangeCounters | null = null): void {
     this.#opened?.named.close();
     this.#opened?.connection.close();
@@ -79,8 +79,8 @@ export class Writer {
   }
 
   /**
-   * Called when the store gets new entries without the connection, whose cache does not know their pages. The log must
-   * only have grown since its last use, and another database needs `close`. `past` is as for `close`.
+   * Marks the page cache as stale, after entries were appended without this connection. The log must only have grown
+   * since the connection's last use; if the database was replaced, call `close`. `past` is as for `close`.
    */
   outdate(past: ChangeCounters | null): void {
     this.#opened?.connection.restoreCounters(past ?? noCounters);
@@ -88,13 +88,13 @@ export class Writer {
     this.#isOutdated = true;
   }
 
-  /** Uses another instance from now on. Not allowed during a transaction. */
+  /** Switches to another SQLite instance. Must not be called during a transaction. */
   renew(sqlite: Sqlite): void {
     this.close(this.counters);
     this.#sqlite = sqlite;
   }
 
-  /** Forgets an instance that has crashed, and uses another. `past` is as for `close`. */
+  /** Replaces a crashed instance without closing its connection. `past` is as for `close`. */
   replace(sqlite: Sqlite, past: ChangeCounters): void {
     this.#opened = null;
     this.#past = past;
