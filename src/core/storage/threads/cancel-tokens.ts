@@ -8,12 +8,12 @@ import {
 
 const keyMax = 2 ** 30 - 1;
 
-/** Cancel tokens, one for each request in progress. Their number limits the requests of a node. */
+/** Hands out one cancel token per request in flight. The number of tokens limits a node's concurrent requests. */
 export class CancelTokenPool {
   /** Shared with all threads. */
   readonly flags: Int32Array<SharedArrayBuffer> = createCancelTokens();
   readonly #freeSlots: number[] = [];
-  /** Slots from here on have never been used. */
+  /** Slots from this index on have never been used. */
   #slotsUsed = 0;
   #lastKey = 0;
   #takenTotal = 0;
@@ -25,12 +25,12 @@ export class CancelTokenPool {
     return slot === null ? null : this.#queue(slot);
   }
 
-  /** Returns a token for the next attempt. Threads that have the old one cannot begin the request. */
+  /** Returns a token for a retry. A thread that holds the old token can no longer start the request. */
   renew(token: CancelToken): CancelToken {
     return this.#queue(token.slot);
   }
 
-  /** Stops the request in whichever thread runs it, and keeps it from beginning. */
+  /** Cancels the request in whichever thread runs it, or prevents it from starting. */
   stop(token: CancelToken): void {
     stopCancelToken(this.flags, token);
   }

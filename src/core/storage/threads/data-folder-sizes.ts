@@ -1,20 +1,20 @@
 import type { Clock, RuntimePorts, Timers } from "../../ports/mod.ts";
 import type { FolderSizes } from "../work/mod.ts";
 
-/** Time that `/status` waits for the background thread, which may be busy. The first measurement gets more. */
+/** How long `/status` waits for the background thread, which may be busy. It waits longer for the first measurement. */
 const waitMsMax = 2;
 const firstWaitMsMax = 1000;
-/** Younger sizes are not measured again. */
+/** Sizes are cached for this long. */
 const ageMsMax = 1000;
 
-/** Sizes of the data folder, measured by the background thread. */
+/** Disk usage of the data directory, measured by the background thread. */
 export class DataFolderSizes {
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #measure: () => void;
   newest: FolderSizes = { folderBytes: 0, databaseBytes: 0, databaseModifiedMs: 0, logBytes: 0, changeBytes: 0 };
   #measuredMs = Number.NEGATIVE_INFINITY;
-  /** Callers of `current`. All wait for the same measurement. */
+  /** Pending callers of `current`, who all share one measurement. */
   readonly #waiting: (() => void)[] = [];
 
   /** `measure` starts a measurement, whose result goes to `measured`. */
@@ -24,7 +24,7 @@ export class DataFolderSizes {
     this.#measure = measure;
   }
 
-  /** Returns the sizes now, or the newest ones if a measurement takes too long. */
+  /** Returns the current sizes, or the last known ones if measuring takes too long. */
   current(): Promise<FolderSizes> {
     if (this.#clock.monotonicMs() - this.#measuredMs < ageMsMax) return Promise.resolve(this.newest);
     return new Promise((resolve) => {

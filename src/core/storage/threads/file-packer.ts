@@ -3,7 +3,7 @@ import type { ToBackground } from "../work/mod.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-/** The main thread's side of files in Litestream's format, which the background thread packs. */
+/** The main thread's proxy for encoding LTX files (Litestream's format) in the background thread. */
 export class FilePacker {
   readonly #toBackground: (message: ToBackground, transfer?: readonly ArrayBuffer[]) => void;
   readonly #waiting = new Map<number, (bytes: Bytes) => void>();
@@ -13,10 +13,7 @@ export class FilePacker {
     this.#toBackground = toBackground;
   }
 
-  /**
-   * Begins a file. Each call returns the file's next bytes. Wait for them before the next call. `pages`: one after another,
-   * given away.
-   */
+  /** Starts a file. Each method resolves with the file's next bytes; await it before the next call. `pages` is transferred. */
   begin(header: LtxHeader) {
     const id = ++this.#lastId;
     const ask = (message: ToBackground, transfer?: readonly ArrayBuffer[]): Promise<Bytes> =>
@@ -36,7 +33,7 @@ export class FilePacker {
     };
   }
 
-  /** Handles an answer of the background thread. */
+  /** Handles a reply from the background thread. */
   packed(id: number, bytes: Bytes): void {
     const resolve = this.#waiting.get(id);
     this.#waiting.delete(id);

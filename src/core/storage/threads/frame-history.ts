@@ -4,7 +4,7 @@ import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 
 type DatabaseVersion = Pick<EntryFrames, "index" | "pageSize" | "pageCount" | "checksum">;
 
-/** The frames of an entry take as much memory as the index of this many pages. */
+/** The memory overhead of one entry's frames, expressed as a number of indexed pages. */
 const entryPages = 4;
 
 /** Returns the frames of the entries after `index`. `frames` are in order. */
@@ -14,19 +14,19 @@ export function framesAfter(frames: readonly EntryFrames[], index: LogIndex): En
   return frames.slice(start);
 }
 
-/** The frames of all entries since the last checkpoint, in order. They bring any reader up to date. */
+/** The frames of all log entries since the last checkpoint, in order. Readers use them to update their page index. */
 export class FrameHistory {
   #base: BaseShape;
-  /** The database file with its checksum. */
+  /** The shape and checksum of the database file at the last checkpoint. */
   #atBase: DatabaseVersion;
   #committed: EntryFrames[] = [];
   /** Entries in the log that are not committed yet. */
   readonly ahead = new UncommittedItems<EntryFrames>();
   #newest: LogIndex;
-  /** Number of committed page versions in the log. Every reader has them in its index. */
+  /** Number of committed page versions in the log. Every reader keeps all of them in its page index. */
   #pageVersions = 0;
 
-  /** `frames` are those of the log after the checkpoint. */
+  /** `frames` covers the log entries after the checkpoint. */
   constructor(base: BaseShape, baseChecksum: bigint, frames: readonly EntryFrames[]) {
     this.#base = base;
     this.#atBase = { ...base, checksum: baseChecksum };
@@ -38,7 +38,7 @@ export class FrameHistory {
     return this.#base;
   }
 
-  /** The last committed entry, which need not have changed any page. A read that begins now sees it. */
+  /** Index of the last committed entry, whether or not it changed a page. This is the snapshot that a new read sees. */
   get newest(): LogIndex {
     return this.#newest;
   }
@@ -48,12 +48,12 @@ export class FrameHistory {
     return this.versionAt(this.#newest);
   }
 
-  /** Whether no entry of the log has changed the database, committed or not. */
+  /** Whether the database has no pages, and no log entry, committed or not, has changed it. */
   get isEmpty(): boolean {
     return this.#base.pageCount === 0 && this.all.length === 0;
   }
 
-  /** Returns size and checksum of the committed database at `index`, which must not lie before the last checkpoint. */
+  /** Returns the size and checksum of the committed database at `index`, which must not precede the last checkpoint. */
   versionAt(index: LogIndex): DatabaseVersion {
     const { pageSize, pageCount, checksum } = this.#committed.findLast((one) => one.index <= index) ?? this.#atBase;
     return { index, pageSize, pageCount, checksum };
@@ -63,7 +63,7 @@ export class FrameHistory {
     return this.#pageVersions;
   }
 
-  /** Returns the oldest snapshot behind which the threads index at most `pagesMax` pages. */
+  /** Returns the oldest snapshot that can stay pinned without the threads having to index more than `pagesMax` pages. */
   oldestAffordable(pagesMax: number): LogIndex {
     let pages = this.#pageVersions + entryPages * this.#committed.length;
     let oldest = this.#base.index;
@@ -93,10 +93,7 @@ export class FrameHistory {
     return [...this.#committed, ...this.ahead.items];
   }
 
-  /**
-   * Returns the page size of an image file whose entry is after the checkpoint, committed or not. Null if there is
-   * none.
-   */
+  /** Returns the page size of an image file that an entry after the checkpoint refers to, committed or not. Null if none does. */
   imagePageSize(file: string): number | null {
     const isIt = ({ image }: EntryFrames): boolean => image === file;
     return (this.#committed.find(isIt) ?? this.ahead.find(isIt))?.pageSize ?? null;

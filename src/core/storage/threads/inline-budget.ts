@@ -1,11 +1,11 @@
-/** Failed attempts may take 1/50 of a thread's time. So each blocks further attempts for 50 times its duration. */
+/** Failed attempts may use 1/50 of a thread's time, so each one blocks further attempts for 50 times its duration. */
 const costFactor = 50;
-/** Blocked time that is forgiven, so that a few failures block nothing. */
+/** Burst allowance: blocked time up to this is ignored, so that a few failures block nothing. */
 const allowanceMs = 1_000;
 
-/** Limits the time that a thread spends on inline attempts that fail. */
+/** Rate-limits the time that a thread wastes on failed attempts to run SQL inline. */
 export class InlineBudget {
-  /** End of the time that all failed attempts together block; monotonic. */
+  /** Monotonic time at which the accumulated penalty of all failed attempts ends. */
   #blockedUntilMs = 0;
 
   add(startedMs: number, endedMs: number): void {

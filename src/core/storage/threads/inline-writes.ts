@@ -7,64 +7,64 @@ import type { DirectWrite, InlineWriter } from "../writer/mod.ts";
 import type { FrameHistory } from "./frame-history.ts";
 import { InlineBudget } from "./inline-budget.ts";
 
-/** The used part of `InlineWriter`. */
+/** The part of `InlineWriter` that this file uses. */
 export type InlineWriteWorker = Pick<
   InlineWriter,
   "loadSqlite" | "hasSqlite" | "isShared" | "isFull" | "begin" | "run" | "runDirect" | "append" | "sync" | "end"
 >;
 
-/** Loads the writer's program into the main thread. `post` receives the messages that the engine thread would send. */
+/** Loads the inline writer into the main thread. `post` receives the messages that the engine thread would otherwise send. */
 export type LoadInlineWriter = (post: (message: FromEngine) => void) => Promise<InlineWriteWorker>;
 
-/** The used ports of the runtime. */
+/** The runtime ports that inline writes need. */
 export interface InlineWritesPorts {
   readonly clock: Clock;
   readonly timers: Pick<Timers, "soon">;
 }
 
-/** Messages to and from the engine thread, and reports. */
+/** Callbacks that connect inline writes to the engine thread and the node. */
 export interface InlineWritesEvents {
   /** Sends a message to the engine thread. */
   post(message: ToEngine): void;
-  /** Passes on a message that the engine thread would have sent. */
+  /** Delivers a message from the inline writer as if the engine thread had sent it. */
   message(message: FromEngine): void;
   /** Returns the number of requests that the node has accepted so far. */
   requestsTotal(): number;
-  /** The main thread reads the log after `base` until `left`. */
+  /** Registers the main thread as a reader of the log after `base`, until `left` is called. */
   joined(base: FrameHistory["base"]["index"]): void;
   left(): void;
 }
 
-/** Time for the statements of one group, and more for each of its requests. */
+/** A group's time limit is `groupMs` plus `requestMs` per request, up to `groupMsMax`. */
 const groupMs = 3;
 const requestMs = 0.1;
 const groupMsMax = 25;
-/** Most requests of clients in an inline group. Larger groups run beside the main thread, which reads the next requests meanwhile. */
+/** Maximum requests in an inline group. Larger groups go to the engine thread, so that the main thread can read the next requests. */
 const requestsMax = 16;
-/** After a group that took too long, groups of its size go to the engine thread for this time. */
+/** After a group fails inline, groups of that size go to the engine thread for this long. */
 const smallGroupsMs = 10_000;
 const entryBytesMax = 64 * 1024;
 /** Upper limit of `#writesBefore`. */
 const writesBeforeMax = 1024;
 /**
- * Versions of pages to index at the start of each lease, which takes some 10 ms. A usual log has fewer before its next checkpoint.
- * Without checkpoints there may be any number.
+ * No lease is requested if the log has more page versions than this, which take tens of ms to index at the start of a
+ * lease. Checkpoints normally keep the log smaller, but without them it can grow without bound.
  */
 const indexedPagesMax = 40_000;
-/** Syncs block the main thread, so it writes only while the disk is fast. */
+/** A sync blocks the main thread, so inline writes stop when the average sync takes this long. */
 const syncMsMax = 4;
 const stallMs = 50;
-/** Pause of inline writes after a stall, in multiples of the stall. A busy machine causes stalls, too. */
+/** After a stalled sync, inline writes pause for this multiple of its duration. A busy machine causes stalls too. */
 const stallPauses = 10;
-/** Most other requests for each inline write. They wait while the write syncs. */
+/** Maximum average number of other requests per inline write, because they have to wait while the write syncs. */
 const otherRequestsMax = 2;
 
-/** Writes of the program itself that form one group. */
+/** A group of direct writes from the embedding application. */
 interface DirectGroup {
   readonly ticket: number;
   readonly term: Term;
   readonly writes: readonly DirectWrite[];
-  /** Sends them to the engine thread instead. */
+  /** Sends the group to the engine thread instead. */
   post(): void;
 }
 
@@ -75,29 +75,29 @@ type RunInline = (program: InlineWriteWorker, limitMs: number) => boolean;
 const unrelated: ReadonlySet<ToEngine["type"]> = new Set<ToEngine["type"]>(["spare", "spare-failed", "ping"]);
 
 /**
- * Writes short groups and small entries of the leader on the main thread, while it has a `WriteLease`. This saves the time in
- * which two threads wake up: up to half of a lone write's time. Any other message to the engine thread ends the lease.
+ * Runs short write groups, and appends small entries from the leader, on the main thread while it holds the `WriteLease`. This saves
+ * two thread wake-ups, which are up to half of a single write's latency. Any other message to the engine thread ends the lease.
  */
 export class InlineWrites {
   readonly #clock: Clock;
   readonly #timers: InlineWritesPorts["timers"];
   readonly #history: FrameHistory;
   readonly #load: LoadInlineWriter;
-  /** Messages of the program that were not passed on yet. */
+  /** Messages from the inline writer that have not been delivered yet. */
   readonly #messages: FromEngine[] = [];
   #isPassingOn = false;
   readonly #events: InlineWritesEvents;
   readonly #budget = new InlineBudget();
   #program: InlineWriteWorker | null = null;
-  /** True while the program or SQLite is being loaded. Stays true after a failure, so there is no second attempt. */
+  /** True while the inline writer or SQLite is loading. Stays true after a failure, so that loading is not retried. */
   #isLoading = false;
-  /** "broken": a write has failed. As in the engine thread this is final, and nothing may be written after it. */
+  /** "broken" means that a write to the log has failed. As in the engine thread this is fatal: nothing more may be written. */
   #lease: "none" | "requested" | "held" | "broken" = "none";
-  /** Requests for a lease that have no answer yet. */
+  /** Lease requests that the engine thread has not replied to yet. */
   #leaseRequests = 0;
   /**
-   * Groups that came after the request for a lease. They wait for its answer, and would end the lease otherwise. With 1,000
-   * callers a direct insert then takes 17 to 50 µs instead of 60 to 70.
+   * Groups that arrived while a lease was being requested. They wait for the reply, because posting them would end the
+   * lease. With 1,000 callers, this cuts a direct insert from 60–70 µs to 17–50 µs.
    */
   readonly #waiting: DirectGroup[] = [];
   #isPosting = false;
@@ -105,18 +105,18 @@ export class InlineWrites {
   #shortWrites = 0;
   #writesInLease = 0;
   readonly #writesBeforeMin: number;
-  /** Short writes before a lease is requested. Doubles after each lease that was hardly used. */
+  /** Consecutive short writes needed before a lease is requested. Doubles after each lease that was barely used. */
   #writesBefore: number;
   #requestsMax = requestsMax;
   #smallGroupsUntilMs = 0;
-  /** Moving average. */
+  /** Moving average of the sync time. */
   #syncMs = 0;
   #slowDiskUntilMs = 0;
   #isSyncDue = false;
   #requestsTotal = 0;
-  /** Moving average of the other requests for each write. */
+  /** Moving average of the number of other requests per write. */
   #otherRequests = 0;
-  /** Running jobs that keep the disk busy. */
+  /** Number of running background jobs that keep the disk busy. */
   #heavyWork = 0;
 
   /** `writesBefore`: consecutive short writes before the first lease is requested. */
@@ -136,7 +136,7 @@ export class InlineWrites {
     this.#writesBefore = writesBefore;
   }
 
-  /** Runs the group if it is short. Returns false if the engine thread has to run it. It has had no effect then. */
+  /** Runs the group inline if it is short. Returns false, without any effect, if the engine thread has to run it. */
   run(ticket: number, term: Term, requests: readonly StatementRequest[]): boolean {
     const { length } = requests;
     if (this.#requestsMax < requestsMax && this.#clock.monotonicMs() >= this.#smallGroupsUntilMs)
@@ -153,8 +153,8 @@ export class InlineWrites {
   }
 
   /**
-   * The same for writes of the program itself. A group may have any size: its callers wait for it on this thread, which would
-   * spend as much time on messages to another. Calls `post` later if it returns true and they can't run here after all.
+   * Like `run`, for direct writes. The group may have any size, because its callers wait on this thread anyway, and messaging
+   * another thread would cost as much. After returning true, it may still call `post` if the writes can't run inline.
    */
   runDirect(ticket: number, term: Term, writes: readonly DirectWrite[], post: () => void): boolean {
     const group = { ticket, term, writes, post };
@@ -165,12 +165,12 @@ export class InlineWrites {
 
   #runGroup({ ticket, term, writes }: DirectGroup): boolean {
     const { length } = writes;
-    // Many of the other requests are in the next groups of the same program.
+    // Many of the other requests are just the same application's next groups.
     const isBusy = this.#isBusy(length, Math.max(otherRequestsMax, length));
     return this.#run(length, !isBusy, (program, limitMs) => program.runDirect(ticket, term, writes, limitMs), length);
   }
 
-  /** Sends the first group that waits to the engine thread. Returns false if none waits. */
+  /** Sends the oldest waiting group to the engine thread. Returns false if there is none. */
   #postNext(): boolean {
     const group = this.#waiting.shift();
     if (group === undefined) return false;
@@ -180,7 +180,7 @@ export class InlineWrites {
     return true;
   }
 
-  /** Runs a group if the lease is held. `gain`: number of writes for which the group counts in `#writesInLease`. */
+  /** Runs a group if the lease is held. `gain` is how much the group adds to `#writesInLease`. */
   #run(requests: number, mayRun: boolean, write: RunInline, gain = 1): boolean {
     if (!mayRun) {
       this.#shortWrites = 0;
@@ -196,12 +196,12 @@ export class InlineWrites {
     if (this.#orBreak(() => write(program, Math.min(groupMs + requests * requestMs, groupMsMax)))) {
       this.#writesInLease += gain;
       this.#passOnMessages();
-      // After two turns the entry is on its way to the other nodes, if there are any.
+      // Wait two event loop iterations, so that the entry has been sent to the followers before the sync blocks.
       if (program.isShared) this.#syncAfter(2, program);
       else this.#sync(program);
       return true;
     }
-    // The engine begins the next segment with this group. Then the main thread goes on.
+    // The segment is full. The engine thread starts the next one with this group, and then inline writes resume.
     if (program.isFull) return false;
     this.#budget.add(startedMs, this.#clock.monotonicMs());
     this.#shortWrites = 0;
@@ -209,8 +209,8 @@ export class InlineWrites {
   }
 
   /**
-   * Called before a message goes to the engine thread. Returns true if the main thread has done the work instead. Otherwise
-   * ends the lease, if the message requires that.
+   * Called before a message is posted to the engine thread. Returns true if it was handled inline instead. Otherwise
+   * ends the lease if the message requires that.
    */
   intercept(message: ToEngine): boolean {
     if (message.type === "append-entries") {
@@ -229,13 +229,13 @@ export class InlineWrites {
     if (this.#lease === "broken") return true;
     if (unrelated.has(message.type)) return false;
     if (this.#lease === "held") this.#returnLease();
-    // The groups that wait came before this message, unless it is one of them.
+    // The waiting groups precede this message and must be posted first, unless the message is one of them.
     while (!this.#isPosting && this.#postNext());
     this.#lease = "none";
     return false;
   }
 
-  /** Called after a message went to the engine thread. Requests a lease if enough short writes have come. */
+  /** Called after a message was posted to the engine thread. Requests a lease once there have been enough short writes. */
   posted({ type }: ToEngine): void {
     if (type !== "run-group" && type !== "append-entries") return;
     const nowMs = this.#clock.monotonicMs();
@@ -248,22 +248,22 @@ export class InlineWrites {
     this.#events.post({ type: "request-write-lease" });
   }
 
-  /** The engine thread or the main thread has synced the log. 0: an earlier report had the time of this sync. */
+  /** Records the duration of a log sync on either thread. 0 means that an earlier report has already covered this sync. */
   synced(syncMs: number): void {
     if (syncMs === 0) return;
     this.#syncMs += (syncMs - this.#syncMs) / 16;
     if (syncMs >= stallMs) this.#slowDiskUntilMs = this.#clock.monotonicMs() + syncMs * stallPauses;
   }
 
-  /** The background thread has started a job that keeps the disk busy (1), or has ended one (-1). */
+  /** Called when the background thread starts (1) or finishes (-1) a disk-heavy job. */
   changeHeavyWork(change: 1 | -1): void {
     this.#heavyWork += change;
   }
 
-  /** The engine thread has answered a request for a lease. Null: it is not available now. */
+  /** Handles the engine thread's reply to a lease request. Null means that no lease is available now. */
   receiveLease(lease: WriteLease | null): void {
     this.#leaseRequests--;
-    // Another message went to the engine thread after the request, so the lease is over.
+    // Another message was posted to the engine thread after the request, which has already ended this lease.
     if (this.#lease !== "requested" || this.#leaseRequests > 0) return;
     this.#lease = "none";
     if (lease !== null && this.#program !== null) {
@@ -276,9 +276,9 @@ export class InlineWrites {
     this.#runWaiting();
   }
 
-  /** Goes on with the groups that wait, until one of them leads to another request for a lease. */
+  /** Runs the waiting groups, until one of them causes a new lease request. */
   #runWaiting(): void {
-    // Results may lead to the next group, which must come after all that wait.
+    // Hold back results, because they can trigger a new group, which must not overtake the waiting ones.
     this.#isPassingOn = true;
     try {
       while (this.#lease !== "requested") {
@@ -286,7 +286,7 @@ export class InlineWrites {
         if (group === undefined) break;
         if (this.#runGroup(group)) continue;
         this.#waiting.unshift(group);
-        // The end of the lease may cause a message to the engine thread. All waiting groups are posted before that.
+        // Returning the lease may trigger a message to the engine thread. All waiting groups are posted before it.
         if (this.#lease === "held") this.#returnLease();
         this.#postNext();
       }
@@ -305,7 +305,7 @@ export class InlineWrites {
     });
     this.#lease = "none";
     if (written !== null) this.#events.post({ type: "return-write-lease", ...written });
-    // A lease costs more than a few inline writes save.
+    // Taking a lease costs more than a few inline writes save, so back off if this one was barely used.
     const wasWorthIt = this.#writesInLease >= this.#writesBefore * 4;
     this.#writesBefore = wasWorthIt ? this.#writesBeforeMin : Math.min(this.#writesBefore * 2, writesBeforeMax);
     if (!wasWorthIt) this.#shortWrites = 0;
@@ -313,7 +313,7 @@ export class InlineWrites {
     this.#passOnMessages();
   }
 
-  /** Passes messages on in order, and never during a write: a receiver may send the engine thread one that ends the lease. */
+  /** Delivers the queued messages in order. Never called during a write, because a handler may end the lease. */
   #passOnMessages(): void {
     if (this.#isPassingOn) return;
     this.#isPassingOn = true;
@@ -325,7 +325,7 @@ export class InlineWrites {
     }
   }
 
-  /** Syncs after `turns` of the event loop. Until then other writes may join, and entries leave for other nodes. */
+  /** Syncs after `turns` event loop iterations, so that more writes can share the sync and entries can be sent to followers. */
   #syncAfter(turns: number, program: InlineWriteWorker): void {
     if (this.#isSyncDue) return;
     this.#isSyncDue = true;
@@ -345,7 +345,7 @@ export class InlineWrites {
     return this.#syncMs >= syncMsMax || nowMs < this.#slowDiskUntilMs;
   }
 
-  /** Returns whether more than `othersMax` requests would wait for a write of `ownRequests` requests. */
+  /** Whether, on average, more than `othersMax` other requests would have to wait for a write of `ownRequests` requests. */
   #isBusy(ownRequests: number, othersMax = otherRequestsMax): boolean {
     const total = this.#events.requestsTotal();
     this.#otherRequests += (total - this.#requestsTotal - ownRequests - this.#otherRequests) / 8;
@@ -362,10 +362,10 @@ export class InlineWrites {
     }
   }
 
-  /** Loads the program, and later SQLite, once there are enough short writes for them. SQLite is loaded again after a crash. */
+  /** Lazily loads the inline writer, and then SQLite, once there are enough short writes. Reloads SQLite after a crash. */
   #loadMore(needsSqlite: boolean): void {
     const isLoaded = this.#program !== null && (!needsSqlite || this.#program.hasSqlite);
-    // After a failure the engine thread does all the work.
+    // If loading fails, the engine thread keeps doing all the work.
     if (!isLoaded && !this.#isLoading && this.#shortWrites >= this.#writesBeforeMin)
       this.#loadNext().catch(() => undefined);
   }

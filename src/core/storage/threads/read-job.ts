@@ -12,15 +12,15 @@ import type {
 } from "../work/mod.ts";
 
 /**
- * `fresh`: not known to be long. `yielding`: told to stop because others wait, and to start again later. `long`: has yielded
- * once and will not again. Long reads run only where a thread is left for fresh ones.
+ * `fresh`: not known to be long. `yielding`: being preempted because other reads are waiting, and will restart later.
+ * `long`: was preempted once and won't be again. A long read only starts if that leaves a thread for fresh ones.
  */
 export type ReadJobState = "fresh" | "yielding" | "long";
 
 /** A read for a reader thread. After a result of type "stream", chunks follow until `end` or `broken`. */
 export interface ReadJob {
   readonly id: RequestId;
-  /** The token of the newest attempt. The pool replaces it for another attempt. */
+  /** The current attempt's token. The pool replaces it when it retries the read. */
   cancelToken: CancelToken;
   readonly work: StatementRequest | BackupOrder;
   /** Changed by the pool only. */
@@ -34,21 +34,21 @@ export interface ReadJob {
 
 /** Settings of a reader pool. */
 export interface ReaderPoolOptions {
-  /** Threads that always run after `start`, or after the first read that needs one. */
+  /** Number of permanent threads. They start with `start`, or with the first read that needs one. */
   readonly readersMin: number;
-  /** All threads, including those that are started because others are stuck. */
+  /** Maximum number of threads, including the extra ones started while others are stuck. */
   readonly readersMax: number;
   readonly data: Omit<ReaderData, "base" | "calls" | "frames" | "memory">;
   readonly memory: SqlMemory;
 }
 
-/** Reports of a reader pool. The pool numbers its readers and pins. */
+/** Callbacks of a reader pool. The pool assigns the IDs of readers and pins. */
 export interface ReaderPoolEvents {
-  /** Tells the node which versions of pages and which snapshots the readers need. */
+  /** Tells the node which page versions and snapshots the readers still need. */
   dispatch(event: Extract<NodeEvent, { type: `reader-${string}` | "pinned" | "unpinned" }>): void;
   /** Statements that readers have run since the last report. */
   ran(counts: RunCounts): void;
-  /** Answers `readPages`. Null: the reader's thread ended before. */
+  /** Delivers the result of `readPages`. Null if the reader thread ended first. */
   pagesRead(ask: number, bytes: Uint8Array<ArrayBuffer> | null): void;
   slow(request: SlowRequest): void;
   /** Writes a line to the node's log. */
@@ -57,11 +57,11 @@ export interface ReaderPoolEvents {
   failed(reason: string): void;
 }
 
-/** Only a backup has tables. */
+/** Tells backups from statement requests. */
 export const isBackup = (work: ReadJob["work"]): work is BackupOrder => "tables" in work;
 
-/** Undefined stands for the first database. */
+/** Undefined stands for the default database. */
 export const databaseOf = ({ work }: ReadJob): string | undefined => (isBackup(work) ? work : work.options).database;
 
-/** A thread without a result for this time is stuck. The rest of its batch goes to other threads. */
+/** A thread that has produced no result for this long counts as stuck, and the rest of its batch goes to other threads. */
 export const stuckMs = 50;

@@ -14,24 +14,22 @@ import {
 } from "./read-job.ts";
 import { type ReaderSession, ReaderThread, type ReaderThreadParts, type SessionEvents } from "./reader-thread.ts";
 
-/** Requests in one message to a reader thread. More would save few messages and spread badly over the threads. */
+/** Maximum requests per message to a reader thread. Larger batches would save few messages and balance the load badly. */
 const batchMax = 64;
-/** The thread gets copies of the bodies. So a batch ends with the body that reaches this size. */
+/** Request bodies are copied to the thread, so a batch ends once they add up to this size. */
 const batchBytesMax = 1024 * 1024;
-/** After this time in which all threads are stuck, another one is started. It ends after `extraIdleMs` without work. */
+/** An extra thread starts when all threads have been stuck for this long. It exits after `extraIdleMs` without work. */
 const extraAfterMs = 150;
 const extraIdleMs = 30_000;
 
-/** Compares reads by the number of long reads that their databases have. */
+/** Orders reads by how many long reads their databases have. */
 type ReadOrder = (left: ReadJob, right: ReadJob) => number;
 
 /**
- * Spreads reads over reader threads. Reads wait until `dispatch`, or while all threads are busy, and go out in batches. If a
- * long read holds up a thread, other threads take over the rest of its batch. If long reads hold up all, another thread is
- * started. Cancel tokens limit the number of reads.
- *
- * The long reads of a named database may have as many threads as are free of long reads. A long read avoids threads with
- * transactions of other databases.
+ * Distributes reads over the reader threads. Reads are queued until `dispatch` finds an idle thread, and are sent in
+ * batches. If a long read blocks a thread, other threads take over the rest of its batch; if all are blocked, an extra
+ * thread starts. Cancel tokens bound the queue. For fairness, a named database's long reads may occupy only as many
+ * threads as remain free of long reads, and a long read avoids threads that hold sessions of other databases.
  */
 export class ReaderPool {
   readonly #timers: Timers;
@@ -41,7 +39,7 @@ export class ReaderPool {
   readonly #readers = new Map<number, ReaderThread>();
   readonly #queue: ReadJob[] = [];
   readonly #longReads: ReadJob[] = [];
-  /** Named databases that had all their threads at the last check, and their reads. */
+  /** Named databases that had used up their share of threads at the last check. Their reads wait in `#heldBack`. */
   readonly #greedy = new Set<string | undefined>();
   readonly #heldBack: ReadJob[] = [];
   #lastReader = 0;
@@ -65,7 +63,7 @@ export class ReaderPool {
     this.#parts = { workers: ports.workers, clock: ports.clock, cancelTokens, history, options, slowFunctions };
   }
 
-  /** Memory that all threads with SQLite share. */
+  /** The memory budget shared by all threads that run SQLite. */
   get memory(): SqlMemory {
     return this.#options.memory;
   }
@@ -74,14 +72,14 @@ export class ReaderPool {
     return this.#readers.size;
   }
 
-  /** Threads that run a batch or a stream. */
+  /** Number of threads that are running a batch or a stream. */
   get readersInUse(): number {
     let count = 0;
     for (const reader of this.#readers.values()) if (reader.state === "busy" || reader.streams.size > 0) count++;
     return count;
   }
 
-  /** Age of the oldest snapshot that a transaction or a long read uses; 0: there is none. */
+  /** Age of the oldest snapshot pinned by a session or a streamed read, or 0 if there is none. */
   get snapshotAgeMs(): number {
     const nowMs = this.#parts.clock.monotonicMs();
     let sinceMs = nowMs;
@@ -89,14 +87,14 @@ export class ReaderPool {
     return nowMs - sinceMs;
   }
 
-  /** Ends the transactions and long answers that hold back the checkpoint, if the index of pages would outgrow the memory. */
+  /** Aborts the sessions and streams whose old snapshots block the checkpoint, if the page index would outgrow its memory. */
   limitSnapshots(): void {
     const { history } = this.#parts;
     const oldest = history.oldestAffordable(this.memory.sizes.transactionPagesMax);
     if (oldest > history.base.index) for (const reader of this.#readers.values()) reader.breakOlderThan(oldest);
   }
 
-  /** Reads that no thread has yet. */
+  /** Number of reads not yet assigned to a thread. */
   get waiting(): number {
     return this.#queue.length + this.#longReads.length + this.#heldBack.length;
   }
@@ -112,7 +110,7 @@ export class ReaderPool {
     this.start();
     const idle: ReaderThread[] = [];
     for (const reader of this.#readers.values()) if (reader.state === "idle") idle.push(reader);
-    // Threads without streams are taken first, from the end: producing a chunk holds up a batch.
+    // Sort threads without streams to the end, where they are taken first, because producing a chunk delays a batch.
     if (idle.length > 1) idle.sort((left, right) => right.streams.size - left.streams.size);
     while (idle.length > 0 && this.#queue.length > 0) {
       const count = Math.min(batchMax, Math.ceil(this.#queue.length / idle.length));
@@ -136,7 +134,7 @@ export class ReaderPool {
     }
   }
 
-  /** Renews `#greedy`. Returns the number of threads that the long reads of each database have. */
+  /** Recomputes `#greedy`. Returns, per database, the number of threads occupied by its long reads. */
   #findGreedy(): Map<string | undefined, number> {
     const reads = [...this.#readers.values()].flatMap(({ longRead }) => longRead ?? []);
     const counts = new Map([...Map.groupBy(reads, databaseOf)].map(([database, { length }]) => [database, length]));
@@ -146,7 +144,7 @@ export class ReaderPool {
     return counts;
   }
 
-  /** Holds back the reads of greedy databases, and lets databases with few long reads go first. Returns that order. */
+  /** Holds back the reads of greedy databases, and puts databases with few long reads first. Returns that comparator. */
   #sortReads(): ReadOrder {
     const counts = this.#findGreedy();
     for (const database of this.#longReads.map(databaseOf)) counts.set(database, (counts.get(database) ?? 0) + 1);
@@ -171,7 +169,7 @@ export class ReaderPool {
     return this.#queue.splice(0, end);
   }
 
-  /** Stops a read. It still receives a result. */
+  /** Cancels a read. It still receives a result. */
   stop(read: ReadJob): void {
     this.#parts.cancelTokens.stop(read.cancelToken);
     read.lane = "long";
@@ -182,14 +180,14 @@ export class ReaderPool {
     for (const reader of this.#readers.values()) reader.cancelStream(read.id);
   }
 
-  /** The client has taken a chunk of the stream. */
+  /** Flow control: called when the client has consumed a chunk of the stream. */
   credit(id: RequestId): void {
     for (const reader of this.#readers.values()) reader.credit(id);
   }
 
   /**
-   * Opens a session for a transaction on the newest snapshot, in the thread with the fewest sessions. Uses an extra thread only if
-   * other databases hold up all ordinary ones. Null: the pool is closed.
+   * Opens a session on the newest snapshot, in the thread with the fewest sessions. Uses an extra thread only if other
+   * databases block all permanent ones. Returns null if the pool is closed.
    */
   openSession(events: SessionEvents, database?: string): ReaderSession | null {
     this.start();
@@ -203,7 +201,7 @@ export class ReaderPool {
     return thread.openSession(++this.#lastSession, events, database);
   }
 
-  /** Reads pages of the snapshot `at`, which stays pinned until `pagesRead` is called. False: no reader is ready. */
+  /** Reads pages of the snapshot `at`, which must stay pinned until `pagesRead`. Returns false if no reader is ready. */
   readPages(id: number, at: LogIndex, ask: PageRequest | PageList): boolean {
     this.start();
     let chosen: ReaderThread | null = null;
@@ -215,7 +213,7 @@ export class ReaderPool {
     return chosen !== null;
   }
 
-  /** Forgets versions of pages up to `base`. Call it before `FrameHistory.dropThrough`, since threads may lack older frames. */
+  /** Drops page versions up to `base`. Call it before `FrameHistory.dropThrough`, because threads may still lack older frames. */
   dropVersions(base: BaseShape): void {
     for (const reader of this.#readers.values()) reader.dropVersions(base);
   }
@@ -227,7 +225,7 @@ export class ReaderPool {
     this.#readers.clear();
   }
 
-  /** Starts the threads that run from now on, unless a read has started them. */
+  /** Starts the permanent threads, unless they are already running. */
   start(): void {
     if (this.#hasStarted || this.#closed) return;
     this.#hasStarted = true;
@@ -269,8 +267,8 @@ export class ReaderPool {
   }
 
   /**
-   * Takes back reads that stuck threads have not begun. If all threads are stuck, starts another one, so that new reads need
-   * not wait for its start. Until it is ready, one of the long reads yields.
+   * Periodic check. Reclaims the reads that stuck threads have not started. If all threads are stuck, starts an extra
+   * one ahead of demand, and preempts one of the long reads until it is ready.
    */
   #checkReaders(): void {
     const nowMs = this.#parts.clock.monotonicMs();
@@ -280,7 +278,7 @@ export class ReaderPool {
     let stuckForLong = 0;
     for (const [id, reader] of this.#readers) {
       const calls = reader.checkCalls();
-      // Transactions and long answers can't start again in another thread, so they wait.
+      // Sessions and streams can't restart in another thread, so a thread that has some is given more time.
       if (calls === "stuck" || (calls === "slow" && reader.sessions.size + reader.streams.size === 0)) {
         this.#replace(id, reader);
         continue;
@@ -316,18 +314,18 @@ export class ReaderPool {
     if (mustWatch) this.#watch();
   }
 
-  /** Most threads now. With little memory left only one is added, since long reads and fresh reads need one each. */
+  /** The current thread limit. When memory is scarce, allows one extra thread only: long and fresh reads need one each. */
   get #readersMax(): number {
     const { readersMin, readersMax, memory } = this.#options;
     return memory.isScarce ? Math.min(readersMin + 1, readersMax) : readersMax;
   }
 
-  /** Makes a stuck read yield to `next`: the youngest one of the database with the most long reads. */
+  /** Preempts a stuck read in favour of `next`. Picks the most recent read of the database with the most long reads. */
   #preempt(next: ReadJob, order: ReadOrder): void {
     let youngest: { readonly read: ReadJob; readonly sinceMs: number } | null = null;
     for (const reader of this.#readers.values()) {
       for (const read of reader.batch.values()) {
-        // One read at a time.
+        // Preempt only one read at a time.
         if (read.lane === "yielding") return;
         if (!mayYield(read) || (databaseOf(read) !== databaseOf(next) && order(read, next) <= 0)) continue;
         if (youngest === null || (order(read, youngest.read) || reader.lastActiveMs - youngest.sinceMs) > 0)
@@ -343,7 +341,7 @@ export class ReaderPool {
     this.#parts.cancelTokens.stop(read.cancelToken);
   }
 
-  /** Ends a thread in which a user's function doesn't return. Its reads start again, and call the function elsewhere. */
+  /** Terminates a thread that hangs in a user-defined function. Its reads restart, and call the function in another thread. */
   #replace(id: number, reader: ReaderThread): void {
     const reason = "reader thread ended: a function took too long in it";
     this.#events.log(reason);
@@ -374,7 +372,7 @@ export class ReaderPool {
     this.dispatch();
   }
 
-  /** Keeps functions of users out of all readers, because one may have ended its thread. Returns false if there were none left. */
+  /** Bans user-defined functions from all readers, because one may have killed its thread. False if there were none to ban. */
   #banFunctions(): boolean {
     const { slowFunctions } = this.#parts;
     if (slowFunctions === null) return false;

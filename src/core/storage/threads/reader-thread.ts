@@ -29,13 +29,13 @@ import {
 } from "./read-job.ts";
 import { startSqliteThread } from "./sqlite-thread.ts";
 
-/** Chunks of one stream that may be requested before the client has taken them. One if they are big. */
+/** Flow control window: chunks of a stream that may be requested ahead of the client. For big chunks the window is 1. */
 const streamWindow = 4;
 const bigChunkBytes = 1 << 20;
 
 /**
- * Requests of one named database's transactions that a thread gets at a time. It works in the order of its messages, so another
- * database's transaction waits for no more than these.
+ * Maximum session requests of one named database that a thread has in flight. A thread handles its messages in order,
+ * so this bounds how long another database's session has to wait.
  */
 const sessionRequestsMax = 2;
 
@@ -46,42 +46,42 @@ export interface ReaderThreadParts {
   readonly cancelTokens: CancelTokenPool;
   readonly history: FrameHistory;
   readonly options: Pick<ReaderPoolOptions, "data" | "memory">;
-  /** See `SharedCalls`. Null: there are no functions of users. */
+  /** See `SharedCalls`. Null if there are no user-defined functions. */
   readonly slowFunctions: Int32Array<SharedArrayBuffer> | null;
 }
 
-/** Reports of a reader thread. */
+/** Callbacks of a reader thread. */
 export interface ReaderThreadEvents extends Pick<ReaderPoolEvents, "ran" | "slow" | "pagesRead" | "failed"> {
-  /** Keeps the snapshot `at` readable. Returns the function that ends this. */
+  /** Keeps the snapshot `at` readable. Returns a function that unpins it. */
   pin(at: LogIndex): () => void;
-  /** The thread runs functions of users. Call `checkCalls` at regular intervals while it does. */
+  /** The thread has started calling user-defined functions. Call `checkCalls` periodically while it does. */
   calling(): void;
-  /** The thread can run a batch. */
+  /** The thread is ready for a batch. */
   idle(): void;
-  /** The read has stopped for others and must start again. */
+  /** The read was preempted and must be restarted. */
   yielded(read: ReadJob): void;
-  /** The thread needs no versions of pages up to `through`. */
+  /** The thread no longer needs page versions up to `through`. */
   released(through: LogIndex): void;
   exited(error: string | null): void;
 }
 
-/** Work of one database that can't move to another thread. */
+/** A session or stream, which is bound to its thread. */
 interface BoundWork {
   readonly database: string | undefined;
-  /** Monotonic time since which the thread owes an answer. Infinity: it owes none. */
+  /** Monotonic time since which a reply from the thread is outstanding, or Infinity if none is. */
   askedMs: number;
 }
 
 /** A response that the thread produces in chunks. */
 interface ReadStream extends BoundWork {
   readonly read: ReadJob;
-  /** Monotonic time of its beginning. */
+  /** Monotonic time at which the stream started. */
   readonly sinceMs: number;
   readonly at: LogIndex;
   readonly unpin: () => void;
-  /** Chunks that were requested and that the client has not taken. */
+  /** Chunks requested from the thread but not yet consumed by the client. */
   ahead: number;
-  /** Chunks that were requested and have not come. */
+  /** Chunks requested from the thread but not yet received. */
   owed: number;
   /** Size of the newest chunk. */
   chunkBytes: number;
@@ -89,34 +89,34 @@ interface ReadStream extends BoundWork {
 
 /** An open transaction in a reader thread. */
 export interface ReaderSession {
-  /** Sends an order. With `isNewest`, statements outside of the transaction see the newest snapshot from now on. */
+  /** Sends a command. With `isNewest`, statements outside of the transaction see the newest snapshot from now on. */
   order(order: SessionOrder, isNewest: boolean): void;
 }
 
 /** Receiver of a session's steps. */
 export interface SessionEvents {
   stepped(step: SessionStep): void;
-  /** The transaction can't go on: its thread has ended, or its snapshot is too old. */
+  /** The transaction can't continue, because its thread has ended or its snapshot is too old. */
   broken(reason: string): void;
 }
 
 interface OpenSession extends BoundWork {
   readonly events: SessionEvents;
-  /** Monotonic time since which it has a pin. */
+  /** Monotonic time since which the session has held a pin. */
   sinceMs: number;
   /** The snapshot of its oldest pin. */
   oldest: LogIndex;
-  /** The snapshot for its next order. */
+  /** The snapshot for its next command. */
   at: LogIndex;
-  /** Functions that end its pins. There are none between transactions. */
+  /** Functions that release its pins. Empty between transactions. */
   readonly pins: (() => void)[];
   /** True from its COMMIT until its next step. */
   isCommitting: boolean;
-  /** True once it was told to end. It may still read then. */
+  /** True once it was told to end. It may still be reading its snapshot. */
   isEnding: boolean;
 }
 
-/** A request that waits for earlier ones of its database (`sessionRequestsMax`). */
+/** A session request held back because its database has `sessionRequestsMax` in flight. */
 interface HeldRequest {
   readonly database: string;
   readonly order: SessionOrder;
@@ -125,7 +125,7 @@ interface HeldRequest {
 
 const snapshotTooOld = "snapshot too old: the node has no memory to keep it beside all that was written since";
 
-/** One reader thread, with the batch that it runs and the streams that it produces. */
+/** The main thread's handle for one reader thread. Tracks its batch, streams and sessions. */
 export class ReaderThread {
   /** Whether it was started because all others were stuck. */
   readonly isExtra: boolean;
@@ -137,16 +137,16 @@ export class ReaderThread {
   batch = new Map<RequestId, ReadJob>();
   readonly streams = new Map<RequestId, ReadStream>();
   readonly sessions = new Map<number, OpenSession>();
-  /** By session, oldest first. */
+  /** Keyed by session ID, oldest first. */
   readonly #held = new Map<number, HeldRequest>();
-  /** Calls of `readPages` that have no answer yet. */
+  /** IDs of the outstanding `readPages` calls. */
   readonly pageRequests = new Set<number>();
   state: "starting" | "idle" | "busy" | "terminated" = "starting";
   /** Frames up to here have been sent to the thread. */
   #framesThrough: LogIndex;
-  /** Snapshot of the batch, and the function that ends its pin. Null between batches. */
+  /** The current batch's snapshot and the function that unpins it. Null between batches. */
   #snapshot: { readonly at: LogIndex; readonly unpin: () => void } | null = null;
-  /** Time of the thread's last result, or at which it became idle. */
+  /** Monotonic time of the thread's last result, or of its last change between idle and busy. */
   lastActiveMs = 0;
 
   readonly #handlers: MessageHandlers<FromReader> = {
@@ -212,22 +212,22 @@ export class ReaderThread {
     });
   }
 
-  /** Monotonic time since which a transaction or a long read uses its snapshot. Infinity: there is none. */
+  /** Monotonic time since which the oldest session or stream has pinned its snapshot, or Infinity if there is none. */
   get snapshotSinceMs(): number {
-    // The oldest one comes first.
+    // The map is in insertion order, so the first stream is the oldest.
     const [stream] = this.streams.values();
     let oldestMs = stream?.sinceMs ?? Infinity;
     for (const { pins, sinceMs } of this.sessions.values()) if (pins.length > 0) oldestMs = Math.min(oldestMs, sinceMs);
     return oldestMs;
   }
 
-  /** The read that keeps the thread for long, if there is one. */
+  /** The long-running read that occupies the thread, if any. */
   get longRead(): ReadJob | undefined {
     const [read] = this.batch.values();
     return read?.lane === "long" || this.#parts.clock.monotonicMs() - this.lastActiveMs >= stuckMs ? read : undefined;
   }
 
-  /** Returns whether long work of another database keeps the thread. The thread works in the order of its messages. */
+  /** Whether long-running work of another database blocks the thread, which handles its messages in order. */
   isKeptFrom(database: string | undefined): boolean {
     const read = this.longRead;
     let oldest: BoundWork = read
@@ -238,7 +238,7 @@ export class ReaderThread {
     return oldest.database !== database;
   }
 
-  /** Returns whether the thread has a session of another database than the read's. With `askedMs` it must have waited since then. */
+  /** Whether the thread has a session of a database other than the read's. With `askedMs`, only one waiting since then counts. */
   hasOtherSession(read: ReadJob, askedMs = Infinity): boolean {
     return [...this.sessions.values()].some((one) => one.database !== databaseOf(read) && one.askedMs <= askedMs);
   }
@@ -290,7 +290,7 @@ export class ReaderThread {
     return owed < sessionRequestsMax;
   }
 
-  /** Sends the oldest requests that a database has waiting, as far as the thread takes them. */
+  /** Sends a database's held requests, oldest first, up to `sessionRequestsMax`. */
   #sendHeld(answered: string | undefined): void {
     for (const [id, { database, order, isNewest }] of this.#held) {
       if (database !== answered) continue;
@@ -317,10 +317,10 @@ export class ReaderThread {
       if (!isBackup(work)) requests.push(cancelToken === work.cancelToken ? work : { ...work, cancelToken });
       else this.#handle.post({ type: "backup", frames, at, id, cancelToken, order: work });
     }
-    // A map that is used again would keep the reads of earlier batches alive: see `IdMap`.
+    // Use a new map, because a reused one would keep earlier batches from being garbage collected (see `IdMap`).
     this.batch = new Map(reads.map((read) => [read.id, read]));
     if (requests.length === 0) return;
-    // A read may have to start again in another thread, so this one gets copies. Cloning a long body would make two.
+    // Send copies, because a read may have to restart in another thread. Structured cloning would copy a long body twice.
     const { packed } = packRequests(requests);
     const longBodies = packed.longBodies.map((body) => body.slice());
     this.#handle.post(
@@ -329,7 +329,7 @@ export class ReaderThread {
     );
   }
 
-  /** Removes the reads that the thread has not begun from its batch, and returns them. */
+  /** Reclaims and returns the reads of the batch that the thread has not started. */
   takeBack(): readonly ReadJob[] {
     const { cancelTokens } = this.#parts;
     const taken: ReadJob[] = [];
@@ -342,7 +342,7 @@ export class ReaderThread {
     return taken;
   }
 
-  /** Removes all reads of its batch, and returns those that have to start again. Call it after `terminate`. */
+  /** Empties the batch and returns the reads that must be restarted. Call it after `terminate`. */
   takeUnfinished(): readonly ReadJob[] {
     const { cancelTokens } = this.#parts;
     const unfinished: ReadJob[] = [];
@@ -370,12 +370,12 @@ export class ReaderThread {
     this.#handle.post({ type: "snapshot-ask", frames: this.#newFrames(), at, id, ask });
   }
 
-  /** Tells the thread that the database file has all versions of pages up to `base`. */
+  /** Tells the thread that the database file now contains all page versions up to `base`. */
   dropVersions(base: BaseShape): void {
     this.#handle.post({ type: "drop-versions", frames: this.#newFrames(), base });
   }
 
-  /** The client has taken a chunk of the stream. */
+  /** Flow control: called when the client has consumed a chunk of the stream. */
   credit(id: RequestId): void {
     const stream = this.streams.get(id);
     if (stream === undefined) return;
@@ -393,7 +393,7 @@ export class ReaderThread {
     this.#handle.terminate();
   }
 
-  /** Breaks off the streams and transactions whose snapshots are older than `index`. */
+  /** Aborts the streams and sessions whose snapshots are older than `index`. */
   breakOlderThan(index: LogIndex): void {
     for (const [id, { at }] of this.streams) if (at < index) this.#handle.post({ type: "cancel-stream", id });
     for (const { oldest, pins, isCommitting, isEnding, events } of this.sessions.values())
@@ -412,7 +412,7 @@ export class ReaderThread {
     for (const id of this.pageRequests) this.#events.pagesRead(id, null);
   }
 
-  /** Forgets a stream, and returns its read. Returns null if it has ended before. */
+  /** Removes a stream and returns its read, or null if it has already ended. */
   #endStream(id: RequestId): ReadJob | null {
     const stream = this.streams.get(id);
     this.streams.delete(id);
@@ -422,11 +422,11 @@ export class ReaderThread {
 
   #settle(result: UnpackedResult): void {
     const read = this.batch.get(result.id);
-    // The read was taken back.
+    // The read was reclaimed by `takeBack`.
     if (read === undefined) return;
     this.batch.delete(result.id);
     if (read.lane === "yielding" && (result.type === "stopped" || result.type === "stream")) {
-      // The stream began before the thread saw that it should stop, and will not continue.
+      // The stream started before the thread noticed the preemption, so cancel it.
       if (result.type === "stream") this.#handle.post({ type: "cancel-stream", id: read.id });
       this.#events.yielded(read);
     } else if (result.type === "stream") this.#beginStream(read, result);
@@ -465,7 +465,7 @@ export class ReaderThread {
     this.#snapshot = null;
   }
 
-  /** Frames that the thread has not received. */
+  /** Returns the frames that the thread has not received yet, and marks them as sent. */
   #newFrames(): readonly EntryFrames[] {
     const { history } = this.#parts;
     if (this.#framesThrough === history.newest) return [];

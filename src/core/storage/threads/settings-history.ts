@@ -3,7 +3,7 @@ import { type ClusterSettings, firstSettings, hasSettings, type SettingsEntry, s
 
 /** The cluster's settings according to this node's log. */
 export class SettingsHistory {
-  /** The newest committed entry. Null: the log has none, and the settings are the first ones. */
+  /** The newest committed settings entry. Null if the log has none, in which case the initial settings apply. */
   #committed: SettingsEntry | null = null;
   #current = firstSettings;
   /** Entries that are not committed yet, ascending. */
@@ -21,18 +21,18 @@ export class SettingsHistory {
     return this.#current;
   }
 
-  /** The newest settings in the log. A new leader is going to commit them. */
+  /** The newest settings in the log, committed or not. A new leader will commit them. */
   get newest(): ClusterSettings {
     const entry = this.#ahead.at(-1);
     return entry === undefined ? this.#current : settingsOf(entry);
   }
 
-  /** Whether nodes that receive this log must know settings entries. Uncommitted ones count. */
+  /** Whether nodes that replicate this log must support settings entries. Uncommitted entries count. */
   get isUsed(): boolean {
     return this.#committed !== null || this.#ahead.length > 0;
   }
 
-  /** Whether nodes that receive this log must know named databases. Uncommitted entries count. */
+  /** Whether nodes that replicate this log must support named databases. Uncommitted entries count. */
   get mayHaveDatabases(): boolean {
     return this.#current.databases ?? this.#ahead.some((entry) => settingsOf(entry).databases);
   }
@@ -42,18 +42,18 @@ export class SettingsHistory {
     return this.#ahead.length === 0;
   }
 
-  /** Calls `watcher` after each change of `current`. Returns the function that ends this. */
+  /** Calls `watcher` after each change of `current`. Returns a function that unsubscribes. */
   watch(watcher: () => void): () => void {
     this.#watchers.add(watcher);
     return () => this.#watchers.delete(watcher);
   }
 
-  /** Adds entries that are in the log. Reports about truncated ones must not come here. */
+  /** Adds entries that were appended to the log. The caller must filter out reports about entries truncated since. */
   logged(entries: readonly SettingsEntry[]): void {
     if (entries.length > 0) this.#ahead = [...this.#ahead, ...entries];
   }
 
-  /** Forgets the entries from `from` on, which leave the log. */
+  /** Drops the entries from `from` on, because the log is being truncated. */
   cut(from: LogIndex): void {
     if (this.#ahead.length > 0) this.#ahead = this.#ahead.filter(({ index }) => index < from);
   }
@@ -65,13 +65,13 @@ export class SettingsHistory {
     this.#set(newest);
   }
 
-  /** Handles a snapshot that replaces the log. `settings` are in force there. */
+  /** Called when a snapshot replaces the log. `settings` are those in effect at the snapshot. */
   restart(settings: SettingsEntry | null): void {
     this.#ahead = [];
     this.#set(settings);
   }
 
-  /** Handles a log that now begins after `index`. Settings that were all taken back are forgotten with their entry. */
+  /** Called when the log is compacted through `index`. An entry that only resets all settings is then forgotten. */
   dropThrough(index: LogIndex): void {
     const committed = this.#committed;
     if (committed !== null && committed.index <= index && !hasSettings(committed)) this.#committed = null;

@@ -7,62 +7,62 @@ import { type InlineRequest, mayBeShortRead } from "../work/mod.ts";
 import type { FrameHistory } from "./frame-history.ts";
 import { InlineBudget } from "./inline-budget.ts";
 
-/** The used part of `InlineReader`. */
+/** The part of `InlineReader` that this file uses. */
 export type InlineReadWorker = Pick<InlineReader, "add" | "restart" | "dropThrough" | "read" | "query" | "close">;
 
-/** The surroundings of short reads in one thread. */
+/** The dependencies of one thread's short reads. */
 export interface ShortReadsParts {
   readonly history: Pick<FrameHistory, "base" | "newest" | "since">;
-  /** Time for all short reads of one turn of the event loop. */
+  /** Time budget for all short reads in one event loop iteration. */
   readonly turnMs: number;
-  /** Loads SQLite and the reader's program into this thread. Null: the thread runs no SQL. */
+  /** Loads SQLite and the inline reader into this thread. Null if the thread must not run SQL. */
   readonly load: (() => Promise<(base: BaseShape) => InlineReadWorker>) | null;
-  /** The reader has versions of pages from after `through` on, until `left`. */
+  /** Registers the reader as needing the page versions after `through`, until `left` is called. */
   joined(through: LogIndex): void;
   left(): void;
-  /** The reader needs no versions of pages up to `through`. */
+  /** The reader no longer needs page versions up to `through`. */
   released(through: LogIndex): void;
   /** Data may be wrong, so the node cannot continue. */
   failed(reason: string): void;
 }
 
-/** Receives the answer to a read. Null: a reader thread has to run it. */
+/** Receives the result of a read, or null if a reader thread has to run it. */
 type Answered = (answer: JsonReply | null) => void;
 
-/** Time for one read. */
+/** Time limit of one read. */
 const readMs = 1;
-/** Reads before the reader is loaded. Loading takes some 40 ms and 5 to 10 MB, too much for a node with few reads. */
+/** The reader is loaded only after this many reads, because it costs about 40 ms and 5 to 10 MB, which a quiet node can save. */
 const readsBeforeLoad = 8;
-/** Factor by which that number grows after each crash. */
+/** The number of reads needed grows by this factor after each crash. */
 const readsFactor = 8;
-/** Pages of new commits that may be indexed at once, which takes 1 to 2 ms. */
+/** Maximum pages of new commits to index before one read, which takes 1 to 2 ms. */
 const newPagesMax = 2_000;
-/** The same for a single commit, which takes some ms. After a bigger one, all reads go to threads until the next checkpoint. */
+/** The same limit for a single commit, which takes a few ms. After a larger one, reads use threads until the next checkpoint. */
 const commitPagesMax = 20_000;
 
 /**
- * Runs short reads on the newest snapshot, in the thread that has their requests. Such a read takes less time than another thread
- * needs to wake up.
+ * Runs short reads on the newest snapshot, in the thread that received the request. Such a read takes less time than
+ * waking up another thread.
  */
 export class ShortReads {
   readonly #ports: Pick<RuntimePorts, "clock" | "timers">;
   readonly #parts: ShortReadsParts;
   #state: "unused" | "loading" | "ready" | "closed" = "unused";
-  /** Resolves once the reader is loaded, or can't be. */
+  /** Resolves once the reader has loaded or failed to load. */
   #loaded: Promise<void> = Promise.resolve();
   #reader: InlineReadWorker | null = null;
-  /** Short reads that came before the reader was loaded. */
+  /** Number of short reads that arrived before the reader was loaded. */
   #readsBefore = 0;
   #readsNeeded = readsBeforeLoad;
   /** The reader has the frames of all entries up to here. */
   #framesThrough: LogIndex;
   readonly #budget = new InlineBudget();
-  /** Reads that wait for the end of this turn. */
+  /** Reads deferred to the end of this event loop iteration. */
   #waiting: { readonly work: InlineRequest; readonly answered: Answered }[] = [];
-  /** Number of reads that `add` has had in this turn, and in the last one that had any. */
+  /** Number of `add` calls in this event loop iteration, and in the last iteration that had any. */
   #turnReads = 0;
   #lastTurnReads = 0;
-  /** Time that is left for reads in this turn. Null: no read has come in it. */
+  /** Remaining time budget of this event loop iteration. Null until its first read. */
   #leftMs: number | null = null;
 
   constructor(ports: Pick<RuntimePorts, "clock" | "timers">, parts: ShortReadsParts) {
@@ -72,8 +72,8 @@ export class ShortReads {
   }
 
   /**
-   * Runs a read at the end of this turn, with all others. One by one they cost twice the time, because each answer wakes a client.
-   * The read of a lone client runs at once.
+   * Defers a read to the end of this event loop iteration. Running reads one by one would take twice as long, because
+   * each response wakes a client. If there seems to be only one client, its read runs immediately.
    */
   add(work: InlineRequest, answered: Answered): void {
     const isLone = ++this.#turnReads === 1 && this.#lastTurnReads <= 1;
@@ -82,7 +82,7 @@ export class ShortReads {
     else this.#waiting.push({ work, answered });
   }
 
-  /** Runs a read at once. Null: a reader thread has to run it. */
+  /** Runs a read immediately. Returns null if a reader thread has to run it. */
   read(work: InlineRequest): JsonReply | null {
     if (!mayBeShortRead(work) || work.options.transaction) return null;
     const reader = this.#reader;
@@ -94,7 +94,7 @@ export class ShortReads {
     const leftMs = this.#beginTurn();
     const startedMs = clock.monotonicMs();
     if (leftMs <= 0 || this.#budget.isExceeded(startedMs)) return null;
-    // A failed attempt uses up the time of this turn.
+    // A failed attempt uses up this iteration's time budget.
     this.#leftMs = 0;
     try {
       if (!this.#addFrames(reader)) return null;
@@ -110,14 +110,14 @@ export class ShortReads {
     return null;
   }
 
-  /** Returns the time that is left in this turn. */
+  /** Returns the remaining time budget of this event loop iteration. */
   #beginTurn(): number {
     if (this.#leftMs === null) this.#ports.timers.soon(this.#endTurn);
     this.#leftMs ??= this.#parts.turnMs;
     return this.#leftMs;
   }
 
-  /** Runs the reads that wait for the end of this turn. */
+  /** Runs the reads that were deferred to the end of this event loop iteration. */
   runWaiting(): void {
     for (const { work, answered } of this.#waiting) answered(this.read(work));
     this.#waiting = [];
@@ -136,7 +136,7 @@ export class ShortReads {
     return this.#loaded;
   }
 
-  /** Answers a read at once (`DirectRunner`). Null: it must go to a thread. */
+  /** Runs a direct read immediately (see `DirectRunner`). Returns null if a reader thread has to run it. */
   query(sql: string, values: readonly unknown[], limitMs: number): DirectRow[] | null {
     const reader = this.#reader;
     if (reader === null) return null;
@@ -148,7 +148,7 @@ export class ShortReads {
     }
   }
 
-  /** Forgets versions of pages up to `base`, which the database file has. */
+  /** Drops page versions up to `base`, which the database file now contains. */
   dropVersions(base: BaseShape): void {
     if (this.#reader === null) return;
     if (this.#addFrames(this.#reader) && this.#framesThrough >= base.index) this.#reader.dropThrough(base.index);
@@ -178,12 +178,12 @@ export class ShortReads {
         this.#framesThrough = base.index;
         this.#parts.joined(base.index);
       },
-      // The reader threads do without it.
+      // If loading fails, the reader threads handle all reads.
       () => this.close(),
     );
   }
 
-  /** Adds the frames of new commits. Returns false if there are too many, so that the reader is not up to date. */
+  /** Indexes the frames of new commits. Returns false if there were too many, so that the reader is still behind. */
   #addFrames(reader: InlineReadWorker): boolean {
     const { history } = this.#parts;
     const { newest } = history;
@@ -203,7 +203,7 @@ export class ShortReads {
     return isAll;
   }
 
-  /** Ends the reader after a crash. The threads do without it until there is another one, unless data may be wrong. */
+  /** Discards a crashed reader; reader threads take over until it is reloaded. A failed assertion stops the node instead. */
   #abandon(error: unknown): void {
     this.close();
     if (error instanceof AssertionError) {

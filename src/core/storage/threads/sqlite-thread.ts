@@ -8,8 +8,8 @@ interface ThreadEvents<Message> {
 }
 
 /**
- * Starts a thread with SQLite. Functions of users' JavaScript modules run in a second thread, which starts on request
- * (`StartScripts`) and ends with the first.
+ * Starts a thread that runs SQLite. User-defined JavaScript functions run in a companion thread, which starts on demand
+ * (`StartScripts`) and ends together with it.
  */
 export function startSqliteThread<Message extends { readonly type: string }>(
   workers: Workers,

@@ -3,19 +3,19 @@ import { type Histogram, type Metrics, type Registry, secondsBounds } from "../.
 import type { Clock } from "../../ports/mod.ts";
 import { type FromBackground, type FromEngine, type RunCounts, resultsIn, type ToBackground } from "../work/mod.ts";
 
-/** Time without a finished group after which the writer counts as stalled. It is above the 5 s that a bound user gets by default. */
+/** The writer counts as stalled if no group finishes for this long. It exceeds the default 5 s timeout of a bound user. */
 const stalledMs = 6_000;
 
 /**
- * Notices when the engine thread finishes no group of writes: a statement without a time limit runs on, or the disk hangs. All
- * other writes of the cluster wait meanwhile.
+ * Detects that the engine thread has stopped finishing write groups, because a statement without a timeout keeps
+ * running or the disk hangs. All other writes in the cluster are blocked meanwhile.
  */
 class WriterWatch {
   readonly #clock: Clock;
   readonly #log: (text: string) => void;
   /** Tickets of the groups that the engine has not finished, oldest first. */
   readonly #tickets: number[] = [];
-  /** Monotonic time at which the engine could begin the oldest of them. */
+  /** Monotonic time at which the engine was free to start the oldest unfinished group. */
   #sinceMs = 0;
   #isLogged = false;
 
@@ -46,7 +46,7 @@ class WriterWatch {
     this.#sinceMs = this.#clock.monotonicMs();
   }
 
-  /** Logs a stall once. Call it at regular intervals while requests are in progress. */
+  /** Logs each stall once. Call it periodically while requests are in flight. */
   check(): void {
     if (this.#isLogged || !this.isStalled) return;
     this.#isLogged = true;
@@ -57,12 +57,12 @@ class WriterWatch {
   }
 }
 
-/** Requests in a group. */
+/** Histogram buckets for the number of requests in a group. */
 const requestsBounds = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512];
 
 /** Metrics of the storage threads, taken from their messages. */
 export class StorageMetrics {
-  /** Requests that were written since the start. */
+  /** Write requests executed since startup. */
   writes = 0;
   readonly writer: WriterWatch;
   readonly #clock: Clock;
@@ -97,7 +97,7 @@ export class StorageMetrics {
     const { store } = this.#metrics;
     switch (message.type) {
       case "recovered":
-        // The database file is used as it is, whatever its size.
+        // Counts as a skipped restore, because the database file is used in place, whatever its size.
         if (message.checkpointIndex > 0) store.num_restores_start_skipped++;
         break;
       case "executed": {
@@ -121,7 +121,7 @@ export class StorageMetrics {
   /** Adds statements that a thread has run. */
   ran(counts: RunCounts): void {
     const { db } = this.#metrics;
-    // Each write comes here, and `Object.entries` takes 50 times as long.
+    // This runs for every write, and `Object.entries` would take 50 times as long.
     for (const name in counts) db[name as keyof RunCounts] += counts[name as keyof RunCounts];
   }
 

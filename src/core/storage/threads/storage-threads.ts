@@ -20,7 +20,7 @@ import { InlineWrites, type InlineWritesEvents, type LoadInlineWriter } from "./
 import { startSqliteThread } from "./sqlite-thread.ts";
 import type { StorageMetrics } from "./storage-metrics.ts";
 
-/** Time for the engine thread to answer a ping. Any statement that can be stopped has ended by then. */
+/** Timeout for the engine thread's reply to a ping. Any statement that can be interrupted has ended by then. */
 const pingMsMax = 10_000;
 
 const heavyWorkEnds: ReadonlySet<FromBackground["type"]> = new Set<FromBackground["type"]>([
@@ -30,15 +30,15 @@ const heavyWorkEnds: ReadonlySet<FromBackground["type"]> = new Set<FromBackgroun
   "spare-failed",
 ]);
 
-/** Messages for files that a node needs only once its log has grown, or its disk is full. */
+/** Messages that preallocate files, which a node needs only once its log has grown or its disk is full. */
 const preparations: ReadonlySet<ToBackground["type"]> = new Set<ToBackground["type"]>(["make-spare", "make-reserve"]);
-/** After this much log since the start, the next segment is needed soon. */
+/** Once this much has been logged since startup, the next segment will be needed soon. */
 const quietLogBytes = 256 * 1024;
 
-/** Number of the inline writer among the readers of the log. Reader threads have numbers from 1. */
+/** The inline writer's ID among the readers of the log. Reader threads are numbered from 1. */
 const inlineWriter = -1;
 
-/** The used ports of the runtime. */
+/** The runtime ports that inline writes need. */
 type InlinePorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files">;
 
 /** The node that owns the log. */
@@ -48,7 +48,7 @@ interface InlineContext {
   dispatch(event: NodeEvent): void;
 }
 
-/** Handlers for the messages that concern more than the two threads, and reports. */
+/** Handlers for the thread messages that `StorageThreads` does not handle itself, and other callbacks. */
 export interface StorageThreadsEvents {
   readonly fromEngine: Omit<MessageHandlers<FromEngine>, "write-lease" | "want-spare" | "pong">;
   readonly fromBackground: Omit<MessageHandlers<FromBackground>, "spare-made" | "spare-failed">;
@@ -56,9 +56,9 @@ export interface StorageThreadsEvents {
   exited(thread: "engine" | "background", error: string | null): void;
 }
 
-/** The engine thread and the background thread, and the messages between them. */
+/** Owns the engine thread and the background thread, and routes their messages. */
 export class StorageThreads {
-  /** Memory that all threads with SQLite share. */
+  /** The memory budget shared by all threads that run SQLite. */
   readonly memory: SqlMemory;
   readonly #workers: Workers;
   readonly #engineData: Omit<EngineData, "appendsPosted" | "memory">;
@@ -69,7 +69,7 @@ export class StorageThreads {
   readonly #metrics: StorageMetrics;
   readonly #engine: WorkerHandle;
   readonly #appendsPosted = createAppendsPosted();
-  /** Null until its first message. */
+  /** Started lazily, with the first message for it. */
   #background: WorkerHandle | null = null;
   /** Null until `enableInlineWrites`. */
   inline: InlineWrites | null = null;
@@ -77,7 +77,7 @@ export class StorageThreads {
   /** Messages that wait for `startBackground`. Null afterwards. */
   #heldMessages: ToBackground[] | null = [];
   #isOpen = false;
-  /** Log since the start. */
+  /** Bytes logged since startup. */
   #loggedBytes = 0;
 
   /** Starts the engine thread. */
@@ -125,7 +125,7 @@ export class StorageThreads {
     this.inline?.posted(message);
   }
 
-  /** Allows short writes on the main thread, once `writesBefore` of them have come in a row. */
+  /** Allows short writes to run on the main thread, after `writesBefore` of them in a row. */
   enableInlineWrites(ports: InlinePorts, node: InlineContext, writesBefore: number): void {
     const load: LoadInlineWriter = (post) =>
       loadInlineWriter({ ...this.#engineData, memory: this.memory.share() }, ports, post);
@@ -155,25 +155,25 @@ export class StorageThreads {
     this.#background.post(message, transfer);
   }
 
-  /** Allows background work, which would have delayed the opening of the node. Preparations still wait. */
+  /** Allows the background work that was deferred so as not to slow down startup. Preallocation still waits. */
   opened(): void {
     this.#isOpen = true;
     if (this.#heldMessages?.some(({ type }) => !preparations.has(type)) === true) this.startBackground();
   }
 
-  /** Starts the background work that has waited. */
+  /** Starts all deferred background work. */
   startBackground(): void {
     const held = this.#heldMessages ?? [];
     this.#heldMessages = null;
     for (const message of held) this.toBackground(message);
   }
 
-  /** Sets room aside for a full disk. */
+  /** Preallocates the reserve file, which lets the log continue when the disk is full. */
   makeReserve(): void {
     this.toBackground({ type: "make-reserve", sizeBytes: this.#engineData.segmentBytes });
   }
 
-  /** Calls `lost` if the engine thread does not respond, because of a statement that cannot be stopped. */
+  /** Calls `lost` if the engine thread does not respond, because it is stuck in a statement that can't be interrupted. */
   checkEngine(timers: Timers, lost: () => void): void {
     this.toEngine({ type: "ping" });
     this.#cancelPing = timers.after(pingMsMax, () => {
@@ -196,7 +196,7 @@ export class StorageThreads {
     }
   }
 
-  /** Handles a message from the engine thread, or from an inline write in its place. */
+  /** Handles a message from the engine thread, or from the inline writer acting for it. */
   #fromEngine(message: FromEngine): void {
     this.#metrics.fromEngine(message);
     if (message.type === "executed" || message.type === "appended") {
