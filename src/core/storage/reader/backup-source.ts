@@ -21,7 +21,7 @@ function pageStream(pages: PageSource, journalVersion: 1 | 2, release: () => voi
       const { pageSize, pageCount } = pages;
       const first = nextPgno;
       nextPgno = Math.min(pageCount + 1, first + Math.max(1, Math.floor(bytesMax / pageSize)));
-      // A database without any write has no page. An empty file would look like a failed download.
+      // A database that was never written has no pages, and an empty file would look like a failed download.
       const bytes = pageCount === 0 ? emptyFirstPage(pageSize) : new Uint8Array((nextPgno - first) * pageSize);
       if (pageCount > 0) pages.readPages(first, bytes);
       if (first === 1) setJournalVersion(bytes, journalVersion);
@@ -61,12 +61,12 @@ export class ScratchPages extends OverlaidPages {
   }
 }
 
-/** Checks of the limit for which a dump's row may go on after its time. Time alone is no proof, because the process may have been paused. */
+/** A dump's row is aborted only after this many overdue checks. Time alone is not enough, because the process may have been paused. */
 const lateChecksMax = 30;
 
-/** The tools for a vacuumed copy. */
+/** What a vacuumed backup needs. */
 interface VacuumTools {
-  /** An instance for this copy alone. VACUUM's WASM memory is freed only with its instance. */
+  /** A dedicated instance, because the WASM memory that VACUUM uses is only freed with the instance. */
   readonly sqlite: Sqlite;
   readonly files: Files;
   /** Path of the copy while it is sent. */
@@ -74,8 +74,8 @@ interface VacuumTools {
 }
 
 /**
- * Starts a backup, with `tools` a vacuumed one. It uses the connection until its `close`. Returns null if there is no such
- * database. The error is SQLite's, also if the disk has no room for a vacuumed copy. Throws FileError.
+ * Starts a backup, which is vacuumed if `tools` is given. The connection is in use until the backup is closed. Returns null
+ * if the database does not exist, and SQLite's error on failure, including a full disk during VACUUM. Throws FileError.
  */
 export function openBackup(
   snapshot: SnapshotConnection,
@@ -106,7 +106,7 @@ export function openBackup(
   return done({ next, close: release });
 }
 
-/** A dump may take any time, but a row of a virtual table only the database's `timeout_ms`, because its thread serves others, too. */
+/** A dump has no timeout, but each row of a virtual table is limited to the database's `timeout_ms`, because the thread is shared. */
 function openDump({ connection, limits }: ShownDatabase, tables: readonly string[], limit: RequestLimit): ChunkSource {
   const dump = new SqlDump(connection, tables);
   let dueMs = 0;

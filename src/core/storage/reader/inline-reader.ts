@@ -11,25 +11,25 @@ import { DeadlineExceeded, KnownSlowStatements, RunCounter, type RunCounts, Stat
 import { ReaderView, type SnapshotConnection, SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
 const resultBytesMax = 64 * 1024;
-/** Time for a read that opens a connection, because SQLite reads the whole schema then. */
+/** Time limit for a read that has to open the connection, which makes SQLite read the whole schema. */
 const openingMs = 20;
-/** Checks of the limit below which a late read counts as short: the disk or the system has taken its time. */
+/** A read that is overdue after fewer deadline checks than this still counts as short: the disk or the OS caused the delay. */
 const questionsMin = 20;
-/** Checks of the limit that never stop a direct read: some ms of work. */
+/** The first deadline checks never stop a direct read. This many correspond to a few milliseconds of work. */
 const directQuestionsMin = 200;
 
 export interface InlineReaderOptions extends StatementSettings {
-  /** Counters for the requests that it answers. */
+  /** The statement counters that this reader increments. */
   readonly counts: RunCounts;
-  /** Lets a read that does little work finish, even if the disk or other processes have taken its time. */
+  /** Lets a read that does little work finish, even if the disk or other processes have made it overdue. */
   readonly isPatient?: boolean;
 }
 
 export type InlineResult = JsonReply | Move<"thread">;
 
 /**
- * Runs short reads in the thread that has their requests. It tries only reads that are surely short, stops them at their deadline, and
- * returns only successful results. A reader thread repeats everything else.
+ * Runs short reads in the thread that received the request. It only attempts reads that are expected to be short, stops
+ * them at their deadline, and only returns successful results. Everything else is retried on a reader thread.
  */
 export class InlineReader extends ReaderView {
   readonly #limit: StatementDeadline;
@@ -39,9 +39,9 @@ export class InlineReader extends ReaderView {
   readonly #connections: SnapshotConnections;
   /** Connections for direct reads, which are not limited to short statements. */
   readonly #directConnections: SnapshotConnections;
-  /** The connection that stays taken between direct reads, which saves 1 % of their time. Null until the next direct read. */
+  /** Stays checked out between direct reads, which saves 1 % of their time. Null until the next direct read. */
   #directOpen: SnapshotConnection | null = null;
-  /** Checks of the limit that never stop a short read. */
+  /** Number of initial deadline checks that never stop a short read. */
   readonly #unstopped: number;
 
   constructor(sqlite: Sqlite, parts: InlineReaderOptions & FolderPorts & Pick<SqliteData, "memory">, base: BaseShape) {
@@ -54,11 +54,11 @@ export class InlineReader extends ReaderView {
     const { onPageRead } = this.#limit;
     const cacheBytes = parts.memory.sizes.shortCacheBytes;
     this.#connections = new SnapshotConnections(this, SnapshotPages, 1, { cacheBytes, isShort: true, onPageRead });
-    // Direct reads keep foreign keys (`foreignKeysOf`), which `PRAGMA foreign_keys` shows.
+    // Direct reads have foreign keys on (see `foreignKeysOf`), which is visible through `PRAGMA foreign_keys`.
     this.#directConnections = new SnapshotConnections(this, SnapshotPages, 1, { foreignKeys: true, onPageRead });
   }
 
-  /** Starts again with `base` and without frames. */
+  /** Resets the reader to the database file `base`, with an empty page index. */
   restart(base: BaseShape): void {
     const { files, folder, hasher } = this.parts;
     this.renew();
@@ -70,10 +70,7 @@ export class InlineReader extends ReaderView {
     this.versions.dropThrough(index);
   }
 
-  /**
-   * Reads the snapshot `at` until `dueMs` by the clock. After an error this reader can't be used any more, but the node
-   * goes on.
-   */
+  /** Reads the snapshot `at`, with the monotonic deadline `dueMs`. If it throws, this reader is unusable but the node continues. */
   read(at: LogIndex, { endpoint, format, body, options }: InlineRequest, dueMs: number): InlineResult {
     const parsed = parseBody(format, body);
     if (!parsed.ok || (endpoint !== "query" && endpoint !== "request")) return move("thread");
@@ -87,7 +84,7 @@ export class InlineReader extends ReaderView {
       snapshot = this.#connections.take(at);
       const shown = snapshot && showDatabase(snapshot, options);
       if (shown === null) return move("thread");
-      // Opening the connection has taken time of its own.
+      // Extend the deadline by the time spent opening the connection.
       this.#limit.begin(clock.monotonicMs() - beganMs + dueMs, this.#unstopped);
       const run = shown.runner.startRead(endpoint, parsed.value, options, this.#limit);
       if (!("to" in run)) {
@@ -101,12 +98,12 @@ export class InlineReader extends ReaderView {
         }
       }
     } catch (error) {
-      // A named database may have pages that are too long for this connection, and that must not end the reader for all.
+      // A named database's pages may exceed this connection's length limit, which must not disable the reader for other databases.
       const isUnusable = error instanceof UnusableDatabase;
       if (!(error instanceof DeadlineExceeded || isUnusable)) throw error;
       this.#connections.beginEra();
     } finally {
-      // SQLite may have read only a part of the schema or of its statistics.
+      // After an interrupt, SQLite may have loaded only part of the schema or its statistics.
       if (this.#limit.hasStopped) this.#connections.beginEra();
       if (snapshot !== null) this.#connections.give(snapshot);
     }
@@ -130,7 +127,7 @@ export class InlineReader extends ReaderView {
     }
     if (this.#limit.hasStopped) {
       this.#direct.refuse(sql);
-      // SQLite may have read only a part of the schema.
+      // After an interrupt, SQLite may have loaded only part of the schema.
       this.#closeDirect();
     }
     if (rows !== null) this.#counter.add("query", false, 1);

@@ -2,6 +2,6 @@
 export type { DirectRow } from "../../sql/results/mod.ts";
 export type { InlineReader, InlineReaderOptions } from "./inline-reader.ts";
 
-// Each thread loads only its own program.
+// Imported lazily, so that each thread loads only its own code.
 export const importReaderWorker = (): Promise<typeof import("./reader-worker.ts")> => import("./reader-worker.ts");
 export const importInlineReader = (): Promise<typeof import("./inline-reader.ts")> => import("./inline-reader.ts");

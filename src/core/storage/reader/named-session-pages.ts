@@ -6,8 +6,8 @@ import { PageHashes, pageHash } from "../pages/mod.ts";
 import type { DatabaseChanges } from "../work/mod.ts";
 
 /**
- * The pages of an open transaction in one named database. It finds conflicts by a hash of each page that it reads. The pages of
- * the first database can't show them: neighbours share those pages, and copies and sweeps move rows between them.
+ * A session's view of one named database. Detects conflicts by hashing each page that it reads. The default database's
+ * pages can't be used for that, because tenants share them, and copies and sweeps move rows between them.
  */
 export class NamedSessionPages extends OverlaidPages implements TransactionStore {
   readonly isNested = true;
@@ -46,7 +46,7 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
     return this.#below.identity;
   }
 
-  /** Forgets what was read and written. SQLite must have no transaction here, and must read the schema again. */
+  /** Clears the read and write sets. SQLite must have no transaction in this database, and must reload the schema. */
   restart(below: DatabasePages): void {
     this.moveTo(below);
     this.begin(below);
@@ -55,7 +55,7 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
     this.stamp = (this.stamp + stampStep) >>> 0;
   }
 
-  /** Returns whether everything that was read is the same in another snapshot. */
+  /** Whether every page read so far is identical in another snapshot. */
   isSameIn(other: DatabasePages): boolean {
     if (!equalBytes(other.firstPage, this.firstPage)) return false;
     const page = new Uint8Array(other.pageSize);
@@ -65,7 +65,7 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
     });
   }
 
-  /** Goes on in a snapshot for which `isSameIn` holds. */
+  /** Continues on another snapshot, for which `isSameIn` must be true. */
   moveTo(below: DatabasePages): void {
     this.#below = below;
   }
@@ -89,11 +89,11 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
     return pgno <= this.#below.pagesMax && super.writePage(pgno, bytes);
   }
 
-  /** Returns what was read and written since `restart`. */
+  /** Returns the read and write sets since `restart`. */
   changes(): DatabaseChanges {
     const { name, identity, pageCount, pending, firstPage } = this;
     const { pgnos, pages, file } = pending.layout();
-    // SQLite writes page 1 in each transaction.
+    // SQLite writes page 1 in every transaction, so leave it out if it is unchanged.
     if (pending.has(1) && equalBytes(pending.view(1, new Uint8Array(this.pageSize)), firstPage))
       pgnos[pgnos.indexOf(1)] = 0;
     const read = Uint32Array.from(this.#read);

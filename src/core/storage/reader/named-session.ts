@@ -7,18 +7,18 @@ import { encodeNamedCommit } from "../work/mod.ts";
 import { NamedSessionPages } from "./named-session-pages.ts";
 import type { SnapshotConnection, SnapshotConnections } from "./snapshot-connections.ts";
 
-/** The parts of the thread and of the session that its named databases use. */
+/** What a `NamedSession` needs from its thread and its session. */
 export interface NamedSessionParts {
-  /** Connections to the first database. */
+  /** Connections to the default database. */
   readonly connections: SnapshotConnections;
   readonly hasher: Hasher;
   readonly rows: PendingRows;
   readonly isConfined: boolean;
-  /** `attached` counts the session's attached databases from 1. It is 0 for its own. */
+  /** `attached` numbers the session's attached databases from 1, and is 0 for its main database. */
   openPending(attached: number, pageSize: number): PendingPages;
 }
 
-/** The page size and the bytes that each page reserves. An open connection can't change them. */
+/** The header bytes for page size and reserved bytes per page, which can't change under an open connection. */
 const layoutOf = ({ firstPage }: Pick<DatabasePages, "firstPage">): Uint8Array => firstPage.subarray(16, 21);
 
 export const noMemory: HranaError = { code: "SQLITE_NOMEM", message: "SQLite error: out of memory (-sql-memory-max)" };
@@ -27,7 +27,7 @@ const gone = (name: string): HranaError => ({
   message: `transaction rolled back: database ${name} was dropped or replaced`,
 });
 
-/** A session's named database and those that it has attached, all in one snapshot of the first database. */
+/** A session's named database and the ones it has attached, all read from the same snapshot of the default database. */
 export class NamedSession {
   readonly main: NamedSessionPages;
   readonly #parts: NamedSessionParts;
@@ -36,9 +36,9 @@ export class NamedSession {
   #connection: Pick<SqlConnection, "attached"> = { attached: new Map() };
   #forgetSchema = (): void => undefined;
   #snapshot: SnapshotConnection;
-  /** Index of the snapshot. Null: it must not be read any more. */
+  /** Log index of the snapshot. Null once the snapshot must no longer be read. */
   #at: LogIndex | null;
-  /** The attached databases whose locks the session got last. */
+  /** The attached databases that were covered when the session last acquired its locks. */
   #locked: readonly string[] = [];
 
   /** Returns null if there is no such database. Throws NoMemoryError. */
@@ -61,7 +61,7 @@ export class NamedSession {
     this.#at = at;
   }
 
-  /** Takes the connection that was opened on `main`. `forgetSchema` makes the session read all schemas again. */
+  /** Registers the connection that was opened on `main`. `forgetSchema` must make the session reload all schemas. */
   connected(connection: Pick<SqlConnection, "attached" | "settings">, forgetSchema: () => void): void {
     connection.settings.identity = this.main.identity;
     this.#connection = connection;
@@ -88,12 +88,12 @@ export class NamedSession {
     return [...this.#connection.attached.values()];
   }
 
-  /** False if a database was attached after the session has got its locks. */
+  /** False if a database was attached after the session acquired its locks. */
   get hasAllLocks(): boolean {
     return this.attached.every((name) => this.#locked.includes(name));
   }
 
-  /** Begins anew on this snapshot, unless a transaction has read already. Returns the error if the session can't go on. */
+  /** Restarts on the snapshot `at`, unless a transaction has already read. Returns an error if the session can't continue. */
   target(at: LogIndex): HranaError | null {
     const all = this.#all();
     if (all.some(({ isPinned }) => isPinned)) return null;
@@ -101,22 +101,19 @@ export class NamedSession {
     return this.#move(at, () => false);
   }
 
-  /**
-   * Moves the transaction to the snapshot in which it has got its locks. Returns false if a page that it has read has changed
-   * there.
-   */
+  /** Moves the transaction to the snapshot at which it got its locks. Returns false if a page that it has read has changed. */
   advance(at: LogIndex): boolean {
     if (at !== this.#at && this.#move(at, (pages, below) => pages.isSameIn(below)) !== null) return false;
     this.#locked = this.attached;
     return true;
   }
 
-  /** Called when the session has no snapshot any more. */
+  /** Called when the session's snapshot has been unpinned. */
   forgetReads(): void {
     this.#at = null;
   }
 
-  /** Returns what SQLite has committed (`encodeNamedCommit`), or null if nothing has changed. `target` must follow. */
+  /** Encodes what SQLite has committed (`encodeNamedCommit`), or returns null if nothing changed. Call `target` next. */
   takeChanges(): Uint8Array<ArrayBuffer> | null {
     const all = this.#all();
     if (!all.some(({ isTouched }) => isTouched)) return null;
@@ -131,7 +128,7 @@ export class NamedSession {
     this.#parts.connections.give(this.#snapshot);
   }
 
-  /** Goes to another snapshot, or changes nothing and returns the error. Databases that are not kept begin anew. */
+  /** Switches to another snapshot, or returns an error and changes nothing. Databases for which `isKept` is false restart. */
   #move(at: LogIndex, isKept: (pages: NamedSessionPages, below: DatabasePages) => boolean): HranaError | null {
     const { connections, rows } = this.#parts;
     const snapshot = begin(connections, at);
@@ -157,7 +154,7 @@ export class NamedSession {
       else pages.restart(below);
     }
     if (moves.every(({ keeps }) => !keeps)) rows.clear();
-    // SQLite compares only the version number of the schema, and a loaded database may have the same.
+    // SQLite only compares schema version numbers, and a newly loaded database may have the same number.
     if (moves.some(({ keeps }) => !keeps)) this.#forgetSchema();
     return null;
   }
@@ -174,14 +171,14 @@ export class NamedSession {
   }
 }
 
-/** Returns a connection that keeps the snapshot until it is given back. Null: there is no memory. */
+/** Checks out a connection that pins the snapshot until it is returned to the pool. Null if out of memory. */
 function begin(connections: SnapshotConnections, at: LogIndex): SnapshotConnection | null {
   const snapshot = connections.take(at);
   snapshot?.connection.run("BEGIN");
   return snapshot;
 }
 
-/** Returns null if there is no such database. Gives the connection back if it throws. */
+/** Returns null if the database does not exist. On an exception, returns the connection to the pool first. */
 function pagesIn(snapshot: SnapshotConnection, name: string, connections: SnapshotConnections): DatabasePages | null {
   try {
     return pagesOf(snapshot.named.rows, name);

@@ -3,10 +3,10 @@ import type { ReadRun, ReadStep } from "../../sql/results/mod.ts";
 import { orUnusable } from "../databases/mod.ts";
 import type { FromReader, RequestLimit, ThreadPorts } from "../work/mod.ts";
 
-/** A long result or a backup that is produced chunk by chunk. Call `close` once, also before the end. */
+/** A large result or a backup that is produced chunk by chunk. Call `close` exactly once, even when stopping early. */
 export type ChunkSource = Pick<ReadRun, "next" | "close">;
 
-/** One long answer in progress. */
+/** One streamed response in progress. */
 export interface ReadStream {
   readonly source: ChunkSource;
   readonly database: string | undefined;
@@ -17,7 +17,7 @@ export interface ReadStream {
   ended(): void;
 }
 
-/** A reader's long answers. Each produces a chunk when it gets credit. */
+/** A reader's streamed responses. Flow control is credit-based: a stream produces one chunk per credit. */
 export class ReadStreams {
   readonly #streams = new Map<RequestId, ReadStream>();
   readonly #post: ThreadPorts<FromReader>["post"];
@@ -28,14 +28,14 @@ export class ReadStreams {
     this.#countMax = countMax;
   }
 
-  /** Returns whether a database may have another long answer. */
+  /** Whether a database may open another stream without exceeding its fair share. */
   hasRoomFor(database: string | undefined): boolean {
     if (database === undefined) return true;
     const own = [...this.#streams.values()].filter((stream) => stream.database === database);
     return mayTakeMore(own.length, this.#countMax - this.#streams.size);
   }
 
-  /** Adds an answer whose first bytes have been sent. */
+  /** Registers a stream whose first bytes have been sent. */
   begin(id: RequestId, stream: ReadStream): void {
     assert(!this.#streams.has(id), "a request has one stream");
     stream.limit.pause();
@@ -59,7 +59,7 @@ export class ReadStreams {
     this.#send(id, { type: "stopped" });
   }
 
-  /** Sends a step of a stream, and ends the stream with its last one. */
+  /** Posts one step of a stream, and closes the stream if it was the last. */
   #send(id: RequestId, step: ReadStep): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;

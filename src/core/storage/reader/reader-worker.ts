@@ -38,22 +38,22 @@ import {
 } from "./snapshot-connections.ts";
 import { runWatched } from "./watched-reads.ts";
 
-/** Largest result in a single message. Longer ones come in chunks of about this size. */
+/** Largest result sent as a single message. Larger ones are streamed in chunks of about this size. */
 const chunkBytes = 256 * 1024;
-/** Chunks of binary backups are larger, because their pages need less work. */
+/** Binary backups use larger chunks, because copying pages is cheap. */
 const pageChunkBytes = 512 * 1024;
-/** Longest time that finished results wait for others of their batch. */
+/** Maximum time that finished results are buffered while the rest of their batch runs. */
 const gatherMs = 2;
 
 type BackupMessage = Extract<ToReader, { type: "backup" }>;
 
-/** The surroundings of a reader's program. */
+/** The start data and ports of a reader thread. */
 interface ReaderParts extends ReaderData, ThreadPorts<FromReader> {
-  /** Loads an instance for one vacuumed copy, which may be as large as the disk allows. */
+  /** Loads a dedicated instance for one vacuumed backup, which may be as large as the disk allows. */
   loadForVacuum(): Promise<Sqlite>;
 }
 
-/** Program of a reader thread. It runs batches of reads at one snapshot each, and streams long results. */
+/** A reader thread's worker. It runs each batch of reads on one snapshot, and streams large results. */
 export class ReaderWorker {
   readonly #parts: ReaderParts;
   readonly #view: ReaderView;
@@ -109,7 +109,7 @@ export class ReaderWorker {
   readonly #isInstanceUnused = (): boolean =>
     this.#view.pools.every(({ isUnused }) => isUnused) && !this.#sessions.uses(this.#view.sqlite);
 
-  /** Handles a message. Returns a promise if the work goes on. */
+  /** Handles a message. Returns a promise if the work continues asynchronously. */
   receive(message: ToReader): unknown {
     if ("frames" in message) this.#view.add(message.frames);
     const work = handleMessage(this.#handlers, message);
@@ -128,7 +128,7 @@ export class ReaderWorker {
         snapshot = snapshot === null ? this.#connections.take(at) : this.#connections.usable(snapshot, at);
       const result = isBegun ? this.#run(request, at, snapshot) : stopped;
       this.#packer.add(request.id, result);
-      // A long answer keeps the connection and the body.
+      // A stream keeps the connection and the request body until it ends.
       if (result.type === "stream") snapshot = null;
       else freeBody(request);
     }
@@ -136,7 +136,7 @@ export class ReaderWorker {
     this.#flush(true);
   }
 
-  /** Runs one read. If SQLite crashes, answers this request and those before it. Another thread then takes over the rest. */
+  /** Runs one read. If SQLite crashes, posts the results up to this request and rethrows. Another thread takes over the rest. */
   #run(request: StatementRequest, at: LogIndex, snapshot: SnapshotConnection | null): ThreadResult {
     const fail = (message: string): ThreadResult => failedRequest(request, "SQLITE_ERROR", message, null);
     try {
@@ -228,10 +228,7 @@ export class ReaderWorker {
     return { type: "stream", body: first.bytes };
   }
 
-  /**
-   * Returns a limit that sends finished results whenever it is checked. So a long read does not delay others of its
-   * batch.
-   */
+  /** Wraps a limit so that each check also flushes finished results. This keeps a long read from delaying its batch. */
   #flushingLimit(limit: RequestLimit): RunLimit {
     return {
       stopReason: () => {
@@ -253,7 +250,7 @@ export class ReaderWorker {
   }
 }
 
-/** Reads consecutive pages at once. */
+/** Reads the listed pages, coalescing consecutive ones into one read. */
 function readList(pages: SnapshotPages, { pgnos }: PageList): Uint8Array<ArrayBuffer> {
   const { pageSize } = pages;
   const bytes = new Uint8Array(pgnos.length * pageSize);

@@ -3,11 +3,11 @@ import type { HranaError } from "../../sql/results/mod.ts";
 import type { SqlConnection } from "../../sql/sqlite/mod.ts";
 import type { MemoryShare } from "../work/mod.ts";
 
-/** Memory of a session that has done nothing yet. */
+/** Baseline memory of a new session. */
 const connectionBytes = 64 * 1024;
-/** Enough for 128 small transactions, which may use the last memory of the process. */
+/** Enough for 128 small sessions. Up to this much is granted even when the process is short of memory. */
 const ordinaryBytes = 128 * connectionBytes;
-/** The part of that which large sessions may use, because they take several times what is counted. */
+/** The part of `ordinaryBytes` that large sessions may use, because their real usage is several times what is counted. */
 const ordinaryLargeBytes = ordinaryBytes / 2;
 /** Page cache that is part of `connectionBytes`. */
 const smallCacheBytes = 32 * 1024;
@@ -17,14 +17,14 @@ export const noSessionMemory: HranaError = {
   message: "not enough memory for this database's open transactions and temporary objects: end some, and try again",
 };
 
-/** The memory that the sessions of a reader thread keep between their requests. */
+/** Accounts for the memory that a reader thread's sessions hold between requests. */
 export class SessionMemory {
-  /** Changed pages and rows. What does not fit goes to files. */
+  /** Budget for changed pages and rows. The excess spills to files. */
   readonly changes: Budget;
-  /** All that can't go to a file: connections, schemas, statements, texts and the numbers of pages. */
+  /** Budget for everything that can't spill: connections, schemas, statements, stored SQL and lists of page numbers. */
   readonly #state: Budget;
   readonly #processMemory: ProcessMemory;
-  /** True if the sessions had filled their instance of SQLite after the last request. The rest of it is for other databases. */
+  /** True if sessions had filled their share of the SQLite instance after the last request. The rest is for other databases. */
   isInstanceFull = false;
 
   constructor({ sizes, bytesMax }: MemoryShare, processMemory: ProcessMemory) {
@@ -44,14 +44,11 @@ export class SessionMemory {
     return reservation.add(connectionBytes) ? reservation : null;
   }
 
-  /**
-   * Counts what a session keeps after a request, `otherBytes` of it outside of SQLite. Returns false if that is more than its
-   * database may have.
-   */
+  /** Charges what a session holds after a request, including `otherBytes` outside of SQLite. False if over its database's share. */
   keep(kept: Reservation, connection: SqlConnection, otherBytes: number): boolean {
     let bytes = connectionBytes + otherBytes;
     let cacheBytes = 0;
-    // Measuring a connection takes time, so it waits until memory is short.
+    // Measuring a connection is slow, so do it only when memory is short.
     if (this.check(connection) || this.isProcessShort) {
       connection.run("PRAGMA shrink_memory");
       const use = connection.memoryUse();
@@ -60,7 +57,7 @@ export class SessionMemory {
     }
     const hasGrown = bytes > Math.max(kept.bytes, modestBytes);
     const fits = !hasGrown || (!this.check(connection) && kept.covers(bytes) && this.#allowsLarge(kept));
-    // Changed pages in the cache never end a session, but they leave less room for further ones.
+    // Dirty pages in the cache never end a session, but they leave less of the budget for other sessions.
     kept.resize(bytes + cacheBytes);
     return fits;
   }
@@ -69,7 +66,7 @@ export class SessionMemory {
     return databaseBytes <= ordinaryLargeBytes || this.#processMemory.allows(0, databaseBytes);
   }
 
-  /** Updates and returns `isInstanceFull`. `connection`: that of any session, or none if there is no session. */
+  /** Updates and returns `isInstanceFull`. `connection` is that of any session, or undefined if there is none. */
   check(connection: SqlConnection | undefined): boolean {
     this.isInstanceFull =
       connection?.isAborted === false && connection.memoryUse().instanceBytes > this.#state.bytesMax;

@@ -21,25 +21,25 @@ interface OpenSession {
   readonly rows: PendingRows;
   readonly observer: RowCapture;
   readonly catalog: TableCatalog;
-  /** The limit of the current request. It stands still while the session waits. */
+  /** The current request's time limit. It is paused while the session waits. */
   limit: RequestLimit | null;
-  /** The memory that it keeps between two requests (`SessionMemory`). */
+  /** The memory that the session holds between requests (see `SessionMemory`). */
   readonly kept: Reservation;
   /** True once the current request has handed changes to the engine. */
   hasCommitted: boolean;
 }
 
-/** Open transactions of clients in a reader thread. */
+/** Runs the sessions (clients' open transactions) of one reader thread. */
 export class SessionWorker {
   readonly #view: ReaderView;
   readonly #parts: SessionParts;
   readonly #sessions = new Map<number, OpenSession>();
-  /** Connections to the first database, below the sessions in named ones. */
+  /** Connections to the default database, through which sessions in named databases read their pages. */
   readonly #below: SnapshotConnections;
   readonly #memory: SessionMemory;
   /** See `SessionOrder`. */
   #isCapturing = false;
-  /** Tables that earlier sessions have seen. */
+  /** Table definitions cached from earlier sessions. */
   #tables: TableCatalog["tables"] = new Map();
 
   constructor(view: ReaderView, parts: SessionParts) {
@@ -49,7 +49,7 @@ export class SessionWorker {
     this.#below = new SnapshotConnections(view, SnapshotPages, Number.POSITIVE_INFINITY, { hasLookaside: false });
   }
 
-  /** True if replacing the thread's instance of SQLite would only take more memory, because sessions keep the old one alive. */
+  /** True if replacing the thread's SQLite instance would only use more memory, because sessions keep the old one alive. */
   get mustKeepInstance(): boolean {
     const { sqlite } = this.#view;
     return this.#memory.isInstanceFull || (sqlite.isLarge && this.uses(sqlite) && this.#memory.isProcessShort);
@@ -60,7 +60,7 @@ export class SessionWorker {
     return [...this.#sessions.values()].some((open) => open.sqlite === sqlite);
   }
 
-  /** Carries out an order. `at` is the snapshot for statements that begin no transaction before they read. */
+  /** Executes a command. `at` is the snapshot to use unless a transaction has already pinned one. */
   receive(id: number, at: LogIndex, order: SessionOrder): void {
     orUnusable(
       () => this.#carryOut(id, at, order),
@@ -71,7 +71,7 @@ export class SessionWorker {
   #carryOut(id: number, at: LogIndex, order: SessionOrder): void {
     const open = this.#sessions.get(id);
     if (order.type === "run" || order.type === "locked") this.#isCapturing = order.isCapturing;
-    // SQLite compares only the version number of the schema, and both databases may have the same.
+    // SQLite only compares schema version numbers, and the replacement database may have the same number.
     if (order.type !== "end" && open?.pages instanceof TransactionPages && open.pages.isReplacedAt(at))
       open.connection.forgetSchema();
     const error = order.type === "run" || order.type === "resume" ? open?.pages.target(at) : null;
@@ -95,7 +95,7 @@ export class SessionWorker {
       this.#sessions.delete(id);
       this.#memory.check(this.#sessions.values().next().value?.connection);
     } else if (order.type === "resume") {
-      // The session has no lock, so the cluster may begin to record changes.
+      // The session holds no lock, so change capture may be turned on at any time.
       this.#capture(open, true, !this.#isCapturing);
       this.#answer(id, open, session.resume(order.error));
     } else if (pages.advance(at) || this.#passesGrowth(open, at)) {
@@ -104,20 +104,20 @@ export class SessionWorker {
     } else this.#answer(id, open, { type: "outdated" });
   }
 
-  /** Begins or ends recording the changes of rows (`PendingRows`), between transactions or before the first change. */
+  /** Turns change capture (`PendingRows`) on or off. Call it between transactions or before the first change. */
   #capture({ pages, connection, rows, observer }: OpenSession, isOn: boolean, isOptional: boolean): void {
-    // The lock of a named database does not keep the cluster from beginning to record changes.
+    // A named database's lock does not prevent the cluster from turning on change capture.
     if (pages instanceof NamedSession) rows.capture(true, !this.#isCapturing);
     else {
       connection.reportChanges(isOn);
       rows.clear();
       rows.capture(isOn, isOptional);
-      // Others may have changed the schema.
+      // Other connections may have changed the schema.
       observer.restart();
     }
   }
 
-  /** Moves a transaction of the first database past changes of its file's size, which named databases cause all the time. */
+  /** Rebases a default-database transaction if only the file size has changed, which named databases cause all the time. */
   #passesGrowth({ pages, session, connection }: OpenSession, at: LogIndex): boolean {
     if (pages instanceof NamedSession || !pages.hasOnlyNewSizesAt(at)) return false;
     // This statement reads no page.
@@ -128,7 +128,7 @@ export class SessionWorker {
   #run(id: number, open: OpenSession, { cancelToken, request, hasLock }: RunOrder): void {
     if (beginCancelToken(this.#parts.cells, cancelToken)) {
       const { pages } = open;
-      // The transactions of other databases wait for this thread.
+      // Apply the database's timeout, because sessions of other databases wait for this thread.
       const timeoutMs =
         pages instanceof NamedSession
           ? timeoutMsOf({ ...request.options, dbTimeoutMs: 0 }, pages.main.limits, true)
@@ -155,13 +155,13 @@ export class SessionWorker {
     this.#post(id, needsLocks ? { ...step, attached: pages.attached } : step);
   }
 
-  /** Reserves the memory that a session keeps until its next request. Returns false if it has to end instead. */
+  /** Reserves the memory that a session holds until its next request. Returns false if the session has to end instead. */
   #mayKeep({ connection, pages, session, kept, hasCommitted }: OpenSession): boolean {
-    // An error must not hide a commit.
+    // After a commit, keep the session anyway, because an error would hide the commit from the client.
     return this.#memory.keep(kept, connection, pages.listBytes + session.textBytes) || hasCommitted;
   }
 
-  /** Returns the last step if the session can't be opened. */
+  /** Opens a session. If that fails, returns the final step to report instead. */
   #open(id: number, at: LogIndex, { request, isCapturing, hasLock }: RunOrder): OpenSession | SessionStep {
     const { files, folder, hasher, memory } = this.#parts;
     const { versions } = this.#view;
@@ -185,7 +185,7 @@ export class SessionWorker {
           : NamedSession.open(database, at, { connections: this.#below, hasher, rows, isConfined, openPending });
       if (pages === null) return { type: "missing" };
       const opened = this.#connect(pages, rows, kept, request.endpoint === "execute" ? null : true);
-      // Without the lock, the cluster may begin to record changes before the session commits.
+      // Without the lock, the cluster may turn on change capture before the session commits.
       this.#capture(opened, isCapturing || !hasLock, !isCapturing);
       this.#sessions.set(id, opened);
       return opened;
@@ -204,7 +204,7 @@ export class SessionWorker {
     const { sqlite } = this.#view;
     const catalog = new TableCatalog(this.#tables);
     const observer = new RowCapture(rows, catalog);
-    // With a small cache, changed pages soon move on to `PendingPages`.
+    // A small cache makes dirty pages spill early to `PendingPages`.
     const cacheBytes = memory.sizes.readerSoftHeapBytes / 8;
     const options = { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, observer, cacheBytes, hasLookaside: false };
     const isNamed = pages instanceof NamedSession;

@@ -7,18 +7,18 @@ import { PageVersions, type SnapshotPages } from "../files/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 import type { FolderPorts, StatementSettings } from "../work/mod.ts";
 
-/** A reading connection and the snapshot that it shows. */
+/** A read-only connection and the snapshot that it reads. */
 export interface SnapshotConnection<Pages extends SnapshotPages = SnapshotPages> extends ShownDatabase {
   readonly pages: Pages;
-  /** Shows the named databases of that snapshot (`showDatabase`). */
+  /** Gives access to the named databases in the same snapshot (see `showDatabase`). */
   readonly named: NamedConnection;
-  /** Number of databases loaded before it was opened. */
+  /** The pool's generation when the connection was opened. Connections of earlier generations are not reused. */
   readonly era: number;
 }
 
 /**
- * Returns the database of a request, or null if there is none. A named one keeps the snapshot pinned until the next call, or until
- * the connection is given back.
+ * Selects a request's database, or returns null if it does not exist. A named database keeps the snapshot pinned until
+ * the next call, or until the connection is returned to the pool.
  */
 export function showDatabase(
   snapshot: SnapshotConnection,
@@ -39,7 +39,7 @@ export function showDatabase(
   return shown;
 }
 
-/** Does the same as `orUnusable`. After a failure, the connection that shows named databases is opened anew. */
+/** Like `orUnusable`, but after a failure also closes the connection to named databases, so that it is reopened. */
 export const orDamage = <T>({ named }: SnapshotConnection, run: () => T, failed: (message: string) => T): T =>
   orUnusable(run, (message) => {
     named.close();
@@ -51,13 +51,13 @@ function close({ named, connection }: SnapshotConnection): void {
   connection.close();
 }
 
-/** Idle connections that are kept. Their schema is parsed and their cache is warm. */
+/** Maximum idle connections in a pool. They keep their parsed schema and a warm cache. */
 const idleMax = 2;
 
-/** The database as one reader has it: the versions of all pages, the instance of SQLite, and the connections to both. */
+/** One reader's view of the database: the page index, the SQLite instance, and the connection pools that use them. */
 export class ReaderView {
   readonly parts: FolderPorts & StatementSettings;
-  /** Opens new connections. */
+  /** The instance on which new connections are opened. */
   sqlite: Sqlite;
   versions: PageVersions;
   readonly pools: Pick<SnapshotConnections, "beginEra" | "isUnused">[] = [];
@@ -76,7 +76,7 @@ export class ReaderView {
     }
   }
 
-  /** Replaces all connections as soon as they are idle. An earlier instance is freed with its last connection. */
+  /** Replaces each connection as soon as it is idle. The previous instance is freed when its last connection closes. */
   renew(sqlite = this.sqlite): void {
     this.sqlite = sqlite;
     for (const pool of this.pools) pool.beginEra();
@@ -85,7 +85,7 @@ export class ReaderView {
 
 type PagesClass<Pages> = new (versions: PageVersions) => Pages;
 
-/** Connections of one kind: usually one, and one more for each long result in progress. */
+/** A pool of read-only connections. It usually has one, plus one for each streamed result in progress. */
 export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
   readonly #view: ReaderView;
   readonly #Pages: PagesClass<Pages>;
@@ -93,11 +93,11 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
   readonly #options: Partial<ConnectionOptions>;
   readonly #idle: SnapshotConnection<Pages>[] = [];
   #taken = 0;
-  /** Those of them that belong to the current era. */
+  /** How many of the checked-out connections belong to the current generation. */
   #takenOfEra = 0;
   #era = 0;
 
-  /** `connectionsMax`: most connections at a time. Each has a page cache in WASM memory. */
+  /** `connectionsMax` limits the connections in use, because each has its own page cache in WASM memory. */
   constructor(
     view: ReaderView,
     Pages: PagesClass<Pages>,
@@ -111,12 +111,12 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     view.pools.push(this);
   }
 
-  /** True if no connection of the current era is in use. */
+  /** True if no connection of the current generation is in use. */
   get isUnused(): boolean {
     return this.#takenOfEra === 0;
   }
 
-  /** Returns a connection that shows the snapshot `at`. Null if all are in use or there is no memory. */
+  /** Checks out a connection that reads the snapshot `at`. Null if all are in use or memory has run out. */
   take(at: LogIndex): SnapshotConnection<Pages> | null {
     const taken = this.#idle.pop() ?? this.#open(at);
     if (taken === null) return null;
@@ -135,7 +135,7 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     else close(connection);
   }
 
-  /** Returns the connection, or another one if the watchdog has aborted it. Null: there is no memory for that. */
+  /** Returns `taken`, or a replacement if the watchdog has aborted it. Null if there is no memory for a replacement. */
   usable(taken: SnapshotConnection<Pages>, at: LogIndex): SnapshotConnection<Pages> | null {
     if (!taken.connection.isAborted) return taken;
     this.give(taken);
@@ -143,8 +143,8 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
   }
 
   /**
-   * Closes the connections to a replaced database. SQLite compares only the version number of the schema, and both
-   * databases may have the same.
+   * Starts a new generation, retiring all connections. Needed when the database is replaced, because SQLite only
+   * compares schema version numbers, which may be equal.
    */
   beginEra(): void {
     this.#era++;

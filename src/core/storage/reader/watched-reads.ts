@@ -7,12 +7,12 @@ import { type RecordedPages, sizeFieldOffsets } from "../files/mod.ts";
 import type { MemoryShare, StatementRequest, ThreadResult, WatchedResult } from "../work/mod.ts";
 import { orDamage, type SnapshotConnection, type SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
-/** Longest result of one query. */
+/** Maximum result size of one live query. */
 const resultBytesMax = 1024 * 1024;
-/** Results of up to this length are never refused for lack of memory. */
+/** Results up to this size are never rejected for lack of memory. */
 const shortResultBytes = 4096;
 const noRoom = '{"error":"not enough memory for the results of live queries"}';
-/** Queries that read more pages than this, and more than this part of the database, depend on all pages. */
+/** A query that reads more than this many pages and more than this fraction of the database is taken to depend on all pages. */
 const pagesMin = 1024;
 const pagesShareMax = 0.25;
 
@@ -46,7 +46,7 @@ export function runWatched(
       tookMs: clock.monotonicMs() - beganMs,
     });
     const refuse = (message: string): WatchedResult => finish(entryOf(errorBody(message, options, null)), true);
-    // The last query's named database has pinned the pages.
+    // Release the pin that the previous query's named database holds.
     showDatabase(snapshot, {});
     pages.begin();
     const run = (): WatchedResult | null => {
@@ -57,7 +57,7 @@ export function runWatched(
       if (!parsed.ok) return refuse(parsed.error);
       const read = runner.startRead("request", parsed.value, options, limit);
       const isRefused = "to" in read;
-      // A second run, as a query, for the error.
+      // Run it again as a plain query to get the error message.
       const started = isRefused ? runner.startRead("query", parsed.value, options, limit) : read;
       if ("to" in started) return finish(tooLong(), true);
       const first = started.next(resultBytesMax);
@@ -69,7 +69,7 @@ export function runWatched(
   };
   const firstPage = hasher.hash64(steadyFirstPage(taken.pages));
   const results: WatchedResult[] = [];
-  // The results stay here until all are ready.
+  // All results are buffered until the last query has run.
   let leftBytes = memory.bytesMax + 2 * resultBytesMax;
   for (const query of queries) {
     taken = connections.usable(taken, at);
@@ -84,7 +84,7 @@ export function runWatched(
   return results.length < queries.length ? { type: "stopped" } : { type: "watched", index: at, firstPage, results };
 }
 
-/** Returns page 1 with zeros where it changes whenever the file grows or shrinks. */
+/** Returns page 1 with the fields zeroed that change whenever the file grows or shrinks. */
 function steadyFirstPage(pages: RecordedPages): Uint8Array {
   pages.pin();
   const page = new Uint8Array(pages.pageSize);
@@ -97,7 +97,7 @@ function steadyFirstPage(pages: RecordedPages): Uint8Array {
 const entriesAt = `{"results":[`.length;
 const closingBracket = "]".charCodeAt(0);
 
-/** Returns the only entry of a body, or an entry with the error of the whole request. */
+/** Extracts the only result from a response body. If the whole request failed, returns its error as a result. */
 function entryOf(body: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
   if (body.at(-2) === closingBracket) return body.slice(entriesAt, -2);
   const { error } = JSON.parse(new TextDecoder().decode(body));
