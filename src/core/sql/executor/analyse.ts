@@ -12,12 +12,12 @@ import {
 } from "../results/mod.ts";
 import type { SqlConnection } from "../sqlite/mod.ts";
 
-/** rqlite's error for a text that holds no statement. */
+/** rqlite's error for SQL that contains no statement. */
 const noStatement = "EOF";
 
 /**
- * Returns the response body of `/db/sql`: each statement's unchanged text, or SQLite's error for its first statement.
- * Runs nothing. Returns null if there is no memory for the body.
+ * Builds the response body of `/db/sql`: each SQL string unchanged, or SQLite's error for preparing its first
+ * statement. Runs nothing. Returns null if there is not enough memory for the body.
  */
 export function analyse(
   connection: SqlConnection,

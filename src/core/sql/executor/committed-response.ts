@@ -3,8 +3,8 @@ import { emptyResult } from "../results/mod.ts";
 import { isBlankFrom, readTransactionVerb } from "../words/mod.ts";
 
 /**
- * Returns the response to the last request of a transaction that was committed, although its session no longer exists.
- * Null: the request does more than commit.
+ * Rebuilds the response to a transaction's final request when the commit succeeded but the session no longer exists.
+ * Returns null if the request does more than commit.
  */
 export function committedResponse(body: Uint8Array): Uint8Array<ArrayBuffer> | null {
   const parsed = parseHrana("pipeline", body, newStream);

@@ -16,39 +16,39 @@ import { RunContext } from "./run-context.ts";
 import { refuse, runStatement } from "./run-statement.ts";
 import { Scope } from "./scope.ts";
 
-/** Effect of a direct write, or the constraint that has stopped it. */
+/** The effect of a direct write, or the constraint violation that stopped it. */
 type DirectEffect =
   | { readonly type: "done"; readonly changes: number; readonly lastInsertRowid: bigint | null }
   | { readonly type: "constraint"; readonly error: SqlError };
 
-/** An INSERT, UPDATE or DELETE of the program that contains the node, as values instead of JSON. */
+/** An INSERT, UPDATE or DELETE from the embedding application, with JavaScript values instead of a JSON body. */
 export interface DirectWrite {
   readonly sql: string;
   readonly values: readonly unknown[];
   /** Approximate size. */
   readonly bytes: number;
-  /** Valid if the reply to the write is empty. */
+  /** Only valid if the write's reply is empty. */
   effect: DirectEffect | null;
 }
 
 interface KnownText {
   readonly utf8: Uint8Array;
   readonly isInsert: boolean;
-  /** Until this time the statement is not tried, because it can't be prepared, took too long or has crashed SQLite. */
+  /** The statement is not retried before this time, because it failed to prepare, was too slow or crashed SQLite. */
   refusedUntilMs: number;
 }
 
-/** Limit for the texts whose UTF-8 is kept. */
+/** Maximum number of SQL strings whose UTF-8 encoding is cached. */
 const textsMax = 256;
-/** Time after which a text is tried again, because the schema or the data may have changed. */
+/** A rejected statement is retried after this long, because the schema or the data may have changed. */
 const refusedMs = 10_000;
 const unsuitable = statementFault("this statement needs a request");
 const encoder = new TextEncoder();
 
 /**
- * Runs single statements of the program that contains the node. Values go straight to SQLite, and rows come back as objects.
- * Programs rely on constraints, so a write that breaks one gets its error here. After any other failure the statement runs again
- * as a request, which reports the error. The caller sets the connection's interrupt.
+ * Runs single statements for the embedding application: values are bound directly, and rows come back as objects. Constraint
+ * violations are reported here, because applications routinely rely on them. After any other failure the statement is rerun
+ * as an ordinary request, which reports the error. The caller must set the connection's interrupt handler.
  */
 export class DirectRunner {
   readonly #clock: Clock;
@@ -60,7 +60,7 @@ export class DirectRunner {
     this.#clock = clock;
   }
 
-  /** Returns false for a text that has been refused lately. */
+  /** Returns false for SQL that was rejected recently. */
   mayRun(sql: string, nowMs: number): boolean {
     return this.#textOf(sql).refusedUntilMs <= nowMs;
   }
@@ -69,7 +69,7 @@ export class DirectRunner {
     this.#textOf(sql).refusedUntilMs = this.#clock.monotonicMs() + refusedMs;
   }
 
-  /** Returns null if the statement is no read, or fails. */
+  /** Returns null if the statement fails or is not a read. */
   read(connection: SqlConnection, sql: string, values: readonly unknown[]): DirectRow[] | null {
     const { rows } = this.#sink;
     try {
@@ -82,15 +82,15 @@ export class DirectRunner {
   }
 
   /**
-   * Runs writes in the connection's open transaction, or a lone one without a transaction. Returns false if one of them is
-   * unsuitable. The transaction must be undone then.
+   * Runs writes in the connection's open transaction, or a single write in autocommit mode. Returns false if one of
+   * them can't run directly, in which case the caller must roll back.
    */
   write(connection: SqlConnection, writes: readonly DirectWrite[]): boolean {
     const before = connection.counters();
     const { inTransaction } = connection;
     const isDone = writes.every((write, at) => {
       const text = this.#textOf(write.sql);
-      // A request has a stream of its own, on which nothing has happened yet.
+      // Each write behaves like a request on a new stream, whose counters start at zero.
       connection.restoreCounters(noCounters);
       const error = this.#run(connection, text, write.values, false);
       if (error === null) {
@@ -98,9 +98,9 @@ export class DirectRunner {
         write.effect = { type: "done", changes, lastInsertRowid: text.isInsert ? lastInsertRowid : null };
       } else if (isSqlError(error) && isConstraint(error.code) && connection.inTransaction === inTransaction)
         write.effect = { type: "constraint", error };
-      // OR ROLLBACK has undone the other writes, too.
+      // Any other error, or OR ROLLBACK has also undone the earlier writes.
       else return false;
-      // Each write has to keep the deferred foreign keys by itself.
+      // Each write must satisfy deferred foreign keys on its own.
       return at === writes.length - 1 || !connection.hasDeferredViolations;
     });
     connection.restoreCounters(before);

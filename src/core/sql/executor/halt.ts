@@ -1,11 +1,11 @@
 import { equalBytes } from "../../base/mod.ts";
 import { failedReply, type HranaError, noMemoryForResponse } from "../results/mod.ts";
 
-/** Thrown to end a request before its last statement. The function that has started the request catches it. */
+/** Thrown to abort a request before its last statement, and caught by the function that started the request. */
 export class Halt extends Error {
   /**
-   * `stopped`: no client waits for the results. `alone`: the request needs a transaction of its own. An error: the whole
-   * request fails, and its changes must be undone.
+   * `stopped`: the request was cancelled, and no client waits for it. `alone`: it needs its own transaction. An error:
+   * the whole request fails, and its changes must be rolled back.
    */
   readonly reason: "stopped" | "alone" | HranaError;
 
@@ -15,18 +15,18 @@ export class Halt extends Error {
   }
 }
 
-/** Returns the reason of a `Halt`. Throws any other exception again. */
+/** Returns the reason of a `Halt`, and rethrows any other exception. */
 export function reasonOf(thrown: unknown): Halt["reason"] {
   if (thrown instanceof Halt) return thrown.reason;
   throw thrown;
 }
 
-/** The reason to halt a request whose response doesn't fit into the memory. */
+/** The `Halt` reason for a response that does not fit into memory. */
 export const noMemoryForEntries: HranaError = { code: "RESPONSE_TOO_LARGE", message: noMemoryForResponse.message };
 
 /**
- * The error of a request that needs a session but ran without one. Nothing of it has happened. The node moves the request of
- * a stream to a session, so only other requests and clients of older nodes get this error.
+ * The error of a request that needed a session but ran without one, and was rolled back. The node retries a stream's
+ * request in a session, so only other requests and clients of older nodes see this error.
  */
 export const leftOpenError: HranaError = {
   code: "TRANSACTION_UNSUPPORTED",
@@ -35,5 +35,5 @@ export const leftOpenError: HranaError = {
 
 const leftOpenBody = failedReply(leftOpenError).body;
 
-/** Returns whether the body of a failed request has that error. */
+/** Whether the body of a failed request is `leftOpenError`. */
 export const isLeftOpen = (body: Uint8Array): boolean => equalBytes(body, leftOpenBody);

@@ -30,7 +30,7 @@ import { refuse, runStatement, type Steps } from "./run-statement.ts";
 import type { Scope } from "./scope.ts";
 
 const authCode = 23;
-/** Memory of a step's error besides its message: its objects, and then its JSON. */
+/** Estimated memory of a step's error besides its message: first its objects, then its JSON. */
 const keptErrorBytes = 256;
 const resultTooBig: HranaError = { code: "RESPONSE_TOO_LARGE", message: "the response is too big" };
 const otherDatabase: HranaError = {
@@ -40,20 +40,23 @@ const otherDatabase: HranaError = {
 const noStatement: HranaError = { code: "SQL_NO_STATEMENT", message: "the text has no SQL statement" };
 const manyStatements: HranaError = { code: "SQL_MANY_STATEMENTS", message: "the text has more than one SQL statement" };
 
-/** Returns whether the writer has refused a temporary object, which only a session may have. */
+/** Whether the writer rejected a temporary object, which only sessions support. */
 const isTemporaryRefused = ({ code, message }: SqlError): boolean =>
   code === authCode && message.startsWith("temporary objects are not supported");
 
-/** Returns whether the text has no further statement from `end` on. */
+/** Whether `sql` has no further statement after the offset `end`. */
 const endsAt = (sql: Uint8Array, end: number): boolean => end === sql.length || new WordReader(sql, end).isAtEnd;
 
-/** The rules of libSQL's protocol for one body. It measures each statement, and passes the rows on to the sink of the format. */
+/**
+ * Executes one request body by the rules of Hrana, libSQL's protocol. As a `ResultSink` it collects each statement's
+ * statistics, and forwards the rows to the JSON or protobuf sink.
+ */
 export class HranaScript implements ResultSink {
   readonly #scope: Scope;
   readonly #body: HranaBody;
   readonly #options: StatementOptions;
   readonly #sink: HranaJson;
-  // The current statement.
+  // State of the current statement.
   #step: HranaStatement | null = null;
   #startedMs = 0;
   #totalBefore = 0;
@@ -67,7 +70,7 @@ export class HranaScript implements ResultSink {
     this.#sink = protobufRows ? scope.context.hranaProtobuf : scope.context.hranaJson;
   }
 
-  /** Runs all requests. Returns the part of the response that no pause has taken. */
+  /** Runs all requests in the body. Returns the part of the response that has not been streamed yet. */
   *run(): Steps<JsonReply> {
     const scope = this.#scope;
     const sink = this.#sink;
@@ -76,7 +79,7 @@ export class HranaScript implements ResultSink {
     const { identity } = scope.connection.settings;
     if ((this.#body.stream.identity ?? identity) !== identity) throw new Halt(otherDatabase);
     sink.open(form);
-    // The first chunk of a read may leave before its end. Reads don't change the stream.
+    // A read's first chunk may be sent before it finishes. The baton is known already, because reads don't change the stream.
     if (form === "cursor" && scope.kind === "read") output.raw(sink.cursorHead(this.#baton()));
     let error: HranaError | null = null;
     for (const request of requests) {
@@ -85,7 +88,7 @@ export class HranaScript implements ResultSink {
       const { takes } = output;
       sink.beginRequest(request.type);
       error = request.type === "store_sql" ? request.error : this.#counted(yield* this.#request(request));
-      // The error can't replace a result of which parts were sent.
+      // An error can't replace a result that has been partly sent.
       if (error !== null && takes !== output.takes) throw new Halt(error);
       sink.endRequest(error);
     }
@@ -103,7 +106,7 @@ export class HranaScript implements ResultSink {
     if (kept !== null) return kept;
     const { texts, stream } = this.#body;
     const state = stateOf(scope.connection);
-    // A group has a connection without settings of streams, and changes none.
+    // A group's connection neither has nor changes the stream's settings, so keep those that came with the request.
     return encodeBaton({ ...state, settings: scope.kind === "group" ? stream.settings : state.settings, texts });
   }
 
@@ -141,7 +144,7 @@ export class HranaScript implements ResultSink {
       this.#sink.beginStep(succeeded.length);
       const runs = condition === null || this.#holds(condition, succeeded);
       const error = runs ? this.#counted(yield* this.#statement(statement)) : null;
-      // In a cursor an error follows the rows of its step. Otherwise it replaces them, and waits for the end of the batch.
+      // In a cursor, an error follows its step's rows. Otherwise it replaces them, and is buffered until the batch ends.
       if (error !== null && !isCursor) {
         if (takes !== output.takes) throw new Halt(error);
         errorBytes += keptErrorBytes + error.message.length;
@@ -152,7 +155,7 @@ export class HranaScript implements ResultSink {
     return null;
   }
 
-  /** Makes room for a result without rows, and for `errorBytes`. Halts if there is none. Returns whether a read has a chunk ready. */
+  /** Reserves memory for a result without rows plus `errorBytes`, or halts. Returns whether a read has a full chunk to send. */
   #mustPause(errorBytes: number): boolean {
     if (!this.#scope.context.output.reserveShared(entryBytes + errorBytes)) throw new Halt(noMemoryForEntries);
     return this.#scope.hasChunk;
@@ -176,7 +179,7 @@ export class HranaScript implements ResultSink {
     }
   }
 
-  /** Runs a text that must have exactly one statement. */
+  /** Runs SQL that must contain exactly one statement. */
   *#statement(step: HranaStatement): Steps<StatementError | null> {
     const scope = this.#scope;
     const { sql, parameters } = step;
@@ -193,7 +196,7 @@ export class HranaScript implements ResultSink {
       this.#sink.end({ changes: 0, lastInsertRowid: null, rowsRead: 0, rowsWritten: 0, durationMs });
       return null;
     }
-    // SQLite changes some settings as soon as it prepares their PRAGMA.
+    // Check before preparing, because some PRAGMAs take effect as soon as they are prepared.
     if (new WordReader(sql).take("pragma") && !endsAt(sql, statementEnd(sql, 0))) return manyStatements;
     const prepared = scope.prepare(sql, 0);
     if (!prepared.ok) return prepared.error;
@@ -207,7 +210,7 @@ export class HranaScript implements ResultSink {
     return yield* runStatement(scope, statement, sql, this);
   }
 
-  /** Runs every statement of a text. Returns the first error. */
+  /** Runs all statements in `sql`, stopping at the first error, which it returns. */
   *#sequence(sql: Uint8Array): Steps<StatementError | null> {
     const scope = this.#scope;
     let error: StatementError | null = null;
@@ -258,7 +261,7 @@ export class HranaScript implements ResultSink {
     return error ?? (scope.needsCommit() ? yield "commit" : null);
   }
 
-  /** Counts an error and returns it in Hrana's form. Halts if the request can't go on. */
+  /** Counts an error and converts it to Hrana's format. Halts if the request can't continue. */
   #counted(error: StatementError | null): HranaError | null {
     if (error === null) return null;
     // A read has nothing to undo.
@@ -293,7 +296,7 @@ export class HranaScript implements ResultSink {
     this.#sink.end({
       changes: countsChanges ? changes : 0,
       lastInsertRowid: countsChanges && this.#step !== null && insertsRows(this.#step.sql) ? lastInsertRowid : null,
-      // The first row of a scan takes no step.
+      // SQLite does not count a step for the first row of a scan.
       rowsRead: Math.max(this.#rowCount, scanSteps === 0 ? 0 : scanSteps + 1),
       rowsWritten: countsChanges ? connection.totalChanges - this.#totalBefore : 0,
       durationMs: this.#runningMs() - this.#startedMs,

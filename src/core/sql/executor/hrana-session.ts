@@ -20,38 +20,38 @@ import { RunContext } from "./run-context.ts";
 import type { Pause, Steps } from "./run-statement.ts";
 import { type SessionOptions, SessionScope } from "./session-scope.ts";
 
-/** One request on an open transaction, or the one that opens it. */
+/** A request that opens or continues a session. */
 export interface SessionRequest extends SessionOptions {
   readonly endpoint: StatementEndpoint;
   readonly format: BodyFormat;
   readonly body: Uint8Array<ArrayBuffer>;
-  /** For the format `transaction`. */
+  /** Used by the format `transaction`. */
   readonly options: StatementOptions;
 }
 
-/** Result of a session's request, or the thing that it needs in order to continue. */
+/** The result of a session's request, or what the request is waiting for. */
 export type SessionStep =
-  /** The write lock, also of the `attached` databases. `waitMsMax` is present if the client has set a `busy_timeout`. */
+  /** Needs the write lock, also for the `attached` databases. `waitMsMax` is the client's `busy_timeout`, if it set one. */
   | { readonly type: "lock"; readonly waitMsMax?: number; readonly attached?: readonly string[] }
-  /** The lock came too late: pages that the transaction has read have changed. */
+  /** Write conflict: pages that the transaction has read changed before it got the lock. */
   | { readonly type: "outdated" }
-  /** The session's changes must be committed, in the engine's own format. Null: there are none. */
+  /** Needs its changes committed. `body` has them in the engine's format, or is null if there are none. */
   | { readonly type: "commit"; readonly body: Uint8Array<ArrayBuffer> | null; readonly attached?: readonly string[] }
-  /** The newest snapshot, because the transaction has ended. The session no longer needs the lock. */
+  /** Needs the newest snapshot, because the transaction has ended. The lock can be released. */
   | { readonly type: "snapshot" }
   /**
-   * The response. The session is over if the transaction isn't open any more, unless it rests: the client's stream still has
-   * temporary objects. It uses no snapshot then.
+   * The response. If the transaction is no longer open, the session ends, unless it is resting: kept without a snapshot
+   * because the client's stream still has temporary objects.
    */
   | {
       readonly type: "done";
       readonly reply: JsonReply;
       readonly isOpen: boolean;
-      /** True if the open transaction has begun after a COMMIT in this request. */
+      /** True if the open transaction is a new one that began after a COMMIT in this request. */
       readonly isNext?: boolean;
       readonly isResting?: boolean;
     }
-  /** The body is invalid. The transaction is as before. */
+  /** The body is invalid. The transaction is unaffected. */
   | { readonly type: "refused"; readonly message: string }
   /** The named database does not exist. The session is over. */
   | { readonly type: "missing" }
@@ -62,23 +62,23 @@ const abortedError: HranaError = {
   message: "transaction rolled back: a statement did not stop when the database's timeout_ms had passed",
 };
 
-/** A client's open transaction, on a connection of its own. Its changes are private until the engine has committed them. */
+/** A client's open transaction, on a dedicated connection. Its changes are private until the engine has committed them. */
 export class HranaSession {
   readonly #context: RunContext;
   readonly #scope: SessionScope;
   readonly #takeChanges: () => Uint8Array<ArrayBuffer> | null;
   readonly #memory: ParseMemory;
-  /** State of the client's stream after the last request. Null: there was none. */
+  /** State of the client's stream after the last request. Null before the first. */
   #stream: HranaStream | null = null;
   #texts = newStream.texts;
   #steps: Steps<JsonReply> | null = null;
   #pause: Pause | null = null;
-  /** True if temporary objects keep the session after the current request. */
+  /** True if temporary objects may keep the session alive after the current request. */
   #mayRest = false;
 
   /**
-   * `connection` comes from `openSession`. `foreignKeys`: null means as the node is configured. `takeChanges` returns the changes that
-   * SQLite has committed. `hasAllLocks`: see `SessionScope`.
+   * `connection` comes from `openSession`. A null `foreignKeys` means the node's default. `takeChanges` returns the
+   * changes that SQLite has committed. For `hasAllLocks`, see `SessionScope`.
    */
   constructor(
     connection: SqlConnection,
@@ -97,7 +97,7 @@ export class HranaSession {
     this.#takeChanges = takeChanges;
   }
 
-  /** Memory of the SQL texts that the client has stored. */
+  /** Memory used by the SQL strings that the client has stored with `store_sql`. */
   get textBytes(): number {
     let length = 0;
     for (const text of this.#texts.values()) length += text.length;
@@ -108,7 +108,7 @@ export class HranaSession {
     return !this.#scope.isAutocommit;
   }
 
-  /** Begins a request. `hasLock`: no other connection writes. */
+  /** Starts a request. `hasLock` is true if the session holds the write lock. */
   begin(request: SessionRequest, hasLock: boolean, limit: RunLimit): SessionStep {
     const { endpoint, format, body, options } = request;
     const scope = this.#scope;
@@ -138,12 +138,12 @@ export class HranaSession {
     return this.resume(null);
   }
 
-  /** Continues after a step that needed something. `error`: the need was not met. */
+  /** Continues after a step that asked for a lock, commit or snapshot. `error` says why that failed, or is null. */
   resume(error: HranaError | null): SessionStep {
     if (this.#pause !== null) this.#scope.resumed(this.#pause, error === null);
     try {
       const step = present(this.#steps, "a session continues what it has begun").next(error);
-      // Unlike an interrupt, an abort also ends a transaction in a read. The stream must not go on as if it had none.
+      // Unlike an interrupt, an abort ends the transaction even during a read. The stream must not silently continue in autocommit.
       if (this.#context.connection.isAborted && !this.#scope.hasCommitted) return this.#aborted();
       return step.done === true ? this.#finish(step.value) : this.#need(step.value);
     } catch (thrown) {
@@ -174,7 +174,7 @@ export class HranaSession {
     this.#stream = { ...stateOf(scope.connection), texts: this.#texts };
     const isOpen = this.isInTransaction;
     const isResting = !isOpen && this.#mayRest && scope.keptBaton() !== null;
-    // SQLite's cache would hide from the store which pages the next transaction reads.
+    // Empty the page cache, because cache hits would hide the next transaction's reads from conflict detection.
     if (isResting) this.#context.runWithoutLimit("PRAGMA shrink_memory");
     const reply: JsonReply = { type: "json", body, failed: false, statements: 1 };
     return { type: "done", reply, isOpen, isNext: isOpen && scope.hasCommitted, isResting };
@@ -185,7 +185,7 @@ export class HranaSession {
     return this.#scope.beginAgain(between);
   }
 
-  /** Closes the connection, with a statement that may have paused. */
+  /** Closes the connection, including any paused statement. */
   close(): void {
     this.#context.output.clear();
     this.#context.connection.close();

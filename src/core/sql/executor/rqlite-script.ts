@@ -37,19 +37,19 @@ import { refuse, runStatement, type Steps } from "./run-statement.ts";
 import { isPlainRead, type Scope } from "./scope.ts";
 
 /**
- * Time limit of each request in a batch, by scope. All other writes wait for it, and no client's timeout ends it. The
- * limit in a group is short, because a timeout undoes the whole group. The batch then runs alone, with the long limit.
+ * Timeout of each queued write in a batch, by scope. It blocks all other writes, and no client's timeout applies to it. In a
+ * group the timeout is short, because hitting it rolls back the whole group. The batch then reruns alone, with the long one.
  */
 const requestMsMax: Readonly<Record<TransactionScope, number>> = { group: 5_000, alone: 30_000 };
-/** Lower bound of the limit, which is halved after each request that exceeds it. */
+/** The timeout is halved after each write that exceeds it, down to this minimum. */
 const requestMsMin = 1_000;
 
-/** Time limit of a batch and of each request in it. */
+/** The time limits of a batch of queued writes and of each write in it. */
 class BatchLimit implements RunLimit {
   readonly #batch: RunLimit;
   readonly #clock: Clock;
   readonly #partMsMax: number;
-  /** Time from which no further request begins. Null before the first one. */
+  /** No further request starts after this time. Null before the first request. */
   #endMs: number | null = null;
   #requestMs: number;
   #dueMs = 0;
@@ -63,7 +63,7 @@ class BatchLimit implements RunLimit {
     this.#requestMs = requestMsMax[scope];
   }
 
-  /** Restarts the time for the next request. Returns false if the batch has no time left. */
+  /** Restarts the timer for the next request. Returns false if the batch has no time left. */
   startRequest(): boolean {
     if (this.#isOver) this.#requestMs = Math.max(requestMsMin, this.#requestMs / 2);
     this.#isOver = false;
@@ -83,27 +83,27 @@ class BatchLimit implements RunLimit {
 
 const leftOpen =
   "transaction left open at the end of the request: rolled back (POST /db/transaction begins one that stays open)";
-/** rqlite's error for a request whose time was over before its first statement. */
+/** rqlite's error for a request that timed out before its first statement. */
 const deadlineExceeded = "context deadline exceeded";
-/** rqlite's error at the end of a read's transaction whose time is over. */
+/** rqlite's error at the end of a read transaction that timed out. */
 const endedEarly = "sql: transaction has already been committed or rolled back";
 const endedElsewhere = statementFault("use /db/transaction/commit or /db/transaction/rollback to end the transaction");
 const severalStatements = statementFault("each statement of an open transaction needs a text of its own");
 const rolledBack = statementFault("an earlier error has rolled the transaction back");
 
-/** The rules of rqlite's API for one body: each text gets an entry in the response, and the texts after an error still run. */
+/** Executes one body by rqlite's rules: each SQL string gets an entry in the response, and an error does not stop later ones. */
 export class RqliteScript {
   readonly #scope: Scope;
   readonly #context: RunContext;
   readonly #endpoint: StatementEndpoint;
   readonly #options: StatementOptions;
-  /** True if the texts run in a transaction that this script begins and ends. */
+  /** True if this script wraps the statements in a transaction. */
   readonly #hasTransaction: boolean;
   #isBatch = false;
   #hasTimedOut = false;
-  /** False if a rollback of the request's transaction undoes all changes. The texts may end that transaction themselves. */
+  /** False if rolling back the request's transaction undoes all changes. The client's SQL may itself end that transaction. */
   #mayHaveCommitted = false;
-  /** Kind of the current entry. */
+  /** Kind of the current response entry. */
   #kind: EntryKind = "write";
 
   constructor(scope: Scope, endpoint: StatementEndpoint, options: StatementOptions) {
@@ -115,13 +115,13 @@ export class RqliteScript {
     this.#hasTransaction = options.transaction && endpoint !== "load" && scope.kind !== "session";
   }
 
-  /** Runs all texts. Returns the part of the response that no pause has taken. */
+  /** Runs the body. Returns the part of the response that has not been streamed yet. */
   run(body: ParsedBody, limit: RunLimit): Steps<JsonReply> {
     if (body.parts !== undefined) return this.#batch(body.parts, limit, body.partMsMax);
     return this.#request(body.statements, body.disallowedPragma ? disallowedPragma : null);
   }
 
-  /** Runs each request of a batch as if it were alone. The result contains only the errors. */
+  /** Runs a batch of queued writes, each as if it were a separate request. The result contains only the errors. */
   *#batch(parts: readonly BatchPart[], limit: RunLimit, partMsMax?: number): Steps<JsonReply> {
     const context = this.#context;
     const { connection, response } = context;
@@ -145,7 +145,7 @@ export class RqliteScript {
     return { type: "json", body: encodeFaults(faults), failed: false };
   }
 
-  /** Writes an entry for each text. `refusal` is the error of a request that may not run. */
+  /** Writes a response entry for each SQL string. If `refusal` is set, nothing runs and the request fails with that error. */
   *#request(statements: Statements, refusal: string | null): Steps<JsonReply> {
     const scope = this.#scope;
     const { output, response } = this.#context;
@@ -167,7 +167,7 @@ export class RqliteScript {
       const mayLeaveOpen = scope.kind === "alone" && scope.isAutocommit;
       const error = this.#hasTimedOut ? interrupted : yield* this.#text(text);
       if (error !== null) {
-        // A text that fails must leave no transaction of its own open.
+        // If the failed SQL opened a transaction, don't leave it open.
         if (mayLeaveOpen) scope.rollback();
         this.#failEntry(error, takes !== output.takes);
         if (this.#hasTransaction && this.#endpoint !== "query") return this.#undo(null);
@@ -187,13 +187,13 @@ export class RqliteScript {
     return this.#context.response.close(error);
   }
 
-  /** Fails all further texts of the request. An interrupt may roll back everything, so a group can't go on. */
+  /** Makes all remaining statements fail. An interrupt may roll back the outer transaction, so a group can't continue. */
   #timeOut(): void {
     if (this.#scope.kind === "group") throw new Halt("alone");
     this.#hasTimedOut = true;
   }
 
-  /** Replaces the current entry by an error. `isSent`: parts of the entry have left, so the response can't be completed. */
+  /** Replaces the current entry with an error. If part of it was already sent (`isSent`), aborts the response instead. */
   #failEntry(error: StatementError, isSent: boolean): void {
     this.#scope.failed(error);
     if (isInterrupt(error)) this.#timeOut();
@@ -204,8 +204,8 @@ export class RqliteScript {
   }
 
   /**
-   * Runs one text and writes its entry. As in rqlite, a text for rows runs only its last statement; those before it take their
-   * parameters from the list. Any other text runs all statements, and its entry has the counters of the last one.
+   * Runs one SQL string and writes its entry. As in rqlite, a string that returns rows runs only its last statement, though the
+   * earlier ones still consume parameters. Any other string runs all its statements, and reports the counters of the last.
    */
   *#text({ sql, parameters, nameFault }: ParsedStatement): Steps<StatementError | null> {
     const scope = this.#scope;
@@ -229,7 +229,7 @@ export class RqliteScript {
       if (isSession && !isLast) return refuse(statement, severalStatements);
       const count = statement.parameterCount;
       const left = parameters.length - start;
-      // rqlite lets some statements without a list of parameters run with NULLs.
+      // Without a parameter list, rqlite runs some statements with NULLs instead of failing.
       const isCounted = parameters.length > 0 || (!isSession && (isForRows || this.#options.dbTimeoutMs > 0));
       if (isCounted && left < count)
         return refuse(statement, statementFault(notEnough(count, isForRows ? left : parameters.length)));
@@ -250,7 +250,7 @@ export class RqliteScript {
     }
   }
 
-  /** Decides by a text's first statement whether its entry has rows. */
+  /** Decides from the first statement of a SQL string whether its entry has rows. */
   #choosesRows(first: SqlStatement | null): boolean {
     const endpoint = this.#endpoint;
     const isSession = this.#scope.kind === "session";
@@ -265,15 +265,15 @@ export class RqliteScript {
     return true;
   }
 
-  /** Returns a session's reason to refuse a statement, or null. Elsewhere SQLite's `query_only` refuses the writes of a query. */
+  /** Returns why a session rejects a statement, or null. Outside of sessions, `PRAGMA query_only` rejects writes in queries. */
   #refusal(statement: SqlStatement): StatementError | null {
     if (this.#scope.kind !== "session") return null;
     return this.#endpoint === "query" && !isPlainRead(statement) ? changeByQuery : this.#scope.refusal(statement);
   }
 
   /**
-   * Runs a write for its rows. It has made all changes when its first row comes (sqlite.org/lang_returning.html §2.1). They must
-   * be undone if the rows can't be reported.
+   * Runs a write with RETURNING. SQLite makes all changes before the first row (sqlite.org/lang_returning.html §2.1),
+   * so they must be rolled back if the rows can't be returned.
    */
   *#returning(statement: SqlStatement, sql: Uint8Array): Steps<StatementError | null> {
     const scope = this.#scope;

@@ -24,7 +24,7 @@ export class RunContext {
   readonly hranaProtobuf = new HranaProtobuf(this.output);
   /** Runs statements that only dumps may use; null except during a load. */
   dumpLoad: DumpLoad | null = null;
-  /** Position of the request of a batch that ran last. */
+  /** Index, within its batch, of the queued write that ran last. */
   batchPlace = 0;
   readonly #shouldStop = (isWatchdog: boolean): boolean =>
     (isWatchdog || this.#mayInterrupt) && this.stopReason() !== null;
@@ -51,7 +51,7 @@ export class RunContext {
     return this.#limit === null ? null : this.#limit.stopReason();
   }
 
-  /** Runs SQL of quolite itself, such as ROLLBACK. Ignores the limit, so that a transaction can always end. */
+  /** Runs internal SQL such as ROLLBACK. Ignores the limit, so that a transaction can always be ended. */
   runWithoutLimit(sql: string): Outcome<null, SqlError> {
     const limit = this.#limit;
     this.#limit = null;
@@ -61,11 +61,11 @@ export class RunContext {
   }
 
   /**
-   * Runs a COMMIT, SAVEPOINT or RELEASE of quolite itself. It is never interrupted, so that a request that was just in time keeps its
-   * changes. But the watchdog aborts a long one: FTS5 writes its index at these moments, and may merge all of it.
+   * Runs an internal COMMIT, SAVEPOINT or RELEASE. It is never interrupted, so that a request that finished just in time keeps
+   * its changes. The watchdog can still abort it, because FTS5 flushes its index at these points and may merge all of it.
    */
   runWatched(sql: string): Outcome<null, SqlError> {
-    // The statement gets a grace period of its own.
+    // Setting the limit again restarts the watchdog's grace period.
     this.setLimit(this.#limit);
     this.#mayInterrupt = false;
     const outcome = this.connection.run(sql);

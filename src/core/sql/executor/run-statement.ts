@@ -2,15 +2,15 @@ import { type HranaError, ignoredRows, type ResultSink, type StatementError } fr
 import type { SqlStatement } from "../sqlite/mod.ts";
 import type { Scope } from "./scope.ts";
 
-/** Reason for a pause: much output is ready, or a session needs something (`SessionStep`). */
+/** Why execution pauses: a chunk of output is ready, or a session needs something from another thread (`SessionStep`). */
 export type Pause = "output" | "lock" | "commit" | "snapshot";
 
-/** Work that can pause. It continues with null, or with the reason why a session's need was not met. */
+/** A coroutine that can pause. It is resumed with null, or with an error if the session's lock, commit or snapshot failed. */
 export type Steps<T> = Generator<Pause, T, HranaError | null>;
 
 /**
- * Runs a statement that has its values, gives its rows to the sink, and releases it. Returns its error, or null. `sql` begins
- * with the statement's text. Every statement of a client runs here.
+ * Runs a bound statement, passes its rows to the sink, and releases it. Returns its error, or null. `sql` starts with
+ * the statement's text. Every client statement runs through this function.
  */
 export function* runStatement(
   scope: Scope,
@@ -33,7 +33,7 @@ export function* runStatement(
   return end ?? (scope.needsCommit() ? yield "commit" : null);
 }
 
-/** Steps a statement to its end, or until its rows have filled a chunk. In the generator this loop would take 6 % longer. */
+/** Steps a statement until it is done or a chunk is full. Kept out of the generator, where this loop is 6 % slower. */
 function stepRows(
   scope: Scope,
   statement: SqlStatement,
@@ -46,7 +46,7 @@ function stepRows(
     const answer = sink.row(statement);
     if (answer === null && scope.hasChunk && sink !== ignoredRows && sink.holdsOutput !== true) return "more";
     if (answer !== null && answer !== "enough") return answer;
-    // A write runs to its end, which may still fail. `PRAGMA incremental_vacuum` frees one page with each step.
+    // A write must run to completion, and may still fail. For example, `PRAGMA incremental_vacuum` frees one page per step.
     if (answer === "enough" && statement.readonly) break;
   }
   if (typeof step === "object") return step;
@@ -54,7 +54,7 @@ function stepRows(
   return null;
 }
 
-/** Releases a statement that does not run, and returns the reason. */
+/** Releases a statement without running it, and returns `error`. */
 export function refuse(statement: SqlStatement, error: StatementError): StatementError {
   statement.release();
   return error;

@@ -14,7 +14,7 @@ import { Halt } from "./halt.ts";
 import type { RunContext } from "./run-context.ts";
 import { riskOfDrop } from "./table-rebuild.ts";
 
-/** Returns an error that has the form of SQLite's own. */
+/** Builds an error that looks like one of SQLite's own. */
 const sqliteError = (code: string, message: string): HranaError => ({
   code: `SQLITE_${code}`,
   message: `SQLite error: ${message}`,
@@ -31,8 +31,8 @@ export const isPlainRead = (statement: SqlStatement): boolean =>
   statement.explain !== 0 || (statement.readonly && !statement.outsideTransaction);
 
 /**
- * The place where one request's statements run, and the record of their effects. This class uses SQLite's own
- * transactions: for a request that has the writer alone, and for rqlite's reads.
+ * The transaction context of one request, and a record of its statements' effects. This base class uses SQLite's own
+ * transactions, and serves requests that run alone on the writer as well as rqlite reads.
  */
 export class Scope {
   readonly context: RunContext;
@@ -42,17 +42,17 @@ export class Scope {
   mayWrite: boolean;
   /** True once a write has been stepped. */
   wrote = false;
-  /** True if changes may remain. Even a failed statement can leave some: with ON CONFLICT FAIL, or RAISE(FAIL). */
+  /** True if changes may persist. Even a failed statement can leave some, with ON CONFLICT FAIL or RAISE(FAIL). */
   mayHaveChanged = false;
   readonly tally = { faults: 0, constraints: 0, forcedQueries: 0 };
-  /** Output length at which a read pauses. */
+  /** Output size at which a read pauses to send a chunk. */
   pauseBytes = Number.POSITIVE_INFINITY;
   /** Time that a read has waited for its client. */
   pausedMs = 0;
   /** See `StatementOptions`. A `PRAGMA foreign_keys` in the request itself overrides it. */
   earlierKeys: EarlierKeys | null = null;
   protected mode: TransactionMode = "deferred";
-  /** The end until which foreign keys are suspended, or null. */
+  /** Whether foreign keys are suspended until the end of the statement or of the transaction. Null if they are not. */
   #keysOffUntil: "statement" | "transaction" | null = null;
   #preparedCount = 0;
 
@@ -73,14 +73,14 @@ export class Scope {
     return this.context.output.length >= this.pauseBytes;
   }
 
-  /** Returns "timeout" if the request's time is over, otherwise null. Halts if no client waits. */
+  /** Returns "timeout" if the request has timed out, otherwise null. Halts if the request was cancelled. */
   checkLimit(): Exclude<StopReason, "stopped"> | null {
     const due = this.context.stopReason();
     if (due === "stopped") throw new Halt(due);
     return due;
   }
 
-  /** Prepares a text's next statement, as the connection does. */
+  /** Prepares the statement that starts at the offset `from`. */
   prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError> {
     collectAfter(++this.#preparedCount);
     const prepared = this.connection.prepare(sql, from);
@@ -88,7 +88,7 @@ export class Scope {
     return prepared.ok || dumpLoad === null ? prepared : dumpLoad.runRefused(sql, from, prepared.error);
   }
 
-  /** Returns the error of a statement that the client or its transaction may not run, or null. */
+  /** Returns an error if the client's permissions or the transaction's mode forbid the statement, otherwise null. */
   refusal(statement: SqlStatement): HranaError | null {
     // An outermost SAVEPOINT begins a deferred transaction.
     if (this.mode !== "deferred" && this.isAutocommit) this.mode = "deferred";
@@ -127,9 +127,9 @@ export class Scope {
   }
 
   /**
-   * Lets `PRAGMA foreign_keys=OFF` take effect in a transaction, until its end or until `ON`. SQLite would ignore it silently,
-   * and a migration that rebuilds a table would delete the rows that refer to that table. An `ON` only undoes such an `OFF`,
-   * because Drizzle's migrations turn the keys off before their BEGIN and rely on SQLite to ignore the `ON` in their files.
+   * Makes `PRAGMA foreign_keys=OFF` work inside a transaction, until the transaction ends or `ON` follows. SQLite would silently
+   * ignore it, and a migration that rebuilds a table would then delete the rows that reference it. `ON` only undoes such an
+   * `OFF`, because Drizzle's migrations turn foreign keys off before BEGIN and rely on SQLite ignoring the `ON` in their files.
    */
   #followKeysPragma(sql: Uint8Array): void {
     const words = readStatement(sql);
@@ -155,7 +155,7 @@ export class Scope {
     this.#resumeKeys();
   }
 
-  /** Counts the error of a statement. Halts if the request can't go on. */
+  /** Counts a statement's error. Halts if the request can't continue. */
   failed(error: StatementError): void {
     this.tally.faults++;
     if (!isSqlError(error)) return;
@@ -163,7 +163,7 @@ export class Scope {
     this.checkLimit();
   }
 
-  // Only a session needs anything from other threads (`SessionScope`).
+  // Only a session has to wait for other threads, so only `SessionScope` overrides these.
 
   needsLock(_statement: SqlStatement, _sql: Uint8Array): boolean {
     return false;
@@ -181,13 +181,13 @@ export class Scope {
     return false;
   }
 
-  /** Returns the baton of a stream whose state stays on this node, or null. */
+  /** Returns the Hrana baton if the stream's state stays on this node, otherwise null. */
   keptBaton(): string | null {
     return null;
   }
 }
 
-/** A scope whose transactions SQLite does not see. Hrana's reads need none, because they have one snapshot anyway. */
+/** A scope that only emulates transactions. Hrana reads need no real one, because they run on a single snapshot anyway. */
 export class SnapshotScope extends Scope {
   #isOpen = false;
 
@@ -206,11 +206,11 @@ export class SnapshotScope extends Scope {
 }
 
 /**
- * A request in the outer transaction of a group. A savepoint stands for the client's transaction. Each statement must have the
- * same effect as if the request were alone. Where that is not certain, the request halts and runs alone.
+ * A request inside a group's outer transaction, where a savepoint emulates the client's transaction. Every statement
+ * must behave as if the request ran alone. Where that is not certain, the request halts and is rerun alone.
  */
 export class GroupScope extends SnapshotScope {
-  /** Halts at a statement that can't run in a transaction. SQLite changes some settings as soon as it prepares their PRAGMA. */
+  /** Halts at a statement that can't run in a transaction. Checked here because some PRAGMAs take effect when prepared. */
   override prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError> {
     const prepared = super.prepare(sql, from);
     if (!prepared.ok || prepared.value.statement?.outsideTransaction !== true) return prepared;
@@ -221,20 +221,20 @@ export class GroupScope extends SnapshotScope {
   override change(type: TransactionVerb["type"], mode?: TransactionMode): HranaError | null {
     const error = super.change(type, mode);
     if (error !== null) return error;
-    // COMMIT would fail now, but RELEASE does not.
+    // A real COMMIT would fail on these violations, but RELEASE would not.
     if (type === "commit" && this.connection.hasDeferredViolations) throw new Halt("alone");
     if (type === "rollback") this.context.runWithoutLimit("ROLLBACK TO quolite_request");
     this.context.runWatched(type === "begin" ? "SAVEPOINT quolite_request" : "RELEASE quolite_request");
     return null;
   }
 
-  /** Halts if foreign keys may have to be suspended, which would affect the other requests if this one were stopped. */
+  /** Halts if foreign keys may have to be suspended, because that would affect other requests if this one were cancelled. */
   override admit(statement: SqlStatement, sql: Uint8Array): HranaError | null {
     if (this.earlierKeys === "off" && isWrite(statement) && !statement.countsChanges) throw new Halt("alone");
     return super.admit(statement, sql);
   }
 
-  /** Halts if a statement outside of a transaction would have failed at its own commit. */
+  /** Halts if an autocommit statement would have failed its implicit commit on a deferred foreign key. */
   override ended(): void {
     if (this.wrote && this.isAutocommit && this.connection.hasDeferredViolations) throw new Halt("alone");
   }

@@ -5,17 +5,17 @@ import type { TransactionMode, TransactionVerb } from "../words/mod.ts";
 import type { Pause } from "./run-statement.ts";
 import { isPlainRead, isWrite, Scope } from "./scope.ts";
 
-/** The terms of one request in a session. */
+/** Options for one request in a session. */
 export interface SessionOptions {
   /** The next baton, if the transaction stays open. */
   readonly baton: string;
   /** The next baton, if another transaction is open after a COMMIT. */
   readonly nextBaton: string;
-  /** The next baton, if only temporary objects are left. Absent: they end with the transaction. */
+  /** The next baton, if only temporary objects remain. If absent, they are dropped when the transaction ends. */
   readonly restingBaton?: string;
   /**
-   * True for a request that may arrive again after a crash, because it only begins a transaction. Such a request
-   * must commit nothing before its BEGIN.
+   * True for a request that only begins a transaction, and may therefore be retried after a crash. Such a request must
+   * not commit anything before its BEGIN.
    */
   readonly commitsOnce?: boolean;
 }
@@ -26,15 +26,15 @@ const outsideTransaction: HranaError = {
 };
 
 const explainedBytesMax = 64 * 1024;
-/** Number of `temp` in the programs of SQLite. */
+/** The database number of `temp` in SQLite's bytecode. */
 const temporaryDatabase = 1;
 const decoder = new TextDecoder();
 const beginSql = new TextEncoder().encode("BEGIN");
-/** Most statements that are kept to begin a transaction again, and the length of each. */
+/** Limits on the number and length of the statements kept for `beginAgain` to replay. */
 const openingMax = 64;
 const openingBytesMax = 1024;
 
-/** Returns whether a write certainly leaves the database itself alone. */
+/** Whether a write certainly touches only the `temp` database. */
 function writesOnlyTemporary(connection: SqlConnection, sql: Uint8Array): boolean {
   if (sql.length > explainedBytesMax) return false;
   const written = new Set<number>();
@@ -45,20 +45,20 @@ function writesOnlyTemporary(connection: SqlConnection, sql: Uint8Array): boolea
   return program.ok && written.size === 1 && written.has(temporaryDatabase);
 }
 
-/** The requests of an open transaction, on a connection of its own. It pauses for the write lock, commits and snapshots. */
+/** The scope of a session's requests, on its dedicated connection. It pauses for the write lock, commits and new snapshots. */
 export class SessionScope extends Scope {
   /** True once the current request has committed something. */
   hasCommitted = false;
   #requestOptions: SessionOptions = { baton: "", nextBaton: "" };
-  /** True if the session may write, because no other connection does. */
+  /** True while the session holds the write lock. */
   #hasLock = false;
   /** Returns false if the lock does not cover a database that was attached later. */
   hasAllLocks = (): boolean => true;
   /** True if the last statement has committed something, provided that no transaction is open after it. */
   #mayCommit = false;
-  /** True if the snapshot is that of a transaction, which may have ended. */
+  /** True if the current snapshot belongs to a transaction, which may since have ended. */
   #isOfTransaction = false;
-  /** The statements that made the transaction's state: BEGIN, savepoints and settings. Null: it has written, or they are too many. */
+  /** The statements to replay in `beginAgain`: BEGIN, savepoints and settings. Null after a write, or if there are too many. */
   #opening: Uint8Array[] | null = [];
 
   beginRequest(requestOptions: SessionOptions, mayWrite: boolean, hasLock: boolean): void {
@@ -69,14 +69,14 @@ export class SessionScope extends Scope {
     this.#isOfTransaction = false;
   }
 
-  /** Notes whether the need of a pause was met. */
+  /** Records whether the lock, commit or snapshot that a pause asked for was granted. */
   resumed(pause: Pause, isMet: boolean): void {
     this.#hasLock = pause === "lock" && isMet;
     if (pause === "commit") this.hasCommitted = true;
     if (pause === "snapshot") this.#isOfTransaction = !isMet;
   }
 
-  /** Also refuses a statement that would commit by itself in a request that may arrive twice. */
+  /** Also rejects a statement that would autocommit in a request that may be retried. */
   override refusal(statement: SqlStatement): HranaError | null {
     const isOutside = this.#requestOptions.commitsOnce === true && !isPlainRead(statement) && this.isAutocommit;
     return isOutside && (this.hasCommitted || !statement.readonly) ? outsideTransaction : super.refusal(statement);
@@ -101,13 +101,13 @@ export class SessionScope extends Scope {
   }
 
   /**
-   * Ends a transaction that has only read, calls `between`, and begins the same one again. SQLite then reads the file's size
-   * anew. Returns false, and changes nothing, if that is impossible.
+   * Rolls back a transaction that has only read, calls `between`, and restarts the transaction, so that SQLite rereads
+   * the file size. Returns false, and changes nothing, if that is impossible.
    */
   beginAgain(between: () => void): boolean {
     if (this.#opening === null || !this.context.runWithoutLimit("ROLLBACK").ok) return false;
     between();
-    // A statement that fails here has failed before.
+    // Errors are ignored, because a statement that fails here also failed the first time.
     for (const sql of this.#opening) this.context.runWithoutLimit(decoder.decode(sql));
     return true;
   }
@@ -121,7 +121,7 @@ export class SessionScope extends Scope {
     return (mode === "immediate" || mode === "exclusive") && !this.#hasLock && this.mayWrite && this.isAutocommit;
   }
 
-  /** The engine must get what COMMIT, the RELEASE of the outermost savepoint or a lone statement has committed. */
+  /** True after COMMIT, RELEASE of the outermost savepoint or an autocommit write, whose changes must go to the engine. */
   override needsCommit(): boolean {
     return this.#mayCommit && this.isAutocommit;
   }

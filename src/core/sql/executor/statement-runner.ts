@@ -48,7 +48,7 @@ export class StatementRunner {
     return this.#last.tally;
   }
 
-  /** Position of the request of a batch that ran last. */
+  /** Index, within its batch, of the queued write that ran last. */
   get batchPlace(): number {
     return this.#context.batchPlace;
   }
@@ -70,7 +70,7 @@ export class StatementRunner {
     this.#last = scope;
     if (kind === "group" && !mayShare(endpoint, body, options)) return move("alone");
     if (kind === "alone") context.connection.resetState();
-    // SQLite then refuses the same statements as on a reader's connection.
+    // This makes SQLite reject the same statements as on a read-only connection.
     if (isQuery) context.runWithoutLimit("PRAGMA query_only=1");
     const outcome =
       endpoint === "load" ? load(scope, body, options, limit) : new Run(scope, endpoint, body, options, limit).write();
@@ -86,7 +86,7 @@ export class StatementRunner {
     return ok;
   }
 
-  /** Starts a read. A `request` that contains a write moves before anything has run. */
+  /** Starts a read. A `request` that contains a write is redirected to the writer before anything has run. */
   startRead(
     endpoint: "query" | "request",
     body: ParsedBody,
@@ -97,7 +97,7 @@ export class StatementRunner {
     const { connection } = context;
     connection.setForeignKeys(foreignKeysOf(body));
     context.setLimit(limit);
-    // Preparing can take long, too. A request whose time has passed meanwhile fails here, and does not keep the writer busy.
+    // Preparing can be slow too. A request that times out meanwhile fails here instead of occupying the writer.
     if (
       endpoint === "request" &&
       !body.disallowedPragma &&
@@ -115,13 +115,13 @@ export class StatementRunner {
   }
 }
 
-/** One request in its scope, from the first statement until the connection is free again. */
+/** The execution of one request, from its first statement until it releases the connection. */
 class Run implements ReadRun {
   readonly #scope: Scope;
   readonly #steps: Steps<JsonReply>;
-  /** The connection's counters, while those of a client's stream replace them. */
+  /** The connection's own counters, saved while those of a client's stream are in effect. */
   readonly #before: ReturnType<typeof stateOf> | null = null;
-  /** Start of the current pause. Null: no part of the body has left. */
+  /** When the latest pause began. Null until the first chunk has been sent. */
   #pausedAtMs: number | null = null;
   #isClosed = false;
 
@@ -154,7 +154,7 @@ class Run implements ReadRun {
       assert(step.done === true, "a write does not pause");
       outcome = { type: "done", result: step.value };
     } catch (thrown) {
-      // After a crash of SQLite the run can't be closed.
+      // Free the output first, because `close` is not reached if SQLite has crashed.
       this.#scope.context.output.clear();
       outcome = halted(this.#scope, reasonOf(thrown));
     }
@@ -206,7 +206,7 @@ function halted(scope: Scope, reason: ReturnType<typeof reasonOf>): GroupRunResu
   return { type: "undone", result: reason === noMemoryForEntries ? noMemoryForResponse : failedReply(reason) };
 }
 
-/** Runs a load, which may be a dump by `sqlite3`, and makes sure that the database is sound afterwards. */
+/** Loads SQL text, such as a `sqlite3` dump, and verifies that the database is consistent afterwards. */
 function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: RunLimit): GroupRunResult {
   const { connection, context } = scope;
   const { response } = context;
@@ -225,7 +225,7 @@ function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: 
   context.setLimit(null);
   connection.restoreCounters(counters);
   if (isStopped) return { type: "stopped" };
-  // The load's own error comes first.
+  // The load's own error takes precedence.
   if (response.firstFault !== null) return problem === null ? outcome : { ...outcome, type: "undone" };
   const error = problem ?? Array.from(body.statements, ({ sql }) => abandonedDump(sql)).find((found) => found !== null);
   if (error === undefined) return outcome;
@@ -239,13 +239,13 @@ function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: 
 function mayShare(endpoint: StatementEndpoint, { hrana }: ParsedBody, options: StatementOptions): boolean {
   // A load may end in a full rollback, and so does an interrupt.
   if (hrana === undefined) return endpoint !== "load" && options.dbTimeoutMs === 0;
-  // Some settings can't change within a transaction. Programs set `busy_timeout` at their start, and it changes no result.
+  // Some settings can't change inside a transaction. `busy_timeout` is exempt: applications routinely set it, and it affects no result.
   return Object.keys(hrana.stream.settings).every((name) => name === "busy_timeout");
 }
 
 /**
- * Returns whether a reader can run a body. rqlite decides by each text's first statement, Hrana by all. A text that can't be
- * prepared counts as a write, because an earlier statement may create its table.
+ * Whether a reader can run a body. rqlite looks at the first statement of each SQL string, Hrana at all. SQL that fails
+ * to prepare counts as a write, because an earlier statement may create its table.
  */
 function onlyReads(connection: SqlConnection, { statements, hrana }: ParsedBody): boolean {
   for (const { sql } of statements) {

@@ -1,6 +1,6 @@
 /**
- * Migration tools change a table by copying it, dropping it, and renaming the copy. Without their `PRAGMA foreign_keys=OFF`, the
- * DROP would delete the rows that refer to the table. This file refuses that DROP while it is unknown whether the PRAGMA holds.
+ * Migration tools alter a table by copying it, dropping it, and renaming the copy. Without their `PRAGMA foreign_keys=OFF`, the DROP
+ * would delete the rows that reference the table. This file rejects that DROP while it is unknown whether the PRAGMA applies.
  */
 import { quotedText } from "../dump/mod.ts";
 import type { SqlConnection } from "../sqlite/mod.ts";
@@ -21,7 +21,7 @@ export function riskOfDrop(connection: Reading, sql: Uint8Array): string | null 
   );
 }
 
-/** Returns the name of the table in the main database that a DROP TABLE names, or null. */
+/** Returns the table that `sql` drops from the main database, or null if it is no such DROP TABLE. */
 function droppedTable(sql: Uint8Array): string | null {
   const words = new WordReader(sql);
   if (!words.take("drop") || !words.take("table")) return null;
