@@ -10,11 +10,11 @@ import type { SqliteData } from "./thread-data.ts";
 /** Start data of the background thread. */
 export interface BackgroundData extends SqliteData {
   readonly cells: Int32Array<SharedArrayBuffer>;
-  /** See `StatementLimits`. The statements of a loaded schema must keep to it. */
+  /** See `StatementLimits`. Also applies to the statements in an uploaded database's schema. */
   readonly sqlBytesMax: number;
 }
 
-/** Sizes of the files in the data folder. */
+/** Sizes of the files in the data directory. */
 export interface FolderSizes {
   readonly folderBytes: number;
   /** Size of `db.sqlite`. */
@@ -25,44 +25,41 @@ export interface FolderSizes {
   readonly changeBytes: number;
 }
 
-/** Tasks of the background thread: long ones that need no connection to the database itself. */
+/** Messages to the background thread: slow jobs that need no connection to the live database. */
 export type ToBackground =
   | { readonly type: "make-spare"; readonly path: string; readonly sizeBytes: number }
-  /** Makes the reserve for a full disk if it is missing and there is room for it. No answer. */
+  /** Creates the disk-full reserve file if it is missing and there is enough free space. No reply. */
   | { readonly type: "make-reserve"; readonly sizeBytes: number }
   | { readonly type: "checkpoint"; readonly order: CheckpointOrder }
-  /** Begins the upload of a database file. Chunks follow as credit allows, the first few at once. */
+  /** Starts the upload of a database file. The first few chunks follow immediately, later ones as credit arrives. */
   | { readonly type: "upload-begin"; readonly id: RequestId }
   | { readonly type: "upload-chunk"; readonly id: RequestId; readonly bytes: Uint8Array }
-  /** The file is complete. Check all of it, within `timeoutMs` if that is given. */
+  /** The file is complete. Verifies all of it, within `timeoutMs` if given. */
   | {
       readonly type: "upload-end";
       readonly id: RequestId;
       readonly cancelToken: CancelToken;
       readonly timeoutMs?: number;
     }
-  /** Cancel the upload and delete its file. */
+  /** Cancels the upload and deletes its file. */
   | { readonly type: "upload-drop"; readonly id: RequestId }
-  /** This checked image will not be installed. */
+  /** Discards a verified image that will not be installed. */
   | { readonly type: "image-drop"; readonly file: string }
   /**
-   * Begins to copy another node's database page by page, and replaces any other copy in progress. Requests for pages
-   * are sent as `fetch-ask`. Pages of an earlier transfer are reused.
+   * Starts fetching another node's database page by page, replacing any fetch in progress. The thread requests pages
+   * with `fetch-ask`, and reuses those from an earlier transfer.
    */
   | { readonly type: "fetch-begin"; readonly id: number; readonly shape: ImageShape }
-  /** The answer to a page request (`encodePageChunk`). */
+  /** The reply to a page request (`encodePageChunk`). */
   | {
       readonly type: "fetch-chunk";
       readonly id: number;
       readonly ask: PageRequest;
       readonly bytes: Uint8Array<ArrayBuffer>;
     }
-  /** Ends the copy. `isNeeded`: keep its pages for the next one. */
+  /** Ends the fetch. With `isNeeded`, its pages are kept for the next one. */
   | { readonly type: "fetch-drop"; readonly isNeeded: boolean }
-  /**
-   * Reads pages of one of this node's image files for another node. The image's entry is in the log. Answered by
-   * `image-chunk`.
-   */
+  /** Reads pages for another node from a local image file whose entry is in the log. Reply: `image-chunk`. */
   | {
       readonly type: "image-ask";
       readonly id: number;
@@ -70,23 +67,20 @@ export type ToBackground =
       readonly pageSize: number;
       readonly ask: PageRequest;
     }
-  /** Packs pages into a file in Litestream's format. Each message but the last is answered by `packed`. */
+  /** Encodes pages as an LTX file (Litestream's format). Each `pack-` message except `pack-drop` gets a `packed` reply. */
   | { readonly type: "pack-begin"; readonly id: number; readonly header: LtxHeader }
   | {
       readonly type: "pack-pages";
       readonly id: number;
       readonly pgnos: Uint32Array;
-      /** The pages' bytes, one after another. */
+      /** The pages' bytes, concatenated. */
       readonly pages: Uint8Array<ArrayBuffer>;
     }
   | { readonly type: "pack-end"; readonly id: number }
   | { readonly type: "pack-drop"; readonly id: number }
-  /**
-   * Copies row changes from the log to the archive and syncs them. Precedes each checkpoint, which drops them from the log.
-   * No answer.
-   */
+  /** Copies row changes from the log to the archive and syncs them, before a checkpoint drops them from the log. No reply. */
   | { readonly type: "archive-rows"; readonly order: ArchiveOrder }
-  /** Reads row changes from the archive, after copying what it lacks. Answered by `rows-read`. */
+  /** Brings the archive up to date, then reads row changes from it. Reply: `rows-read`. */
   | {
       readonly type: "read-rows";
       readonly id: number;
@@ -94,21 +88,21 @@ export type ToBackground =
       readonly after: RowPosition;
       readonly bytesMax: number;
     }
-  /** Removes the archive, because row changes are not recorded any more. No answer. */
+  /** Deletes the archive, because change capture was turned off. No reply. */
   | { readonly type: "drop-rows" }
-  /** Does the next step of erasing dropped databases from the archive. `order` is null without one. Answered by `rows-erased`. */
+  /** Erases more of the dropped databases from the archive. `order` is null if there is no archive. Reply: `rows-erased`. */
   | { readonly type: "erase-rows"; readonly order: ArchiveOrder | null }
   /** Measures the file sizes for `/status`. */
   | { readonly type: "measure" };
 
 export type FromBackground =
   | { readonly type: "spare-made"; readonly path: string }
-  /** The disk is full. Nothing is left of the file. */
+  /** The disk is full. The partial file has been deleted. */
   | { readonly type: "spare-failed"; readonly path: string; readonly reason: string }
   | { readonly type: "checkpoint-done"; readonly index: LogIndex; readonly baseBytes: number }
-  /** The disk is full. The log still has everything, so the checkpoint can be repeated later. */
+  /** The disk is full. The log still has everything, so the checkpoint can be retried later. */
   | { readonly type: "checkpoint-failed"; readonly index: LogIndex; readonly reason: string }
-  /** A chunk is being written. The next one may come. */
+  /** Flow control: a chunk is being written, and the next one may be sent. */
   | { readonly type: "upload-credit"; readonly id: RequestId }
   | {
       readonly type: "upload-checked";
@@ -116,10 +110,10 @@ export type FromBackground =
       readonly image: CheckedImage;
       /** Whether the file has the tables of named databases. */
       readonly hasDatabases: boolean;
-      /** Text for the owner of the file, or null. */
+      /** A warning for the user who uploaded the file, or null. */
       readonly warning: string | null;
     }
-  /** The file is damaged (`unsound`) or could not be stored. It has been deleted. May come after any chunk. */
+  /** The file is corrupt (`unsound`) or could not be stored, and has been deleted. May follow any chunk. */
   | {
       readonly type: "upload-refused";
       readonly id: RequestId;
@@ -127,8 +121,8 @@ export type FromBackground =
       readonly reason: string;
     }
   /**
-   * The other node must answer this with a chunk of its snapshot or image. Several are sent at once. `busyMs` is the
-   * time that the disk needed for the previous chunk.
+   * Requests a chunk of the other node's snapshot or image. Several requests are in flight at once. `busyMs` is the
+   * disk time spent on the previous chunk.
    */
   | { readonly type: "fetch-ask"; readonly id: number; readonly ask: PageRequest; readonly busyMs: number }
   /** The database is complete, matches its checksum, and is synced. */

@@ -1,17 +1,17 @@
 import { createCells } from "./shared-cells.ts";
 
 /**
- * A shared 32-bit cell for a request in progress. A worker inside SQLite receives no messages, so the main thread
- * cancels the request through this cell. The cell holds the key of the current attempt, and whether it has begun. A
- * worker begins only if the cell has the worker's key, and stops as soon as it has anything else.
+ * Identifies a shared 32-bit cell for a request in flight. A worker inside SQLite can't receive messages, so the main
+ * thread cancels the request through this cell. The cell holds the current attempt's key and whether it has started. A
+ * worker starts only if the cell has its key, and stops as soon as the cell changes.
  */
 export interface CancelToken {
   readonly slot: number;
-  /** 1 to 2^30-1, new for each attempt. So a worker with an old message can't run the request again. */
+  /** 1 to 2^30-1, new for each attempt, so that a worker with a stale message can't run the request again. */
   readonly key: number;
 }
 
-/** Most requests in progress on a node. It limits every queue behind it. */
+/** Maximum requests in flight on a node. This also bounds every queue downstream. */
 export const cancelTokensMax = 16_384;
 
 const stopped = 0;
@@ -23,7 +23,7 @@ export function createCancelTokens(): Int32Array<SharedArrayBuffer> {
   return createCells(cancelTokensMax);
 }
 
-/** Begins the request in a worker. Returns false if the main thread has taken it back. */
+/** Atomically claims the request for a worker. Returns false if the main thread has cancelled or reclaimed it. */
 export function beginCancelToken(cells: Int32Array, cell: CancelToken): boolean {
   return Atomics.compareExchange(cells, cell.slot, queued(cell.key), running(cell.key)) === queued(cell.key);
 }
@@ -38,7 +38,7 @@ export function queueCancelToken(cells: Int32Array, cell: CancelToken): void {
   Atomics.store(cells, cell.slot, queued(cell.key));
 }
 
-/** Takes a request back on the main thread. Returns false if a worker has begun it. */
+/** Reclaims a queued request on the main thread. Returns false if a worker has already started it. */
 export function reclaimCancelToken(cells: Int32Array, cell: CancelToken): boolean {
   return Atomics.compareExchange(cells, cell.slot, queued(cell.key), stopped) === queued(cell.key);
 }

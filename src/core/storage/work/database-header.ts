@@ -3,7 +3,7 @@ import { done, failed, type Outcome } from "../../base/mod.ts";
 /** Values of the first 100 bytes of a SQLite file (SQLite: Database File Format, §1.3). */
 export interface DatabaseHeader {
   readonly pageSize: number;
-  /** Number of pages in the header. Null if an old SQLite wrote the file and only its size tells. */
+  /** Page count from the header. Null if an old SQLite version wrote the file, so that only the file size is reliable. */
   readonly pageCount: number | null;
   /** True if a `-wal` file may hold changes that this file lacks. */
   readonly mayLackChanges: boolean;
@@ -55,19 +55,19 @@ export function readDatabaseHeader(header: Uint8Array): Outcome<DatabaseHeader> 
   return done({ pageSize, pageCount: isValid ? pageCount : null, mayLackChanges: versions.includes(2) && !isBackup });
 }
 
-/** Returns the value of `versionValidFor` in backups. */
+/** The value that marks a file as a backup when stored in `versionValidFor`. */
 const backupMark = (header: DataView): number => ~header.getUint32(at.changeCounter) >>> 0;
 
 /**
- * Marks a file in WAL mode as complete without a `-wal` file. SQLite then takes the number of pages from the file's
- * size. It removes the mark with its first write.
+ * Marks a WAL-mode file as complete without its `-wal` file. SQLite then derives the page count from the file size, and
+ * clears the mark on its first write.
  */
 export function markBackup(firstPage: Uint8Array): void {
   const view = new DataView(firstPage.buffer, firstPage.byteOffset, databaseHeaderBytes);
   view.setUint32(at.versionValidFor, backupMark(view));
 }
 
-/** Returns the database's size by its header, or infinity. */
+/** Returns the database size that the header declares, or Infinity if it is unknown. */
 export function declaredBytes(header: Uint8Array): number {
   const read = readDatabaseHeader(header);
   return read.ok && read.value.pageCount !== null
@@ -81,7 +81,7 @@ export function setJournalVersion(firstPage: Uint8Array, version: 1 | 2): void {
   firstPage[at.readVersion] = version;
 }
 
-/** Makes a header that of a database with a rollback journal. */
+/** Switches a header to rollback journal mode, and clears the backup mark. */
 export function setRollbackJournal(header: Uint8Array): void {
   setJournalVersion(header, 1);
   const view = new DataView(header.buffer, header.byteOffset, databaseHeaderBytes);
@@ -89,7 +89,7 @@ export function setRollbackJournal(header: Uint8Array): void {
     view.setUint32(at.versionValidFor, view.getUint32(at.changeCounter));
 }
 
-/** Makes a header state its number of pages. Old versions of SQLite leave that to the file's size. */
+/** Stores a valid page count in a header. Old SQLite versions rely on the file size instead. */
 export function setPageCount(header: Uint8Array, pageCount: number): void {
   const view = new DataView(header.buffer, header.byteOffset, databaseHeaderBytes);
   view.setUint32(at.pageCount, pageCount);

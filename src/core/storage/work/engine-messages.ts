@@ -19,8 +19,8 @@ import type { SlowRequest } from "./slow-requests.ts";
 import type { ThreadData } from "./thread-data.ts";
 
 /**
- * Number of `append-entries` messages that the main thread has ever posted to the engine, in shared memory. The engine
- * sees there that another one is on its way, and syncs both together.
+ * Total number of `append-entries` messages posted to the engine, in shared memory. It lets the engine see that another
+ * one is in flight, and cover both with one sync.
  */
 type AppendsPosted = Int32Array<SharedArrayBuffer>;
 
@@ -31,17 +31,14 @@ export function countAppend(posted: AppendsPosted): void {
   Atomics.add(posted, 0, 1);
 }
 
-/**
- * Returns whether the engine has yet to receive a message. `taken` is the number received so far. Both numbers start
- * again after 2^32.
- */
+/** Whether more messages were posted than the `taken` received so far. Both counters wrap around at 2^32. */
 export const hasMoreAppends = (posted: AppendsPosted, taken: number): boolean =>
   ((Atomics.load(posted, 0) - taken) | 0) > 0;
 
 /** Start data of the engine thread. */
 export interface EngineData extends ThreadData {
   readonly segmentBytes: number;
-  /** Most bytes of entries that stay in the log after a checkpoint. */
+  /** Maximum bytes of entries retained in the log after a checkpoint. */
   readonly keptBytesMax: number;
   readonly appendsPosted: AppendsPosted;
 }
@@ -50,7 +47,7 @@ export interface EngineData extends ThreadData {
 export const losesDatabases =
   "this file would replace all named databases, and has none: load it into one with db=NAME, load it as SQL text, or drop them first";
 
-/** An order for entries of this node as the leader of `term`. Answered by `executed` with the same ticket. */
+/** Appends this node's own entries as the leader of `term`. Reply: `executed` with the same ticket. */
 interface OwnEntries {
   readonly ticket: number;
   readonly term: Term;
@@ -62,20 +59,17 @@ export type ToEngine =
   /** A new configuration of the cluster, encoded by the host (up to `membershipBytesMax`). */
   | (OwnEntries & { readonly type: "append-configuration"; readonly body: Uint8Array<ArrayBuffer> })
   /**
-   * Removes the entries from here on, none of which is committed (Raft §5.3), and undoes the writer's work. Changes
-   * nothing if the log ends before. Answered by `truncated`.
+   * Removes the uncommitted entries from `from` on (Raft §5.3), and rolls back the writer's state. Does nothing if the
+   * log ends earlier. Reply: `truncated`.
    */
   | { readonly type: "truncate-from"; readonly ticket: number; readonly from: LogIndex }
-  /** If on, `logged` reports this node's own entries before they are synced. Off at the start. No answer. */
+  /** If on, `logged` reports this node's own entries before they are synced. Initially off. No reply. */
   | { readonly type: "share-entries"; readonly isOn: boolean }
-  /** If on, new entries may have differences of pages. Off at the start. No answer. */
+  /** If on, new entries may store page deltas instead of whole pages. Initially off. No reply. */
   | { readonly type: "keep-differences"; readonly isOn: boolean }
   /** See `DiskSpaceGuard.majorityBytesMax`. */
   | { readonly type: "limit-growth"; readonly databaseBytesMax: number }
-  /**
-   * Reads entries for a slow follower: as many as fit into `bytesMax`, but at least one if there is one. Answered by
-   * `entries`.
-   */
+  /** Reads entries for a lagging follower: as many as fit into `bytesMax`, but at least one if any exists. Reply: `entries`. */
   | {
       readonly type: "read-entries";
       readonly ticket: number;
@@ -84,9 +78,9 @@ export type ToEngine =
       readonly bytesMax: number;
     }
   /**
-   * Removes the entries from `truncateFrom` on (null: none), then stores the entries in `bytes`, beginning with `from`.
-   * `images` has this node's file for each image entry, found by its checksum. Answered by `appended` or
-   * `append-refused`. Several messages in a row may be synced and answered together.
+   * Truncates the log from `truncateFrom` unless that is null, then appends the entries in `bytes`, starting at index
+   * `from`. `images` has the local file for each image entry, matched by checksum. Reply: `appended` or
+   * `append-refused`. Consecutive messages may share one sync.
    */
   | {
       readonly type: "append-entries";
@@ -97,12 +91,11 @@ export type ToEngine =
       readonly images: readonly CheckedImage[];
     }
   | (OwnEntries & { readonly type: "run-group"; readonly requests: PackedRequests })
-  /** Describes a snapshot of the database at this index. Answered by `snapshot-described`. */
+  /** Describes a snapshot of the database at this index. Reply: `snapshot-described`. */
   | { readonly type: "describe-snapshot"; readonly ticket: number; readonly at: LogIndex }
   /**
-   * Installs a fetched image as the database. The log starts again after `snapshot.index`, which is above everything
-   * committed here. Answered by `snapshot-installed`. Order a checkpoint through that index soon: until then, the old
-   * database and its log use disk space, too.
+   * Installs a fetched image as the database. The log restarts after `snapshot.index`, which is above the local commit index. Reply:
+   * `snapshot-installed`. Request a checkpoint through that index soon, because the old database and log use disk space until then.
    */
   | {
       readonly type: "install-snapshot";
@@ -111,59 +104,59 @@ export type ToEngine =
       readonly image: CheckedImage;
     }
   /**
-   * Replaces the database by an image. May be answered by `install-refused`. `hasDatabases`: the image has the tables of named
-   * databases. Any other image is refused while there are some (`losesDatabases`).
+   * Replaces the database with an image, or replies `install-refused`. `hasDatabases` says that the image has the
+   * tables for named databases. An image without them is rejected while named databases exist (`losesDatabases`).
    */
   | (OwnEntries & { readonly type: "install"; readonly image: CheckedImage; readonly hasDatabases?: boolean })
-  /** Changes the cluster's settings. May be answered by `install-refused`. */
+  /** Changes the cluster's settings, or replies `install-refused`. */
   | (OwnEntries & { readonly type: "append-settings"; readonly change: SettingsChange })
-  /** Answered by `checkpoint-plan`. */
+  /** Reply: `checkpoint-plan`. */
   | { readonly type: "plan-checkpoint"; readonly upTo: LogIndex }
   /**
-   * The background thread has carried out the order for this index. Answered by `checkpoint-noted`. Entries after
-   * `keepAfter` stay in the log for slow followers, up to `keptBytesMax`.
+   * The background thread has completed the checkpoint through this index. Reply: `checkpoint-noted`. Entries after
+   * `keepAfter` stay in the log for lagging followers, up to `keptBytesMax`.
    */
   | { readonly type: "checkpointed"; readonly through: LogIndex; readonly keepAfter: LogIndex }
-  /** No reader needs page versions up to here. Segments that lie completely below become spares. */
+  /** No reader needs page versions up to this index any more. Segments entirely below it are recycled as spares. */
   | { readonly type: "recycle"; readonly through: LogIndex }
-  /** See `Storage.eraseLog`. Answered by `log-erased`. */
+  /** See `Storage.eraseLog`. Reply: `log-erased`. */
   | { readonly type: "erase-log"; readonly through: LogIndex }
   | { readonly type: "spare"; readonly path: string }
   /** The file of a `want-spare` can't be created now, because the disk is full. */
   | { readonly type: "spare-failed"; readonly path: string }
-  /** Some time after `disk-full`, tries again whether there is room. Answered by `disk-full` or `disk-free`. */
+  /** Checks for free space again, some time after `disk-full`. Reply: `disk-full` or `disk-free`. */
   | { readonly type: "try-again" }
-  /** Answered by `write-lease`. The next message to the engine ends the lease. */
+  /** Reply: `write-lease`. The next message to the engine ends the lease. */
   | { readonly type: "request-write-lease" }
-  /** The entries written during the lease, sent before any other message. No answer. */
+  /** Hands back the entries written during the lease. Must precede any other message. No reply. */
   | ({ readonly type: "return-write-lease" } & LeasedEntries)
-  /** Answered by `pong`, unless the current step of a statement never ends. */
+  /** Reply: `pong`, unless the thread is stuck in one step of a statement. */
   | { readonly type: "ping" }
-  /** Answered by `stopped` when everything is synced and closed. */
+  /** Reply: `stopped`, once everything is synced and closed. */
   | { readonly type: "stop" };
 
-/** Contents and cost of entries that are synced. */
+/** Describes entries that have just been synced. */
 interface Synced {
   /** The end of the log. */
   readonly lastIndex: LogIndex;
   readonly frames: readonly EntryFrames[];
-  /** Answers to idempotent requests in the entries, unless `logged` has reported them. */
+  /** Stored replies to the idempotent requests in the entries, unless `logged` has already reported them. */
   readonly answers: readonly EntryAnswers[];
   readonly rows: readonly EntryRows[];
   /** Bytes added to the log. */
   readonly logBytes: number;
-  /** Time that the disk needed. */
+  /** Duration of the sync. */
   readonly syncMs: number;
 }
 
-/** The end of the log, as the answer to the message with this ticket. */
+/** The end of the log, in reply to the message with this ticket. */
 interface LogEnd {
   readonly ticket: number;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
 }
 
-/** Entries of another node, with the configurations and changes of settings among them. */
+/** Entries from the leader were appended. Lists the membership and settings changes among them. */
 interface Appended {
   readonly type: "appended";
   readonly memberships: readonly MembershipEntry[];
@@ -185,7 +178,7 @@ export type FromEngine =
       readonly base: BaseShape;
       readonly baseChecksum: bigint;
       readonly frames: readonly EntryFrames[];
-      /** Answers to idempotent requests in the entries after the checkpoint. */
+      /** Stored replies to the idempotent requests in the entries after the checkpoint. */
       readonly answers: readonly EntryAnswers[];
       readonly logBytes: number;
       readonly sqliteVersion: string;
@@ -198,16 +191,13 @@ export type FromEngine =
   | { readonly type: "hard-state-saved"; readonly ticket: number }
   /** The new end of the log, on disk. */
   | (LogEnd & { readonly type: "truncated" })
-  /**
-   * With `share-entries`: new entries of this node are in its log, but not on disk yet. The `executed` of the same
-   * ticket always follows.
-   */
+  /** With `share-entries` on: this node's new entries are in its log but not yet synced. `executed` with the same ticket follows. */
   | {
       readonly type: "logged";
       readonly ticket: number | null;
       readonly term: Term;
       readonly entries: EntryBatch;
-      /** Answers to idempotent requests in the entries. */
+      /** Stored replies to the idempotent requests in the entries. */
       readonly answers: readonly EntryAnswers[];
     }
   /**
@@ -215,10 +205,7 @@ export type FromEngine =
    * `readableFrom`.
    */
   | { readonly type: "snapshot-described"; readonly ticket: number; readonly snapshot: SnapshotShape | null }
-  /**
-   * The log now begins and ends with the snapshot, on disk. Its frames are those of an image entry, and readers treat
-   * them so.
-   */
+  /** The log now durably consists of just the snapshot. Readers treat its frames like those of an image entry. */
   | {
       readonly type: "snapshot-installed";
       readonly ticket: number;
@@ -226,28 +213,25 @@ export type FromEngine =
       /** Null: the cluster has no settings at the snapshot's index. */
       readonly settings: SettingsEntry | null;
     }
-  /**
-   * Null if the log begins later, or if entry `from` is an image that a checkpoint has begun to change. Send a snapshot
-   * then.
-   */
+  /** Null if the log starts after `from`, or if `from` is an image that a checkpoint has started to modify. Send a snapshot then. */
   | { readonly type: "entries"; readonly ticket: number; readonly entries: EntryBatch | null }
   /** Another node's entries are in the log and synced. */
   | (LogEnd & Synced & Appended)
   /**
-   * The disk has no room for a transaction, which was refused. With `isWaiting`, it has none for the leader's entries or
-   * the hard state, and all later messages that concern either wait, too.
+   * A transaction was rejected because the disk is full. With `isWaiting`, the leader's entries or the hard state don't
+   * fit, and all later messages that concern either are queued too.
    */
   | { readonly type: "disk-full"; readonly reason: string; readonly isWaiting: boolean }
-  /** No message waits any more, and the database may grow. */
+  /** No messages are waiting for disk space any more, and the database may grow. */
   | { readonly type: "disk-free" }
-  /** The disk is nearly full. A checkpoint frees a part of the log. */
+  /** The disk is nearly full, and a checkpoint would free part of the log. */
   | { readonly type: "want-checkpoint" }
-  /** No entry was stored: they were damaged or did not follow the log's end. The log may have been truncated. */
+  /** Nothing was stored: the entries were corrupt or did not follow the log's end. The log may still have been truncated. */
   | (LogEnd & { readonly type: "append-refused"; readonly reason: string })
   /**
-   * A group, an install, settings, a no-op or a configuration is in the log and synced. One answer for each of those messages, in
-   * order. The results may be sent when `lastIndex` is committed. A group usually makes one entry: none if nothing changed,
-   * several if some requests could not share a transaction.
+   * A group, install, settings change, no-op or configuration is in the log and synced. Each such message gets one
+   * reply, in order. Results may go to clients once `lastIndex` is committed. A group usually produces one entry: none
+   * if nothing changed, several if some requests could not share a transaction.
    */
   | (Synced & {
       readonly type: "executed";
@@ -259,15 +243,15 @@ export type FromEngine =
       /** The new settings; null if they have not changed. */
       readonly settings: SettingsEntry | null;
     })
-  /** There was no room for an image or settings. Nothing has changed, and the image's file has been deleted. */
+  /** An image or settings change was rejected, for example on a full disk. Nothing changed, and the image file was deleted. */
   | { readonly type: "install-refused"; readonly ticket: number; readonly reason: string }
   /** Null if there is nothing to copy. */
   | { readonly type: "checkpoint-plan"; readonly order: CheckpointOrder | null }
   /** The engine now uses this database file, and readers may do so, too. The log begins after `logStart`. */
   | { readonly type: "checkpoint-noted"; readonly base: BaseShape; readonly logStart: LogIndex }
-  /** The background thread must create this file of zeros. Answer with `spare` or `spare-failed`. */
+  /** Asks the background thread to preallocate this zero-filled segment. Reply with `spare` or `spare-failed`. */
   | { readonly type: "want-spare"; readonly path: string; readonly sizeBytes: number }
-  /** The engine has stopped for good, and the node must stop. */
+  /** The engine has failed permanently, and the node must stop. */
   | { readonly type: "failed"; readonly reason: string }
   | { readonly type: "log-erased"; readonly isDone: boolean }
   | { readonly type: "pong" }

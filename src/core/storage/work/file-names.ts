@@ -1,16 +1,13 @@
 import type { RequestId } from "../../base/mod.ts";
 import { type Entropy, type FileHandle, type Files, randomHex } from "../../ports/mod.ts";
 
-/**
- * Name of a database file during its upload. It is not valid before its check. The engine deletes leftovers at the next
- * start.
- */
+/** Name of a database file that is being uploaded and is not yet verified. The engine deletes leftovers at the next start. */
 export const uploadName = (id: RequestId): string => `upload-${id}.tmp`;
 
 /** Name of a vacuumed copy while it is sent. */
 export const scratchName = (id: RequestId): string => `vacuum-${id}.tmp`;
 
-/** Creates a file and removes its name. The system frees the space at its closing, or at the end of the process. Throws FileError. */
+/** Creates and unlinks a temporary file, so that the OS frees its space on close or process exit. Throws FileError. */
 export function openNameless(
   { files, entropy }: { readonly files: Files; readonly entropy: Entropy },
   folder: string,
@@ -21,19 +18,19 @@ export function openNameless(
   return file;
 }
 
-/** Name of the file with the pages of an open transaction that don't fit into memory. `attached` counts from 1. */
+/** Name of the spill file for a session's changed pages. `attached` numbers its attached databases from 1. */
 export const transactionName = (session: number, attached = 0): string =>
   `transaction-${session}${attached === 0 ? "" : `-${attached}`}.tmp`;
 
-/** Returns whether a file of the data folder belongs to an ended process. */
+/** Whether a file in the data directory is a temporary file left by an earlier process. */
 export const isLeftover = (name: string): boolean =>
   /^(?:(?:upload|vacuum|transaction)-\d+(?:-\d+)?|temporary-[0-9a-f]+|pending-quick)\.tmp$/.test(name);
 
 const imagePattern = /^image-(\d+)\.(?:sqlite|sums)$/;
 
 /**
- * Names for checked images. Each name is used once, because a checkpoint renames an image to `db.sqlite` while its old
- * name is still in use elsewhere.
+ * Generates names for verified images. Names are never reused, because a checkpoint renames an image to `db.sqlite`
+ * while its old name is still in use elsewhere.
  */
 export class ImageNames {
   #last = 0;

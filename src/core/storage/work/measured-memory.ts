@@ -8,7 +8,7 @@ interface MeasuringPorts {
   readonly files: Pick<Files, "exists" | "open">;
 }
 
-/** Time in which a statement is expected to fill the memory that it was granted. Until then the system does not count it. */
+/** How long a statement is expected to take to touch the memory it was granted. The OS does not count untouched memory. */
 const fillMs = 1_000;
 const measureIntervalMs = 10;
 const collectIntervalMs = 250;
@@ -16,13 +16,13 @@ const collectIntervalMs = 250;
 const freeFactor = 4;
 
 /**
- * The memory of the whole process, as the system measures it. Each budget is generous, and together they exceed the memory of a
- * small node, so they and SQLite's instances also ask here before they grow.
+ * Tracks the memory of the whole process as the OS measures it. The individual budgets are generous, and together
+ * exceed the memory of a small node, so budgets and SQLite instances also check here before they grow.
  */
 export class MeasuredMemory implements GrowthCheck, ProcessMemory {
   readonly #ports: MeasuringPorts;
   readonly #system: SystemMemory;
-  /** The part of the system's limit that is left for the program's pages, and for requests in progress. */
+  /** The part of the system's limit that is reserved for the executable's pages and for requests in flight. */
   readonly #marginBytes: number;
   /** The latest measurement, plus what this thread has allowed since. */
   #usedBytes = 0;
@@ -35,7 +35,7 @@ export class MeasuredMemory implements GrowthCheck, ProcessMemory {
     this.#marginBytes = Math.min(0.15 * system.systemBytesMax, 128 * 1024 * 1024);
   }
 
-  /** The more a database holds, the earlier it is refused, so that the last memory goes to those that hold little. */
+  /** The more a database holds, the earlier it is rejected, so that the last free memory goes to those that hold little. */
   allows(bytes: number, heldBytes: number): boolean {
     const neededBytes = this.#neededBytes(bytes, heldBytes);
     const nowMs = this.#ports.clock.monotonicMs();

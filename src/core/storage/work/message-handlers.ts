@@ -1,6 +1,6 @@
 import { present } from "../../base/mod.ts";
 
-/** One function for each type of message. A function returns a promise if its work goes on. */
+/** One handler per message type. A handler returns a promise if its work continues asynchronously. */
 export type MessageHandlers<Message extends { readonly type: string }> = {
   readonly [Type in Message["type"]]: (message: Extract<Message, { readonly type: Type }>) => unknown;
 };

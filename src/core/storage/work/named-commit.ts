@@ -1,6 +1,6 @@
 import { type DatabaseIdentity, joinBytes } from "../../base/mod.ts";
 
-/** The pages of one named database that an open transaction has read and changed. */
+/** A session's read and write sets in one named database. */
 export interface DatabaseChanges {
   readonly name: string;
   readonly identity: DatabaseIdentity;
@@ -24,7 +24,7 @@ export interface NamedTransaction {
   readonly rows: Uint8Array | string | null;
 }
 
-/** A piece of a checked file in the data folder. With its last piece the file replaces a named database. */
+/** One chunk of a verified file in the data directory. With the last chunk, the file replaces a named database. */
 export interface NamedLoad {
   readonly type: "load";
   readonly name: string;
@@ -32,9 +32,9 @@ export interface NamedLoad {
   readonly file: string;
   readonly pageSize: number;
   readonly pageCount: number;
-  /** A random number that all pieces share. */
+  /** A random ID shared by all chunks of the load. */
   readonly key: number;
-  /** The first and the last page of the piece. */
+  /** The chunk's first and last page numbers. */
   readonly from: number;
   readonly through: number;
 }
@@ -44,13 +44,13 @@ export type NamedCommit = NamedTransaction | NamedLoad;
 
 const lengthBytes = Uint32Array.BYTES_PER_ELEMENT;
 
-/** The place of an array in the JSON. */
+/** Stands in for a typed array in the JSON. */
 interface ArrayMark {
   readonly elementBytes: number;
   readonly byteLength: number;
 }
 
-/** Encodes a commit for another thread of the same process: the length of a JSON text, that text, and the bytes of its arrays. */
+/** Encodes a commit for another thread of this process: the length of the JSON, the JSON, and then the bytes of its typed arrays. */
 export function encodeNamedCommit(commit: NamedCommit): Uint8Array<ArrayBuffer> {
   const arrays: Uint8Array[] = [];
   const json = JSON.stringify(commit, (_key, value: unknown) => {
@@ -65,7 +65,7 @@ export function encodeNamedCommit(commit: NamedCommit): Uint8Array<ArrayBuffer> 
 const isArrayMark = (value: unknown): value is ArrayMark =>
   typeof value === "object" && value !== null && "elementBytes" in value;
 
-/** Decodes what `encodeNamedCommit` has made. Arrays of bytes are views. */
+/** The inverse of `encodeNamedCommit`. Byte arrays in the result are views of `bytes`. */
 export function decodeNamedCommit(bytes: Uint8Array): NamedCommit {
   const [textBytes = 0] = new Uint32Array(bytes.slice(0, lengthBytes).buffer);
   let at = lengthBytes + textBytes;

@@ -12,7 +12,7 @@ export interface PackedRequests {
   readonly bytes: Uint8Array<ArrayBuffer>;
   /** Bodies too long to be copied. They are transferred. */
   readonly longBodies: readonly Uint8Array<ArrayBuffer>[];
-  /** The different options of the requests. Requests with the same query string share theirs. */
+  /** The distinct options objects. Requests with the same query string share one. */
   readonly options: readonly StatementOptions[];
   /** The idempotency token of each request, or 0. Null if no request has one. */
   readonly keys: BigUint64Array<ArrayBuffer> | null;
@@ -38,7 +38,7 @@ const formats = [
 /** For longer bodies, transferring a buffer costs less than copying it. */
 export const longBodyBytes = 64 * 1024;
 
-/** Frees the body of a request that has run. A runtime would keep a long one until it collects its garbage. */
+/** Frees a finished request's large body immediately, instead of waiting for garbage collection. */
 export function freeBody({ body }: Pick<StatementRequest, "body">): void {
   if (body.length >= longBodyBytes) freeBytes(body);
 }

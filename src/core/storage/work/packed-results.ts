@@ -4,9 +4,9 @@ import type { StatementRequest, ThreadResult } from "./statement-messages.ts";
 
 /** The results of many requests as one message. Cloning an object for each would cost the main thread several times as much. */
 export interface PackedResults {
-  /** For each result: request ID, kind, start and end in `bytes` (or the place in `others`), number of statements. */
+  /** For each result: request ID, kind, start and end in `bytes` (or index in `others`), number of statements. */
   readonly heads: Float64Array<ArrayBuffer>;
-  /** All bodies. It is transferred. */
+  /** All bodies, concatenated. The buffer is transferred. */
   readonly bytes: Uint8Array<ArrayBuffer>;
   /** The rare results without a body, in order. */
   readonly others: readonly ThreadResult[];
@@ -14,11 +14,11 @@ export interface PackedResults {
   readonly counts: RunCounts;
   /** Absent unless a group of writes has run in named databases. */
   readonly uses?: readonly WriterUse[];
-  /** The long bodies of a group's requests, on their way back to the main thread. They are transferred. */
+  /** Large request bodies that are transferred back to the main thread, in case a request has to be retried. */
   readonly returned?: readonly Pick<StatementRequest, "id" | "body">[];
 }
 
-/** The writer's time for one named database in one group. */
+/** The writer time that one named database has used in one group. */
 export interface WriterUse {
   readonly name: string;
   ms: number;
@@ -30,11 +30,11 @@ export interface WriterUse {
 const kinds = { json: 0, failed: 1, stream: 2, other: 3 } as const;
 const headLength = 5;
 
-/** Returns whether a body may be transferred. A long one may have unused room behind it, see `ByteOutput.take`. */
+/** Whether a body owns its buffer, so that it can be transferred. A large one may have spare capacity (`ByteOutput.take`). */
 const isOwn = ({ buffer, byteOffset, length }: Uint8Array): boolean =>
   length === buffer.byteLength || (byteOffset === 0 && length > 1024 * 1024);
 
-/** Collects results. `take` returns them and starts again. */
+/** Collects results. `take` returns them and resets the packer. */
 export class ResultPacker {
   readonly counter = new RunCounter();
   #heads: number[] = [];
@@ -75,7 +75,7 @@ export class ResultPacker {
 /** Returns the number of results. */
 export const resultsIn = ({ heads }: PackedResults): number => heads.length / headLength;
 
-/** Returns the buffers that move with a message. */
+/** Returns the transfer list for a message with these results. */
 export const buffersOf = ({ heads, bytes, others, returned = [] }: PackedResults): readonly ArrayBuffer[] => [
   heads.buffer,
   bytes.buffer,

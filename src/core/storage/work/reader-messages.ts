@@ -11,7 +11,7 @@ import type { SharedCalls } from "./watched-calls.ts";
 
 /** Start data of a reader: the database file, and the frames of all later entries. */
 export interface ReaderData extends ThreadData {
-  /** Null: there are no modules of users. */
+  /** Null if there are no user-defined JavaScript modules. */
   readonly calls: SharedCalls | null;
   readonly base: BaseShape;
   readonly frames: readonly EntryFrames[];
@@ -23,29 +23,29 @@ export interface BackupOrder {
   readonly vacuum: boolean;
   /** Tables for an SQL dump. Empty means all. */
   readonly tables: readonly string[];
-  /** Absent: the first database. Its file has all named ones, too. */
+  /** Absent for the default database, whose file also contains all named databases. */
   readonly database?: string | undefined;
 }
 
-/** Order for one session: an open transaction on a connection of its own. */
+/** A command for a session, which is an open transaction on a dedicated connection. */
 export type SessionOrder =
-  /** Runs a request. The first one opens the session. Answered by steps. */
+  /** Runs a request. The first one opens the session. The replies are `SessionStep`s. */
   | {
       readonly type: "run";
       readonly request: SessionRequest;
       readonly cancelToken: CancelToken;
-      /** True if no other connection writes. */
+      /** True if the session holds the write lock. */
       readonly hasLock: boolean;
-      /** Whether entries need the changes of rows. That can begin only while nobody has the lock. */
+      /** Whether change capture is on. It can only be turned on while nobody holds the lock. */
       readonly isCapturing: boolean;
     }
-  /** Goes on after a step that needed the lock. The session has the lock now. */
+  /** Resumes after a `lock` step. The session now holds the lock. */
   | { readonly type: "locked"; readonly isCapturing: boolean }
-  /** Goes on after another step that needed something. `error`: the reason why the need was not met, or null. */
+  /** Resumes after any other pause, or after a failure to get the lock. `error` is null on success. */
   | { readonly type: "resume"; readonly error: HranaError | null }
   | { readonly type: "end" };
 
-/** Frames of committed entries that the reader lacks, in order, and the snapshot that a message means. */
+/** The snapshot that a message refers to, and the frames of committed entries that the reader still lacks, in order. */
 interface AtSnapshot {
   readonly frames: readonly EntryFrames[];
   readonly at: LogIndex;
@@ -59,34 +59,25 @@ export type ToReader =
       readonly cancelToken: CancelToken;
       readonly order: BackupOrder;
     })
-  /**
-   * The database file now contains all versions up to `base.index`. Forget their positions in the log and answer
-   * `released`.
-   */
+  /** The database file now contains all page versions up to `base.index`. Drops them from the page index. Reply: `released`. */
   | { readonly type: "drop-versions"; readonly frames: readonly EntryFrames[]; readonly base: BaseShape }
-  /**
-   * Reads pages. `PageRequest`: for another node. The snapshot stays pinned while requests for it may come. Answered by
-   * `snapshot-chunk`.
-   */
+  /** Reads pages; a `PageRequest` is for another node. The snapshot stays pinned while requests may come. Reply: `snapshot-chunk`. */
   | (AtSnapshot & { readonly type: "snapshot-ask"; readonly id: number; readonly ask: PageRequest | PageList })
-  /** An order for the session `id`. Statements outside of its transaction see the snapshot. */
+  /** A command for the session `id`. Statements outside of its transaction see the snapshot `at`. */
   | (AtSnapshot & { readonly type: "session"; readonly id: number; readonly order: SessionOrder })
-  /**
-   * Produces the stream's next chunk. A stream starts without credit. Send as many at once as chunks may be in
-   * progress.
-   */
+  /** Requests the stream's next chunk. A stream starts without credit; send one credit per chunk that may be in flight. */
   | { readonly type: "credit"; readonly id: RequestId }
-  /** The client no longer reads this stream. Answered by `broken`, unless it has already ended. */
+  /** The client has stopped reading this stream. Reply: `broken`, unless the stream has already ended. */
   | { readonly type: "cancel-stream"; readonly id: RequestId };
 
 export type FromReader =
   | SlowRequest
-  /** The thread runs functions of users again. Watch it (`CallWatch`). */
+  /** The thread is calling user-defined functions again, and must be monitored (`CallWatch`). */
   | { readonly type: "calls-begin" }
   | { readonly type: "ready" }
   /**
-   * Results of some requests of the batch. `done` is true for the last ones. A backup is a batch of one, whose result
-   * is a `stream`, or a `text` if it can't begin. Requests that the main thread has taken back come as `stopped`.
+   * Results for part of the batch; `done` marks the last part. A backup is a batch of one, whose result is a `stream`,
+   * or a `text` if it can't start. Requests that the main thread has reclaimed are reported as `stopped`.
    */
   | { readonly type: "results"; readonly results: PackedResults; readonly done: boolean }
   /**
@@ -100,10 +91,10 @@ export type FromReader =
       readonly state: "more" | "done";
     }
   | { readonly type: "broken"; readonly id: RequestId; readonly reason: string }
-  /** The answer to a page request: a chunk (`encodePageChunk`) for a `PageRequest`, the bare pages for a `PageList`. */
+  /** The reply to a page request: a chunk (`encodePageChunk`) for a `PageRequest`, the raw pages for a `PageList`. */
   | { readonly type: "snapshot-chunk"; readonly id: number; readonly bytes: Uint8Array<ArrayBuffer> }
   | { readonly type: "session"; readonly id: number; readonly step: SessionStep }
-  /** Answer to the order `end`: the session reads its snapshots no more. */
+  /** The reply to the command `end`: the session no longer reads its snapshots. */
   | { readonly type: "session-ended"; readonly id: number }
   | { readonly type: "released"; readonly through: LogIndex }
   | { readonly type: "failed"; readonly reason: string };

@@ -2,14 +2,14 @@ import type { Clock } from "../../ports/mod.ts";
 import type { RunLimit, StopReason } from "../../sql/results/mod.ts";
 import { type CancelToken, isStopped } from "./cancel-tokens.ts";
 
-/** The parts of a thread that limits use. */
+/** What a `RequestLimit` needs from its thread. */
 export interface LimitParts {
   /** The cells of the cancel tokens. */
   readonly cells: Int32Array;
   readonly clock: Clock;
 }
 
-/** The limit of a request: it ends when the main thread cancels it or its `db_timeout` has passed. */
+/** Tells a running request to stop when the main thread cancels it or its `db_timeout` expires. */
 export class RequestLimit implements RunLimit {
   readonly #parts: LimitParts;
   readonly #cancelToken: CancelToken;
@@ -19,7 +19,7 @@ export class RequestLimit implements RunLimit {
   #pausedMs = 0;
   #pausedAtMs = 0;
 
-  /** Starts the time. `dbTimeoutMs` 0 means no limit. */
+  /** Starts the timer. A `dbTimeoutMs` of 0 means no timeout. */
   constructor(parts: LimitParts, cancelToken: CancelToken, dbTimeoutMs = 0) {
     this.#parts = parts;
     this.#cancelToken = cancelToken;
@@ -37,7 +37,7 @@ export class RequestLimit implements RunLimit {
     return this.#parts.clock.monotonicMs() - this.#beganMs;
   }
 
-  /** Stops the time while a slow client reads. */
+  /** Pauses the timeout while the request waits, for example for a slow client. */
   pause(): void {
     if (this.#timeoutMs > 0) this.#pausedAtMs = this.elapsedMs;
   }

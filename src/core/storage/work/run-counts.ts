@@ -39,7 +39,7 @@ export class RunCounter {
     if (transaction) this.#counts[names.transactions]++;
   }
 
-  /** Counts the outcome of a request, for a long answer only after its end. */
+  /** Counts a request's outcome. For a streamed response, call it after the stream has ended. */
   tally(endpoint: StatementEndpoint, { faults, forcedQueries }: RunTally): void {
     this.#counts[namesOf[endpoint].faults] += faults;
     this.#counts.executions_force_queries += forcedQueries;

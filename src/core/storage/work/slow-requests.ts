@@ -3,13 +3,13 @@ import type { Clock } from "../../ports/mod.ts";
 import { type ParsedBody, sqlSummary } from "../../sql/request/mod.ts";
 import type { RequestLimit } from "./request-limit.ts";
 
-/** A thread's line for the log about a request that took longer than `-slow-query`. */
+/** A thread's log line about a request that took longer than `-slow-query`. */
 export interface SlowRequest {
   readonly type: "slow";
   readonly text: string;
 }
 
-/** The parts of a thread that its reports use. */
+/** What the slow query log needs from its thread. */
 export interface SlowParts {
   /** Shortest reported duration. Infinity turns the reports off. */
   readonly slowMs: number;
@@ -17,10 +17,10 @@ export interface SlowParts {
   post(message: SlowRequest): void;
 }
 
-/** Shortest time between two reports of a thread. */
+/** Minimum interval between two reports from one thread. */
 const pauseMs = 1000;
 
-/** Reports requests that take the database long. */
+/** The slow query log of one thread. */
 export class SlowRequests {
   readonly #parts: SlowParts;
   #toldMs = Number.NEGATIVE_INFINITY;
@@ -31,7 +31,7 @@ export class SlowRequests {
     this.#parts = parts;
   }
 
-  /** Called when a request has run to its end or to its first bytes. */
+  /** Called when a request has finished, or has produced the first chunk of a stream. */
   ran({ statements }: ParsedBody, limit: Pick<RequestLimit, "elapsedMs">): void {
     const { slowMs, clock, post } = this.#parts;
     if (slowMs === Number.POSITIVE_INFINITY || limit.elapsedMs < slowMs) return;
@@ -51,14 +51,14 @@ export class SlowRequests {
 }
 
 const textsMax = 1_000;
-/** Time after which a text is forgotten, because the schema may have changed. */
+/** The remembered SQL expires after this long, because the schema may have changed. */
 const keptMs = 10_000;
 const decoder = new TextDecoder();
 
 const textOf = ({ statements }: ParsedBody): string =>
   Array.from(statements, ({ sql }) => decoder.decode(sql)).join(";");
 
-/** Remembers SQL texts that took too long on the main thread. */
+/** Remembers SQL that was too slow to run inline, so that it is not tried again. */
 export class KnownSlowStatements {
   readonly #texts = new Set<string>();
   #untilMs = 0;

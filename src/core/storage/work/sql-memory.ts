@@ -6,37 +6,37 @@ export interface MemorySizes {
   readonly writerCacheBytes: number;
   /** Page cache of a connection that reads. Null: SQLite's own size, 16 MiB. */
   readonly readerCacheBytes: number | null;
-  /** Page cache for short reads, in the main thread and in each serving thread. A page that it lacks makes a point read a fifth slower. */
+  /** Page cache for short reads, in the main thread and in each serving thread. A miss makes a point read 20 % slower. */
   readonly shortCacheBytes: number;
-  /** Memory in use by an instance from which on its page caches stop growing. Null: no limit. */
+  /** Soft heap limit of an instance, above which its page caches stop growing. Null for no limit. */
   readonly softHeapBytes: number | null;
-  /** The same for a reader, which always has one: each of its sessions has page caches of its own. */
+  /** Soft heap limit of a reader. It always has one, because each of its sessions has its own page caches. */
   readonly readerSoftHeapBytes: number;
   /** Memory that the sessions of a reader may keep, besides their changes. */
   readonly sessionBytes: number;
-  /** Share of the common limit that they may keep on top of that. */
+  /** The fraction of the shared SQL memory limit that sessions may hold on top of `sessionBytes`. */
   readonly sessionShare: number;
-  /** Changed rows that an open transaction may hand to the engine. */
+  /** Maximum size of the captured row changes that a session may pass to the engine. */
   readonly sessionRowBytesMax: number;
-  /** Changed pages in memory: of the writer's transaction, and of all sessions of a reader together. The rest is in files. */
+  /** Memory for dirty pages: of the writer's transaction, or of all of a reader's sessions together. The excess spills to files. */
   readonly transactionBytes: number;
-  /** Pages that one transaction may change, or that may pile up behind a snapshot. Every thread indexes them until a checkpoint. */
+  /** Pages that one transaction may change, or that may accumulate after a pinned snapshot. Every thread has to index them. */
   readonly transactionPagesMax: number;
-  /** SQLite's temporary files in memory. The rest is on disk. */
+  /** Memory for SQLite's temporary files. The excess spills to disk. */
   readonly temporaryBytes: number;
-  /** Memory of the writer's instance that needs no share of the common limit. Ordinary statements need less. */
+  /** Memory of the writer's instance that is not charged to the shared limit. Ordinary statements need less. */
   readonly writerFreeBytes: number;
   /** The same for other instances. */
   readonly readerFreeBytes: number;
-  /** Size up to which an instance is kept. On a small node a statement with a text of 2 MB exceeds it. */
+  /** An instance that grows beyond this is replaced. On a small node, a 2 MB statement is enough for that. */
   readonly keptBytes: number;
-  /** Answers that a reader produces at a time, each with a connection of its own. */
+  /** Maximum concurrent streamed responses per reader. Each needs its own connection. */
   readonly longAnswersMax: number;
 }
 
 const mebibyte = 1024 * 1024;
 
-/** Returns the sizes for a node with this much memory. From 2 GiB on its caches don't grow any more. */
+/** Returns the sizes for a node with this much memory. Caches reach their maximum at 2 GiB. */
 export function memorySizes(nodeBytes: number): MemorySizes {
   const part = (divisor: number, least: number, most: number): number =>
     Math.min(most * mebibyte, Math.max(least * mebibyte, Math.floor(nodeBytes / divisor)));
@@ -59,19 +59,19 @@ export function memorySizes(nodeBytes: number): MemorySizes {
   };
 }
 
-/** Bytes in use. The first counter has the total, and the others divide it among the databases (`slotOf`). */
+/** Bytes in use. Counter 0 is the total, and the others break it down by database (`slotOf`). */
 type Counters = BigInt64Array<SharedArrayBuffer>;
 
-/** One thread's share of the memory for SQL. The main thread creates one for each thread, with the same `taken`. */
+/** One thread's handle on the shared SQL memory limit. The main thread creates one per thread, all with the same `taken`. */
 export interface MemoryShare {
   readonly bytesMax: number;
   /** Bytes in use by all threads. */
   readonly taken: Counters;
-  /** Bytes in use by this thread. The main thread returns them if the thread ends. */
+  /** Bytes in use by this thread. The main thread releases them if the thread exits. */
   readonly own: Counters;
   /** Memory beyond which the system kills the process. */
   readonly systemBytesMax: number;
-  /** The size that the process will have after the latest growth of any thread, and the time of that growth (`MeasuredMemory`). */
+  /** The expected process size after the latest growth in any thread, and the time of that growth (see `MeasuredMemory`). */
   readonly forecast: BigInt64Array<SharedArrayBuffer>;
   readonly sizes: MemorySizes;
 }
@@ -81,7 +81,7 @@ export type SystemMemory = Pick<MemoryShare, "systemBytesMax" | "forecast">;
 const slotCount = 1024;
 const createCounters = (): Counters => new BigInt64Array(new SharedArrayBuffer(8 * slotCount));
 
-/** Threads can't share a map, so they hash the name. Two named databases with the same slot have one share together. */
+/** Threads can't share a map, so they hash the name. Named databases that collide on a slot share one quota. */
 function slotOf(database: string | null): number {
   if (database === null) return 1;
   let hash = 0;
@@ -95,7 +95,7 @@ function count(counters: Counters, slot: number, bytes: number): number {
   return Number(Atomics.add(counters, 0, BigInt(bytes))) + bytes;
 }
 
-/** Creates the shares on the main thread, and takes back those of ended threads. */
+/** The main thread's side of the SQL memory limit: creates each thread's `MemoryShare`, and reclaims it when the thread exits. */
 export class SqlMemory {
   readonly #bytesMax: number;
   readonly sizes: MemorySizes;
@@ -116,12 +116,12 @@ export class SqlMemory {
     return Number(Atomics.load(this.#taken, 0));
   }
 
-  /** Whether more than half of the memory is in use. More threads would only get errors then. */
+  /** Whether more than half of the memory is in use, in which case additional threads would only run out of memory. */
   get isScarce(): boolean {
     return this.takenBytes > this.#bytesMax / 2;
   }
 
-  /** Counts a database's answers that wait for their clients. They exist already, so this never fails. */
+  /** Accounts for a database's responses that clients have not read yet. They already exist, so this never fails. */
   heldFor(database: string | null): { hold(bytes: number): void; release(bytes: number): void } {
     const slot = slotOf(database);
     return { hold: (bytes) => count(this.#taken, slot, bytes), release: (bytes) => count(this.#taken, slot, -bytes) };
@@ -131,13 +131,13 @@ export class SqlMemory {
     return { bytesMax: this.#bytesMax, taken: this.#taken, own: createCounters(), sizes: this.sizes, ...this.system };
   }
 
-  /** Takes back the share of an ended thread. */
+  /** Releases the memory of a thread that has exited. */
   end({ own }: MemoryShare): void {
     for (let slot = 0; slot < slotCount; slot++) Atomics.sub(this.#taken, slot, Atomics.exchange(own, slot, 0n));
   }
 }
 
-/** The thread's side of its share. Like a `Budget`, it has another quarter as headroom for databases that hold little. */
+/** A thread's side of the SQL memory limit. Like a `Budget`, it allows 25 % extra headroom for databases that hold little. */
 export class ThreadMemory implements SharedMemory {
   readonly unsharedBytes: number;
   readonly keptBytes: number;
@@ -169,7 +169,7 @@ export class ThreadMemory implements SharedMemory {
 
   #fitsHeadroom(takenBytes: number, slot: number): boolean {
     const { taken, bytesMax } = this.#share;
-    // Unread answers can take one database past the limit, which must not use up the headroom of the others.
+    // Unread responses can push one database past the limit, which must not use up the others' headroom.
     const headroomFrom = taken.subarray(1).reduce((most, bytes) => Math.max(most, Number(bytes)), bytesMax);
     return Number(Atomics.load(taken, slot)) <= bytesMax / 4 - (takenBytes - headroomFrom);
   }

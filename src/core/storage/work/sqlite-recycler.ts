@@ -1,15 +1,12 @@
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 
-/**
- * Replaces an instance of SQLite that has become large. WASM memory never shrinks, so an instance would keep the
- * 200 MB of a single text for good.
- */
+/** Replaces a SQLite instance that has grown large. WASM memory never shrinks, so one 200 MB string would be paid for forever. */
 export class SqliteRecycler {
   readonly #load: () => Promise<Sqlite>;
   /** Null from a crash until the next instance is loaded. */
   #sqlite: Sqlite | null;
   #isLoading = false;
-  /** Replaced instances that connections keep alive. Each has memory of its own, so no further one is left behind meanwhile. */
+  /** Number of replaced instances that connections still keep alive. Each holds memory, so no further one is retired meanwhile. */
   #retired = 0;
   #crashes = 0;
 
@@ -33,15 +30,15 @@ export class SqliteRecycler {
   }
 
   /**
-   * Loads another instance if this one is large. Call it after each task. `take` gets the new instance between two messages, and
-   * must release the old one. `isUnused` tells whether that would free it at once. It then need not wait for the transactions
-   * on an earlier instance, while the memory of its aborted statements piles up.
+   * Loads a new instance if the current one is large. Call it after each task. `take` receives the new instance between two
+   * messages, and must release the old one. If `isUnused` says that this frees the old one immediately, the replacement does
+   * not wait for sessions on an even older instance, so that the memory of aborted statements can't pile up.
    */
   check(take: (sqlite: Sqlite) => void, isUnused?: () => boolean): void {
     if (this.#isLoading || this.#sqlite === null || !this.#sqlite.isLarge) return;
     if (this.#retired > 0 && isUnused?.() !== true) return;
     this.#isLoading = true;
-    // No function here may refer to the old instance. It would keep the memory, which is collected as soon as it retires.
+    // No closure here may capture the old instance, or its memory could not be collected when it is retired.
     const crashes = this.#crashes;
     this.#load()
       .then(

@@ -1,10 +1,7 @@
 import type { Clock } from "../../ports/mod.ts";
 import type { RunLimit } from "../../sql/results/mod.ts";
 
-/**
- * Thrown through SQLite when it reads a page after the deadline. A single step of its virtual machine may read any
- * number of pages.
- */
+/** Thrown through SQLite when it reads a page after the deadline, because one bytecode step can read any number of pages. */
 export class DeadlineExceeded extends Error {}
 
 /** A deadline for statements on the main thread. */
@@ -19,7 +16,7 @@ export class StatementDeadline implements RunLimit {
     this.#clock = clock;
   }
 
-  /** Sets the deadline. The first `questionsMin` checks never stop a statement: with so little work, the disk or the system was slow. */
+  /** Sets the deadline. The first `questionsMin` checks always pass: a delay after so little work is due to the disk or the OS. */
   begin(dueMs: number, questionsMin = 0): void {
     this.#dueMs = dueMs;
     this.#questionsMin = questionsMin;

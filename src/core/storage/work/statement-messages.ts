@@ -17,9 +17,9 @@ import type { CancelToken } from "./cancel-tokens.ts";
 export interface WatchedResult {
   /** Its entry in the body of a response: `{"columns":…}` or `{"error":…}`. */
   readonly entry: Uint8Array<ArrayBuffer>;
-  /** Numbers of the pages on which it depends, ascending, without page 1. "all": too many to name. */
+  /** The page numbers that the result depends on, ascending, except page 1. "all" if there are too many to list. */
   readonly pages: Uint32Array<ArrayBuffer> | "all";
-  /** Whether the text is no query that SQLite would run: it writes, or has an error. */
+  /** True if the SQL is not a valid query, because it writes or has an error. */
   readonly isRefused: boolean;
   readonly tookMs: number;
 }
@@ -27,17 +27,17 @@ export interface WatchedResult {
 /** Results of live queries at one index. */
 export interface WatchedResults {
   readonly index: LogIndex;
-  /** Checksum of page 1, on which all queries depend. It leaves out what changes whenever the file grows. */
+  /** Checksum of page 1, on which all queries depend, excluding the fields that change whenever the file grows. */
   readonly firstPage: bigint;
   readonly results: readonly WatchedResult[];
 }
 
-/** A request with statements. Its body stays bytes until the worker runs it. Structured-cloneable. */
+/** A request with statements. Its body is not parsed until a worker runs it. Structured-cloneable. */
 export interface StatementRequest {
   readonly id: RequestId;
   /**
-   * `analyse` is `/db/sql`, which runs nothing. `check` only tells whether the body can run, and has no body in its
-   * answer. `watch` runs live queries: `runWatched` has the form of its bodies.
+   * `analyse` is `/db/sql`, which runs nothing. `check` only validates the body, and returns an empty one. `watch` runs
+   * live queries; see `runWatched` for its body.
    */
   readonly endpoint: StatementEndpoint | "analyse" | "check" | "watch";
   readonly format: BodyFormat;
@@ -45,14 +45,14 @@ export interface StatementRequest {
   readonly options: StatementOptions;
   /** The main thread cancels the request through this token. */
   readonly cancelToken: CancelToken;
-  /** The idempotency token, 64 bits and not 0. Null if the log need not recognise the request. */
+  /** The idempotency token: 64 bits, never 0. Null if the request needs no deduplication. */
   readonly key: bigint | null;
 }
 
-/** A thread's result for a request: a reply, the beginning of one, a move, or results of live queries. */
+/** A thread's result for a request: a reply, the start of a stream, a redirect to the writer, or results of live queries. */
 export type ThreadResult =
   | RunResult
-  /** The first bytes of a long body. A stream can't travel between threads, so more follow as chunks. */
+  /** The first bytes of a large body. Streams can't be passed between threads, so the rest follows as `chunk` messages. */
   | { readonly type: "stream"; readonly body: Uint8Array<ArrayBuffer>; readonly statements?: number }
   | Move<"writer">
   | ({ readonly type: "watched" } & WatchedResults);
@@ -62,7 +62,7 @@ const shortBytesMax = 4 * 1024;
 /** The parts of a request that affect its result. */
 export type InlineRequest = Pick<StatementRequest, "endpoint" | "format" | "body" | "options">;
 
-/** Returns whether a read may be tried in the thread that has its request. The parsed statements decide the rest. */
+/** Whether a read may be attempted inline, judging without parsing it. The parsed statements may still rule that out. */
 export const mayBeShortRead = ({ format, body, options }: Omit<InlineRequest, "endpoint">): boolean =>
   body.length <= shortBytesMax &&
   format !== "batch" &&
@@ -70,13 +70,13 @@ export const mayBeShortRead = ({ format, body, options }: Omit<InlineRequest, "e
   format !== "databases" &&
   options.dbTimeoutMs === 0;
 
-/** Returns the same for a write on the main thread. */
+/** Like `mayBeShortRead`, for an inline write. */
 export const mayBeShortWrite = (request: StatementRequest): boolean =>
   (request.endpoint === "execute" || request.endpoint === "request") &&
   request.options.database === undefined &&
   mayBeShortRead(request);
 
-/** Returns the answer to a request that has failed as a whole. `elapsedMs` is shown if it is not null. */
+/** Builds the reply for a request that has failed as a whole. Includes `elapsedMs` unless it is null. */
 export function failedRequest(
   { endpoint, format, options }: StatementRequest,
   code: string,

@@ -14,11 +14,11 @@ export interface SqliteData {
   readonly memory: MemoryShare;
 }
 
-/** Settings for the statements of clients. */
+/** Settings that apply to clients' statements. */
 export interface StatementSettings {
   readonly folder: string;
   readonly foreignKeys: boolean;
-  /** Requests that take at least this long are reported (`SlowRequest`), by a thread only. Infinity turns that off. */
+  /** Threshold of the slow query log (`SlowRequest`), which only worker threads write to. Infinity turns it off. */
   readonly slowMs: number;
   readonly bounds: StatementLimits;
 }
@@ -29,20 +29,20 @@ export interface ThreadData extends SqliteData, StatementSettings {
   readonly cells: Int32Array<SharedArrayBuffer>;
 }
 
-/** The data folder, and the ports through which a program uses it. */
+/** The data directory, and the ports through which a worker accesses it. */
 export interface FolderPorts extends Pick<RuntimePorts, "files" | "clock" | "entropy"> {
   readonly folder: string;
   readonly hasher: Hasher;
 }
 
-/** The surroundings of a program with SQLite that sends these messages. A program gets them in one object with its start data. */
+/** The ports of a worker that runs SQLite and posts `Message`s. The worker gets them in one object with its start data. */
 export interface ThreadPorts<Message> extends FolderPorts {
   /** Loads an instance, for example because the last one has crashed or grown too large. */
   loadSqlite(): Promise<Sqlite>;
   post(message: Message, transfer?: readonly ArrayBuffer[]): void;
 }
 
-/** Asks for a thread for functions of users' JavaScript modules. The new thread replaces the sender's earlier one. */
+/** Requests a thread for user-defined JavaScript functions. It replaces the sender's previous one. */
 export interface StartScripts {
   readonly type: "start-scripts";
   readonly data: ScriptThreadData;

@@ -2,8 +2,8 @@ import type { FunctionCalls } from "../../sql/extensions/mod.ts";
 import { createCells } from "./shared-cells.ts";
 
 /**
- * Memory that a reader shares with the main thread while it runs functions of users. Such a function may never return, and only
- * the main thread can end it: together with the reader.
+ * Shared memory through which the main thread monitors a reader's calls of user-defined functions. Such a function may
+ * never return, and the only remedy is for the main thread to terminate the reader.
  */
 export interface SharedCalls {
   /** See `Cell`. */
@@ -12,22 +12,22 @@ export interface SharedCalls {
   readonly slow: Int32Array<SharedArrayBuffer>;
 }
 
-/** `watched`: 1 while the main thread watches. `steps`: odd during a call. `mark`: the last function's place in `slow`. */
+/** `watched`: 1 while the main thread is monitoring. `steps`: odd during a call. `mark`: the last function's index in `slow`. */
 const Cell = { watched: 0, steps: 1, mark: 2 } as const;
 const cellCount = 3;
 /** Functions beyond this number share their marks with others. */
 const markCount = 1024;
-/** Checks after which a call is slow or stuck: 1 and 5 seconds. A machine that stands still makes no checks. */
+/** Checks after which a call counts as slow (1 s) or stuck (5 s). Counting checks ignores time in which the machine was paused. */
 const checksMax = { slow: 20, stuck: 100 };
 
 export const createSlowMarks = (): SharedCalls["slow"] => createCells(markCount);
 
-/** The reader's side. */
+/** The reader's side: publishes each call of a user-defined function in `SharedCalls`. */
 export class ReportedCalls implements FunctionCalls {
   readonly #shared: SharedCalls;
   readonly #startWatch: () => void;
 
-  /** `startWatch` tells the main thread that it has to watch again. */
+  /** `startWatch` tells the main thread to resume monitoring. */
   constructor(shared: SharedCalls, startWatch: () => void) {
     this.#shared = shared;
     this.#startWatch = startWatch;
@@ -53,7 +53,7 @@ export class ReportedCalls implements FunctionCalls {
   }
 }
 
-/** The main thread's side. Call `check` every 50 ms from the reader's message on. */
+/** The main thread's side. After the reader's `calls-begin` message, call `check` every 50 ms. */
 export class CallWatch {
   readonly shared: SharedCalls;
   #steps = 0;
@@ -64,7 +64,7 @@ export class CallWatch {
     this.shared = { cells: createCells(cellCount), slow };
   }
 
-  /** `idle`: the thread will report its next call. `slow`, `stuck`: no reader will begin another call of the function. */
+  /** `idle`: stop checking until the next `calls-begin`. `slow`, `stuck`: the function is now banned from all readers. */
   check(): "idle" | "calling" | "slow" | "stuck" {
     const { cells, slow } = this.shared;
     const steps = Atomics.load(cells, Cell.steps);
@@ -73,7 +73,7 @@ export class CallWatch {
     if (!isSame) this.#checks = 0;
     else if (steps % 2 === 0) {
       Atomics.store(cells, Cell.watched, 0);
-      // A call that has begun meanwhile has found the cell set, and has sent no message.
+      // A call that started meanwhile saw `watched` still set, and sent no message.
       if (Atomics.load(cells, Cell.steps) === steps) return "idle";
       Atomics.store(cells, Cell.watched, 1);
     } else if (++this.#checks >= checksMax.slow) {
