@@ -2,23 +2,23 @@ import { assert, type LogIndex, logIndex, type RequestId } from "../../base/mod.
 import type { NodeEffect } from "./node-effect.ts";
 import type { CheckpointEvent } from "./node-event.ts";
 
-/** Conditions for a new checkpoint. */
+/** Thresholds that trigger a checkpoint. */
 export interface CheckpointLimits {
-  /** Entries or bytes of log after the last checkpoint, checked at intervals. With 0 bytes only the entries count. */
+  /** Entries and log bytes since the last checkpoint, checked periodically. `logBytes: 0` disables the size threshold. */
   readonly entries: number;
   readonly logBytes: number;
-  /** Bytes of log after the last checkpoint that start a new one at once. */
+  /** Log bytes since the last checkpoint that trigger one immediately. */
   readonly logBytesMax: number;
 }
 
 /**
- * Writes committed pages to `db.sqlite`, one checkpoint at a time. The engine plans it, the background thread copies
- * the pages, and the engine records it. Once all readers use the new base, the log before it can be reused. A
- * checkpoint never goes beyond the oldest snapshot in use.
+ * Schedules checkpoints, which copy committed pages from the log to `db.sqlite`, one at a time. The engine plans a checkpoint, the
+ * background thread copies the pages, and the engine records it. Once all readers have switched to the new base, the log before it can be
+ * recycled. A checkpoint never passes the oldest pinned snapshot.
  */
 export class Checkpoints {
   readonly #limits: CheckpointLimits;
-  /** The report for which the running checkpoint waits. */
+  /** The step of the running checkpoint that is in progress. */
   #step: "none" | "plan" | "copy" | "note" = "none";
   /** Index of the last checkpoint. */
   #index = logIndex(0);
@@ -28,13 +28,13 @@ export class Checkpoints {
   #logBytes = 0;
   /** Values of `#logBytes` and `#commitIndex` when the running checkpoint was planned. */
   #planned = { logBytes: 0, commitIndex: logIndex(0), upTo: logIndex(0) };
-  /** True if a checkpoint was due, but an older snapshot was still in use. */
+  /** True if a pinned snapshot held the last attempt back, so that unpinning retries it. */
   #isDelayedByRead = false;
   readonly #pins = new Map<number, LogIndex>();
   /** For each reader, the index up to which it has dropped page versions. */
   readonly #readers = new Map<number, LogIndex>();
   #recycled = logIndex(0);
-  /** Requests that wait for the running checkpoint, and those that came too late for it. */
+  /** Requests served by the running checkpoint, and those that arrived too late and need the next one. */
   #waiters: RequestId[] = [];
   #lateWaiters: RequestId[] = [];
 
@@ -60,7 +60,7 @@ export class Checkpoints {
     return this.#pagesIndex > this.#index;
   }
 
-  /** True if there are changes to copy, but an older snapshot is in use. */
+  /** True if there are changes to copy, but an older snapshot is pinned. */
   get isHeldBack(): boolean {
     if (!this.hasChanges) return false;
     for (const at of this.#pins.values()) if (at < this.#pagesIndex) return true;
@@ -86,7 +86,6 @@ export class Checkpoints {
     if (this.#logBytes >= this.#limits.logBytesMax && this.#step === "none") this.#start(effects);
   }
 
-  /** Handles reports about checkpoints, requests for them, and changes of the snapshots in use. */
   handle(event: CheckpointEvent, effects: NodeEffect[]): void {
     switch (event.type) {
       case "pinned":
@@ -133,7 +132,7 @@ export class Checkpoints {
     }
   }
 
-  /** Handles the end of the checkpoint interval. */
+  /** Checks the thresholds at the end of each checkpoint interval. */
   #due(effects: NodeEffect[]): void {
     const { entries, logBytes } = this.#limits;
     const many = this.#commitIndex - this.#index >= entries;
@@ -145,7 +144,7 @@ export class Checkpoints {
     if (this.#step === "none" && this.hasChanges) this.#start(effects);
   }
 
-  /** Starts a checkpoint of everything committed now. `answer-checkpoint` has the result. */
+  /** Checkpoints everything committed so far. The result arrives as `answer-checkpoint`. */
   #request(request: RequestId, effects: NodeEffect[]): void {
     if (this.#step !== "none") {
       this.#lateWaiters.push(request);
@@ -169,7 +168,7 @@ export class Checkpoints {
       return;
     }
     assert(index <= this.#planned.upTo, `a checkpoint at ${index} goes beyond ${this.#planned.upTo}`);
-    // The checkpoint may end earlier than planned, before a transaction of several entries.
+    // The checkpoint may stop short of `upTo`, so that it doesn't split a multi-entry transaction.
     this.#planned = { ...this.#planned, upTo: index };
     this.#step = "copy";
     effects.push({ type: "copy-checkpoint" });
@@ -201,7 +200,7 @@ export class Checkpoints {
     this.#answer({ type: "taken" }, effects);
   }
 
-  /** Returns whether no checkpoint goes beyond the snapshot `at`. */
+  /** A snapshot can be pinned only if neither the last nor the running checkpoint has passed it. */
   canPin(at: LogIndex): boolean {
     return at >= this.#index && (!this.running || at >= this.#planned.upTo);
   }
@@ -216,7 +215,7 @@ export class Checkpoints {
     if (this.#isDelayedByRead && this.#step === "none") this.#start(effects);
   }
 
-  /** Removes a request whose client is gone. Returns false if it isn't waiting for a later checkpoint. */
+  /** Drops the request of a disconnected client. Returns false unless it was waiting for the next checkpoint. */
   cancel(request: RequestId): boolean {
     const place = this.#lateWaiters.indexOf(request);
     if (place >= 0) this.#lateWaiters.splice(place, 1);

@@ -23,7 +23,7 @@ import { NodeWrites, type WriteOptions } from "./node-writes.ts";
 import { PendingRaftRequests, type RaftRequestKind } from "./pending-raft-requests.ts";
 import { refuseAfterClose, Shutdown } from "./shutdown.ts";
 
-/** Options of a node's parts. */
+/** Options of Raft, of group commit and of checkpoints. */
 export interface NodeOptions {
   readonly raft: RaftOptions;
   readonly writes: WriteOptions;
@@ -33,9 +33,8 @@ export interface NodeOptions {
 const nothing: readonly NodeEffect[] = [];
 
 /**
- * One node of a cluster as a state machine: takes events and returns instructions. It identifies requests by their IDs.
- * Their bodies and results, and the database's pages, stay with the host. This class connects Raft's decisions and the
- * engine's reports with the parts that handle them.
+ * One cluster node as a state machine from events to effects. It knows requests only by ID: their bodies and results, like the database
+ * pages, stay with the host. This class routes Raft's outputs and the engine's reports to the components that handle them.
  */
 export class ClusterNode {
   readonly #raft: Raft;
@@ -75,7 +74,7 @@ export class ClusterNode {
     this.#transfer = new LeadershipTransfer({ effects, inFlight, writes, raftRequests: this.#raftRequests, step });
   }
 
-  /** Handles one event. Returns the instructions for the host, in order. Throws only if an invariant is broken. */
+  /** Handles one event, and returns the effects that the host must carry out in order. Throws only if an invariant is broken. */
   handle(event: NodeEvent): readonly NodeEffect[] {
     if (this.#shutdown.isClosed) refuseAfterClose(event, this.#effects);
     else this.#handle(event);
@@ -83,7 +82,7 @@ export class ClusterNode {
     return this.#effects.length === 0 ? nothing : this.#effects.splice(0);
   }
 
-  /** Index up to which this node can read. */
+  /** The highest readable index: committed, and durable on this node. */
   get commitIndex(): LogIndex {
     return this.#log.commitIndex;
   }
@@ -103,7 +102,7 @@ export class ClusterNode {
     return at <= this.commitIndex && this.#checkpoints.canPin(at);
   }
 
-  /** Returns whether a read may run on the newest snapshot at once. It needs no event then. */
+  /** Fast path: returns whether a read may run on the latest snapshot immediately, without a `read` event. */
   mayReadNow(terms: ReadConsistency, nowMs: number): boolean {
     return !this.#shutdown.isBegun && this.#reads.mayRunNow(terms, nowMs);
   }
@@ -113,7 +112,7 @@ export class ClusterNode {
     return this.#checkpoints.logBytes;
   }
 
-  /** Monotonic time of the leader's last message; null if there was none. */
+  /** Monotonic time of the last message from the leader, or null if there was none. */
   get leaderContactMs(): number | null {
     return this.#reads.leaderContactMs;
   }
@@ -123,7 +122,7 @@ export class ClusterNode {
     return this.#writes.length;
   }
 
-  /** Returns whether the entries of the message can follow in this node's log. */
+  /** Returns whether the message passes Raft's consistency check against this node's log. */
   continuesLog(message: AppendEntries): boolean {
     return this.#raft.continuesLog(message);
   }
@@ -132,7 +131,7 @@ export class ClusterNode {
     return this.#raft.status;
   }
 
-  /** Number of ticks that the host may save up and deliver at once, unless another event comes first. */
+  /** How many ticks the host may batch if no other event arrives. */
   get ticksAtOnce(): number {
     return this.#raft.ticksAtOnce;
   }
@@ -142,7 +141,7 @@ export class ClusterNode {
     return this.#writes.isTimed || this.#inFlight.hasOrphans || this.#shutdown.isBegun;
   }
 
-  /** True if the open group is delayed. The host then sends `group-delay-passed` after about a millisecond. */
+  /** True during a group commit delay. The host must then send `group-delay-passed` after about a millisecond. */
   get isDelayingGroup(): boolean {
     return this.#writes.isDelayingGroup;
   }
@@ -245,7 +244,7 @@ export class ClusterNode {
     }
   }
 
-  /** Handles events from other nodes, and reports about the log that comes from them. */
+  /** Handles events from peers, and the engine's reports about replicated entries. */
   #handlePeerEvent(event: PeerEvent): void {
     switch (event.type) {
       case "received": {
@@ -298,7 +297,7 @@ export class ClusterNode {
     this.#step({ type: "read", request, requester });
   }
 
-  /** Continues after the engine has finished a job. */
+  /** Resumes waiting writes and transfers after the engine has finished a job. */
   #resumeWrites(): void {
     this.#writes.settled();
     this.#transfer.tryStart();
@@ -386,10 +385,7 @@ export class ClusterNode {
     else if (kind !== null) this.#refuse(request, reason === "too many reads" ? "full" : "no-leader");
   }
 
-  /**
-   * Refuses waiting writes, which have not happened. Writes in the log may be in the next leader's log too, and then
-   * they happen.
-   */
+  /** Queued writes definitely did not happen and are refused. Writes already in the log may still be committed by the next leader. */
   #lostLeadership(): void {
     this.#writes.refuseAll("no-leader");
     this.#transfer.cancel();
@@ -408,7 +404,7 @@ export class ClusterNode {
   #timePassed(nowMs: number): void {
     this.#writes.expire(nowMs);
     if (!this.#shutdown.isOverdue(nowMs)) return;
-    // The time limit of the shutdown is over: nothing waits for commits any longer.
+    // The shutdown timeout has expired, so stop waiting for commits.
     this.#inFlight.abandon(this.#effects);
     this.#writes.refuseAll("stopping");
     this.#reads.refuseAll("stopping");

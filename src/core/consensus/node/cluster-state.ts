@@ -12,7 +12,7 @@ export class ClusterState {
   isShutDown = false;
   configuration: Configuration;
   configurationIndex: LogIndex = logIndex(0);
-  /** The server that is catching up before it gets a vote. Null on nodes that don't lead. */
+  /** The server that is catching up before it gets a vote. Always null on followers. */
   joining: Member | null = null;
   readonly #listeners = new Set<() => void>();
 
@@ -21,7 +21,7 @@ export class ClusterState {
     this.configuration = configuration;
   }
 
-  /** This node as a member; null if it is none. */
+  /** This node's entry in the configuration, or null if it is not a member. */
   get own(): Member | null {
     return memberOf(this.configuration, this.id) ?? null;
   }
@@ -44,7 +44,7 @@ export class ClusterState {
     return (this.leader === null ? undefined : memberOf(this.configuration, this.leader)) ?? null;
   }
 
-  /** Calls `changed` after each change. Returns a function that ends this. */
+  /** Calls `changed` after each change. Returns a function that unsubscribes. */
   watch(changed: () => void): () => void {
     this.#listeners.add(changed);
     return () => this.#listeners.delete(changed);

@@ -1,14 +1,9 @@
 import { assert, type LogIndex, present, type Term } from "../../base/mod.ts";
 import type { Configuration, Epoch, Message, Snapshot } from "../raft/mod.ts";
 
-/**
- * A job of the engine that concerns the log. `epoch` is the one in which the job will be done. Reports of an older
- * epoch don't apply to the current log.
- */
+/** A log operation queued on the engine. `epoch` is the log's epoch when the job runs; reports from older epochs are stale. */
 export type EngineJob =
-  /**
-   * Appends entries of this node. `writeTicket` identifies the in-flight write; 0 means that no request waits for it.
-   */
+  /** Appends this node's own entries. `writeTicket` identifies the in-flight write, or is 0 if no request waits for it. */
   | {
       readonly type: "own";
       readonly ticket: number | null;
@@ -33,7 +28,7 @@ export type EngineJob =
       readonly thenSend: readonly Message[];
     };
 
-/** Jobs that the engine has not reported as done, in order. */
+/** FIFO queue of the jobs that the engine has not yet reported as done. */
 export class EngineJobs {
   readonly #jobs: EngineJob[] = [];
   #lastTicket = 0;
@@ -50,7 +45,7 @@ export class EngineJobs {
     this.#jobs.push(job);
   }
 
-  /** Returns the current job of the engine, which reports jobs in order. Throws if it isn't the given one. */
+  /** Returns the oldest job. The engine reports in order, so this throws if type or ticket differ. */
   oldest<Type extends EngineJob["type"]>(type: Type, ticket: number | null): Extract<EngineJob, { type: Type }> {
     const job = present(this.#jobs[0], "the engine reports only what it was given");
     assert(

@@ -1,27 +1,27 @@
-/** Number of requests at which a group is large enough to be sent without delay. */
+/** A group with this many requests is large enough to send without delay. */
 const fullGroupRequests = 64;
-/** Commits that take longer (distant nodes, slow disks) are better sent in parallel than one after another. */
+/** Above this commit latency (distant peers, slow disks), pipelining groups beats delaying them. */
 const fastCommitMs = 10;
-/** Number of groups that go without delay after a delay has brought no request. Doubles each time. */
+/** Backoff: the number of groups sent without delay after a delay that gained no request. Doubles each time. */
 const undelayedMin = 16;
 const undelayedMax = 1024;
 
 /**
- * Decides whether the open group waits for more requests.
+ * Adaptive group commit delay: decides whether the open group waits for more requests.
  *
- * Replicating a group costs about as much for one request as for fifty. Clients that write sequentially send their next
- * request as soon as they are answered. A small group therefore waits while the previous one is in flight, and then for
- * the answered clients, as long as each delay brings more requests. If a delay brings none, the next groups go at once.
+ * Replicating fifty requests costs about as much as replicating one, and sequential clients send their next request as soon as they get a
+ * response. So a small group waits while the previous group is in flight, and then for that group's clients to come back, as long as each
+ * delay gains requests. After a delay that gains none, the next groups are sent immediately.
  */
 export class GroupCommitDelay {
-  /** Number of answered clients that have not sent another request yet. */
+  /** Number of clients that got a response and have not sent their next request yet. */
   #expected = 0;
   /** Number of requests that arrived during the current delay. */
   #arrivals = 0;
   /** Groups in flight, oldest first. */
   readonly #sent: { readonly requests: number; readonly atMs: number }[] = [];
   #isFast = true;
-  /** Number of groups that still go without delay. */
+  /** Remaining groups of the current backoff. */
   #undelayedGroups = 0;
   #undelayedNext = undelayedMin;
 
@@ -30,14 +30,13 @@ export class GroupCommitDelay {
     if (this.#expected > 0) this.#expected--;
   }
 
-  /** Records that a group was sent. */
   groupSent(requests: number, nowMs: number): void {
     this.#sent.push({ requests, atMs: nowMs });
     this.#arrivals = 0;
     if (this.#undelayedGroups > 0) this.#undelayedGroups--;
   }
 
-  /** Records answered requests. They belong to the oldest groups. */
+  /** Records completed requests, which belong to the oldest groups in flight. */
   requestsAnswered(requests: number, nowMs: number): void {
     this.#expected += requests;
     for (let left = requests; left > 0; ) {
@@ -54,7 +53,6 @@ export class GroupCommitDelay {
     return requests < fullGroupRequests ? isInProgress || this.#expected > 0 : this.#expected > requests;
   }
 
-  /** Ends a delay. */
   delayPassed(): void {
     const arrivals = this.#arrivals;
     this.#arrivals = 0;

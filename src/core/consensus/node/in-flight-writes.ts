@@ -9,20 +9,18 @@ interface InFlightWrite {
   readonly ticket: number;
   /** One request for an install or settings. For a no-op, the strong reads that wait for it. */
   readonly requests: readonly RequestId[];
-  /** Index of the first entry. Null until Raft receives it, or if there are no entries. */
+  /** Index of the first entry. Null until the entry is reported to Raft, and for a write without entries. */
   firstIndex: LogIndex | null;
   /** Last index of the log after this write. Null until the engine reports it. */
   lastIndex: LogIndex | null;
-  /** Term of the entry at `lastIndex`. Without entries of its own, a write has the term of the one before it. */
+  /** Term of the entry at `lastIndex`, which is an earlier write's entry if this write produced none. */
   term: Term | null;
   /** True once at least one of its entries is committed. */
   isPartlyCommitted: boolean;
   /**
-   * State of the write.
-   * - `own`: this node leads, and its term has appended the entries.
-   * - `orphaned`: this node leads no more. The entry that is committed at the same index decides whether the write has
-   *   happened.
-   * - `unsent`: no other node has received the entries, and the truncation with this ticket removes them here.
+   * - `own`: this node still leads the term that appended the entries.
+   * - `orphaned`: leadership was lost. Whichever entry commits at the same index decides whether the write happened.
+   * - `unsent`: the entries were never replicated, and the truncation with this ticket will remove them.
    */
   state: "own" | "orphaned" | { readonly unsent: number };
 }
@@ -30,10 +28,7 @@ interface InFlightWrite {
 /** Returns the term of the entry at `index`, or null if the log begins later. */
 type TermAt = (index: LogIndex) => Term | null;
 
-/**
- * Writes in the log whose result is unknown, in order. Some are still with the engine, the others wait for their
- * commit.
- */
+/** Writes whose outcome is still open, in log order. Each is either running in the engine or waiting for its commit. */
 export class InFlightWrites {
   readonly #termAt: TermAt;
   #writes: InFlightWrite[] = [];
@@ -67,7 +62,7 @@ export class InFlightWrites {
     return this.#writes.some(({ kind, state }) => kind === "group" && state === "own");
   }
 
-  /** Returns the number of writes that were answered since the last call. */
+  /** Returns the number of requests completed since the last call. */
   takeAnswered(): number {
     const answered = this.#answered;
     this.#answered = 0;
@@ -79,7 +74,7 @@ export class InFlightWrites {
     return this.#strongNoops > 0;
   }
 
-  /** True if writes of an earlier leadership are waiting for their result. */
+  /** True if writes from an earlier term of leadership still wait for their outcome. */
   get hasOrphans(): boolean {
     return this.#writes.some(({ state }) => state !== "own");
   }
@@ -90,7 +85,7 @@ export class InFlightWrites {
     this.#writes.push({ kind, ticket, requests, ...unknown, state: "own" });
   }
 
-  /** Records the first entry and its term. Raft receives the entries next, and may then send them to other nodes. */
+  /** Records the write's first entry just before it is reported to Raft, which may then replicate it. */
   logged(ticket: number, firstIndex: LogIndex, term: Term): void {
     const write = this.#find(ticket);
     if (write === undefined) return;
@@ -108,7 +103,7 @@ export class InFlightWrites {
     else if (write.requests.length > 0) this.#strongNoops--;
   }
 
-  /** Handles an image or settings for which the log had no room. */
+  /** Fails a database install or a settings change for which the log had no space. */
   refused(ticket: number, reason: string, effects: NodeEffect[]): void {
     const write = this.#find(ticket);
     // The request may have been abandoned.
@@ -118,15 +113,14 @@ export class InFlightWrites {
     for (const request of write.requests) effects.push({ type: "refuse-install", request, reason });
   }
 
-  /** Ends the writes whose result follows from what is committed up to `commitIndex` and on this disk. */
+  /** Resolves the writes whose outcome is decided by the entries through `commitIndex`, which are committed and locally durable. */
   settle(commitIndex: LogIndex, effects: NodeEffect[]): void {
     if (this.#writes.length > 0) this.#removeIf((write) => this.#isSettled(write, commitIndex, effects));
   }
 
   /**
-   * Decides by the terms of the committed entries. An entry's index and term identify all entries before it too (Raft,
-   * §5.3). If the committed entry at the write's last index has the write's term, the whole write is committed. If the
-   * one at its first index has another term, the write will never be.
+   * Decides a write's outcome by the Log Matching Property (Raft §5.3). If the committed entry at the write's last index has the write's
+   * term, the whole write is committed. If the entry at its first index has another term, the write can never commit.
    */
   #isSettled(write: InFlightWrite, commitIndex: LogIndex, effects: NodeEffect[]): boolean {
     const { firstIndex, lastIndex, term, state } = write;
@@ -139,15 +133,15 @@ export class InFlightWrites {
       if (seen < lastIndex) return false;
       if (write.kind === "group") this.#answered += write.requests.length;
       release(write, lastIndex, effects);
-      // The next leader had only the first of several entries.
+      // The next leader had only a prefix of the write's entries.
     } else if (write.isPartlyCommitted || this.#termAt(first) === term) this.#lose(write, "leadership-lost", effects);
     else refuse(write, effects);
     return true;
   }
 
   /**
-   * Ends the current leadership. The next leader's log decides about the writes. No-ops end at once, because their
-   * reads can run elsewhere.
+   * Handles lost leadership. Writes wait for the next leader's log to decide them. No-ops fail immediately, because their reads can be
+   * retried elsewhere.
    */
   orphan(effects: NodeEffect[]): void {
     this.#strongNoops = 0;
@@ -161,14 +155,14 @@ export class InFlightWrites {
     });
   }
 
-  /** Marks the writes that Raft hasn't received. The truncation of this ticket removes them. */
+  /** Marks the writes that were never reported to Raft. The truncation with this ticket removes them. */
   truncateUnsent(ticket: number): void {
     for (const write of this.#writes)
       if (write.state === "orphaned" && write.firstIndex === null && write.lastIndex === null)
         write.state = { unsent: ticket };
   }
 
-  /** Refuses the writes that the truncation has removed. They have never happened. */
+  /** Refuses the writes that the truncation has removed, which definitely did not happen. */
   truncated(ticket: number, effects: NodeEffect[]): void {
     this.#removeIf((write) => {
       const isOver = typeof write.state === "object" && write.state.unsent === ticket;
@@ -177,20 +171,20 @@ export class InFlightWrites {
     });
   }
 
-  /** Gives up orphans whose result stays unknown for `waitMsMax`. */
+  /** Gives up on orphaned writes whose outcome is still unknown after `waitMsMax`. */
   expire(nowMs: number, waitMsMax: number, effects: NodeEffect[]): void {
     if (!this.hasOrphans) this.#orphanedMs = null;
     else if (this.#orphanedMs === null) this.#orphanedMs = nowMs;
     else if (nowMs - this.#orphanedMs >= waitMsMax) this.loseOrphans(effects);
   }
 
-  /** Ends all writes of an earlier leadership with an unknown result. */
+  /** Fails all orphaned writes with "outcome unknown". */
   loseOrphans(effects: NodeEffect[]): void {
     this.#orphanedMs = null;
     this.#removeIf((write) => write.state !== "own" && this.#lose(write, "leadership-lost", effects));
   }
 
-  /** Ends all writes with an unknown result, because the node stops. */
+  /** Fails all writes with "outcome unknown", because the node is stopping. */
   abandon(effects: NodeEffect[]): void {
     this.#removeIf((write) => this.#lose(write, "shutdown", effects));
   }

@@ -16,10 +16,7 @@ interface TransferContext {
   step(transfer: Transfer): void;
 }
 
-/**
- * A leadership transfer, which first lets the engine finish its groups. Entries appended after the target has caught up
- * would be truncated.
- */
+/** Drains the engine before a leadership transfer, because entries appended after the target has caught up would be truncated. */
 export class LeadershipTransfer {
   readonly #context: TransferContext;
   #waiting: Transfer | null = null;
@@ -38,7 +35,7 @@ export class LeadershipTransfer {
     this.tryStart();
   }
 
-  /** Starts the transfer if the engine has finished. */
+  /** Starts the transfer once the engine is idle. */
   tryStart(): void {
     const transfer = this.#waiting;
     if (transfer === null || this.#context.inFlight.groupsRunning > 0) return;

@@ -12,7 +12,7 @@ import type {
 
 /** Reason for a refusal. A refusal is definite: the request has had no effect and never will. */
 export type RefusalReason =
-  /** This node doesn't lead and knows no leader. */
+  /** This node is not the leader, or lost leadership before the request took effect. */
   | "no-leader"
   /** A limit for waiting requests is reached. */
   | "full"
@@ -42,22 +42,13 @@ export type NodeEffect =
       readonly term: Term;
       readonly configuration: Configuration;
     }
-  /**
-   * Turns early reports of this node's entries on or off. When on, the engine reports them before it syncs them, so
-   * that followers receive them sooner.
-   */
+  /** While on, the engine reports new entries before it syncs them, so that replication overlaps with the sync. */
   | { readonly type: "share-entries"; readonly isOn: boolean }
-  /**
-   * Send a message that depends on nothing unsaved. Add the bodies of an AppendEntries by (index, term). If one is
-   * missing, drop the message.
-   */
+  /** Send immediately. For an AppendEntries, attach the bodies by (index, term), and drop the message if one is missing. */
   | { readonly type: "send"; readonly message: Message }
-  /** Send a heartbeat that must not wait behind entries on their way to the same follower. */
+  /** Send a heartbeat out of band, so that it does not queue behind the entries in flight to this follower. */
   | { readonly type: "send-ahead"; readonly message: AppendEntries }
-  /**
-   * Truncate the log from `truncateFrom` on, unless it is null. Then store the entries from `from` on, which are in
-   * `bodies`.
-   */
+  /** Truncate the log at `truncateFrom` unless that is null, then append the entries in `bodies`, starting at index `from`. */
   | {
       readonly type: "store";
       readonly ticket: number;
@@ -66,11 +57,11 @@ export type NodeEffect =
       readonly bodies: unknown;
     }
   | { readonly type: "truncate"; readonly ticket: number; readonly from: LogIndex }
-  /** Fetch this image from the leader. A newer instruction replaces an older one. */
+  /** Download this snapshot from the leader, superseding any earlier download. */
   | { readonly type: "fetch-snapshot"; readonly from: NodeId; readonly snapshot: Snapshot }
-  /** Replace the database by the fetched image, and begin a new log after it. */
+  /** Replace the database with the downloaded snapshot, and start a new log after it. */
   | { readonly type: "restore"; readonly ticket: number; readonly snapshot: Snapshot }
-  /** Delete the fetched image, which is not needed. */
+  /** Delete the downloaded snapshot, which is no longer needed. */
   | { readonly type: "discard-snapshot"; readonly snapshot: Snapshot }
   | {
       readonly type: "run-group";
@@ -84,32 +75,26 @@ export type NodeEffect =
   | { readonly type: "commit"; readonly through: LogIndex }
   /** Send the results of this group, install or change of settings. */
   | { readonly type: "release"; readonly ticket: number }
-  /** Discard the results of this write. Whether it has happened will never be known. */
+  /** Discard this write's results and report "outcome unknown" to its clients. */
   | { readonly type: "lose"; readonly ticket: number; readonly reason: LossReason }
   /** Discard this write: it is in no log and never will be. Its requests are refused. */
   | { readonly type: "drop"; readonly ticket: number }
-  /** Refuse the image or the settings. The request gets the reason. */
+  /** Fail a database install or a settings change with this reason. */
   | { readonly type: "refuse-install"; readonly request: RequestId; readonly reason: string }
-  /**
-   * Read the latest committed snapshot. `strongIndex` is the index of the entry through which a strong read passed, 0
-   * for other reads.
-   */
+  /** Read the latest committed snapshot. `strongIndex` is the index of a strong read's no-op entry, and 0 for other reads. */
   | { readonly type: "run-read"; readonly request: RequestId; readonly strongIndex: LogIndex }
-  /** Answer another node: it may read at this index. */
+  /** Reply to a peer's ReadIndex request. */
   | { readonly type: "tell-index"; readonly request: RequestId; readonly index: LogIndex }
   | { readonly type: "refuse"; readonly request: RequestId; readonly reason: RefusalReason }
   | { readonly type: "plan-checkpoint"; readonly upTo: LogIndex }
   /** Copy the planned pages. */
   | { readonly type: "copy-checkpoint" }
   | { readonly type: "note-checkpoint"; readonly through: LogIndex }
-  /** Tell all readers that the new base contains the page versions up to its index. */
+  /** Tell all readers to drop the page versions that the new checkpoint contains. */
   | { readonly type: "drop-versions" }
   | { readonly type: "recycle"; readonly through: LogIndex }
   | { readonly type: "answer-checkpoint"; readonly request: RequestId; readonly result: CheckpointResult }
-  /**
-   * The operation on the cluster is complete (`completed`), or will not happen (`decline`), unless the reason is
-   * "undecided".
-   */
+  /** A cluster operation succeeded, or was declined. A decline is definite unless its reason is "undecided". */
   | { readonly type: "completed"; readonly request: RequestId }
   | { readonly type: "decline"; readonly request: RequestId; readonly reason: Refusal | "undecided" }
   /** `joining` is the server that is catching up before it gets a vote. */
@@ -119,8 +104,8 @@ export type NodeEffect =
       readonly role: RoleName;
       readonly term: Term;
       readonly leader: NodeId | null;
-      /** True if Raft needs ticks. A node that leads only itself needs none. */
+      /** Whether Raft needs ticks. The leader of a single-node cluster needs none. */
       readonly ticking: boolean;
     }
-  /** Close the log. Nothing is in progress any more. */
+  /** Close the log. All work has finished. */
   | { readonly type: "close" };

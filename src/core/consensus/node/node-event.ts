@@ -12,17 +12,14 @@ import type {
 /** Read consistency level. The node itself decides what `auto` means. */
 export type ReadLevel = "none" | "weak" | "strong" | "auto" | "linearizable";
 
-/** State of the data folder when it was opened. */
+/** State recovered from the data directory at startup. */
 export interface Recovered {
   readonly type: "recovered";
   readonly hardState: HardState;
   readonly log: LogSummary;
   readonly lastIndex: LogIndex;
   readonly checkpointIndex: LogIndex;
-  /**
-   * Index up to which entries are known to be committed. Above the checkpoint's index if the next checkpoint had begun;
-   * there are changes to copy then.
-   */
+  /** Highest index known to be committed. Exceeds `checkpointIndex` if a checkpoint was interrupted, which leaves pages to copy. */
   readonly commitIndex: LogIndex;
   /** Index of the last entry that changed the database. At least `checkpointIndex`. */
   readonly pagesIndex: LogIndex;
@@ -36,7 +33,7 @@ export interface Recovered {
 export interface WriteEvent {
   readonly type: "write";
   readonly request: RequestId;
-  /** True if the program that contains the node makes the write. Its group may run on the main thread. */
+  /** True for a direct write from the embedded library, whose group may run inline on the main thread. */
   readonly isDirect?: boolean;
   readonly bodyBytes: number;
   /** Monotonic time. */
@@ -47,12 +44,9 @@ export interface ReadEvent {
   readonly type: "read";
   readonly request: RequestId;
   readonly level: ReadLevel;
-  /**
-   * Maximum age of the data; 0 means any age, a negative value refuses all reads. Only applies to level `none` on nodes
-   * that don't lead.
-   */
+  /** Maximum staleness, for level `none` on a follower. 0 means unlimited, and a negative value refuses every read. */
   readonly freshnessMs: number;
-  /** If true, the age of entries that can't be read here yet counts too. */
+  /** If true, data also counts as stale when a received entry has stayed unreadable for longer than `freshnessMs`. */
   readonly freshnessStrict: boolean;
   /** Monotonic time. */
   readonly nowMs: number;
@@ -61,7 +55,7 @@ export interface ReadEvent {
 /** The parts of a read that decide when it may run. */
 export type ReadConsistency = Pick<ReadEvent, "level" | "freshnessMs" | "freshnessStrict">;
 
-/** Entries of this node that are in its log, but not on disk yet. An `executed` with the same ticket follows. */
+/** The engine has appended this node's entries but not synced them yet. An `executed` with the same ticket follows. */
 export interface Logged {
   readonly type: "logged";
   readonly ticket: number | null;
@@ -70,10 +64,7 @@ export interface Logged {
   readonly sizes: readonly number[];
 }
 
-/**
- * A group, an install, settings, a configuration or a no-op (ticket null) that is in the log and on disk. In the order of the
- * instructions.
- */
+/** A group, install, settings change, configuration or no-op (ticket null) is durable. Reported in the order of the effects. */
 export interface Executed {
   readonly type: "executed";
   readonly ticket: number | null;
@@ -84,13 +75,13 @@ export interface Executed {
   readonly logBytes: number;
 }
 
-/** Events of checkpoints, and of readers that delay them. */
+/** Events from checkpoints, and from the readers that can hold them back. */
 export type CheckpointEvent =
   /** Requests a checkpoint of everything committed now. `request` is null if no client waits for it. */
   | { readonly type: "checkpoint"; readonly request: RequestId | null }
-  /** Requests one even if no page has changed, because the committed entries have to leave the log. */
+  /** Requests a checkpoint even if no page has changed, in order to remove the committed entries from the log. */
   | { readonly type: "checkpoint-forced" }
-  /** The interval of `-raft-snap-int` is over. */
+  /** The `-raft-snap-int` interval has elapsed. */
   | { readonly type: "checkpoint-due" }
   /** `index` is null if there is nothing to copy. */
   | { readonly type: "checkpoint-planned"; readonly index: LogIndex | null }
@@ -106,26 +97,26 @@ export type CheckpointEvent =
   | { readonly type: "reader-released"; readonly reader: number; readonly through: LogIndex }
   | { readonly type: "reader-left"; readonly reader: number };
 
-/** Events from other nodes, and reports about the log that comes from them. */
+/** Events from peers, and the engine's reports about replicated entries. */
 export type PeerEvent =
-  /** A message with its entries' bodies. `store` returns the bodies. */
+  /** A Raft message. `bodies` is opaque here, and comes back in the `store` effect. */
   | { readonly type: "received"; readonly message: Message; readonly bodies: unknown; readonly nowMs: number }
-  /** The process of another node has ended: its address refuses connections. */
+  /** A peer's address refuses connections, so its process has probably died. */
   | { readonly type: "peer-gone"; readonly id: NodeId }
-  /** Entries of another node are in the log and on disk. */
+  /** Entries from the leader are durable in this node's log. */
   | {
       readonly type: "stored";
       readonly ticket: number;
       readonly pagesIndexes: readonly LogIndex[];
       readonly logBytes: number;
     }
-  /** The log ends at `lastIndex`, also on disk. */
+  /** The log has been durably truncated to `lastIndex`. */
   | { readonly type: "truncated"; readonly ticket: number; readonly lastIndex: LogIndex }
-  /** The image of `fetch-snapshot` is complete on this node, or can't be fetched. */
+  /** The download requested by `fetch-snapshot` has succeeded or failed. */
   | { readonly type: "snapshot-fetched" | "snapshot-missed"; readonly snapshot: Snapshot }
-  /** The image has replaced the database, and the new log after it is on disk. */
+  /** The snapshot has replaced the database, and the new log after it is durable. */
   | { readonly type: "restored"; readonly ticket: number }
-  /** The image could not be sent to this follower. */
+  /** The snapshot could not be sent to this follower. */
   | { readonly type: "snapshot-unsent"; readonly to: NodeId };
 
 /** Everything that can happen to a node. */
@@ -136,18 +127,15 @@ export type NodeEvent =
   | { readonly type: "hard-state-saved"; readonly ticket: number }
   | Logged
   | Executed
-  /** There was no room for this install or change of settings in the log. Nothing has changed. */
+  /** The log had no space for this install or settings change. Nothing has changed. */
   | { readonly type: "install-refused"; readonly ticket: number; readonly reason: string }
   | WriteEvent
   | ReadEvent
-  /**
-   * Requests an index at which another node may read (thesis §6.4). The answer is `tell-index` or a refusal.
-   * `requester` is null if the node is not a member.
-   */
+  /** A peer's ReadIndex request (thesis §6.4). Results in `tell-index` or `refuse`. `requester` is null for a non-member. */
   | { readonly type: "read-index"; readonly request: RequestId; readonly requester: ReadRequester | null }
   /** Runs a read at an index that came from the leader, once this node can read there. */
   | { readonly type: "read-at"; readonly request: RequestId; readonly index: LogIndex }
-  /** Replaces the database by a checked image. */
+  /** Replaces the database with a verified database image. */
   | { readonly type: "install"; readonly request: RequestId }
   /** Changes the cluster's settings, if this node leads `term`. */
   | { readonly type: "change-settings"; readonly request: RequestId; readonly term: Term }
@@ -159,7 +147,7 @@ export type NodeEvent =
   | { readonly type: "bootstrap"; readonly request: RequestId; readonly configuration: Configuration }
   /** The request's client has disconnected. */
   | { readonly type: "gone"; readonly request: RequestId }
-  /** All requests that arrived in one turn of the event loop have been passed on. */
+  /** All requests that arrived in this event loop iteration have been dispatched. */
   | { readonly type: "turn-ended" }
   /** The delay of a group is over; see `isDelayingGroup`. */
   | { readonly type: "group-delay-passed" }
@@ -167,5 +155,5 @@ export type NodeEvent =
   | { readonly type: "tick" }
   /** Sent at intervals while `isBusy`. */
   | { readonly type: "time-passed"; readonly nowMs: number }
-  /** Completes everything in progress, takes a last checkpoint, then closes the log. */
+  /** Drains the requests in flight, takes a final checkpoint, then closes the log. */
   | { readonly type: "stop" };

@@ -6,18 +6,14 @@ import type { NodeEffect } from "./node-effect.ts";
 import type { Executed, Logged, PeerEvent, Recovered } from "./node-event.ts";
 
 /**
- * Data about entries that are in this node's log but can't be read yet, in order. The log may be truncated (Raft,
- * §5.3). From then on, the engine's reports about truncated entries are ignored, until it reports the truncation
- * itself.
+ * Per-entry data for entries that are in the log but not yet readable, in log order. The engine truncates asynchronously, so between `cut`
+ * and the engine's report of that truncation, its reports about the truncated entries are ignored.
  */
 export class UncommittedItems<T extends { readonly index: LogIndex }> {
   #items: T[] = [];
   #cuts: { readonly ticket: number; readonly from: LogIndex }[] = [];
 
-  /**
-   * Adds items that the engine has written to the log in the job `ticket`, or in one without a ticket. Ignores items of
-   * truncated entries.
-   */
+  /** Adds the items that the engine wrote in job `ticket` (null for a job without one), except those of truncated entries. */
   logged(ticket: number | null, items: readonly T[]): void {
     if (ticket !== null && this.#cuts.length > 0) this.#cuts = this.#cuts.filter((cut) => cut.ticket !== ticket);
     for (const item of this.valid(items)) this.#items.push(item);
@@ -59,22 +55,19 @@ interface LogContext {
   readonly effects: NodeEffect[];
   readonly inFlight: InFlightWrites;
   step(input: RaftInput): void;
-  /**
-   * Handles entries that are committed and on this disk up to `index`. `pagesIndex` is the last of them that changed
-   * the database, or 0.
-   */
+  /** Called when entries through `index` are committed and locally durable. `pagesIndex` is the last that changed pages, or 0. */
   readable(index: LogIndex, pagesIndex: LogIndex): void;
 }
 
-/** The node's log between Raft, which decides about it, and the engine, which stores it. */
+/** Mediates between Raft, which decides what the log contains, and the engine, which stores it. */
 export class NodeLog {
   readonly #context: LogContext;
   readonly #jobs = new EngineJobs();
   #epoch = 0 as Epoch;
-  /** Last index in the current epoch: as known to Raft, and on disk. */
+  /** Last index in the current epoch: as known to Raft, and as durable on disk. */
   #knownIndex = logIndex(0);
   #lastIndex = logIndex(0);
-  /** Commit index according to Raft, and the part of it that is on disk and so can be read here. */
+  /** Raft's commit index, and the prefix of it that is locally durable and therefore readable. */
   #raftCommitIndex = logIndex(0);
   #commitIndex = logIndex(0);
   /** Uncommitted entries that changed the database. */
@@ -97,8 +90,7 @@ export class NodeLog {
     this.#lastIndex = lastIndex;
     this.#raftCommitIndex = commitIndex;
     this.#commitIndex = commitIndex;
-    // Recovery reports only the last entry that changed the database. It may be truncated, so all entries before it
-    // count as changes.
+    // Recovery reports only the last entry that changed pages. That one may yet be truncated, so assume that all before it did too.
     for (let index = logIndex(commitIndex + 1); index <= pagesIndex; index = logIndex(index + 1))
       this.#uncommittedPages.logged(null, [{ index }]);
   }
@@ -172,7 +164,7 @@ export class NodeLog {
     this.#context.step({ type: "appended", epoch: job.epoch, entries });
   }
 
-  // Entries of other nodes, and truncations
+  // Entries from the leader, and truncations
 
   store({ epoch, truncateFrom, entries, bodies, thenSend }: OutputOf<"store">): void {
     const ticket = this.#jobs.newTicket();
@@ -192,7 +184,7 @@ export class NodeLog {
     this.#persisted(epoch, lastIndex);
   }
 
-  /** Removes entries that Raft hasn't received. No other node has them. */
+  /** Removes entries that were never reported to Raft, and therefore never replicated. */
   truncate({ epoch, from }: OutputOf<"truncate">): void {
     const ticket = this.#jobs.newTicket();
     this.#cut(ticket, from, epoch);
@@ -212,7 +204,7 @@ export class NodeLog {
   restore({ epoch, snapshot, thenSend }: OutputOf<"restore">): void {
     const ticket = this.#jobs.newTicket();
     this.#cut(ticket, logIndex(this.#commitIndex + 1), epoch);
-    // It is unknown whether the image contains the writes in flight.
+    // There is no way to tell whether the snapshot contains the orphaned writes.
     this.#context.inFlight.loseOrphans(this.#context.effects);
     this.#knownIndex = snapshot.index;
     this.#jobs.add({ type: "restore", ticket, epoch, snapshot, thenSend });
@@ -245,8 +237,7 @@ export class NodeLog {
   // Persistence and commits
 
   #persisted(epoch: Epoch, index: LogIndex): void {
-    // A report of an older epoch doesn't apply to the current log. A leader that has removed itself may step down
-    // during `step`, which begins a new epoch.
+    // Ignore reports from an older epoch. `step` itself can start a new one, when a leader that removed itself steps down.
     if (epoch !== this.#epoch) return;
     this.#lastIndex = index;
     this.#context.step({ type: "persisted", epoch, index });

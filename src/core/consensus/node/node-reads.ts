@@ -8,12 +8,10 @@ import type { NodeRole } from "./node-role.ts";
 import type { NodeWrites } from "./node-writes.ts";
 import type { RaftRequestKind } from "./pending-raft-requests.ts";
 
-/**
- * Time and content of the leader's last messages. They show how fresh this node's data is, for reads with `freshness`.
- */
+/** Tracks messages from the leader, to bound the staleness of reads that specify `freshness`. */
 export class LeaderContact {
   #lastMs: number | null = null;
-  /** Entries, or indexes of commits, that this node can't read yet, and the times when it received them. Ascending. */
+  /** Indexes that this node has heard of but can't read yet, in ascending order, with the time it first heard of each. */
   #unreadable: { readonly index: LogIndex; readonly sinceMs: number }[] = [];
 
   /** Monotonic time; null if there was no message. */
@@ -21,13 +19,11 @@ export class LeaderContact {
     return this.#lastMs;
   }
 
-  /**
-   * Records a message of the leader. `newest` is the last index in it, `readable` the last one that this node can read.
-   */
+  /** Records a message from the leader. `newest` is the highest index it mentions, `readable` the highest readable here. */
   messageReceived(nowMs: number, newest: LogIndex, readable: LogIndex): void {
     this.#lastMs = nowMs;
     const told = this.#unreadable[this.#unreadable.length - 1]?.index ?? readable;
-    // If there are too many, only the oldest are kept: those decide whether the data is stale.
+    // When the list is full, keep the oldest items, since they decide staleness.
     if (newest > told && this.#unreadable.length < unreadableMax)
       this.#unreadable.push({ index: newest, sinceMs: nowMs });
   }
@@ -38,10 +34,7 @@ export class LeaderContact {
     if (seen > 0) this.#unreadable.splice(0, seen);
   }
 
-  /**
-   * Returns whether the leader's last message is older than `freshnessMs`. With `isStrict`, also returns true if a
-   * received entry has been unreadable for longer.
-   */
+  /** Returns whether the leader was last heard from over `freshnessMs` ago or, with `isStrict`, an entry has been unreadable that long. */
   isStale(nowMs: number, freshnessMs: number, isStrict: boolean): boolean {
     if (freshnessMs === 0) return false;
     if (freshnessMs < 0 || this.#lastMs === null || nowMs - this.#lastMs > freshnessMs) return true;
@@ -112,7 +105,7 @@ export class NodeReads {
     return this.#waiting.length;
   }
 
-  /** Monotonic time of the leader's last message; null if there was none. */
+  /** Monotonic time of the last message from the leader, or null if there was none. */
   get leaderContactMs(): number | null {
     return this.#contact.lastMs;
   }
@@ -143,13 +136,12 @@ export class NodeReads {
     else this.#waiting.add(request, index);
   }
 
-  /** Runs the waiting reads that are possible now. */
+  /** Runs the reads that were waiting for `index` to become readable. */
   readable(index: LogIndex): void {
     this.#contact.readable(index);
     for (const request of this.#waiting.takeReadable(index)) this.#run(request);
   }
 
-  /** Records a message of the leader. */
   leaderMessage(message: Message, nowMs: number): void {
     if (message.type !== "append-entries" && message.type !== "install-snapshot") return;
     const newest =

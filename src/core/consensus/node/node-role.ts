@@ -52,7 +52,7 @@ export class NodeRole {
     return isLoneVoter(this.#latest.configuration, this.#id);
   }
 
-  /** True if the node leads others, which receive each entry. */
+  /** True if the node is a leader with followers to replicate to. */
   get isSharing(): boolean {
     return this.#isSharing;
   }
@@ -81,15 +81,12 @@ export class NodeRole {
     if (this.leads) this.#firstCommitIndex ??= index;
   }
 
-  /**
-   * Returns whether an entry of the current leadership is committed and readable here. The node can then read all
-   * writes that were ever acknowledged.
-   */
+  /** Returns whether an entry from the current term of leadership is readable here, and with it every write ever acknowledged. */
   hasCommittedInTerm(readableIndex: LogIndex): boolean {
     return this.#firstCommitIndex !== null && this.#firstCommitIndex <= readableIndex;
   }
 
-  /** False if the node leads only itself. */
+  /** False for the leader of a single-node cluster. */
   get #needsTicks(): boolean {
     return !this.leads || this.#hasOthers;
   }
@@ -109,7 +106,7 @@ export class NodeRole {
     });
   }
 
-  /** Turns early reports of new entries on while followers wait for them. */
+  /** Makes the engine report entries before their sync whenever there are followers to send them to. */
   #updateSharing(): void {
     const isOn = this.leads && this.#hasOthers;
     if (isOn === this.#isSharing) return;

@@ -8,22 +8,22 @@ import type { NodeLog } from "./node-log.ts";
 import type { NodeRole } from "./node-role.ts";
 import { type WriteLimits, WriteQueue } from "./write-queue.ts";
 
-/** Number of groups for which a count of clients is remembered. */
+/** The number of clients is estimated over this many recent groups. */
 const groupsRemembered = 3;
 
 /**
- * Divides the clients of a node without followers into two groups that take turns. The main thread answers one half
- * and reads its next requests, while the engine runs and syncs the other half.
+ * Double-buffers group commit on a single node by splitting the clients into two halves. The main thread responds to one half and reads its
+ * next requests while the engine runs and syncs the other.
  *
- * Otherwise all clients would form one group, and the main thread would have nothing to do during its sync. On a slow
- * disk the late ones would form a third group, so that each client waited for three syncs.
+ * Otherwise all clients would form one group, and the main thread would idle during its sync. On a slow disk, stragglers would form a third
+ * group, so that each client waited for three syncs.
  */
 class GroupHalves {
-  /** Most requests that waited or ran at once: since the last group, and before each of the latest groups. */
+  /** Peak number of concurrent requests since the last group, and the peaks before each recent group. */
   #clients = 0;
   readonly #earlierClients: number[] = [];
 
-  /** Records the number of requests that wait or run now. */
+  /** Records the current number of queued and running requests. */
   counted(requests: number): void {
     if (requests > this.#clients) this.#clients = requests;
   }
@@ -33,7 +33,7 @@ class GroupHalves {
     this.#clients = 0;
   }
 
-  /** Returns whether a group of this size has half of the clients. */
+  /** Returns whether a group of this size holds at least half of the estimated clients. */
   isHalf(requests: number): boolean {
     let clients = this.#clients;
     for (const earlier of this.#earlierClients) if (earlier > clients) clients = earlier;
@@ -41,13 +41,12 @@ class GroupHalves {
   }
 }
 
-/** Limits for writes. */
 export interface WriteOptions extends WriteLimits {
-  /** Maximum number of groups that the engine has at once. While it syncs one, the next must already be there. */
+  /** Maximum number of groups handed to the engine at once. The next group should be ready while the previous one syncs. */
   readonly groupsInFlightMax: number;
-  /** Size from which a node without followers may send a group before the turn of the event loop has ended. */
+  /** Queue length at which a single node may send a group before the event loop iteration ends. */
   readonly earlyGroupRequestsMin: number;
-  /** Time after a loss of leadership in which a write waits for the next leader's decision. */
+  /** How long an orphaned write waits for the next leader to decide it before it fails with "outcome unknown". */
   readonly outcomeWaitMsMax: number;
 }
 
@@ -65,10 +64,7 @@ interface WriteContext {
   readonly role: NodeRole;
 }
 
-/**
- * Requests that wait for the engine: statements, images, settings, and reads that pass through the log. Forms the groups of group
- * commit.
- */
+/** Queues statements, database installs, settings changes and strong reads for the engine, and forms the groups for group commit. */
 export class NodeWrites {
   readonly #options: WriteOptions;
   readonly #context: WriteContext;
@@ -79,11 +75,11 @@ export class NodeWrites {
   #admission: Admission = "closed";
   #delay = new GroupCommitDelay();
   readonly #halves = new GroupHalves();
-  /** True if writes have arrived in this turn of the event loop. */
+  /** True if writes have arrived in the current event loop iteration. */
   #isTurnBusy = false;
   /** Monotonic time of the latest event. */
   #nowMs = 0;
-  /** True while the engine must finish its jobs before a leadership transfer. */
+  /** True while the engine is drained for a leadership transfer. */
   isPaused = false;
 
   constructor(options: WriteOptions, context: WriteContext) {
@@ -96,7 +92,7 @@ export class NodeWrites {
     return this.#queue.length + this.#singles.length + this.#strongReads.length;
   }
 
-  /** True if a request here has a time limit. */
+  /** True if a queued request can time out. */
   get isTimed(): boolean {
     return this.#queue.length > 0;
   }
@@ -107,7 +103,7 @@ export class NodeWrites {
     this.#nowMs = event.nowMs;
     if (!this.#queue.add(event)) this.#refuse(event.request, "full");
     this.#halves.counted(this.#queue.length + this.#context.inFlight.requests);
-    // Nothing runs beside a direct group, so two halves would only take two syncs.
+    // A direct group runs inline, so nothing overlaps with it, and splitting it would only double the syncs.
     const isEarly = event.isDirect !== true && this.#queue.length >= this.#options.earlyGroupRequestsMin;
     if (isEarly) this.pump();
   }
@@ -124,7 +120,7 @@ export class NodeWrites {
     this.pump();
   }
 
-  /** Closes a turn of the event loop. Its requests form one group, unless `GroupHalves` divides them. */
+  /** Ends an event loop iteration. Its requests form one group, unless `GroupHalves` splits them. */
   endTurn(): void {
     this.#isTurnBusy = false;
     this.pump();
@@ -156,10 +152,7 @@ export class NodeWrites {
     this.pump();
   }
 
-  /**
-   * Adds a read that passes through the log. A no-op appended after it proves, once committed, that no other node led
-   * in between.
-   */
+  /** Queues a strong read. Committing a no-op appended after its arrival proves that this node was still the leader. */
   addStrongRead(request: RequestId): void {
     this.#strongReads.push(request);
   }
@@ -205,7 +198,7 @@ export class NodeWrites {
     this.#context.inFlight.expire(nowMs, this.#options.outcomeWaitMsMax, this.#context.effects);
   }
 
-  /** Refuses everything that waits. None of it has happened. */
+  /** Refuses all queued requests, none of which has had any effect. */
   refuseAll(reason: RefusalReason): void {
     const singles = this.#singles.map(({ request }) => request);
     for (const request of [...this.#queue.takeAll(), ...singles, ...this.#strongReads]) this.#refuse(request, reason);

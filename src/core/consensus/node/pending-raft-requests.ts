@@ -1,18 +1,15 @@
 import type { RequestId } from "../../base/mod.ts";
 
-/**
- * Kind of a request. `read` runs here at the index that Raft returns. `index` passes this index on. `operation` changes
- * the cluster.
- */
+/** `read` runs locally at the read index that Raft returns, `index` passes that index to a peer, and `operation` changes the cluster. */
 export type RaftRequestKind = "read" | "index" | "operation";
 
-/** Requests that Raft has not answered yet. It answers each exactly once. */
+/** Requests that wait for Raft, which resolves each exactly once. */
 export class PendingRaftRequests {
-  /** The value is null if no client waits for the answer any more. */
+  /** The value is null once the client has stopped waiting. */
   readonly #pending = new Map<RequestId, RaftRequestKind | null>();
   #reads = 0;
 
-  /** Number of reads, of this node and others, whose clients are waiting. */
+  /** Number of local reads and ReadIndex requests from peers whose clients are still waiting. */
   get reads(): number {
     return this.#reads;
   }
@@ -22,7 +19,7 @@ export class PendingRaftRequests {
     if (kind !== "operation") this.#reads++;
   }
 
-  /** Removes an answered request. Returns null if no client waits for it any more. */
+  /** Removes a resolved request. Returns null if its client has stopped waiting. */
   take(request: RequestId): RaftRequestKind | null {
     const kind = this.#pending.get(request) ?? null;
     this.#pending.delete(request);
@@ -44,7 +41,7 @@ export class PendingRaftRequests {
     return [...this.#pending.keys()].filter((request) => this.cancelRead(request));
   }
 
-  /** Removes and returns the operations that will get no answer. */
+  /** Removes and returns the cluster operations, whose results this node will not see. */
   takeOperations(): readonly RequestId[] {
     const operations = [...this.#pending.keys()].filter((request) => this.#pending.get(request) === "operation");
     for (const request of operations) this.#pending.delete(request);

@@ -1,20 +1,18 @@
 import type { NodeEffect } from "./node-effect.ts";
 import type { NodeEvent } from "./node-event.ts";
 
-/** Time limit for requests in progress when the node stops. */
+/** How long a shutdown waits for requests in flight. */
 const drainMsMax = 5_000;
 
 /** Work that remains before the log can be closed. */
 interface Remaining {
-  /** True if requests are in progress. */
   readonly isBusy: boolean;
-  /** True if a snapshot is in use that prevents a checkpoint. */
+  /** True if a pinned snapshot holds back the final checkpoint. */
   readonly isRead: boolean;
-  /** True if a checkpoint is running. */
   readonly isCheckpointing: boolean;
 }
 
-/** Steps of a shutdown: completes requests in progress, takes a last checkpoint, closes the log. */
+/** Graceful shutdown: drains the requests in flight, takes a final checkpoint, then closes the log. */
 export class Shutdown {
   #state: "no" | "draining" | "last-checkpoint" | "closed" = "no";
   #sinceMs: number | null = null;
@@ -32,7 +30,7 @@ export class Shutdown {
     if (this.#state === "no") this.#state = "draining";
   }
 
-  /** Returns whether the time limit is over. */
+  /** Returns whether the drain timeout has expired. The first call after `begin` starts the clock. */
   isOverdue(nowMs: number): boolean {
     if (this.#state === "no") return false;
     this.#sinceMs ??= nowMs;

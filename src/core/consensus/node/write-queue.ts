@@ -33,7 +33,7 @@ export class WriteQueue {
     return this.#bodyBytes;
   }
 
-  /** True if the next group has no room for more requests. */
+  /** True if the queue holds enough requests or bytes to fill a group. */
   get hasFullGroup(): boolean {
     return this.length >= this.#limits.groupRequestsMax || this.#bodyBytes >= this.#limits.groupBytesMax;
   }

@@ -1,4 +1,4 @@
-/** Leader election (§5.2 and §5.4.1), with the PreVote phase of the dissertation (§9.6). */
+/** Leader election (§5.2 and §5.4.1), with the PreVote phase (thesis §9.6). */
 import { assert, type LogIndex, type NodeId, type Term, term } from "../../base/mod.ts";
 import { isLoneVoter } from "../metadata/mod.ts";
 import { becomeFollower } from "./follower.ts";
@@ -7,14 +7,11 @@ import type { PreVote, PreVoteResponse, RequestVote, RequestVoteResponse } from 
 import { tally } from "./progress.ts";
 import type { Server } from "./state.ts";
 
-/**
- * Asks the voters whether they would vote for this server in the next term. A server that can't win thus increases no
- * server's term (thesis §9.6).
- */
+/** Starts the PreVote phase, so that a server that cannot win an election never raises anyone's term (thesis §9.6). */
 export function becomePreCandidate(server: Server): void {
   assert(server.mayLead && server.role.name !== "leader", "only voters stand for election");
   if (isLoneVoter(server.configuration, server.id)) {
-    // No other server has a vote.
+    // There is nobody else to ask.
     becomeCandidate(server, false);
     return;
   }
@@ -67,12 +64,12 @@ function countVotes(server: Server): void {
   else becomeCandidate(server, false);
 }
 
-/** Time for the winner of a contested election to send its first heartbeat, in addition to the heartbeat interval. */
+/** Grace period, on top of the heartbeat interval, for the winner of a contested election to send its first heartbeat. */
 const contestTicks = 3;
 
 /**
- * Handles another candidate in the same term. The two may have split the votes. Then the first by name soon stands again,
- * and the other waits for its election timeout, so that they don't split them again.
+ * Handles a rival candidate in the same term, which suggests a split vote. The candidate with the lower ID retries early while the other
+ * waits out its election timeout, so that they don't split the vote again.
  */
 function meetRival(server: Server, rival: NodeId): void {
   if (server.id < rival) server.hastenElection(contestTicks + server.options.heartbeatTicks);
@@ -100,23 +97,22 @@ export function receiveRequestVoteResponse(server: Server, message: RequestVoteR
 }
 
 /**
- * Returns whether the candidate's log is at least as up-to-date as this one. "If the logs have last entries with
- * different terms, then the log with the later term is more up-to-date" (§5.4.1). If the terms are equal, the longer
- * log is.
+ * The election restriction (§5.4.1): is the candidate's log at least as up-to-date as ours? The later last term wins, and with equal terms
+ * the longer log does.
  */
 function isUpToDate(server: Server, message: { readonly lastLogIndex: LogIndex; readonly lastLogTerm: Term }): boolean {
   const { lastIndex, lastTerm } = server.log;
   return message.lastLogTerm > lastTerm || (message.lastLogTerm === lastTerm && message.lastLogIndex >= lastIndex);
 }
 
-/** Answers whether this server would grant its vote now. Promises nothing and changes nothing (thesis §9.6). */
+/** Tells the sender whether this server would vote for it. A pre-vote is not binding and changes no state (thesis §9.6). */
 export function receivePreVote(server: Server, message: PreVote): void {
   const proposedTerm = term(message.term + 1);
   const voteGranted = proposedTerm > server.currentTerm && isUpToDate(server, message);
   server.send(message.from, { type: "pre-vote-response", proposedTerm, voteGranted });
 }
 
-/** Counts a pre-vote for the next term. */
+/** Counts a pre-vote, unless it was meant for another term (thesis §9.6). */
 export function receivePreVoteResponse(server: Server, message: PreVoteResponse): void {
   const { role } = server;
   if (role.name !== "pre-candidate" || message.proposedTerm !== server.currentTerm + 1) return;

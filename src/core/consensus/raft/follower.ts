@@ -4,9 +4,8 @@ import type { Leader, Server } from "./state.ts";
 import { awaitTransferTarget, resolveTransfer } from "./transfer.ts";
 
 /**
- * Ends the work of a leader that steps down. Refuses pending requests. A transfer whose target may have won stays open
- * until the next leader is known. Truncates entries that the engine has appended, or still will, without Raft's
- * knowledge: no other server has them.
+ * Cleans up when a leader steps down. Pending requests fail, except for a transfer whose target may have won: that one stays open until the
+ * next leader is known. Entries that the engine has not yet reported to Raft were never replicated, so they are truncated.
  */
 function endLeadership(server: Server, leader: Leader): void {
   for (const request of leader.reads.drain()) server.refuse(request, "leadership lost");
@@ -28,16 +27,13 @@ export function becomeFollower(server: Server, term: Term, leader: NodeId | null
   if (role.name === "leader") endLeadership(server, role);
   if (term > server.currentTerm) server.setHardState(term, null);
   server.leader = leader;
-  // A follower's election timer keeps running. Only a message of its leader or a granted vote restarts it (§5.2).
+  // A follower's election timer keeps running: only a message from the leader or a granted vote resets it (§5.2).
   if (role.name === "follower") return;
   server.role = { name: "follower" };
   server.resetElectionTimer(server.options.electionTimeoutTicks);
 }
 
-/**
- * Follows the leader of the current term, which has sent a message. A candidate converts to follower (§5.2), and the
- * election timer restarts.
- */
+/** Accepts the sender as leader of the current term: a candidate converts to follower, and the election timer is reset (§5.2). */
 export function follow(server: Server, leader: NodeId): void {
   if (server.role.name === "pre-candidate" || server.role.name === "candidate") {
     becomeFollower(server, server.currentTerm, leader);
@@ -46,18 +42,16 @@ export function follow(server: Server, leader: NodeId): void {
   resolveTransfer(server, leader);
 }
 
-/** Delay between the elections of two voters. */
+/** Offset between the early elections of successive voters. */
 const staggerTicks = 3;
 
 /**
- * Ends the wait for a leader whose address refuses connections: its process has ended. This is only a hint, like a
- * timeout. Servers that still receive the leader's messages grant no pre-vote, and its next message makes this server
- * follow it again.
+ * Schedules an early election because the leader's address refuses connections, which suggests that its process died. Like a timeout, this
+ * is only a hint: servers that still hear from the leader grant no pre-vote, and the leader's next message cancels the election.
  */
 export function leaderGone(server: Server, leader: NodeId): void {
   if (server.role.name !== "follower" || server.leader !== leader) return;
-  // All followers notice it at the same time. They stand one after the other, because otherwise they would split the
-  // votes.
+  // All followers notice at the same moment, so stagger their elections by ID to avoid a split vote.
   const before = server.voters.filter((id) => id !== leader && id < server.id).length;
   server.leader = null;
   server.hastenElection(1 + before * staggerTicks);

@@ -20,42 +20,39 @@ import type {
 } from "../metadata/mod.ts";
 import type { AppendEntries, Message } from "./messages.ts";
 
-/** Options of one node's Raft. The host determines the length of a tick. Sizes are those of entry bodies. */
+/** Options of one Raft server. The host sets the length of a tick. Byte limits count entry bodies. */
 export interface RaftOptions {
   readonly id: NodeId;
   /**
-   * Minimum time without a leader's message before a follower starts an election. The maximum is twice as long; the
-   * time is random. During the minimum, a follower also ignores candidates (thesis §4.2.3).
+   * A follower starts an election after a random time between this and twice this without hearing from the leader. Within this minimum it
+   * also ignores candidates (thesis §4.2.3).
    */
   readonly electionTimeoutTicks: number;
   /** Minimum time before a candidate starts a new election. The maximum is twice as long. */
   readonly candidateTimeoutTicks: number;
-  /** Time without responses of a majority after which a leader steps down (thesis §6.2). */
+  /** CheckQuorum: a leader steps down if no majority has responded for this long (thesis §6.2). */
   readonly leaderLeaseTicks: number;
-  /** Time without a message after which a follower gets a heartbeat. */
+  /** The leader sends a heartbeat after sending a follower nothing for this long. */
   readonly heartbeatTicks: number;
-  /** Time without a message after which a follower that lacks the commit index gets a heartbeat. */
+  /** Shorter heartbeat interval for a follower that has not been sent the latest commit index. */
   readonly commitTicks: number;
   readonly messageEntriesMax: number;
   /** Size limit of a message. Only a single entry may exceed it. */
   readonly messageBytesMax: number;
-  /** Limit for unanswered messages with entries, per follower. */
+  /** Flow control: maximum number of unacknowledged AppendEntries with entries, per follower. */
   readonly windowMessagesMax: number;
-  /** Limit for unanswered bytes, per follower. At the limit no more entries are sent. */
+  /** Flow control: the leader stops sending entries to a follower once this many bytes are unacknowledged. */
   readonly windowBytesMax: number;
-  /** Limit for the entries after the commit index. At the limit the host stops running groups. */
+  /** Backpressure: the host stops running writes once this many bytes follow the commit index. */
   readonly uncommittedBytesMax: number;
   readonly readsWaitingMax: number;
-  /**
-   * Limit for the rounds in which a new voter catches up. The last must be no longer than an election timeout (thesis
-   * §4.2.1).
-   */
+  /** Maximum number of catch-up rounds for a new voter. The last must fit into an election timeout (thesis §4.2.1). */
   readonly catchUpRoundsMax: number;
-  /** Time without a response after which the joining of a new voter ends. */
+  /** Adding a voter is aborted if the new server does not respond for this long. */
   readonly catchUpSilenceTicks: number;
-  /** Interval at which an unanswered offer of a snapshot is repeated. */
+  /** Retry interval for an unacknowledged InstallSnapshot. */
   readonly snapshotRetryTicks: number;
-  /** Time limit of a leadership transfer (thesis §3.10: an election timeout). */
+  /** Timeout of a leadership transfer. Thesis §3.10 suggests one election timeout. */
   readonly transferTicks: number;
 }
 
@@ -78,7 +75,7 @@ export const defaultRaftOptions: Omit<RaftOptions, "id"> = {
   transferTicks: 20,
 };
 
-/** Returns the options if they are consistent. The error names the first inconsistency. */
+/** Validates the options. The error names the first violated constraint. */
 export function checkRaftOptions(options: RaftOptions): Outcome<RaftOptions> {
   const { id, ...numbers } = options;
   if (id === "") return failed("id must not be empty");
@@ -96,12 +93,12 @@ export function checkRaftOptions(options: RaftOptions): Outcome<RaftOptions> {
   return done(options);
 }
 
-/** Number of a `save-hard-state` output, ascending. */
+/** Sequence number of a `save-hard-state` output. */
 export type Ticket = Brand<number, "Ticket">;
 
 /**
- * Version of this node's log. Starts at 0 and increases with each truncation and restore. Every report of the engine
- * about the log names the epoch to which it applies.
+ * Version of this server's log: starts at 0 and increases with each truncation and restore. The engine tags its reports with the epoch, so
+ * that Raft can ignore those about entries that have since been removed.
  */
 export type Epoch = Brand<number, "Epoch">;
 
@@ -112,8 +109,8 @@ export interface HardState {
 }
 
 /**
- * A server that requests an index for reads of its own. `term` is its term after those reads began, so by then it had
- * not voted in a later one.
+ * A follower that asks for a read index (thesis §6.4.1). `term` is its term at a moment after its reads began, which proves that it had not
+ * voted in a later term by then.
  */
 export interface ReadRequester {
   readonly id: NodeId;
@@ -131,55 +128,46 @@ export type RaftInput =
       readonly log: LogSummary;
       /** Index up to which entries are known to be committed. At least the checkpoint's index. */
       readonly commitIndex: LogIndex;
-      /** 32 random bits, from which all random numbers of this node derive. */
+      /** 32 random bits that seed this server's random number generator. */
       readonly entropy: number;
     }
   /** One unit of time has passed. */
   | { readonly type: "tick" }
-  /**
-   * A message of another server. `bodies` has the bodies of an AppendEntries' entries. Raft passes them on in `store`
-   * without reading them.
-   */
+  /** A message from a peer. `bodies` holds the entry bodies of an AppendEntries; Raft passes it on to `store` unread. */
   | { readonly type: "receive"; readonly message: Message; readonly bodies: unknown }
-  /** The process of another server has ended: its address refuses connections. */
+  /** A peer's address refuses connections, so its process has probably died. */
   | { readonly type: "peer-gone"; readonly id: NodeId }
   /** The hard state of this ticket is on disk, and so are all earlier ones. */
   | { readonly type: "hard-state-saved"; readonly ticket: Ticket }
   /**
-   * The engine has appended entries of this node: a group of writes, or the entry of an `append-own`. Followers can
-   * receive them before they are on disk. Reports of an older epoch are ignored, because those entries are truncated.
+   * The engine has appended a group of writes or the entry of an `append-own` on this server. The entries may be replicated before they are
+   * durable. A report from an older epoch is ignored, because its entries have been truncated.
    */
   | { readonly type: "appended"; readonly epoch: Epoch; readonly entries: EntryRange }
   /** The log of this epoch is on disk through `index`. */
   | { readonly type: "persisted"; readonly epoch: Epoch; readonly index: LogIndex }
   /**
-   * Requests an index for a linearizable read (thesis §6.4). The answer is `readable` or `refused`. `requester` is the
-   * other server that reads, or null for a read of this one.
+   * ReadIndex for a linearizable read (thesis §6.4). Results in `readable` or `refused`. `requester` is the follower that will run the
+   * read, or null for a local read.
    */
   | { readonly type: "read"; readonly request: RequestId; readonly requester: ReadRequester | null }
   /**
-   * Transfers leadership to `target`, or to the best voter if it is null. The answer is `completed` once the target
-   * leads, `refused`, or `undecided` if no new leader becomes known. Let the engine finish its groups first: entries
-   * appended after the target has caught up may be truncated.
+   * Transfers leadership to `target`, or to the most up-to-date voter if null. Results in `completed` once the target leads, `refused`, or
+   * `undecided` if no new leader is heard from. Drain the engine first, because entries appended after the target has caught up may be
+   * truncated.
    */
   | { readonly type: "transfer"; readonly request: RequestId; readonly target: NodeId | null }
-  /**
-   * Changes the membership. The answer is `completed` once the change is committed, `refused` if nothing has changed,
-   * or `undecided`.
-   */
+  /** Changes the membership. Results in `completed` once committed, `refused` if the change did not happen, or `undecided`. */
   | { readonly type: "change"; readonly request: RequestId; readonly change: ConfigurationChange }
-  /**
-   * Makes an empty node a member of a new cluster. All first members get the same configuration. The answers are those
-   * of `change`.
-   */
+  /** Bootstraps an empty server. All initial members must get the same configuration. Results are as for `change`. */
   | { readonly type: "bootstrap"; readonly request: RequestId; readonly configuration: Configuration }
-  /** A checkpoint has removed the entries through `index`. They are committed and on disk. */
+  /** A checkpoint has compacted the log through `index`. Those entries were committed and durable. */
   | { readonly type: "compacted"; readonly index: LogIndex }
-  /** The image of `fetch-snapshot` is on this node: complete, checked and synced. */
+  /** The database image requested by `fetch-snapshot` has been downloaded, verified and synced. */
   | { readonly type: "snapshot-fetched"; readonly snapshot: Snapshot }
-  /** The image can't be fetched. A later offer starts again. */
+  /** The download failed. The leader's next InstallSnapshot restarts it. */
   | { readonly type: "snapshot-missed"; readonly snapshot: Snapshot }
-  /** The leader could not send the image to this follower. */
+  /** The leader failed to send the database image to this follower. */
   | { readonly type: "snapshot-unsent"; readonly to: NodeId };
 
 export type RoleName = "follower" | "pre-candidate" | "candidate" | "leader";
@@ -196,7 +184,7 @@ export type Refusal =
   | "leadership transfer in progress"
   | "leadership transfer timeout"
   | "no voter left"
-  /** The member has lost its disk, or another node has its ID. The old member must be removed first. */
+  /** The member has lost its data directory, or another node uses its ID. The old member must be removed first. */
   | "another data folder"
   | "new voter did not catch up"
   | "already leader"
@@ -205,13 +193,13 @@ export type Refusal =
   | "no other voter"
   | "bootstrap only works on new clusters";
 
-/** Permission of the host to run groups of writes. `full`: too many bytes are uncommitted. */
+/** Whether the host may run writes. `full` means that `uncommittedBytesMax` is reached. */
 export type Admission = "open" | "full" | "transferring" | "closed";
 
 /**
- * Instructions for the host, which carries them out in this order. `save-hard-state`, `append-own`, `store`, `truncate`
- * and `restore` share the engine's queue, so that each of its reports covers all saves before. Messages that must wait
- * for the disk are not in a `send`, but in the `thenSend` of the output on which they depend.
+ * Instructions that the host carries out in order. `save-hard-state`, `append-own`, `store`, `truncate` and `restore` share the engine's
+ * FIFO queue, so a report implies that all earlier writes are done. A message that must wait for the disk is never a `send`: it is in the
+ * `thenSend` of the output that it depends on.
  */
 export type RaftOutput =
   /** Save the hard state. Report `hard-state-saved`, then send `thenSend`. */
@@ -222,7 +210,7 @@ export type RaftOutput =
       readonly votedFor: NodeId | null;
       readonly thenSend: readonly Message[];
     }
-  /** Append an entry of this node: a configuration, or a no-op if it is null. Report `appended`, later `persisted`. */
+  /** Append a configuration entry, or a no-op if `configuration` is null. Report `appended`, and later `persisted`. */
   | {
       readonly type: "append-own";
       readonly epoch: Epoch;
@@ -230,9 +218,9 @@ export type RaftOutput =
       readonly configuration: Configuration | null;
     }
   /**
-   * Truncate the log from `truncateFrom` on, unless it is null. Then append `entries`. `bodies` has their bodies and
-   * may have those of earlier entries. Report `persisted`. Send `thenSend` once a report of this epoch covers the last
-   * entry. Drop it if a newer epoch is reported first: the leader will ask again.
+   * Truncate the log at `truncateFrom` unless that is null, then append `entries` and report `persisted`. `bodies` may also cover earlier
+   * entries. Send `thenSend` once a report in this epoch covers the last entry; if a newer epoch is reported first, drop the messages,
+   * since the leader will retry.
    */
   | {
       readonly type: "store";
@@ -242,41 +230,29 @@ export type RaftOutput =
       readonly bodies: unknown;
       readonly thenSend: readonly Message[];
     }
-  /**
-   * Truncate the log from `from` on, because this node leads no more. The engine has appended these entries without
-   * Raft's knowledge. Report `persisted`.
-   */
+  /** After stepping down: truncate at `from` to remove entries that the engine has not reported to Raft. Report `persisted`. */
   | { readonly type: "truncate"; readonly epoch: Epoch; readonly from: LogIndex }
-  /**
-   * Send a message that depends on nothing unsaved. Add the bodies of an AppendEntries by (index, term). If one is
-   * missing, drop the message.
-   */
+  /** Send immediately. For an AppendEntries, attach the bodies by (index, term), and drop the message if one is missing. */
   | { readonly type: "send"; readonly message: Message }
-  /** Send a heartbeat that must not wait behind entries on their way to the same follower. */
+  /** Send a heartbeat out of band, so that it does not queue behind the entries in flight to this follower. */
   | { readonly type: "send-ahead"; readonly message: AppendEntries }
-  /** Entries through `index` are committed. Indexes ascend. This node may not have the entries on disk yet. */
+  /** Entries through `index` are committed, though perhaps not yet durable on this server. `index` only increases. */
   | { readonly type: "commit"; readonly index: LogIndex }
   /** Run the read as soon as this node can read at `index`. */
   | { readonly type: "readable"; readonly request: RequestId; readonly index: LogIndex }
   | { readonly type: "completed"; readonly request: RequestId }
   | { readonly type: "refused"; readonly request: RequestId; readonly reason: Refusal }
-  /**
-   * The result is unknown: this node lost leadership while a change was in the log, or gave it away and knows no new
-   * leader.
-   */
+  /** The outcome is unknown: leadership was lost with the change uncommitted, or was handed over and no new leader is known. */
   | { readonly type: "undecided"; readonly request: RequestId }
   | { readonly type: "became"; readonly role: RoleName; readonly term: Term; readonly leader: NodeId | null }
   | { readonly type: "admit"; readonly writes: Admission }
   /** The latest configuration in the log, committed or not (thesis §4.1), and the server that is catching up. */
   | { readonly type: "configured"; readonly latest: IndexedConfiguration; readonly joining: Member | null }
-  /**
-   * Fetch this image from the leader. Report `snapshot-fetched` or `snapshot-missed`. Comes once per offer; a newer
-   * offer replaces it.
-   */
+  /** Download the snapshot from the leader, superseding any earlier download. Report `snapshot-fetched` or `snapshot-missed`. */
   | { readonly type: "fetch-snapshot"; readonly from: NodeId; readonly snapshot: Snapshot }
   /**
-   * Replace the database by the fetched image and begin a new log after it. Everything through the image's index is
-   * committed. Report `persisted`, and send `thenSend` as for `store`.
+   * Replace the database with the downloaded snapshot and start a new log after it. Everything through the snapshot's index is committed.
+   * Report `persisted`, and handle `thenSend` as for `store`.
    */
   | {
       readonly type: "restore";
@@ -284,10 +260,10 @@ export type RaftOutput =
       readonly snapshot: Snapshot;
       readonly thenSend: readonly Message[];
     }
-  /** Delete the fetched image, which is not needed. */
+  /** Delete the downloaded snapshot, which is no longer needed. */
   | { readonly type: "discard-snapshot"; readonly snapshot: Snapshot };
 
-/** Limit for messages that wait for a save. More are dropped, as a network may drop them. */
+/** Maximum number of messages that wait for a save. Dropping the rest is safe, because Raft tolerates message loss. */
 const heldMax = 1024;
 
 interface Held {
@@ -296,9 +272,9 @@ interface Held {
 }
 
 /**
- * Outputs of one step. No message may depend on a term or vote that is not on disk: "Updated on stable storage before
- * responding to RPCs" (Figure 2). If a step changes the hard state, its messages go into the `thenSend` of the save.
- * Messages of later steps wait here until the save is reported.
+ * Collects the outputs of one step, and enforces that term and vote are "updated on stable storage before responding to RPCs" (Figure 2).
+ * The messages of a step that changes the hard state go into the `thenSend` of its save. Those of later steps are held here until the save
+ * is reported.
  */
 export class Outbox {
   #outputs: RaftOutput[] = [];

@@ -2,25 +2,22 @@ import { assert } from "../../base/mod.ts";
 import type { Leader, Server } from "./state.ts";
 
 /**
- * Checks the invariants of a server after every step. The numbers are also those of the assertions in this room.
+ * Checks a server's invariants after every step. Assertions throughout this module cite these numbers.
  * - I1: currentTerm never decreases, and a server votes only once per term (`Server.setHardState`).
  * - I2: base ≤ commitIndex ≤ lastIndex.
  * - I3: durableIndex ≤ lastIndex.
- * - I4: Terms in the log ascend (`TermHistory`), and none is above currentTerm.
- * - I5: No committed entry is truncated or contradicted (`Server.cut`, `append-entries.ts`).
+ * - I4: Terms in the log never decrease (`TermHistory`), and none exceeds currentTerm.
+ * - I5: No committed entry is truncated or contradicted (`Server.cut`, `replication.ts`).
  * - I6: A leader's term and vote are on disk, and no message waits for them.
- * - I7: For each follower, matchIndex < nextIndex ≤ lastIndex + 1. The entry before nextIndex is in the log or is its
- *   base.
- * - I8: No window holds more messages than its limit.
- * - I9: A leader tracks every other member and the joining server, and no other server.
- * - I10: There is one membership change at a time, of at most one vote, after the term's first commit
- *   (`membership.ts`).
- * - I11: A leader receives no message of another leader of its term (`Server.recordLeaderContact`). This is Election
- *   Safety as one server can check it.
+ * - I7: For each follower, matchIndex < nextIndex ≤ lastIndex + 1. The entry before nextIndex is in the log or is its base.
+ * - I8: No follower's in-flight window exceeds its message limit.
+ * - I9: A leader tracks exactly the other members and the joining server.
+ * - I10: Membership changes happen one at a time, alter at most one vote, and wait for the term's first commit (`membership.ts`).
+ * - I11: A leader never hears from another leader of its term (`Server.recordLeaderContact`). This is the part of Election Safety that one
+ *   server can check.
  * - I12: commitIndex never decreases (`Server.commitTo`, `Server.restore`).
- * - I13: Only leaders hold reads, up to a limit.
- * - I14: New entries follow directly after the last one, and only a leader creates entries (`LogMetadata`,
- *   `own-log.ts`).
+ * - I13: Only a leader queues reads, and at most `readsWaitingMax`.
+ * - I14: The log has no gaps, and only a leader creates entries (`LogMetadata`, `raft.ts`).
  */
 export function checkInvariants(server: Server): void {
   const { log, role, commitIndex } = server;

@@ -10,9 +10,9 @@ import type { Leader, Server } from "./state.ts";
 import { advanceTransfer, resolveTransfer, tickTransfer } from "./transfer.ts";
 
 /**
- * Advances the commit index: "If there exists an N such that N > commitIndex, a majority of matchIndex[i] ≥ N, and
- * log[N].term == currentTerm: set commitIndex = N" (Figure 2). §5.4.2 and Figure 8 explain the condition on the term.
- * The leader counts itself by what is on its own disk, so it can sync while followers replicate (thesis §10.2.1).
+ * Advances the commit index: "If there exists an N such that N > commitIndex, a majority of matchIndex[i] ≥ N, and log[N].term ==
+ * currentTerm: set commitIndex = N" (Figure 2). §5.4.2 and Figure 8 explain the condition on the term. The leader counts its own
+ * `durableIndex`, so that it can sync in parallel with replication (thesis §10.2.1).
  */
 export function advanceCommit(server: Server, leader: Leader): void {
   const held = server.voters.map((voter) =>
@@ -26,9 +26,8 @@ export function advanceCommit(server: Server, leader: Leader): void {
 }
 
 /**
- * Becomes leader: "Upon election: send initial empty AppendEntries RPCs (heartbeat) to each server" (Figure 2). Also
- * appends a no-op of the new term, because entries of earlier terms can only commit together with one of it (§5.4.2,
- * §8).
+ * Becomes leader: "Upon election: send initial empty AppendEntries RPCs (heartbeat) to each server" (Figure 2). Also appends a no-op,
+ * because entries from earlier terms commit only together with an entry of the current term (§5.4.2, §8).
  */
 export function becomeLeader(server: Server): void {
   assert(server.saved && server.votedFor === server.id, "I6: a leader's vote for itself is on disk");
@@ -49,10 +48,7 @@ export function becomeLeader(server: Server): void {
   trackMembers(server, leader);
 }
 
-/**
- * Continues all work that may have waited for this follower's response. `advanced` is true if its matchIndex has
- * increased.
- */
+/** Resumes whatever was waiting for this follower's response. `advanced` tells whether its matchIndex increased. */
 export function advanceLeader(server: Server, leader: Leader, from: NodeId, advanced: boolean): void {
   if (advanced) {
     advanceCommit(server, leader);
@@ -64,10 +60,7 @@ export function advanceLeader(server: Server, leader: Leader, from: NodeId, adva
   if (leader.progress.has(from)) replicate(server, leader, from);
 }
 
-/**
- * Sends heartbeats to idle followers and the commit index to those that lack it. Repeats unanswered offers. Steps down
- * if a majority is silent.
- */
+/** Runs the leader's timers: CheckQuorum, heartbeats, InstallSnapshot retries, and those of reads, catch-up and transfer. */
 export function tickLeader(server: Server, leader: Leader): void {
   const { nowTick, options } = server;
   if (!hasMajorityContact(server, leader)) {
@@ -93,7 +86,7 @@ function heartbeatTick({ commitIndex, options }: Server, progress: Progress): nu
   return sentTick + (lacksCommit ? Math.min(options.commitTicks, options.heartbeatTicks) : options.heartbeatTicks);
 }
 
-/** Returns the tick of the next heartbeat ahead of entries on their way. Without entries there is none. */
+/** Returns the tick of the next out-of-band heartbeat, or infinity if no entries are in flight. */
 const nextAheadTick = ({ options }: Server, { window, aheadTick }: Progress): number =>
   window.messages === 0 ? Number.POSITIVE_INFINITY : aheadTick + options.heartbeatTicks;
 
@@ -101,7 +94,7 @@ const nextAheadTick = ({ options }: Server, { window, aheadTick }: Progress): nu
 export function leaderTicksAtOnce(server: Server, leader: Leader): number {
   const { progress, reads, joining, transfer } = leader;
   if (reads.hasOpenRound || joining !== null || transfer !== null) return 1;
-  // A change of the voters may have ended it, too.
+  // A membership change can cost the leader its quorum before any timer expires.
   if (!hasMajorityContact(server, leader)) return 1;
   const { nowTick, options } = server;
   let dueTick = Number.POSITIVE_INFINITY;
@@ -115,8 +108,8 @@ export function leaderTicksAtOnce(server: Server, leader: Leader): number {
 }
 
 /**
- * Returns whether a majority has answered within `leaderLeaseTicks`. Without it the leader steps down, so that clients
- * look for another one (thesis §6.2).
+ * CheckQuorum: has a majority responded within `leaderLeaseTicks`? If not, the leader steps down so that clients look for another (thesis
+ * §6.2).
  */
 const hasMajorityContact = (server: Server, leader: Leader): boolean =>
   hasMajority(server.voters, (voter) => {
@@ -132,7 +125,7 @@ export function receiveAppendEntriesResponse(server: Server, message: AppendEntr
   // The follower may have left the cluster, or this server may have lost leadership since.
   if (leader.name !== "leader" || progress === undefined) return;
   progress.contactTick = server.nowTick;
-  // Even a refusal confirms this server as the leader, which is all that a read needs (thesis §6.4).
+  // Even a rejection acknowledges this server as leader, which is all that ReadIndex needs (thesis §6.4).
   if (message.round > progress.round) progress.round = message.round;
   let advanced = false;
   if (message.success) {
@@ -143,7 +136,7 @@ export function receiveAppendEntriesResponse(server: Server, message: AppendEntr
   advanceLeader(server, leader, message.from, advanced);
 }
 
-/** Starts to send entries, because the logs are identical up to prevLogIndex. */
+/** Switches to `replicate`, since a successful response proves that the logs match through prevLogIndex. */
 function startReplicating(server: Server, progress: Progress, message: AppendEntriesResponse): void {
   if (progress.state === "replicate") return;
   const common = Math.max(message.prevLogIndex, progress.matchIndex);
@@ -151,13 +144,13 @@ function startReplicating(server: Server, progress: Progress, message: AppendEnt
 }
 
 /**
- * "If AppendEntries fails because of log inconsistency: decrement nextIndex and retry" (Figure 2), but by whole terms.
- * The next probe is at the last index, up to the follower's hint, whose term here isn't above the hint's term.
+ * "If AppendEntries fails because of log inconsistency: decrement nextIndex and retry" (Figure 2), skipping whole terms (§5.3). The next
+ * probe is at our last entry whose index and term do not exceed the follower's hint.
  */
 function backtrack(server: Server, leader: Leader, progress: Progress, message: AppendEntriesResponse): void {
   const { prevLogIndex, hintIndex, hintTerm } = message;
   const newest = prevLogIndex === progress.nextIndex - 1;
-  // A refusal is stale if the follower has confirmed these entries since, or if a newer probe is out.
+  // A rejection is stale if the follower has since acknowledged these entries, or if a newer probe is in flight.
   const stale = progress.state === "replicate" ? prevLogIndex <= progress.matchIndex : true;
   if (progress.state === "snapshot" || prevLogIndex === 0 || (stale && !newest)) return;
   if (hintIndex < progress.matchIndex) progress.forgetMatch();

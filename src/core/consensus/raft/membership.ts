@@ -1,3 +1,4 @@
+/** Single-server membership changes (thesis §4), and forced recovery after a loss of quorum. */
 import {
   assert,
   done,
@@ -41,7 +42,7 @@ export function requestChange(server: Server, request: RequestId, change: Config
 }
 
 function checkChange(server: Server, leader: Leader, change: ConfigurationChange): Outcome<Configuration, Refusal> {
-  // Correction of 2015 to the thesis: a change must not overlap with one that an earlier term has left uncommitted.
+  // The 2015 erratum to the thesis: commit an entry first, or this change could overlap an uncommitted one from an earlier term.
   if (!server.hasCommittedInTerm) return failed("term not begun");
   if (leader.change !== null || leader.joining !== null || server.log.latest.index > server.commitIndex)
     return failed("configuration change in progress");
@@ -57,16 +58,15 @@ function startJoining(server: Server, leader: Leader, request: RequestId, member
 }
 
 /**
- * Brings a new voter up to date before it gets its vote, so that the cluster never waits for it. Each round replicates
- * the entries that were appended during the round before. The server gets its vote after the first round that is no
- * longer than an election timeout (thesis §4.2.1).
+ * Catches a new server up before it gets a vote, so that commits never wait for it. Each round replicates the entries appended during the
+ * previous one. The server is promoted after the first round that takes at most an election timeout (thesis §4.2.1).
  */
 export function advanceJoining(server: Server, leader: Leader): void {
   const { joining } = leader;
   if (joining === null || leader.change !== null) return;
   const { electionTimeoutTicks, catchUpRoundsMax, leaderLeaseTicks } = server.options;
   const progress = progressOf(leader, joining.member.id);
-  // A non-voter may have received everything and then failed. It is not up to date.
+  // A non-voter may have received everything and then crashed, so a matching log alone is not enough.
   if (server.nowTick - progress.contactTick > leaderLeaseTicks) return;
   while (progress.matchIndex >= joining.roundTarget) {
     if (server.nowTick - joining.roundStartTick <= electionTimeoutTicks) {
@@ -85,7 +85,7 @@ export function advanceJoining(server: Server, leader: Leader): void {
   }
 }
 
-/** Ends the joining of a new voter that doesn't answer. */
+/** Aborts the catch-up of a server that has stopped responding. */
 export function tickJoining(server: Server, leader: Leader): void {
   const { joining } = leader;
   if (joining === null || leader.change !== null) return;
@@ -94,10 +94,7 @@ export function tickJoining(server: Server, leader: Leader): void {
   if (server.nowTick - lastTick > server.options.catchUpSilenceTicks) abortJoining(server, leader);
 }
 
-/**
- * Applies a configuration that the engine has appended. It is in force at once (thesis §4.1) and may be the pending
- * change.
- */
+/** Applies a newly appended configuration, which takes effect without waiting for its commit (thesis §4.1). */
 export function configurationAppended(server: Server, leader: Leader, entries: EntryRange): void {
   const indexed = entries.configurations.at(-1);
   if (indexed === undefined) return;
@@ -107,10 +104,7 @@ export function configurationAppended(server: Server, leader: Leader, entries: E
   dropTransfer(server, leader);
 }
 
-/**
- * Refuses a transfer whose target has lost its vote. A timeout would not always end it, because a lone member gets no
- * ticks.
- */
+/** Fails a transfer whose target has lost its vote. The timeout can't be relied on, because a single-node cluster gets no ticks. */
 function dropTransfer(server: Server, leader: Leader): void {
   const { transfer } = leader;
   if (transfer === null || isVoter(server.configuration, transfer.target)) return;
@@ -119,8 +113,8 @@ function dropTransfer(server: Server, leader: Leader): void {
 }
 
 /**
- * Completes a change once its entry is committed. A leader that has removed itself has led until now without counting
- * itself. It steps down (thesis §4.2.2) and asks the best other voter to take over at once.
+ * Completes a membership change once its entry is committed. A leader that removed itself has kept leading until now without counting its
+ * own vote. It steps down (thesis §4.2.2) and sends TimeoutNow to the most up-to-date voter.
  */
 export function configurationCommitted(server: Server, leader: Leader): void {
   const { change } = leader;
@@ -168,7 +162,7 @@ function abortJoining(server: Server, leader: Leader): void {
   server.refuse(joining.request, "new voter did not catch up");
 }
 
-/** State with which a node starts after its cluster has lost its majority for good. */
+/** Initial state of a server that is recovering from a permanent loss of quorum. */
 interface ForcedStart {
   /** A log without entries, based on the old log's last entry. Save it before Raft starts. */
   readonly log: LogSummary;
@@ -176,10 +170,9 @@ interface ForcedStart {
 }
 
 /**
- * Applies a configuration that the operator has written to `raft/peers.json`, because the old majority is lost for
- * good. Treats the whole log as committed, which Raft can't verify. The configuration is in force at the end of the
- * log, without an entry of its own. All survivors get the same configuration, and the one with the most complete log
- * wins the election. The error is the reason why the configuration is invalid.
+ * Forces the configuration from the operator's `raft/peers.json` after a permanent loss of quorum. This is outside Raft's guarantees: the
+ * whole log is assumed to be committed, and the configuration takes effect at its end without an entry of its own. All survivors must get
+ * the same configuration; the election restriction then applies as usual. Fails if there is no voter.
  */
 export function forceConfiguration(log: LogSummary, configuration: Configuration): Outcome<ForcedStart> {
   if (!configuration.members.some((member) => member.voter)) return failed("no voter in configuration");

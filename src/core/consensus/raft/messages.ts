@@ -1,17 +1,15 @@
+/** The RPCs of Figure 2, plus PreVote, InstallSnapshot and TimeoutNow, as one-way messages. */
 import type { LogIndex, NodeId, Term } from "../../base/mod.ts";
 import type { EntryRange, Snapshot } from "../metadata/mod.ts";
 
-/** Fields of every message. `term` is the sender's currentTerm, also in a pre-vote. */
+/** Fields of every message. `term` is always the sender's currentTerm, even in a pre-vote. */
 interface Envelope {
   readonly from: NodeId;
   readonly to: NodeId;
   readonly term: Term;
 }
 
-/**
- * Request for a pre-vote: would the receiver vote for the sender in `term + 1`? Changes nothing at the receiver (thesis
- * §9.6).
- */
+/** PreVote RPC (thesis §9.6): would the receiver vote for the sender in `term + 1`? Changes no state at the receiver. */
 export interface PreVote extends Envelope {
   readonly type: "pre-vote";
   readonly lastLogIndex: LogIndex;
@@ -30,10 +28,7 @@ export interface RequestVote extends Envelope {
   readonly type: "request-vote";
   readonly lastLogIndex: LogIndex;
   readonly lastLogTerm: Term;
-  /**
-   * True if the leader itself has asked for this election. Its followers then answer although they have a leader
-   * (thesis §4.2.3).
-   */
+  /** Set if the leader asked for this election, so that followers vote despite having a live leader (thesis §4.2.3). */
   readonly leadershipTransfer: boolean;
 }
 
@@ -43,39 +38,34 @@ export interface RequestVoteResponse extends Envelope {
   readonly voteGranted: boolean;
 }
 
-/**
- * AppendEntries RPC (Figure 2). Without entries it is a heartbeat. The host adds the entries' bodies when it sends the
- * message.
- */
+/** AppendEntries RPC (Figure 2); a heartbeat if `entries` is empty. The host attaches the entry bodies when sending. */
 export interface AppendEntries extends Envelope {
   readonly type: "append-entries";
   readonly prevLogIndex: LogIndex;
   readonly prevLogTerm: Term;
   readonly entries: EntryRange;
   readonly leaderCommit: LogIndex;
-  /** Number of the leader's latest round of heartbeats for reads (thesis §6.4). The response repeats it. */
+  /** The leader's latest ReadIndex heartbeat round (thesis §6.4), which the response echoes. */
   readonly round: number;
 }
 
 export interface AppendEntriesResponse extends Envelope {
   readonly type: "append-entries-response";
   readonly success: boolean;
-  /** The value of the request. */
+  /** Echoed from the request. */
   readonly prevLogIndex: LogIndex;
-  /** On success: the logs are identical up to this index, and the follower has them on disk. */
+  /** On success: the logs match through this index, and the follower has synced those entries. */
   readonly matchIndex: LogIndex;
-  /**
-   * On refusal: the logs are identical up to this index at most. `hintTerm` is the follower's term there (§5.3, end).
-   */
+  /** On rejection: the last index at which the logs can still match, and the follower's term there (end of §5.3). */
   readonly hintIndex: LogIndex;
   readonly hintTerm: Term;
   readonly round: number;
 }
 
 /**
- * Offer of an image to a follower whose next entry is no longer in the log (§7). The host pins the image at
- * `snapshot.index` when it sends the message. The leader repeats the offer until it is answered. A receiver that is
- * already fetching the image continues.
+ * InstallSnapshot RPC (§7), for a follower whose next entry has been compacted. It carries no data: it is an offer, and the follower
+ * downloads the database image, which the host pins at `snapshot.index` when sending. The leader resends the offer until it is
+ * acknowledged, and a duplicate does not restart a download.
  */
 export interface InstallSnapshot extends Envelope {
   readonly type: "install-snapshot";
@@ -88,7 +78,7 @@ export interface InstallSnapshotResponse extends Envelope {
   readonly matchIndex: LogIndex;
 }
 
-/** Request to start an election at once, from the leader to its successor (thesis §3.10). */
+/** TimeoutNow RPC: the leader tells its successor to start an election immediately (thesis §3.10). */
 export interface TimeoutNow extends Envelope {
   readonly type: "timeout-now";
 }

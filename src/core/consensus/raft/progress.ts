@@ -1,9 +1,8 @@
-/** What a leader tracks about its followers: their logs, the requests in flight, and their confirmations of reads. */
+/** Quorum arithmetic, and what a leader tracks: each follower's progress, the messages in flight, and ReadIndex rounds. */
 import { assert, type LogIndex, logIndex, type NodeId, type RequestId } from "../../base/mod.ts";
 import type { Snapshot } from "../metadata/mod.ts";
 import type { RaftOptions } from "./interface.ts";
 
-/** Returns the size of a majority of `count` servers. */
 export const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
 
 /** Returns whether `has` is true of more than half of the voters. Returns false if there are none. */
@@ -21,10 +20,7 @@ export function heldByMajority(held: readonly LogIndex[]): LogIndex {
 
 type Tally = "won" | "lost" | "open";
 
-/**
- * Returns the state of an election. Voters that are missing in `votes` may still answer. Votes of other servers don't
- * count.
- */
+/** Tallies an election. Voters missing from `votes` may still respond, and votes of non-voters are ignored. */
 export function tally(voters: readonly NodeId[], votes: ReadonlyMap<NodeId, boolean>): Tally {
   if (hasMajority(voters, (voter) => votes.get(voter) === true)) return "won";
   return hasMajority(voters, (voter) => votes.get(voter) !== false) ? "open" : "lost";
@@ -32,10 +28,7 @@ export function tally(voters: readonly NodeId[], votes: ReadonlyMap<NodeId, bool
 
 const compactAfter = 64;
 
-/**
- * Messages with entries that a follower has not answered yet, oldest first. Limits the memory for entries in transit
- * and at the follower.
- */
+/** Flow control window: a follower's unacknowledged AppendEntries, oldest first. Bounds the memory in transit and at the follower. */
 export class Window {
   readonly #messagesMax: number;
   readonly #bytesMax: number;
@@ -92,31 +85,30 @@ export class Window {
 }
 
 /**
- * A follower's state as its leader sees it.
- * - `probe`: the index at which the logs diverge is unknown. The leader searches for it with one empty AppendEntries at
- *   a time.
- * - `replicate`: the leader sends entries without waiting for responses.
- * - `snapshot`: the follower has to install an image first.
+ * A follower's replication state, as in etcd.
+ * - `probe`: the leader is searching for the last matching entry, with one empty AppendEntries at a time.
+ * - `replicate`: the leader pipelines entries without waiting for responses.
+ * - `snapshot`: the follower must install a snapshot first.
  *
- * Invariant I7: matchIndex < nextIndex. This is also true in `snapshot`, where nextIndex doesn't change.
+ * Invariant I7: matchIndex < nextIndex. This also holds in `snapshot`, where nextIndex doesn't change.
  */
 export class Progress {
-  /** The logs are identical up to this index, and the follower has them on disk. */
+  /** The logs match through this index, and the follower has synced those entries. */
   matchIndex: LogIndex = logIndex(0);
   nextIndex: LogIndex;
   readonly window: Window;
-  /** The latest round of heartbeats for reads that the follower has answered. */
+  /** The latest ReadIndex heartbeat round that the follower has acknowledged. */
   round = 0;
   /** Tick of the follower's last response, whatever its result. */
   contactTick: number;
   /** Tick of the last message to the follower. */
   sentTick: number;
-  /** Tick since which the window holds entries, or of the last heartbeat that was sent ahead of them. */
+  /** Tick of the last out-of-band heartbeat, or at which the window became non-empty if that is later. */
   aheadTick = 0;
   /** The commit index that the follower was last sent. */
   sentCommitIndex: LogIndex = logIndex(0);
   #state: "probe" | "replicate" | "snapshot" = "probe";
-  /** True until a probe is answered. Only a heartbeat sends another one before. */
+  /** While set, only a heartbeat sends another probe. */
   #hasProbeInFlight = false;
   #offer: Snapshot | null = null;
   #offerTick = 0;
@@ -153,7 +145,7 @@ export class Progress {
     this.window.clear();
   }
 
-  /** Sends entries from `nextIndex` on. The logs must be identical before. */
+  /** Starts pipelining at `nextIndex`. The logs must match before that index. */
   becomeReplicate(nextIndex: LogIndex): void {
     assert(nextIndex > this.matchIndex, `I7: replicate at ${nextIndex}, matched ${this.matchIndex}`);
     this.#enter("replicate");
@@ -175,7 +167,7 @@ export class Progress {
     this.#hasProbeInFlight = true;
   }
 
-  /** Records that the follower has everything through `index` on disk. Returns true if this is new. */
+  /** Records that the follower has synced everything through `index`. Returns whether matchIndex increased. */
   advanceMatch(index: LogIndex): boolean {
     this.window.freeThrough(index);
     if (index <= this.matchIndex) return false;
@@ -197,8 +189,8 @@ export class Progress {
 }
 
 /**
- * Reads that wait until a round of heartbeats has confirmed the leader (thesis §6.4). Only one round is open at a time.
- * It serves all reads that arrived before it began. Later ones share the next round.
+ * Reads that wait for a heartbeat round to confirm leadership (ReadIndex, thesis §6.4). One round is open at a time and serves all reads
+ * that arrived before it began. Later reads are batched into the next round.
  */
 export class ReadQueue {
   readonly #waitingMax: number;
@@ -217,7 +209,6 @@ export class ReadQueue {
     return this.#round;
   }
 
-  /** Tick at which the latest round began. */
   get roundStartTick(): number {
     return this.#roundStartTick;
   }
@@ -252,7 +243,7 @@ export class ReadQueue {
     this.#round++;
   }
 
-  /** Ends the open round, which a majority has answered. Returns null if none is open. */
+  /** Ends the open round once a majority has acknowledged it. Returns null if none is open. */
   endRound(): { readonly requests: readonly RequestId[]; readonly index: LogIndex } | null {
     const index = this.#readIndex;
     if (index === null) return null;
@@ -272,15 +263,15 @@ export class ReadQueue {
   }
 }
 
-/** Number of rounds after which all voters are asked again, because the fastest ones may have changed. */
+/** After this many rounds all voters are polled again, because the fastest ones may have changed. */
 const roundsMax = 64;
 
 /**
- * The voters that a round of heartbeats for reads asks. A majority is enough: those that were the first to answer when
- * all were asked. With two followers this halves the work of a read.
+ * Chooses the voters for a ReadIndex round. A bare majority suffices, so it picks those that responded first when all were last polled.
+ * With two followers this halves the messages per read.
  */
 export class ReadQuorum {
-  /** The voters to which `#fastest` applies. The array stays the same until the configuration changes. */
+  /** The voter list that `#fastest` was measured for. Compared by identity, which changes only with the configuration. */
   #voters: readonly NodeId[] = [];
   #fastest: readonly NodeId[] = [];
   #roundsLeft = 0;
@@ -302,7 +293,7 @@ export class ReadQuorum {
     this.#roundsLeft = roundsMax;
   }
 
-  /** Extends the round to all voters, because those asked don't answer. */
+  /** Extends the round to all voters, because the chosen ones have not responded. */
   includeAll(): void {
     this.#includesAll = true;
   }

@@ -1,3 +1,4 @@
+/** The entry point: dispatches each input to the rule that handles it, and collects the outputs. */
 import {
   assert,
   type LogIndex,
@@ -51,12 +52,9 @@ import {
 import { type RaftStatus, Server, statusOf } from "./state.ts";
 import { requestTransfer, tickTransferTarget } from "./transfer.ts";
 
-/**
- * Handles entries that the engine has appended. The leader sends them at once, while its engine syncs them (thesis
- * §10.2.1).
- */
+/** Handles entries that the engine has appended. The leader replicates them in parallel with its own sync (thesis §10.2.1). */
 function appended(server: Server, epoch: Epoch, entries: EntryRange): void {
-  // The engine appended them before it received the truncation, and has removed them since.
+  // Stale report: the engine appended these entries before it processed a truncation that removed them.
   if (epoch !== server.epoch) return;
   const leader = server.role;
   const own = entries.runs.every((run) => run.term === server.currentTerm);
@@ -70,7 +68,7 @@ function appended(server: Server, epoch: Epoch, entries: EntryRange): void {
   for (const id of leader.progress.keys()) replicate(server, leader, id);
 }
 
-/** Handles a sync of the log. The leader counts its own like a follower's response. */
+/** Handles a completed sync of the log. On the leader, this counts toward the quorum like a follower's acknowledgement. */
 export function persisted(server: Server, epoch: Epoch, index: LogIndex): void {
   if (epoch !== server.epoch) return;
   assert(index <= server.log.lastIndex, `I3: ${index} on disk, the log ends at ${server.log.lastIndex}`);
@@ -80,9 +78,9 @@ export function persisted(server: Server, epoch: Epoch, index: LogIndex): void {
   bootstrapPersisted(server);
 }
 
-/** Removes the entries that a checkpoint has removed from the log. */
+/** Drops the metadata of entries that a checkpoint has compacted (§7). */
 function compacted(server: Server, index: LogIndex): void {
-  // An installed image may have replaced the log since.
+  // An installed snapshot may have replaced the log in the meantime.
   if (index <= server.log.base.index) return;
   assert(index <= server.commitIndex, `compacted through ${index}, committed ${server.commitIndex}`);
   assert(index <= server.durableIndex, `compacted through ${index}, on disk ${server.durableIndex}`);
@@ -91,8 +89,8 @@ function compacted(server: Server, index: LogIndex): void {
 }
 
 /**
- * Founds a cluster: each first member appends entry (1, 1) with the configuration, without an election. This is safe
- * only if all of them have the same configuration.
+ * Bootstraps a cluster: each initial member appends the configuration at index 1, term 1, without an election. This is safe only if all of
+ * them use the same configuration.
  */
 function bootstrap(server: Server, request: RequestId, configuration: Configuration): void {
   const empty = server.log.lastIndex === 0 && server.configuration.members.length === 0;
@@ -119,8 +117,7 @@ function bootstrapPersisted(server: Server): void {
 /** Handles a message: first by the rules for all servers (Figure 2), then by those of its type. */
 function receive(server: Server, message: Message, bodies: unknown): void {
   if (message.to !== server.id || isDisruptive(server, message)) return;
-  // The engine is writing the first entry, and Raft's log doesn't contain it yet. Raft could not judge the message
-  // correctly.
+  // The bootstrap entry is still being written, so the message would be checked against an incomplete log.
   if (server.bootstrapping !== null) return;
   if (message.term > server.currentTerm) becomeFollower(server, message.term, null);
   if (message.term < server.currentTerm) answerStale(server, message);
@@ -171,9 +168,7 @@ function isDisruptive(server: Server, message: Message): boolean {
   return message.type === "pre-vote" && server.hasRecentLeader;
 }
 
-/**
- * Answers a request of an older term, so that its sender receives the current one. Ignores responses of an older term.
- */
+/** Rejects a request from an older term, so that the sender learns the current term. Stale responses are ignored (§5.1). */
 function answerStale(server: Server, message: Message): void {
   const { from } = message;
   switch (message.type) {
@@ -200,15 +195,14 @@ function tick(server: Server): void {
   if (server.role.name === "leader") tickLeader(server, server.role);
   else if (waited && server.bootstrapping === null) {
     if (server.mayLead) becomePreCandidate(server);
-    // A server that may not stand only forgets its leader.
+    // A server that can't be a candidate just forgets the leader.
     else server.leader = null;
   }
 }
 
 /**
- * Returns the number of ticks that the host may save up and deliver at once, unless another input comes first. Only the last may have
- * an effect. A follower's election begins with a tick of its own, so that a busy process first receives what its leader
- * has sent.
+ * Returns how many ticks the host may batch if no other input arrives; only the last of them can have an effect. The tick that starts an
+ * election is never batched, so that a busy process first gets to read the leader's pending messages.
  */
 function ticksAtOnce(server: Server): number {
   if (server.transferTarget !== null) return 1;
@@ -217,7 +211,7 @@ function ticksAtOnce(server: Server): number {
   return Math.max(1, ticks);
 }
 
-/** State that was last reported to the host. It is reported again after a step that changes it. */
+/** The state last reported to the host, used to report only changes. */
 interface ReportedState {
   role: RoleName | null;
   term: Term | null;
@@ -227,10 +221,7 @@ interface ReportedState {
   joining: Member | null;
 }
 
-/**
- * Raft on one node, as a state machine: its state and outputs depend only on its inputs. It has no clock, no randomness
- * and no I/O.
- */
+/** One Raft server as a deterministic state machine: it has no clock, no source of randomness and no I/O. */
 export class Raft {
   readonly #options: RaftOptions;
   #server: Server | null = null;
@@ -292,7 +283,7 @@ export class Raft {
     return this.#started.log.termAt(index);
   }
 
-  /** Returns whether the entries of the message can follow in this log. */
+  /** Returns whether the message passes the consistency check on prevLogIndex and prevLogTerm (§5.3). */
   continuesLog({ prevLogIndex, prevLogTerm }: AppendEntries): boolean {
     return this.#started.log.isSameUpTo(prevLogIndex, prevLogTerm);
   }
@@ -356,8 +347,7 @@ export class Raft {
   }
 
   /**
-   * Returns the step's outputs. The save comes first, because the rest of the engine's queue may depend on it. A new
-   * role comes next.
+   * Returns the step's outputs. Saving the hard state comes first, since the engine's later jobs may depend on it, then any role change.
    */
   #flush(server: Server): readonly RaftOutput[] {
     const outputs: RaftOutput[] = [];

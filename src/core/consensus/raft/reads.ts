@@ -1,3 +1,4 @@
+/** Linearizable reads by ReadIndex (thesis §6.4). */
 import type { NodeId, RequestId } from "../../base/mod.ts";
 import type { ReadRequester } from "./interface.ts";
 import { hasMajority } from "./progress.ts";
@@ -9,7 +10,7 @@ export function requestRead(server: Server, request: RequestId, requester: ReadR
   const leader = server.role;
   if (leader.name !== "leader") server.refuse(request, "not leader");
   else if (requester !== null && server.hasCommittedInTerm && formsMajority(server, requester)) {
-    // The requester can read at this index only once it has received the commit index.
+    // The follower can't serve the read until it has learned the commit index, so send that now.
     const progress = leader.progress.get(requester.id);
     if (progress !== undefined && progress.sentCommitIndex < server.commitIndex)
       heartbeat(server, leader, requester.id);
@@ -19,9 +20,8 @@ export function requestRead(server: Server, request: RequestId, requester: ReadR
 }
 
 /**
- * Serves the reads of a round that a majority has answered. Begins the next round if reads are waiting. No round begins
- * before the leader has committed the no-op of its term: until then its commit index may be too old (thesis §6.4, step
- * 1).
+ * Releases the reads of a round that a majority has acknowledged, and starts the next round if more are waiting. No round starts before the
+ * term's no-op is committed, because until then the leader's commit index may be stale (thesis §6.4, step 1).
  */
 export function advanceReads(server: Server, leader: Leader): void {
   for (;;) {
@@ -41,10 +41,10 @@ export function advanceReads(server: Server, leader: Leader): void {
   }
 }
 
-/** Ticks before a round asks all voters. Two, because the first tick may come right after the round's start. */
+/** Ticks until a round is extended to all voters. Two, because the first tick may come right after the round starts. */
 const retryTicks = 2;
 
-/** Asks all voters if a round has lasted for a whole tick, because those asked first may have failed. */
+/** Extends a round to all voters once it has lasted a full tick, because the chosen ones may have failed. */
 export function tickReads(server: Server, leader: Leader): void {
   const { reads, readQuorum: respondents } = leader;
   if (!reads.hasOpenRound || server.nowTick - reads.roundStartTick !== retryTicks) return;
@@ -54,18 +54,14 @@ export function tickReads(server: Server, leader: Leader): void {
 }
 
 /**
- * Returns whether this server and the requester are a majority. No other server can then have won an election in a
- * later term before the read began, and this server has every entry committed by then. The request proves as much as a
- * response to a heartbeat.
+ * Returns whether the leader and the requester form a majority in this term. If so, no later term had a leader when the read began, so this
+ * server has every entry committed by then. The request itself replaces the heartbeat round.
  */
 const formsMajority = (server: Server, requester: ReadRequester): boolean =>
   requester.term === server.currentTerm &&
   hasMajority(server.voters, (voter) => voter === server.id || voter === requester.id);
 
-/**
- * Returns a function that tests whether a voter has confirmed this leader since the round began. The leader confirms
- * itself.
- */
+/** Returns a predicate: has this voter acknowledged the leader since the round began? The leader always counts. */
 const roundConfirmation =
   (server: Server, { progress, reads }: Leader) =>
   (voter: NodeId): boolean =>

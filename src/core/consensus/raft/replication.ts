@@ -28,26 +28,25 @@ export function replicate(server: Server, leader: Leader, to: NodeId): void {
 }
 
 /**
- * Sends an AppendEntries without entries, positioned after the last entry that was sent. It prevents an election
- * (§5.2), carries the commit index and the round of reads, and serves as a probe. The follower refuses it if an earlier
- * message was lost.
+ * Sends an empty AppendEntries that follows the last entry sent. It suppresses elections (§5.2), carries the commit index and the ReadIndex
+ * round, and doubles as a probe: the follower rejects it if an earlier message was lost.
  */
 export function heartbeat(server: Server, leader: Leader, to: NodeId): void {
   const progress = progressOf(leader, to);
-  // A follower that needs an image lacks the base, so it refuses. Once it has the image, it accepts.
+  // A follower that needs a snapshot lacks the log's base, so it rejects this until the snapshot is installed.
   const first = progress.state === "snapshot" ? logIndex(server.log.base.index + 1) : progress.nextIndex;
   if (progress.state === "probe") progress.probeSent();
   sendAppendEntries(server, leader, to, { first, runs: [], bytes: [], configurations: [] });
 }
 
 /**
- * Sends a heartbeat that overtakes the entries on their way to the follower. On a slow link these may take longer than
- * an election timeout. It refers to the last entry that the follower has confirmed, so the follower accepts it.
+ * Sends a heartbeat out of band, because on a slow link the entries in flight can take longer than an election timeout. It refers to the
+ * last acknowledged entry, so that it passes the consistency check even though it overtakes newer ones.
  */
 export function heartbeatAhead(server: Server, leader: Leader, to: NodeId): void {
   const progress = progressOf(leader, to);
   progress.aheadTick = server.nowTick;
-  // Every log is identical up to index 0. The confirmed entry may no longer be in this one.
+  // If the acknowledged entry has been compacted, use index 0, where all logs match.
   const confirmedTerm = server.log.termAt(progress.matchIndex);
   const prevLogIndex = confirmedTerm === null ? logIndex(0) : progress.matchIndex;
   const message = server.message(to, {
@@ -61,7 +60,7 @@ export function heartbeatAhead(server: Server, leader: Leader, to: NodeId): void
   server.outbox.push({ type: "send-ahead", message });
 }
 
-/** Offers an image of everything committed, because the follower needs entries that are no longer in the log (§7). */
+/** Offers a snapshot at the commit index, because the follower needs entries that have been compacted (§7). */
 export function offerSnapshot(server: Server, leader: Leader, to: NodeId): void {
   const index = server.commitIndex;
   const lastTerm = present(server.log.termAt(index), "the commit index is in the log, or is its base");
@@ -70,7 +69,7 @@ export function offerSnapshot(server: Server, leader: Leader, to: NodeId): void 
   server.send(to, { type: "install-snapshot", snapshot });
 }
 
-/** Repeats an offer, because the offer or its answer may have been lost. */
+/** Resends InstallSnapshot, in case the request or its response was lost. */
 export function repeatOffer(server: Server, leader: Leader, to: NodeId): void {
   const progress = progressOf(leader, to);
   const snapshot = present(progress.offer, "an offer is out");
@@ -78,10 +77,7 @@ export function repeatOffer(server: Server, leader: Leader, to: NodeId): void {
   server.send(to, { type: "install-snapshot", snapshot });
 }
 
-/**
- * Probes at the base if a follower needs an entry through `index`, which is no longer in the log. If the follower
- * refuses, it gets an image.
- */
+/** After compaction through `index`, probes lagging followers at the new base. One that rejects the probe gets a snapshot. */
 export function skipCompacted(leader: Leader, index: LogIndex): void {
   for (const progress of leader.progress.values()) {
     if (progress.state !== "snapshot" && progress.nextIndex <= index) {
@@ -105,7 +101,7 @@ function sendAppendEntries(server: Server, leader: Leader, to: NodeId, entries: 
   server.send(to, { type: "append-entries", prevLogIndex, prevLogTerm, entries, leaderCommit, round });
 }
 
-/** Handles AppendEntries of the current term's leader (Figure 2, AppendEntries, receiver implementation 2 to 5). */
+/** Handles AppendEntries from the current leader (Figure 2, receiver implementation 2 to 5). */
 export function receiveAppendEntries(server: Server, message: AppendEntries, bodies: unknown): void {
   follow(server, message.from);
   const { entries, prevLogIndex } = message;
@@ -115,10 +111,7 @@ export function receiveAppendEntries(server: Server, message: AppendEntries, bod
   else refuse(server, message);
 }
 
-/**
- * Appends new entries, after removing conflicting ones (receiver implementation 3 to 5). The logs are identical up to
- * prevLogIndex.
- */
+/** Removes conflicting entries and appends new ones (receiver implementation 3 to 5). The logs match through prevLogIndex. */
 function store(server: Server, message: AppendEntries, bodies: unknown): void {
   const { entries } = message;
   const { base } = server.log;
@@ -126,7 +119,7 @@ function store(server: Server, message: AppendEntries, bodies: unknown): void {
   const unknown = last <= base.index ? null : rangeFrom(entries, max(entries.first, logIndex(base.index + 1)));
   const missing = unknown === null ? null : server.log.firstMissing(unknown);
   if (unknown === null || missing === null) {
-    // There is nothing to write. Entries not yet on disk are acknowledged once they are, or at the next heartbeat.
+    // Nothing new. Acknowledge only what is durable; the rest is acknowledged after its sync or at the next heartbeat.
     server.send(message.from, success(message, min(last, server.durableIndex)));
   } else {
     const truncateFrom = missing <= server.log.lastIndex ? missing : null;
@@ -140,10 +133,7 @@ function store(server: Server, message: AppendEntries, bodies: unknown): void {
   server.commitTo(min(message.leaderCommit, last));
 }
 
-/**
- * Refuses AppendEntries of an older term. The response has the newer term, so the sender steps down (receiver
- * implementation 1).
- */
+/** Rejects AppendEntries from an older term (receiver implementation 1). The newer term makes the sender step down. */
 export function refuseStale(server: Server, message: AppendEntries): void {
   const { prevLogIndex, round } = message;
   const { lastIndex: hintIndex, lastTerm: hintTerm } = server.log;

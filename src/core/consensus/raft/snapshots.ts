@@ -7,7 +7,7 @@ import type { InstallSnapshot, InstallSnapshotResponse } from "./messages.ts";
 import { offerSnapshot } from "./replication.ts";
 import type { Server } from "./state.ts";
 
-/** Handles the offer of an image (§7). The host fetches it while replication continues. */
+/** Handles InstallSnapshot (§7). The host downloads the snapshot in the background, while replication continues. */
 export function receiveInstallSnapshot(server: Server, message: InstallSnapshot): void {
   follow(server, message.from);
   const { snapshot } = message;
@@ -20,10 +20,7 @@ export function receiveInstallSnapshot(server: Server, message: InstallSnapshot)
   }
 }
 
-/**
- * Handles a fetched image. It replaces the database and the log, unless the log has reached the image's index in the
- * meantime.
- */
+/** Installs a downloaded snapshot in place of the database and the log, unless the log has caught up with it in the meantime. */
 export function snapshotFetched(server: Server, snapshot: Snapshot): void {
   const wanted = server.fetching?.index === snapshot.index && server.fetching.term === snapshot.term;
   if (wanted) server.fetching = null;
@@ -39,15 +36,14 @@ export function snapshotFetched(server: Server, snapshot: Snapshot): void {
   server.outbox.push({ type: "restore", epoch, snapshot, thenSend });
 }
 
-/** Handles a failed fetch. The next offer starts it again. */
+/** Handles a failed download. The leader's next InstallSnapshot restarts it. */
 export function snapshotMissed(server: Server, snapshot: Snapshot): void {
   if (server.fetching?.index === snapshot.index && server.fetching.term === snapshot.term) server.fetching = null;
 }
 
 /**
- * Returns whether the log already contains everything in the snapshot. Its last entry is committed then. "If existing
- * log entry has same index and term as snapshot's last included entry, retain log entries following it and reply"
- * (Figure 13, 6).
+ * Returns whether the log already covers the snapshot, and if so commits through its last entry. "If existing log entry has same index and
+ * term as snapshot's last included entry, retain log entries following it and reply" (Figure 13, step 6).
  */
 function isCovered(server: Server, snapshot: Snapshot): boolean {
   if (snapshot.index <= server.commitIndex) return true;
@@ -56,10 +52,7 @@ function isCovered(server: Server, snapshot: Snapshot): boolean {
   return true;
 }
 
-/**
- * Handles a follower's response to InstallSnapshot. The follower has installed the image, or already had everything in
- * it. Replication continues from there.
- */
+/** Resumes replication once the follower has installed the snapshot, or reports that it did not need it. */
 export function receiveInstallSnapshotResponse(server: Server, message: InstallSnapshotResponse): void {
   const leader = server.role;
   const progress = leader.name === "leader" ? leader.progress.get(message.from) : undefined;
@@ -69,17 +62,14 @@ export function receiveInstallSnapshotResponse(server: Server, message: InstallS
   if (progress.state === "snapshot") {
     if (progress.matchIndex >= server.log.base.index) progress.becomeReplicate(logIndex(progress.matchIndex + 1));
     else if (progress.offer !== null && progress.matchIndex >= progress.offer.index) {
-      // The log has been compacted beyond this image in the meantime.
+      // The log was compacted past this snapshot during the transfer.
       offerSnapshot(server, leader, message.from);
     }
   }
   advanceLeader(server, leader, message.from, advanced);
 }
 
-/**
- * Handles an image that could not be sent. A new probe finds out what the follower has, and offers another image if
- * necessary.
- */
+/** Handles a snapshot that could not be sent. Probing again finds out whether the follower still needs one. */
 export function snapshotUnsent(server: Server, to: NodeId): void {
   const leader = server.role;
   const progress = leader.name === "leader" ? leader.progress.get(to) : undefined;

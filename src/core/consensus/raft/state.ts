@@ -1,4 +1,4 @@
-/** The state of a Raft server (figure 2 of the paper), and the summary of it that callers see. */
+/** The state of a Raft server (Figure 2), and the status that callers see. */
 import { assert, type LogIndex, logIndex, type NodeId, Prng, type RequestId, type Term } from "../../base/mod.ts";
 import {
   type Configuration,
@@ -23,7 +23,6 @@ import {
 import type { Message } from "./messages.ts";
 import type { Progress, ReadQueue, ReadQuorum } from "./progress.ts";
 
-/** A server that waits for a leader's messages or for its election timeout. */
 interface Follower {
   readonly name: "follower";
 }
@@ -50,11 +49,11 @@ interface PendingChange {
   index: LogIndex | null;
 }
 
-/** A server that catches up before it gets a vote (thesis §4.2.1). Ends once the change is in the log. */
+/** A server that is catching up before it gets a vote (thesis §4.2.1). Cleared once the change is in the log. */
 interface Joining {
   readonly request: RequestId;
   readonly member: Member;
-  /** Number of the current round, from 1 on. */
+  /** The current catch-up round, starting at 1. */
   round: number;
   /** The round ends when the server's matchIndex reaches this index. */
   roundTarget: LogIndex;
@@ -70,10 +69,9 @@ export interface Transfer {
   sentTick: number | null;
 }
 
-/** A transfer whose old leader has stepped down, and whose result is not known yet. */
+/** A transfer whose outcome is still unknown after the old leader has stepped down. */
 type TransferTarget = Pick<Transfer, "request" | "target" | "deadlineTick">;
 
-/** The leader of currentTerm. */
 export interface Leader {
   readonly name: "leader";
   /** Progress of every other member and of the joining server. */
@@ -89,13 +87,10 @@ type Role = Follower | PreCandidate | Candidate | Leader;
 
 /** The fields that all messages share. */
 type Addressed = Pick<Message, "from" | "to" | "term">;
-/** A message without them. */
+/** A message without its envelope. */
 type Unaddressed<M> = M extends Message ? Omit<M, keyof Addressed> : never;
 
-/**
- * The state of Figure 2, and the operations on it that all roles share. The rules are in the files of the messages and
- * roles.
- */
+/** The state of Figure 2, with the operations that all roles share. The protocol's rules are functions in the other files. */
 export class Server {
   readonly options: RaftOptions;
   readonly id: NodeId;
@@ -108,14 +103,14 @@ export class Server {
   #commitIndex: LogIndex;
   /** The log is on disk up to this index. */
   durableIndex: LogIndex;
-  /** The snapshot whose image the host is fetching. */
+  /** The snapshot that the host is downloading. */
   fetching: Snapshot | null = null;
   /** A transfer that this node began as leader, until the next leader is known. */
   transferTarget: TransferTarget | null = null;
   /** The request of a bootstrap whose entry is not yet on disk. */
   bootstrapping: RequestId | null = null;
   nowTick = 0;
-  /** Tick of the last message of `leader`. */
+  /** Tick of the last message from `leader`. */
   leaderContactTick = 0;
   electionDeadlineTick = 0;
   #currentTerm: Term;
@@ -182,25 +177,19 @@ export class Server {
   }
 
   /**
-   * True if the server may stand for election. Voters may. So may a server that lost its vote by an entry that is
-   * possibly uncommitted, since it may have the only log that can win (thesis §4.2.2). Its own vote doesn't count then.
+   * Whether this server may be a candidate. Besides voters, that includes a server whose removal may still be uncommitted, since it may
+   * have the only log that can win (thesis §4.2.2). Its own vote doesn't count in that case.
    */
   get mayLead(): boolean {
     return this.log.someConfiguration(this.#commitIndex, (configuration) => isVoter(configuration, this.id));
   }
 
-  /**
-   * True for a leader that has committed an entry of its own term. Its commit index is then the cluster's (thesis
-   * §6.4).
-   */
+  /** True for a leader that has committed an entry in its own term, so that its commit index is up to date (thesis §6.4). */
   get hasCommittedInTerm(): boolean {
     return this.role.name === "leader" && this.log.termAt(this.#commitIndex) === this.#currentTerm;
   }
 
-  /**
-   * True if this server leads, or has received a message of the leader within the minimum election timeout. It ignores
-   * candidates then.
-   */
+  /** True if this server leads, or has heard from the leader within the minimum election timeout (thesis §4.2.3). */
   get hasRecentLeader(): boolean {
     if (this.role.name === "leader") return true;
     return this.leader !== null && this.nowTick - this.leaderContactTick < this.options.electionTimeoutTicks;
@@ -220,7 +209,7 @@ export class Server {
     this.#ticket = (this.#ticket + 1) as Ticket;
   }
 
-  /** Returns true once, in the step that has changed the hard state. */
+  /** Returns whether this step changed the hard state, and clears the flag. */
   takeUnsaved(): boolean {
     const unsaved = this.#unsaved;
     this.#unsaved = false;
@@ -257,15 +246,12 @@ export class Server {
     return this.#nextEpoch();
   }
 
-  /**
-   * Sets the election timeout to a random time between `baseTicks` and twice as much, so that votes are rarely split
-   * (§5.2).
-   */
+  /** Randomizes the election timeout between `baseTicks` and twice that, so that split votes are rare (§5.2). */
   resetElectionTimer(baseTicks: number): void {
     this.electionDeadlineTick = this.nowTick + baseTicks + this.#random.below(baseTicks);
   }
 
-  /** Records a message of the leader of currentTerm. */
+  /** Records a message from the leader of currentTerm. */
   recordLeaderContact(leader: NodeId): void {
     assert(
       this.role.name === "follower",
@@ -309,7 +295,7 @@ interface PeerStatus {
   readonly state: "probe" | "replicate" | "snapshot";
   readonly matchIndex: LogIndex;
   readonly nextIndex: LogIndex;
-  /** Unanswered messages with entries, and their size. */
+  /** Unacknowledged AppendEntries with entries, and their size. */
   readonly windowMessages: number;
   readonly windowBytes: number;
   /** Ticks since the follower's last response. */
@@ -338,7 +324,7 @@ export interface RaftStatus {
   readonly peers: readonly PeerStatus[];
 }
 
-/** Returns a copy of the server's current state. */
+/** Copies the state, so that later steps do not change the result. */
 export function statusOf(server: Server): RaftStatus {
   const { log, role, nowTick } = server;
   const leader = role.name === "leader" ? role : null;

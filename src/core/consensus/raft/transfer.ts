@@ -1,12 +1,10 @@
+/** Leadership transfer (thesis §3.10). */
 import { done, failed, type NodeId, type Outcome, type RequestId } from "../../base/mod.ts";
 import { memberOf } from "../metadata/mod.ts";
 import type { Refusal } from "./interface.ts";
 import type { Leader, Server, Transfer } from "./state.ts";
 
-/**
- * Transfers leadership to `target`, or to the best voter if it is null (thesis §3.10). The host runs no groups until it
- * ends.
- */
+/** Starts a transfer to `target`, or to the most up-to-date voter if null. No writes are admitted until the transfer ends. */
 export function requestTransfer(server: Server, request: RequestId, target: NodeId | null): void {
   const leader = server.role;
   const chosen = leader.name === "leader" ? chooseTarget(server, leader, target) : failed("not leader" as const);
@@ -29,7 +27,7 @@ function chooseTarget(server: Server, leader: Leader, target: NodeId | null): Ou
   return member.voter ? done(target) : failed("target is not a voter");
 }
 
-/** Sends TimeoutNow to the target once its log is as long as the leader's. */
+/** Sends TimeoutNow once the target's log has caught up with the leader's. */
 export function advanceTransfer(server: Server, leader: Leader): void {
   const { transfer } = leader;
   if (transfer === null || transfer.sentTick !== null) return;
@@ -38,7 +36,7 @@ export function advanceTransfer(server: Server, leader: Leader): void {
   server.send(transfer.target, { type: "timeout-now" });
 }
 
-/** Repeats TimeoutNow. After the time limit the transfer fails, and the leader continues. */
+/** Resends TimeoutNow. After the timeout the transfer fails, and this server remains leader. */
 export function tickTransfer(server: Server, leader: Leader): void {
   const { transfer } = leader;
   if (transfer === null) return;
@@ -57,7 +55,7 @@ export function awaitTransferTarget(server: Server, { request, target }: Transfe
   server.transferTarget = { request, target, deadlineTick: server.nowTick + server.options.transferTicks };
 }
 
-/** Answers the request of a transfer, now that the next leader is known. */
+/** Completes or fails a transfer, now that the next leader is known. */
 export function resolveTransfer(server: Server, leader: NodeId): void {
   const { transferTarget } = server;
   if (transferTarget === null) return;
@@ -66,7 +64,7 @@ export function resolveTransfer(server: Server, leader: NodeId): void {
   else server.refuse(transferTarget.request, "leadership lost");
 }
 
-/** Answers `undecided` after the time limit. The target may lead servers that this one can't reach. */
+/** Reports `undecided` after the timeout, because the target may be leading a partition that this server can't reach. */
 export function tickTransferTarget(server: Server): void {
   const { transferTarget } = server;
   if (transferTarget === null || server.nowTick < transferTarget.deadlineTick) return;
