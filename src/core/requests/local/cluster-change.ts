@@ -4,7 +4,7 @@ import { memberOf } from "../../consensus/raft/mod.ts";
 import { lossTexts, refusalReply } from "./refusal-reply.ts";
 import type { ClusterEnd } from "./task-ends.ts";
 
-/** Outcome of a change of the cluster: of its members or its leader. */
+/** Outcome of a membership change or a leadership transfer. */
 export type ChangeResult =
   | { readonly type: "done" }
   | { readonly type: "not-leader" }
@@ -13,14 +13,14 @@ export type ChangeResult =
   /** The change may still happen. */
   | { readonly type: "undecided"; readonly reason: string };
 
-/** Limit for waiting until a change can begin. */
+/** Bounds the wait until a change can begin. */
 export interface WaitLimit {
-  /** Monotonic. */
+  /** Monotonic time. */
   readonly deadlineMs: number;
   readonly signal: { readonly aborted: boolean };
 }
 
-/** Returns the outcome of a change of members; `later`: another change has to end first. */
+/** Maps Raft's outcome of a membership change to a result. "later" means: retry once the change in progress has finished. */
 export function membersOutcome(end: ClusterEnd): ChangeResult | "later" {
   if (end.type === "completed") return { type: "done" };
   switch (end.reason) {
@@ -50,7 +50,7 @@ const refusalTexts: Readonly<Record<string, string>> = {
   "no other voter": "cannot find peer",
 };
 
-/** Returns the fault in a wish for another leader that any node can see. */
+/** Validates the target of a leadership transfer, as far as any node can. Returns the error message, or null. */
 export function stepdownFault(
   { leader, configuration }: Pick<ClusterState, "leader" | "configuration">,
   target: string | null,
@@ -62,7 +62,7 @@ export function stepdownFault(
   return member.voter ? null : "target is not a voter";
 }
 
-/** Returns the outcome of a step-down. Without `wait` a failure of the transfer is not reported. */
+/** Maps Raft's outcome of a transfer to a result. Without `wait`, only an invalid target or a lack of leadership is reported. */
 export function stepdownOutcome(end: ClusterEnd, wait: boolean): ChangeResult {
   if (end.type === "completed") return { type: "done" };
   const { reason } = end;

@@ -5,16 +5,16 @@ import { lossTexts } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 import { type NodeReply, Task } from "./task.ts";
 
-/** An event of a request. `lost`: the node has failed or no longer leads, so the request may still take effect. */
+/** An event in a request's life. `lost` means that the node failed or lost leadership, so the request may still take effect. */
 export type TaskEvent =
   | NodeReply
   | { readonly type: "refused"; readonly reason: RefusalReason }
   | { readonly type: "cancelled" }
   | { readonly type: "lost"; readonly reason: string };
 
-/** A request that runs no statements itself. It passes all its events to one function. */
+/** A request without statements, which passes all its events to one callback. */
 export class EventTask extends Task {
-  /** The change of the cluster's settings that it asks for, or null. */
+  /** The requested change of the cluster settings, if any. */
   change: SettingsChange | null = null;
   override readonly answered: (event: TaskEvent) => void;
 
@@ -40,7 +40,7 @@ export class EventTask extends Task {
   }
 }
 
-/** Sends the node an event for a new request. Resolves with what `endOf` makes of the event that ends it, which may come at once. */
+/** Admits a request and dispatches its event. Resolves with `endOf` of the event that ends the request, which may be synchronous. */
 export function askNode<End>(
   host: RequestContext,
   caller: ConnectionInfo | null,
@@ -50,7 +50,7 @@ export function askNode<End>(
   const { promise, resolve } = Promise.withResolvers<End>();
   const task: EventTask = new EventTask(caller, (event) => {
     if (!host.isInProgress(task)) return;
-    // Settings may be in the log already, so only the node can end their request.
+    // A settings change may already be in the log, so only the node can decide how the request ends.
     if (event.type === "cancelled" && task.change !== null) host.dispatch({ type: "gone", request: task.id });
     else {
       resolve(endOf(event));

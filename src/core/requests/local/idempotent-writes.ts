@@ -15,11 +15,11 @@ import { StatementTask } from "./statement-task.ts";
 
 /** The outcome of one attempt of an idempotent write. */
 export type IdempotentResult =
-  /** `not-leader` is definite for this attempt. */
+  /** `not-leader` means that this attempt definitely had no effect. */
   | LocalReply
-  /** Definite for a first attempt that begins too far back (`CallError`). */
+  /** A first attempt whose `sinceIndex` predates the remembered writes. It had no effect (see `CallError`). */
   | { readonly type: "outdated"; readonly index: LogIndex }
-  /** This or an earlier attempt may have carried out the write, or still may. */
+  /** This or an earlier attempt may have applied the write, or still may. */
   | UnknownOutcome;
 
 /** An attempt in progress, and all callers that wait for it. */
@@ -34,17 +34,16 @@ const tooLong: Reply = {
   type: "error",
   message: "this request was carried out, but its answer is lost: it was too long to be kept",
 };
-/** The write is older than the remembered ones. */
+/** The write predates the remembered ones, so its outcome can't be looked up. */
 const forgotten: UnknownOutcome = { type: "unknown", reason: reasonTexts.forgotten, code: "forgotten" };
 
 /**
- * Carries out each forwarded write once on this leader, however often it arrives.
+ * Deduplicates forwarded writes on the leader, so that each is applied at most once however often it is retried.
  *
- * A leader's log has every entry that was committed before its term. So a write whose token is in the log was carried
- * out if its entry commits. A write whose token is not in the log can't be committed by a former leader any more once
- * an entry of this term is committed. Each successful answer waits for such an entry. A refusal proves nothing about
- * earlier attempts, so a repeated attempt never gets one. An attempt names the leader's term, so a delayed one can't
- * begin in another term. Within a term, the last answer for each token is remembered.
+ * The leader's log holds every entry committed before its term. If a write's token is in the log, the write is applied if and only if that
+ * entry commits. If it is not, no former leader can commit it once an entry of this term is committed, and every successful reply waits for
+ * such an entry. A refusal proves nothing about earlier attempts, so a retry gets "unknown" instead. Each attempt names the leader's term,
+ * so a delayed one can't start in another term. Within a term, the final reply for each token is cached.
  */
 export class IdempotentWrites {
   readonly #host: RequestContext;
@@ -63,7 +62,7 @@ export class IdempotentWrites {
       if (running !== undefined) {
         running.callers.push(caller);
         const end = await running.end;
-        // A stream has one reader, and the other callers' reason to stop is not this one's.
+        // Don't share a stream, which has only one reader, or a cancellation, which concerned only the other callers.
         if (end[1] !== "stopped" && end[0].type !== "stream") return outcomeOf(end, token, caller);
         if (caller.isClosed()) return canceled;
         continue;
@@ -84,9 +83,9 @@ export class IdempotentWrites {
     const host = this.#host;
     const callers = [caller];
     const { remoteAddress } = caller;
-    // The write goes on while any of its callers waits.
+    // The write is cancelled only when all of its callers have disconnected.
     const callersTogether: ConnectionInfo = { isClosed: () => callers.every((one) => one.isClosed()), remoteAddress };
-    // `body` may be a getter of a class, which a spread leaves out.
+    // `body` may be a getter on the prototype, which a spread does not copy.
     const { body } = work;
     const write = { ...work, body, write: { key, isAllowed: () => leadsIn(this.#host, token.term) } };
     const { promise: end, resolve } = Promise.withResolvers<WriteEnd>();
@@ -110,7 +109,7 @@ export class IdempotentWrites {
     const { kind } = response;
     const bytes = new Uint8Array(response.bytes);
     if (kind === "text") {
-      // The log has no status: older members could not read it.
+      // The log doesn't store the HTTP status, because older members could not decode it, so derive it from the message.
       const message = new TextDecoder().decode(bytes);
       const missing = noSuchDatabase(message.slice(message.lastIndexOf(" ") + 1));
       if (message === missing.message) return missing;
@@ -125,7 +124,7 @@ export class IdempotentWrites {
   }
 }
 
-/** Returns a short form of a batch's answer, which still has the errors of its requests. */
+/** Shortens the reply to a batch for the cache, keeping the errors of its requests. */
 function shortened(reply: Reply, { format }: StatementWork): Reply {
   const isFaults = format === "batch" && reply.type === "json" && !reply.failed;
   return isFaults ? { ...reply, body: shortenFaults(reply.body) } : reply;
@@ -133,7 +132,7 @@ function shortened(reply: Reply, { format }: StatementWork): Reply {
 
 function outcomeOf([reply, fate]: WriteEnd, { isRetry }: IdempotencyToken, caller: ConnectionInfo): IdempotentResult {
   if (fate === "refused" && isRetry) return { type: "unknown", reason: "message" in reply ? reply.message : "refused" };
-  // This node is stopping. Another one may carry out the write.
+  // This node is stopping, so let the sender retry on the next leader.
   if (fate === "stopped" && !caller.isClosed()) return { type: "not-leader", isRead: false };
   return typeof fate === "object" && fate !== null ? fate : reply;
 }

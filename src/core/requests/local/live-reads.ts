@@ -2,7 +2,7 @@ import type { LiveReads, WatchedResults } from "../../service/mod.ts";
 import type { LocalOperations } from "./local-operations.ts";
 import { internalOptions, ownCaller } from "./request-routing.ts";
 
-/** Returns the runner of live queries on a reader thread of this node. */
+/** Runs live queries on this node's reader threads. */
 export const localLiveReads = (local: LocalOperations): LiveReads => ({
   async run(queries, options) {
     const body = new TextEncoder().encode(JSON.stringify(queries));

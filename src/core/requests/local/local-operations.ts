@@ -22,14 +22,14 @@ import { type ClusterEnd, checkpointEnd, clusterEnd, type IndexEnd, indexEnd, se
 import { type FindUser, Transactions } from "./transactions.ts";
 import { type HeldUpload, type UploadEnd, UploadTask } from "./upload-task.ts";
 
-/** Interval between attempts to begin a change of members. */
+/** Retry interval of a membership change that is blocked by another. */
 const pauseMs = 50;
 
-/** The node's duties around named databases, as far as loads need them. */
+/** The part of named database management that loads depend on. */
 export interface DatabaseDuties {
-  /** Allows named databases, once all members know them. Returns the refusal if it can't. */
+  /** Enables named databases once all members support them. Returns the refusal otherwise. */
   use(): Promise<Refusal | null>;
-  /** Frees the pages that nothing needs any more. */
+  /** Starts to free unreferenced pages. */
   sweep(): void;
 }
 
@@ -42,7 +42,7 @@ export class LocalOperations {
   readonly #backedUp: () => void;
   readonly lonePragmas: LonePragmas;
   readonly namedLoads: NamedLoads;
-  /** Set once the node has all its parts. */
+  /** Set once the node is fully constructed. */
   databases: DatabaseDuties | null = null;
 
   /** `backedUp` is called when the last byte of a backup has been produced. */
@@ -82,7 +82,7 @@ export class LocalOperations {
     );
   }
 
-  /** Takes the short way if it can: a read on the newest snapshot, without a task and without an event for the node. */
+  /** Runs a read on the fast path if possible: inline on the latest snapshot, with no task and no node event. Otherwise starts a task. */
   #run(work: StatementWork, summary: RequestSummary, caller: Caller): LocalReply | Promise<LocalReply> {
     const host = this.#host;
     const answer = new Deferred<LocalReply>();
@@ -102,8 +102,8 @@ export class LocalOperations {
   }
 
   /**
-   * Reads on a follower, at the index that `findIndex` gets from the leader. Waits `limitMs` at most until this node has
-   * committed that index.
+   * Runs a linearizable read on a follower. `findIndex` gets the read index from the leader, and the read then waits up to `limitMs` for
+   * this node to reach it.
    */
   async followerRead(
     work: StatementWork,
@@ -144,7 +144,7 @@ export class LocalOperations {
     return checked.type === "held" ? this.install(checked) : checked;
   }
 
-  /** Replaces all databases by a checked file. Named ones in it wait for all members, as the first that is created does. */
+  /** Replaces all databases with a verified file. If it contains named databases, all members must support them first. */
   async install(held: HeldUpload): Promise<UploadEnd> {
     if (!held.hasDatabases) return held.install();
     const databases = present(this.databases, "the node has all its parts");
@@ -158,7 +158,7 @@ export class LocalOperations {
     return end;
   }
 
-  /** Receives and checks a database file, and holds it until `install` or `drop`. */
+  /** Receives and verifies a database file, and holds it until `install` or `drop`. */
   check(
     body: ReadableStream<Uint8Array>,
     caller: ConnectionInfo,
@@ -172,10 +172,10 @@ export class LocalOperations {
     return askNode(this.#host, null, ({ id }) => ({ type: "checkpoint", request: id }), checkpointEnd);
   }
 
-  /** Replaces a named database, or else all, if this node leads. */
+  /** Replaces one named database, or all databases if none is named. Only the leader can. */
   async load(body: ReadableStream<Uint8Array>, caller: ConnectionInfo, database?: string): Promise<UploadEnd> {
     const { cluster, metrics } = this.#host;
-    // Otherwise the node would receive and check the whole file first.
+    // Refuse early, instead of after receiving and verifying the whole file.
     if (cluster.role !== "leader") return { type: "refused", reason: "no-leader" };
     const end = await (database === undefined
       ? this.upload(body, caller)
@@ -184,12 +184,12 @@ export class LocalOperations {
     return end;
   }
 
-  /** `requester` is the member that asked, or null for a node that is none. */
+  /** Gets a read index from Raft. `requester` is the member that asked, or null for a local read or a non-member. */
   readIndex(requester: ReadRequester | null, caller: ConnectionInfo): Promise<IndexEnd> {
     return askNode(this.#host, caller, ({ id }) => ({ type: "read-index", request: id, requester }), indexEnd);
   }
 
-  /** Changes the members, if this node leads. Waits for other changes to end. */
+  /** Changes the membership if this node leads, waiting for any change in progress. */
   async change(change: ConfigurationChange, { deadlineMs, signal }: WaitLimit): Promise<ChangeResult> {
     for (;;) {
       const outcome = membersOutcome(
@@ -207,8 +207,8 @@ export class LocalOperations {
   }
 
   /**
-   * Changes the cluster's settings, if this node leads `term`. Returns the reason if it fails. Row changes are recorded from
-   * a moment on at which no transaction has the lock: its COMMIT would lack them.
+   * Changes the cluster settings if this node leads `term`, and returns the error message or null. Turning row capture on waits until no
+   * transaction holds the write lock, because that transaction's COMMIT would lack its row changes.
    */
   async changeSettings(change: SettingsChange, term: Term): Promise<string | null> {
     const turn = change.capture === true ? await this.#host.writeLock.turn() : null;
@@ -222,13 +222,13 @@ export class LocalOperations {
   }
 
   /**
-   * Hands leadership over, if this node leads. Without `wait` returns only faults that are known at once. `writerMsMax`: limit for
-   * the transaction that may write.
+   * Transfers leadership if this node leads. Without `wait`, reports only errors that are known immediately. `writerMsMax` is the grace
+   * period for a transaction that holds the write lock.
    */
   async stepDown({ target, wait }: Pick<StepdownCall, "target" | "wait">, writerMsMax?: number): Promise<ChangeResult> {
     const { cluster } = this.#host;
     if (cluster.role !== "leader") return { type: "not-leader" };
-    // Raft may get to the transfer only after a group of writes. Without `wait` the response is sent earlier.
+    // Validate here, because Raft may see the transfer only after a group of writes, which is too late without `wait`.
     const fault = stepdownFault(cluster, target);
     if (fault !== null) return { type: "refused", reason: fault };
     const to = target === null ? null : nodeId(target);
@@ -238,10 +238,10 @@ export class LocalOperations {
     return wait ? outcome : Promise.race([outcome, { type: "done" } as const]);
   }
 
-  /** Makes this new node one of the first members of a cluster. */
+  /** Makes this empty node one of the initial members of a new cluster. */
   async bootstrap(clusterId: string, configuration: Configuration): Promise<ClusterEnd> {
     const { node, cluster } = this.#host;
-    // The node may have crashed between its first term and its first entry.
+    // Term 1 is allowed, because the node may have crashed between saving the term and its first entry.
     const isNew = node.lastIndex === 0 && node.raftStatus.hardState.term <= 1;
     if (!isNew || cluster.configuration.members.length > 0)
       return { type: "declined", reason: "bootstrap only works on new clusters" };

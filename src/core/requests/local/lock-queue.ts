@@ -2,9 +2,9 @@ import { takeOut } from "../../base/mod.ts";
 import { WriteTurn } from "./write-turn.ts";
 
 /**
- * Lets an open transaction write while all others wait. After each transaction all ordinary writes that wait have their turn
- * together, then the next transaction, in the order in which they came. The lock only keeps transactions from failing: the
- * engine refuses a COMMIT if the database has changed since.
+ * The write lock of one database: ordinary writes share it, and an open transaction holds it exclusively. For fairness, all waiting writes
+ * run after each transaction, and transactions are served in FIFO order. The lock is not needed for correctness. It only avoids conflicts,
+ * since the engine rejects a COMMIT if the database has changed since the transaction's snapshot.
  */
 export class LockQueue {
   readonly #writes: WriteTurn[] = [];
@@ -12,7 +12,7 @@ export class LockQueue {
   /** Number of ordinary writes in progress. */
   #running = 0;
   #isTaken = false;
-  /** Whether the last turn was a transaction's. */
+  /** True if a transaction held the lock last, so that waiting writes go next. */
   #isWritesTurn = false;
   /** The transaction that was next in line when the last holder was preempted. */
   #successor: WriteTurn | null = null;
@@ -22,20 +22,20 @@ export class LockQueue {
     return this.#writes.length > 0 || this.#transactions.length > 0;
   }
 
-  /** Whether a transaction may write. */
+  /** Whether a transaction holds the lock. */
   get isTaken(): boolean {
     return this.#isTaken;
   }
 
-  /** Whether nothing has the lock, uses it or waits for it. */
+  /** Whether nobody holds the lock or waits for it. */
   get isIdle(): boolean {
     return !this.#isTaken && this.#running === 0 && !this.isWanted;
   }
 
   /**
-   * Returns whether the holder, whose time is up, must be rolled back because others wait. Its successor then yields only to
-   * ordinary writes. Otherwise two programs that retry a long transaction, such as a migration, would preempt each other for ever.
-   * `isWriteComing`: an ordinary write waits elsewhere, on its way to this line.
+   * Returns whether a holder that has exceeded its time must be rolled back for those waiting. Its successor can then be preempted only by
+   * ordinary writes; otherwise two applications retrying a long transaction, such as a migration, would livelock. `isWriteComing` means
+   * that an ordinary write is waiting upstream of this queue.
    */
   preempts(isWriteComing = false): boolean {
     const isSuccessor = this.#successor?.isWaiting === false && !this.#successor.hasLeft;
@@ -45,7 +45,7 @@ export class LockQueue {
     return true;
   }
 
-  /** Calls `begin` when an ordinary write may begin, which may be at once. */
+  /** Takes the lock in shared mode, for an ordinary write. May call `begin` synchronously. */
   enter(begin: (turn: WriteTurn) => void, isPatient: boolean): WriteTurn {
     const turn = new WriteTurn(begin, this.#writeLeft);
     turn.isPatient = isPatient;
@@ -54,7 +54,7 @@ export class LockQueue {
     return turn;
   }
 
-  /** Calls `granted` once no other write is in progress. The lock is taken until the turn leaves. `isFirst`: before all other transactions. */
+  /** Takes the lock exclusively, from `granted` until the turn's `leave`. `isFirst` goes ahead of all waiting transactions. */
   acquire(granted: () => void, isFirst = false): WriteTurn {
     const turn = new WriteTurn(granted, this.#transactionLeft);
     if (isFirst) this.#transactions.unshift(turn);
@@ -64,7 +64,7 @@ export class LockQueue {
   }
 
   readonly #writeLeft = (turn: WriteTurn, hasBegun: boolean): void => {
-    // A write may count as running just before it begins.
+    // `#begin` counts a write as running before it starts, so a write that is no longer queued has been counted.
     if (hasBegun || !takeOut(this.#writes, turn)) this.#running--;
     this.#advance();
   };
@@ -90,7 +90,7 @@ export class LockQueue {
   }
 
   #begin(writes: readonly WriteTurn[]): void {
-    // All count before the first one begins, because it may end at once.
+    // Count them all first, because a write may finish synchronously.
     this.#running += writes.length;
     for (const write of writes) write.start();
   }

@@ -12,31 +12,31 @@ const endsAtOnce = "it ends with its request or stream, so send it together with
 const keysAdvice = ". libSQL's clients have foreign keys on, and migrate() turns them off; other clients follow -fk";
 
 /**
- * Settings that are refused if they are turned on for no statement, because later statements would silently give other data:
- * LIKE would match more rows, and a RENAME would rewrite the references to the table.
+ * PRAGMAs that are rejected when turned on in a request of their own, because ignoring them would silently change later results: LIKE would
+ * match more rows, and a RENAME would rewrite the references to the table.
  */
 const refusedAlone = ["case_sensitive_like", "legacy_alter_table"];
 
-/** Time for which `PRAGMA foreign_keys=OFF` counts if no `ON` follows. */
+/** How long `PRAGMA foreign_keys=OFF` stays in effect if no `ON` follows. */
 const keysOffMs = 3_600_000;
-/** Time after an `ON` that may be another program's, within which a CREATE TABLE shows that the migration goes on. */
+/** After an `ON` that may be another application's, a CREATE TABLE within this time shows that the migration is still running. */
 const contestedMs = 10_000;
-/** Most databases with such a PRAGMA that the leader remembers, and that fit into the cluster's settings. */
+/** Maximum number of databases that the leader tracks, and that fit into the cluster settings. */
 const [databasesMax, sharedMax] = [1_024, 8];
-/** Most senders that are remembered for one database. The oldest is forgotten first. */
+/** Maximum number of senders tracked per database. The oldest is evicted first. */
 const sendersMax = 8;
-/** Longer requests have more than a PRAGMA, and are not worth reading twice. */
+/** Longer forwarded requests contain more than a PRAGMA, so they are not worth parsing again. */
 const forwardedBytesMax = 4_096;
 
 /** A database in which foreign keys have been turned off. */
 interface Migration {
-  /** The senders' credentials. Null stands for everybody, because only a former leader has seen them. */
+  /** The senders' credentials. Null matches everybody, and is used when only a former leader saw them. */
   senders: readonly string[] | null;
   /** Unix time. */
   untilMs: number;
-  /** True from a CREATE TABLE until the next DROP TABLE. An `ON` in between is that of another program. */
+  /** True from a CREATE TABLE until the next DROP TABLE. An `ON` in between is attributed to another application. */
   isCopying: boolean;
-  /** `contested`: an `ON` has come before any write, so it may be that of another program which has just connected. */
+  /** `contested`: an `ON` arrived before any write, so it may come from another application that has just connected. */
   phase: "sent" | "used" | "contested";
 }
 
@@ -59,25 +59,25 @@ const otherSenders = ({ senders }: Migration, { authorization }: Caller): readon
   senders?.filter((sender) => sender !== (authorization ?? "")) ?? [];
 
 /**
- * Handles PRAGMAs that can't have their usual effect, above all settings in a request without other statements. Drivers send
- * harmless ones whenever they connect, so those are only logged, once for each name.
+ * Handles PRAGMAs that can't have their usual effect, mainly connection settings sent in a request of their own. Drivers send harmless ones
+ * whenever they connect, so those are only logged, once per name.
  *
- * Migration tools send `PRAGMA foreign_keys=OFF` like that, and then copy, drop and rename a table in further requests. So this
- * one holds for the sender's DROP TABLE. It holds for nothing else, because other programs may have the same credentials.
- * The leader commits it to the cluster's settings before it answers, so that it outlasts restarts and elections.
+ * Migration tools send `PRAGMA foreign_keys=OFF` this way, then copy, drop and rename a table in later requests. That PRAGMA therefore
+ * applies to the sender's DROP TABLE, and to nothing else, because other applications may share the credentials. The leader commits it to
+ * the cluster settings before it replies, so that it survives restarts and elections.
  */
 export class LonePragmas {
   readonly #host: Pick<RequestContext, "cluster">;
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #logged = new Set<string>();
-  /** By `databaseKey`. */
+  /** Keyed by `databaseKey`. */
   readonly #migrations = new Map<string, Migration>();
   /** The term in which `#migrations` was read from the settings. */
   #term = 0;
-  /** Unix time until which `#migrations` may be incomplete, because there were too many. */
+  /** Unix time until which `#migrations` may be incomplete, because it overflowed. */
   #doubtUntilMs = 0;
-  /** Set once the node has all its parts. */
+  /** Set once the node is fully constructed. */
   settings: KeysOffSettings | null = null;
 
   constructor(host: Pick<RequestContext, "cluster">, clock: Clock, log: Logger) {
@@ -89,7 +89,7 @@ export class LonePragmas {
   /** Returns the error if a request must be refused, otherwise null. */
   check({ format }: StatementWork, { pragmas, isOnlyPragmas }: RequestSummary): JsonReply | null {
     for (const { name, isOn } of pragmas) {
-      // Programs send `recursive_triggers` through libSQL's clients when they start, and libSQL's server accepts it.
+      // Applications send `recursive_triggers` through libSQL's clients at startup, and libSQL's server accepts it.
       const isRefused = name === "recursive_triggers" ? format === "single" : refusedAlone.includes(name);
       if (isOnlyPragmas && isOn && isRefused && isHrana(format))
         return failedReply({ code: "SQLITE_MISUSE", message: `PRAGMA ${name} would have no effect: ${endsAtOnce}` });
@@ -101,7 +101,7 @@ export class LonePragmas {
     return null;
   }
 
-  /** Takes note of a request on the leader, and returns it with the option `earlierKeys`. Without an outline, it was forwarded. */
+  /** Tracks a request on the leader, and adds the option `earlierKeys` where it applies. `known` is absent for forwarded requests. */
   follow(work: StatementWork, caller: Caller, known?: RequestSummary): StatementWork | Promise<StatementWork> {
     const { cluster } = this.#host;
     if (cluster.role !== "leader" || work.endpoint === "query" || work.direct !== undefined) return work;
@@ -135,7 +135,7 @@ export class LonePragmas {
 
   #earlierKeys(caller: Caller, pending: Migration | null): EarlierKeys | null {
     if (pending !== null && pending.phase !== "contested" && isSender(pending, caller)) return "off";
-    // Other credentials may be the sender's renewed token.
+    // Different credentials may be the sender's refreshed token.
     if (pending?.isCopying === true) return "unknown";
     return this.#doubtUntilMs > 0 && this.#clock.nowMs() < this.#doubtUntilMs ? "unknown" : null;
   }
@@ -170,7 +170,7 @@ export class LonePragmas {
     this.#term = this.#host.cluster.term;
     this.#doubtUntilMs = databases === null ? untilMs : 0;
     this.#migrations.clear();
-    // Programs that reconnect after an election send `ON`, which must not end a migration.
+    // Applications that reconnect after an election send `ON`, which must not end a migration.
     for (const key of databases ?? [])
       this.#migrations.set(key, { senders: null, untilMs, isCopying: true, phase: "used" });
   }

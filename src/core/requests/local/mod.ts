@@ -1,4 +1,4 @@
-/** requests/local: requests that this node answers itself, from start to result. */
+/** requests/local: runs requests on this node, from admission to result. */
 
 export { type ChangeResult, stepdownFault, type WaitLimit } from "./cluster-change.ts";
 export { EventTask } from "./event-task.ts";

@@ -9,16 +9,16 @@ import { internalOptions, ownCaller, type StatementWork } from "./request-routin
 import type { HeldUpload, UploadEnd } from "./upload-task.ts";
 import type { WriteLock } from "./write-lock.ts";
 
-/** Bytes of the file in one write, which takes a few ms of the writer. */
+/** Bytes of the file per write. One such write occupies the writer for a few milliseconds. */
 const pieceBytes = 1024 * 1024;
 /**
- * Returns the time limit for checking a file. Checkpoints and all other loads wait for a check, and a small file with a generated
- * column could take hours. An ordinary file takes about 1 ms per MB.
+ * Returns the timeout for verifying a file. Verification blocks checkpoints and other loads, and a small file with a generated column could
+ * take hours. An ordinary file takes about 1 ms per MB.
  */
 const checkMsMax = (fileBytes: number): number => 5_000 + (200 * fileBytes) / 1e6;
 const wholeBackup = "the file holds named databases, so it can only replace all databases: load it without db";
 
-/** A checked file, and the database for which it was sent. */
+/** A verified file, and the identity of its target database. */
 type HeldLoad = HeldUpload & { readonly identity: DatabaseIdentity };
 
 interface Operations {
@@ -27,13 +27,13 @@ interface Operations {
   check(body: ReadableStream<Uint8Array>, caller: ConnectionInfo, msMax: () => number): Promise<HeldUpload | UploadEnd>;
 }
 
-/** Loads of files into named databases. A file is checked like any other, and goes into the log in pieces, between other writes. */
+/** Loads files into named databases. A file is verified, then written to the log in chunks that interleave with other writes. */
 export class NamedLoads {
   readonly #local: Operations;
   readonly #writeLock: WriteLock;
   readonly #entropy: Entropy;
   readonly #keys = new Set<number>();
-  /** By database, the end of its last check. They run one at a time, so that other work gets its turn in between. */
+  /** The latest verification for each database. They run one at a time per database, so that other work can run in between. */
   readonly #checks = new Map<string, Promise<unknown>>();
 
   constructor(local: Operations, writeLock: WriteLock, entropy: Entropy) {
@@ -42,7 +42,7 @@ export class NamedLoads {
     this.#entropy = entropy;
   }
 
-  /** Keys of the loads whose pieces a sweep must leave alone. */
+  /** Keys of the loads in progress, whose chunks a sweep must not free. */
   get keys(): readonly number[] {
     return [...this.#keys];
   }
@@ -50,7 +50,7 @@ export class NamedLoads {
   /** Replaces a database by a file, if this node leads. */
   async load(database: string, file: ReadableStream<Uint8Array>, caller: ConnectionInfo): Promise<UploadEnd> {
     const key = randomInteger(this.#entropy, 6);
-    // A sweep that lacks the key comes before the first piece.
+    // Register the key now: any sweep that lacks it is then ordered before the first chunk.
     this.#keys.add(key);
     const held = await this.#receive(database, file, caller);
     const end = held.type === "held" ? await this.#write(database, held, key) : held;
@@ -61,7 +61,7 @@ export class NamedLoads {
     return end;
   }
 
-  /** Receives and checks the file. The engine checks name and size later, but a misspelt name or a huge file must not fill the disk. */
+  /** Receives and verifies the file. The engine checks name and size again, but a wrong name or huge file must not fill the disk first. */
   async #receive(
     name: string,
     file: ReadableStream<Uint8Array>,
@@ -90,7 +90,7 @@ export class NamedLoads {
     return held.type === "held" ? { ...held, identity: listedIdentity(row) } : held;
   }
 
-  /** Resolves when the database's earlier checks have ended. Later ones also wait for `checked`. */
+  /** Waits for the database's earlier verifications, and makes later ones wait for `checked`. */
   async #awaitTurn(name: string, checked: Promise<void>): Promise<void> {
     const earlier = this.#checks.get(name);
     const last: Promise<unknown> = Promise.all([earlier, checked]).then(

@@ -14,9 +14,9 @@ import type { StatementWork } from "./request-routing.ts";
 import { impatient } from "./request-routing.ts";
 import type { WriteTurn } from "./write-turn.ts";
 
-/** Interval between checks whether a write waits for the lock, and whether the client's node is still there. */
+/** How often the lock holder checks for waiting writes, and whether the client's node is still alive. */
 const lockCheckMs = 250;
-/** Time for a client whose node has ended to go on through another one, while others want to write. */
+/** Grace period in which a client whose node has died can fail over to another node while other writes wait. */
 const moveMsMax = 1_000;
 
 export const failure = (message: string, code: string): HranaError => ({ message, code });
@@ -30,16 +30,16 @@ export const notKept = failure(
 const ignoreStep = (_step: SessionStep): void => undefined;
 const lockTimeout = failure("SQLite error: database is locked", "SQLITE_BUSY");
 
-/** Steps after which the session goes on. */
+/** Steps at which the session pauses and needs something from the main thread. */
 const needs = ["commit", "lock", "outdated", "snapshot"] as const;
 type SessionNeed = Extract<SessionStep, { type: (typeof needs)[number] }>;
 
 const isNeed = (step: SessionStep): step is SessionNeed => needs.some((type) => type === step.type);
 
-/** Write locks that a transaction has taken at once, or waits for. No names: that of the first database. */
+/** Write locks that a transaction requested together, and holds or waits for. No names means the default database. */
 interface Locks {
   readonly names: readonly string[];
-  /** Null if the transaction had all of them before. */
+  /** Null if the transaction already held all of them. */
   readonly turn: WriteTurn | null;
 }
 
@@ -48,73 +48,73 @@ export interface OpenTransactionParts {
   readonly host: RequestContext;
   readonly timers: Pick<Timers, "after">;
   readonly limits: TransactionLimits;
-  /** Null: the first database. */
+  /** Null for the default database. */
   readonly database: string | null;
   /** Commits what a session has written. Returns the error, or null. */
   commit(body: Uint8Array<ArrayBuffer>): Promise<HranaError | null>;
-  /** Waits until this node has everything that was committed before. Returns the error, or null. */
+  /** Waits until this node can read everything committed before the call. Returns the error, or null. */
   catchUp(caller: ConnectionInfo): Promise<HranaError | null>;
-  /** Whether the node that the client uses has not answered this one for an election timeout. */
+  /** Whether the node that the client is connected to has not responded for an election timeout. */
   isNodeSilent(): boolean;
-  /** Called when the transaction is over, but its stream has another one, or temporary objects. `next`: mode of that one. */
+  /** Called when the transaction ends but its stream lives on, with a new transaction in mode `next` or (null) temporary objects. */
   left(next: TransactionMode | null): void;
-  /** Called when all is over. `error`: the server has ended it. */
+  /** Called when the stream ends. `error` is set if the server aborted it. */
   closed(error: HranaError | null): void;
 }
 
-/** Batons for the next request, by what is left after this one. */
+/** Candidate batons for the next request. The state that this request leaves behind selects one. */
 export interface NextBatons {
-  /** The same transaction. */
+  /** The same transaction is still open. */
   readonly baton: string;
-  /** Another one, which has begun after a COMMIT. */
+  /** A new transaction has begun after a COMMIT. */
   readonly nextBaton: string;
-  /** Temporary objects. Absent: they end with the transaction. */
+  /** Only temporary objects remain. If absent, they end with the transaction. */
   readonly restingBaton?: string;
 }
 
 /**
- * A client's transaction between its requests. It is rolled back if the client leaves, or takes too long. If the client has
- * created temporary objects, it rests until the next transaction.
+ * An interactive transaction, which spans several requests. It is rolled back if the client disconnects or times out. If the client has
+ * created temporary objects, the session stays open between transactions, which is called resting.
  */
 export class OpenTransaction {
   readonly #parts: OpenTransactionParts;
   #session: ReaderSession | null = null;
-  /** Number of the baton that continues it. */
+  /** Sequence number that the next request's baton must have. */
   number = 0;
   /** Baton of the last request. */
   baton = "";
-  /** Everything up to this entry was committed before it began. */
+  /** The commit index when the transaction began. */
   since: LogIndex;
-  /** Name of the user who has begun it, and may continue it. Null: a client without credentials. */
+  /** The user who began the transaction and alone may continue it. Null for a client without credentials. */
   readonly user: string | null;
   #task: EventTask | null = null;
   #stepped = ignoreStep;
-  /** Its locks. A write after an ATTACH adds those of the attached databases. */
+  /** A write after an ATTACH adds the locks of the attached databases. */
   readonly #locks: Locks[] = [];
-  /** Monotonic time since which it has the lock, or null. */
+  /** Monotonic time at which the write lock was granted, or null. */
   #lockedMs: number | null = null;
-  /** True once it has sent a CREATE, ALTER or DROP. */
+  /** True once the client has sent a CREATE, ALTER or DROP. */
   #isMigration = false;
-  /** Monotonic time at which its last request ended. */
+  /** Monotonic time at which the last request ended. */
   #idleSinceMs = 0;
-  /** True from the end of its client's node until the next request. */
+  /** True from the loss of the client's node until the next request. */
   #isClientNodeLost = false;
-  /** Ends a wait for the lock. */
+  /** Fails the pending wait for the lock. */
   #lockRefused: ((error: HranaError) => void) | null = null;
   #cancelIdle: () => void = () => undefined;
   #cancelLock: () => void = () => undefined;
   #cancelNodeCheck: () => void = () => undefined;
   #cancelAge: () => void;
-  /** True outside of transactions. */
+  /** True between transactions, while the session only keeps temporary objects. */
   isResting = false;
   #isWaking = false;
   #isOver = false;
-  /** True while the engine has its COMMIT. Nothing ends the transaction until the outcome is known. */
+  /** True while the engine runs the COMMIT. The transaction can't be aborted until the outcome is known. */
   #isCommitting = false;
   #isCommitted = false;
-  /** True once a COMMIT has succeeded, also without changes. */
+  /** True once a COMMIT has succeeded, even one without changes. */
   hasCommitted = false;
-  /** The error of a COMMIT of this request, if its outcome is unknown. */
+  /** Set if a COMMIT in the current request has an unknown outcome. */
   #unknown: HranaError | null = null;
   #isBroken = false;
   #error: HranaError | null = null;
@@ -126,7 +126,7 @@ export class OpenTransaction {
     this.#cancelAge = this.#watchAge();
   }
 
-  /** Ends a rest. The next request sees the newest snapshot. */
+  /** Resumes a resting session. The next request sees the latest snapshot. */
   wake(): void {
     this.isResting = false;
     this.#isWaking = true;
@@ -144,7 +144,7 @@ export class OpenTransaction {
     this.#cancelIdle = this.#parts.timers.after(this.#parts.limits.idleMsMax, () => this.abort(expired));
   }
 
-  /** The reason for which the server has ended it, or null. */
+  /** The reason why the server aborted the transaction, or null. */
   get error(): HranaError | null {
     return this.#error;
   }
@@ -153,7 +153,7 @@ export class OpenTransaction {
     return this.#task !== null || this.#isWaking;
   }
 
-  /** Waits until no other transaction may write, `waitMsMax` at most. Returns the error, or null. */
+  /** Waits up to `waitMsMax` for the exclusive write lock. Returns the error, or null. */
   acquireLock(waitMsMax = Number.POSITIVE_INFINITY, attached: readonly string[] = []): Promise<HranaError | null> {
     if (this.#isOver) return Promise.resolve(this.#error ?? expired);
     const { host, timers, limits } = this.#parts;
@@ -187,7 +187,7 @@ export class OpenTransaction {
     return this.#locks.length > 0;
   }
 
-  /** Returns whether it has the lock of a named database, or waits for it. */
+  /** Returns whether the transaction holds or waits for the lock of a named database. */
   locks(name: string): boolean {
     return this.#lockedNames.includes(name);
   }
@@ -196,7 +196,7 @@ export class OpenTransaction {
     return this.#locks.flatMap(({ names }) => names);
   }
 
-  /** Returns the named databases whose lock it lacks, of its own and the attached ones. */
+  /** Returns those of its own and the attached named databases that it has not locked yet. */
   #unlocked(attached: readonly string[]): readonly string[] {
     const { database } = this.#parts;
     const locked = this.#lockedNames;
@@ -218,7 +218,7 @@ export class OpenTransaction {
     return this.#session !== null;
   }
 
-  /** Runs one request. `commitsOnce`: see `SessionRequest`. */
+  /** Runs one request. See `SessionRequest` for `commitsOnce`. */
   async run(
     { endpoint, format, body, requestOptions }: StatementWork,
     batons: NextBatons,
@@ -227,7 +227,7 @@ export class OpenTransaction {
   ): Promise<Reply> {
     const { host } = this.#parts;
     const session = this.#session;
-    // The server has ended the transaction before it could begin.
+    // The server aborted the transaction before its session was opened.
     if (session === null) return failedReply(this.#error ?? expired);
     const task = new EventTask(impatient(caller), (event) => this.#gone(event));
     if (!host.admit(task)) return this.#fail(failure("too many requests under way", "TRANSACTION_BUSY"));
@@ -275,12 +275,12 @@ export class OpenTransaction {
       if (step.isNext === true) this.#leave(summaryOf(format, body).leavesOpen ?? "deferred");
     } else if (step.isResting === true) this.#leave(null);
     else this.#close(null);
-    // The rest of the request was too much for an answer.
+    // The request failed as a whole after a COMMIT, so the error must not suggest that nothing happened.
     if (step.reply.failed && (wasCommitted || unknown !== null)) return failedReply(unknown ?? answerLost);
     return step.reply;
   }
 
-  /** Rolls back, and returns the reply with the first reason for that. */
+  /** Rolls back, and replies with the first error that caused the rollback. */
   #fail(error: HranaError): Reply {
     this.abort(error);
     return failedReply(this.#error ?? expired);
@@ -288,7 +288,7 @@ export class OpenTransaction {
 
   /** Rolls back. Later requests get the error. */
   abort(error: HranaError): void {
-    // After a COMMIT the rest of a request may read, or wait for the lock again.
+    // After a COMMIT the rest of the request may still read, and can be aborted only if it wants the lock again.
     if (this.#isOver || this.#isCommitting || (this.#isCommitted && !this.#hasLock)) return;
     const reason = this.#unknown ?? error;
     this.#error = reason;
@@ -297,7 +297,7 @@ export class OpenTransaction {
     this.#close(reason);
   }
 
-  /** Ends the transaction but not its stream, which has begun the next one in this mode, or rests. */
+  /** Ends the transaction but not its stream, which has begun a new transaction in mode `next`, or rests if that is null. */
   #leave(next: TransactionMode | null): void {
     this.#cancelAge();
     this.#isMigration = false;
@@ -314,7 +314,7 @@ export class OpenTransaction {
     if (this.#isOver || this.#isBroken) return Promise.resolve({ type: "stopped" });
     return new Promise((resolve) => {
       this.#stepped = (step) => {
-        // The promise would keep the answer in memory until the next request.
+        // Drop the callback, or its promise would keep the result in memory until the next request.
         this.#stepped = ignoreStep;
         resolve(step);
       };
@@ -329,20 +329,20 @@ export class OpenTransaction {
     }
     this.#isCommitting = true;
     const { host, database } = this.#parts;
-    // Without the lock of the first database, a COMMIT waits like an ordinary write.
+    // Unless the transaction holds the default database's lock, its COMMIT queues like an ordinary write.
     const names = this.#hasLock ? [] : this.#unlocked(attached);
     const turn = this.#hasLock && database === null ? null : await host.writeLock.turn(names);
     const error = await this.#parts.commit(body);
     turn?.leave();
     this.#isCommitting = false;
-    // A statement after the COMMIT commits by itself, and may fail.
+    // Statements after the COMMIT autocommit, and their failure must not clear this flag.
     this.#isCommitted ||= error === null;
     this.hasCommitted ||= this.#isCommitted;
     if (error?.code === "OUTCOME_UNKNOWN") this.#unknown = error;
     return error;
   }
 
-  /** Returns the order with which the session goes on after this step. */
+  /** Does what the paused session needs, and returns the command that resumes it. */
   async #answerTo(step: SessionNeed, caller: ConnectionInfo): Promise<SessionOrder> {
     if (step.type === "commit") {
       const error = await this.#commit(step);
@@ -360,7 +360,7 @@ export class OpenTransaction {
     return { type: "resume", error: step.type === "snapshot" ? await this.#parts.catchUp(caller) : changedError };
   }
 
-  /** Shortens the lock, because the client's node has ended or can't be reached. Most such clients have ended with it. */
+  /** Shortens the lock timeout because the client's node is dead or unreachable, which usually means that the client is too. */
   clientNodeLost(): void {
     if (this.#lockedMs === null || this.isBusy || this.#isClientNodeLost) return;
     this.#isClientNodeLost = true;
@@ -372,7 +372,7 @@ export class OpenTransaction {
     return Math.max(0, (this.#lockedMs ?? 0) + limits.lockMsMax - host.nowMs());
   }
 
-  /** Whether it may keep the lock beyond `lockMsMax`. Otherwise a long migration could never finish while others write. */
+  /** An active migration may hold the lock beyond `lockMsMax`, or a long one could never finish while others write. */
   get #isMigrating(): boolean {
     const { host, limits } = this.#parts;
     return this.#isMigration && (this.isBusy || host.nowMs() - this.#idleSinceMs < limits.lockMsMax);
@@ -400,7 +400,7 @@ export class OpenTransaction {
 
   #gone(event: TaskEvent): void {
     const reason = event.type === "lost" ? event.reason : "its client has disconnected";
-    // After its COMMIT the request may still read, and `abort` leaves it alone.
+    // After a COMMIT the request may still be reading, and `abort` doesn't cancel that.
     if (this.#isCommitted && this.#task !== null) this.#parts.host.cancelTokens.stop(this.#task.cancelToken);
     this.abort(failure(`transaction rolled back: ${reason}`, "SQLITE_BUSY"));
   }
@@ -428,7 +428,7 @@ export class OpenTransaction {
     this.#session?.order({ type: "end" }, false);
     this.#release();
     this.#parts.closed(error);
-    // The thread does not answer any more.
+    // The reader thread will not respond any more, so wake up the pending request.
     if (error !== null) this.#stepped({ type: "stopped" });
   }
 }

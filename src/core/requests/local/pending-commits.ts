@@ -16,7 +16,7 @@ interface Logged {
 
 type Of<Type extends NodeEffect["type"]> = Extract<NodeEffect, { type: Type }>;
 
-/** Writes on their way through the log. Their results wait here until the node releases them. */
+/** Hands writes to the engine, and holds their results until the node reports the commit. */
 export class PendingCommits {
   readonly #tasks: Pick<RequestTable, "get">;
   readonly #threads: StorageThreads;
@@ -63,7 +63,7 @@ export class PendingCommits {
     this.#threads.toEngine({ type, ticket, term, change });
   }
 
-  /** Handles a group that is in the log. */
+  /** Stores the results of a group that is in the log but perhaps not yet committed. */
   executed(ticket: number, results: PackedResults): void {
     const logged = this.#logged.get(ticket);
     if (logged !== undefined) logged.results = results;
@@ -79,7 +79,7 @@ export class PendingCommits {
     }
   }
 
-  /** Handles a write that never entered the log or has left it. */
+  /** Forgets a write that never entered the log or was truncated. */
   refused(ticket: number): void {
     this.#logged.delete(ticket);
   }

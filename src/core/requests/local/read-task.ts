@@ -4,12 +4,12 @@ import type { ReadJob, ReadJobState } from "../../storage/threads/mod.ts";
 import type { RequestContext } from "./request-context.ts";
 import { Task } from "./task.ts";
 
-/** A request that may go to the reader pool. A long answer comes from there in chunks. */
+/** A request that may run in the reader pool, which streams large results back in chunks. */
 export abstract class ReadTask extends Task implements ReadJob {
   lane: ReadJobState = "fresh";
   abstract readonly work: ReadJob["work"];
   protected readonly host: RequestContext;
-  /** Whether the reader pool has the request. Otherwise the node or the engine has it. */
+  /** True while the request is in the reader pool, rather than with the node or the engine. */
   protected isReading = false;
   #body: StreamBody | null = null;
 
@@ -26,7 +26,7 @@ export abstract class ReadTask extends Task implements ReadJob {
     this.host.pool.add(this);
   }
 
-  /** Begins a long answer. */
+  /** Starts a streamed result. */
   protected stream(first: Uint8Array | null): ReadableStream<Uint8Array> {
     const { pool } = this.host;
     this.#body = new StreamBody(

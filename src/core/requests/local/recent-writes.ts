@@ -2,40 +2,37 @@ import { type LogIndex, logIndex } from "../../base/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import { decodeAnswers, type EntryAnswers, type LoggedReply } from "../../storage/log/mod.ts";
 
-/** An idempotent write with its answer. */
+/** An idempotent write and its cached reply. */
 export interface RecentWrite {
   readonly key: bigint;
   readonly index: LogIndex;
   readonly answer:
     | { readonly type: "logged"; readonly response: LoggedReply["response"] }
-    /**
-     * The write changed nothing, so it is not in the log, or it was refused. Null if the answer was too long to be
-     * kept.
-     */
+    /** The write is not in the log, because it changed nothing or was refused. `reply` is null if it was too large to cache. */
     | { readonly type: "given"; readonly reply: Reply | null };
 }
 
-/** Limits of the memory for answers. */
+/** Size limits of the reply cache. */
 export interface RecentWritesLimits {
   readonly writesMax: number;
   readonly bytesMax: number;
 }
 
 const defaultLimits: RecentWritesLimits = { writesMax: 50_000, bytesMax: 16 * 1024 * 1024 };
-/** Memory for each write in addition to its answer. */
+/** Memory charged for each write on top of its reply. */
 const overheadBytes = 128;
-/** Longer answers are not kept, as in the log. */
+/** Larger replies are not cached. The log has the same limit. */
 const givenBytesMax = 1024;
 
 /**
- * The idempotent writes in this node's log, as far back as they are remembered, and answers that changed nothing. They
- * show whether a repeated write was carried out before.
+ * Deduplication cache: the most recent idempotent writes in this node's log, plus replies to writes that changed nothing. A retry is looked
+ * up here to find out whether it has already been applied.
  */
 export class RecentWrites {
   readonly #limits: RecentWritesLimits;
-  /** The oldest write is first. */
+  /** In insertion order, oldest first. */
   readonly #byKey = new Map<bigint, RecentWrite>();
-  /** One iterator for all removals. A new one would step over the removed writes each time. */
+  /** One iterator serves all evictions, because a new one would have to skip the deleted slots each time. */
   #oldest = this.#byKey.values();
   readonly #waiting = new Set<{ readonly index: LogIndex; decided(isCommitted: boolean): void }>();
   /** All writes after this entry are remembered. */
@@ -59,27 +56,27 @@ export class RecentWrites {
     return this.#byKey.get(key) ?? null;
   }
 
-  /** Returns whether the write is committed, as soon as that is decided. False if it has left the log. */
+  /** Resolves with true once the write is committed, or with false if its entry is truncated. */
   async isCommitted(write: RecentWrite): Promise<boolean> {
     if (write.answer.type === "given" || write.index <= this.#committed) return true;
     return new Promise((decided) => this.#waiting.add({ index: write.index, decided }));
   }
 
-  /** Adds the writes of entries that are in the log. Reports about truncated entries must not come here. */
+  /** Adds the writes in newly logged entries. The caller must filter out truncated entries. */
   logged(entries: readonly EntryAnswers[]): void {
     for (const { index, bytes } of entries)
       for (const { key, response } of decodeAnswers(bytes) ?? [])
         this.#remember({ key, index, answer: { type: "logged", response } });
   }
 
-  /** Forgets the writes of entries from `from` on, which leave the log. */
+  /** Forgets the writes in the entries from `from` on, which are being truncated. */
   cut(from: LogIndex): void {
     for (const write of this.#byKey.values())
       if (write.answer.type === "logged" && write.index >= from) this.#drop(write);
     for (const wait of this.#waiting) if (wait.index >= from && this.#waiting.delete(wait)) wait.decided(false);
   }
 
-  /** Handles a snapshot that replaces the log up to this index. It does not contain the answers. */
+  /** Marks the writes through this index as unknown, because they were evicted or replaced by a snapshot, which has no replies. */
   skip(through: LogIndex): void {
     if (through > this.#knownAfter) this.#knownAfter = through;
   }
@@ -89,11 +86,11 @@ export class RecentWrites {
     for (const wait of this.#waiting) if (wait.index <= through && this.#waiting.delete(wait)) wait.decided(true);
   }
 
-  /** Stores the final answer to a write, so that a delayed attempt can't run any more. */
+  /** Caches the final reply to a write, so that a delayed attempt can't run it again. */
   given(key: bigint, reply: Reply): void {
     if (this.#byKey.has(key)) return;
     const isShort = reply.type !== "json" || reply.body.length <= givenBytesMax;
-    // The write arrived when everything before this index was committed, or earlier.
+    // An upper bound: when the write arrived, the commit index was below this.
     const index = logIndex(this.#committed + 1);
     this.#remember({ key, index, answer: { type: "given", reply: isShort ? reply : null } });
   }

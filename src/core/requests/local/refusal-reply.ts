@@ -4,7 +4,7 @@ import { reasonTexts } from "../../peers/wire/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import type { TextReply } from "../../sql/results/mod.ts";
 
-/** This node is not the leader, and nothing of the request has happened. `isRead` is true if it only reads. */
+/** This node is not the leader, and the request has had no effect. `isRead` is true for a read-only request. */
 export interface NotLeader {
   readonly type: "not-leader";
   readonly isRead: boolean;
@@ -13,7 +13,7 @@ export interface NotLeader {
 /** The reply of this node to a request with statements. */
 export type LocalReply = Reply | NotLeader;
 
-/** The outcome of a write that will never be known. */
+/** A write that may or may not have been applied. */
 export interface UnknownOutcome {
   readonly type: "unknown";
   readonly reason: string;
@@ -45,10 +45,10 @@ export const unsoundReply = (reason: string): TextReply => ({
   message: `invalid SQLite data: ${reason}`,
 });
 
-/** Statuses of refusals that concern named databases, by the codes with which they travel between nodes. */
+/** HTTP statuses of errors about named databases, keyed by their code on the wire. */
 const declinedStatuses = { "no-database": 404, conflict: 409 } as const;
 
-/** Returns the code for such a refusal. */
+/** Returns the wire code of such an error. */
 export const declinedCode = ({ status }: TextReply): ReasonCode | undefined =>
   (["no-database", "conflict"] as const).find((code) => declinedStatuses[code] === status);
 
@@ -61,7 +61,7 @@ const unknownEnding = "; whether this request was carried out is unknown";
 /** Returns the error text for a request that may have been carried out, or still may be. */
 export const unknownOutcome = (reason: string): string => `${reason}${unknownEnding}`;
 
-/** Returns the reply for an error text. Nodes send each other no code, so the text tells whether the outcome is unknown. */
+/** Builds an error reply. Peers send no error code, so an unknown outcome is recognized by the message's suffix. */
 export const errorReply = (message: string): Reply =>
   message.endsWith(unknownEnding) ? { type: "error", message, code: "OUTCOME_UNKNOWN" } : { type: "error", message };
 
@@ -69,7 +69,7 @@ export const errorReply = (message: string): Reply =>
 export const unknownReply = (reason: string): Reply =>
   errorReply(reason.endsWith(unknownEnding) ? reason : unknownOutcome(reason));
 
-/** Reasons of `unknownOutcome`. */
+/** Reasons to pass to `unknownOutcome`. */
 export const lossTexts: Readonly<Record<LossReason, string>> = {
   "leadership-lost": reasonTexts["leadership-lost"],
   shutdown: "timed out waiting for the log at shutdown",

@@ -1,29 +1,29 @@
 import type { LocalReply } from "./refusal-reply.ts";
 
-/** Longer answers are not kept. */
+/** Larger replies are not cached. */
 const answerBytesMax = 64 * 1024;
-/** Length of the parts of a request by which it is recognised. */
+/** A request's fingerprint includes this many bytes from each end of its body. */
 const partBytes = 1024;
-/** Most answers of transactions that have ended, and their total size. */
+/** Limits on the number and total size of cached replies for finished transactions. */
 const endedMax = 1_000;
 const endedBytesMax = 4 * 1024 * 1024;
 
-/** A request with its answer. `reply` is null if the answer is too long. */
+/** A request's fingerprint and its reply. `reply` is null if it was too large to cache. */
 interface KnownRequest {
   readonly mark: string;
   reply: Promise<LocalReply> | null;
-  /** Size of the answer, once it is known. */
+  /** Size of the reply, once known. */
   bytes: number;
 }
 
-/** The last answer of each transaction, for a client or a node that did not receive it and asks again. */
+/** Caches each transaction's last reply, for a client or forwarding node that missed it and retries. */
 export class RepeatedAnswers {
   /** Requests of open and of ended transactions, by baton. */
   readonly #open = new Map<string, KnownRequest>();
   readonly #ended = new Map<string, KnownRequest>();
   #endedBytes = 0;
 
-  /** Keeps the answer to the request with this baton, until `forget` or `end`. */
+  /** Caches the reply to the request with this baton, until `forget` or `end`. */
   keep(baton: string, user: string | null, body: Uint8Array, reply: Promise<LocalReply>): void {
     const request: KnownRequest = { mark: markOf(user, body), reply, bytes: 0 };
     this.#open.set(baton, request);
@@ -51,7 +51,7 @@ export class RepeatedAnswers {
     this.#open.delete(baton);
   }
 
-  /** Keeps the answer only as long as there is room, because the transaction is over. */
+  /** Makes the reply evictable, because its transaction has ended. */
   end(baton: string): void {
     const request = this.#open.get(baton);
     if (request === undefined) return;
@@ -60,7 +60,7 @@ export class RepeatedAnswers {
     this.#endedGrew(request.bytes);
   }
 
-  /** Drops the oldest answers if there are too many. */
+  /** Evicts the oldest replies while a limit is exceeded. */
   #endedGrew(bytes: number): void {
     this.#endedBytes += bytes;
     for (const [oldest, request] of this.#ended) {
@@ -70,7 +70,7 @@ export class RepeatedAnswers {
     }
   }
 
-  /** Returns the answer if the same request of this user had one, or "too long". */
+  /** Returns the cached reply to the same request from the same user, "too long" if it wasn't kept, or null. */
   find(baton: string, user: string | null, body: Uint8Array): Promise<LocalReply> | "too long" | null {
     const known = this.#open.get(baton) ?? this.#ended.get(baton);
     if (known?.mark !== markOf(user, body)) return null;
@@ -78,10 +78,10 @@ export class RepeatedAnswers {
   }
 }
 
-/** Returns a reply whose body may be given away. */
+/** Copies the body, so that the receiver may transfer it. */
 export const copyOf = (reply: LocalReply): LocalReply =>
   reply.type === "json" ? { ...reply, body: reply.body.slice() } : reply;
 
-/** Returns a request's length, beginning, end and user. */
+/** Fingerprints a request by its length, first and last bytes, and user. */
 const markOf = (user: string | null, body: Uint8Array): string =>
   `${body.length} ${body.subarray(0, partBytes).join()} ${body.subarray(-partBytes).join()} ${user}`;

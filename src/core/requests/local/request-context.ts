@@ -30,24 +30,24 @@ export interface RequestContext {
   };
   readonly writeLock: WriteLock;
   readonly writerShares: WriterShares;
-  /** Whether entries need the changes of rows, according to the newest committed settings. */
+  /** Whether entries must include row changes, according to the latest committed settings. */
   readonly isCapturing: boolean;
-  /** Writes with an idempotency token that the log still holds. */
+  /** Recent writes with an idempotency token. */
   readonly recent: RecentWrites;
   /** Advertised address of this node's HTTP API, for a response header (`X-Rqlite-Served-By`). */
   readonly servedBy: string;
   nowMs(): number;
-  /** Returns whether a read may run on the newest snapshot at once. A leader that was suspended steps down first. */
+  /** Returns whether a read may run on the latest snapshot immediately. A leader whose process was suspended steps down first. */
   mayReadNow(requestOptions: ReadConsistency): boolean;
-  /** Registers a request. Returns false if too many are in progress, in all or in its named database. */
+  /** Registers a request. Returns false if too many are in flight, overall or for its named database. */
   admit(task: Task): boolean;
   /** Passes an event to the node and carries out the effects. */
   dispatch(event: NodeEvent): void;
   toBackground(message: ToBackground, transfer?: readonly ArrayBuffer[]): void;
-  /** Removes an answered request and frees its cancel token. */
+  /** Removes a finished request and frees its cancel token. */
   end(task: Task): void;
   isInProgress(task: Task): boolean;
-  /** Sets the cluster's ID. Called before this node founds a cluster. */
+  /** Sets the cluster ID, before this node bootstraps a cluster. */
   found(clusterId: string): void;
 }
 

@@ -29,20 +29,20 @@ export interface StatementWork {
   };
 }
 
-/** Returns the outline of a request. Does not read a body whose words can't change the way. */
+/** Returns the request summary. Skips parsing when the SQL cannot affect routing. */
 export function summaryOfWork(work: StatementWork): RequestSummary {
   const { endpoint, format, direct } = work;
   const matters = endpoint === "request" || endpoint === "execute" || (format !== "json" && format !== "text");
   return matters && direct === undefined ? summaryOf(format, work.body) : plainWrite;
 }
 
-/** Returns whether a request belongs to a client's stream, which may go on after it. */
+/** Returns whether a request belongs to a Hrana stream, which may outlive it. */
 export const isOfStream = ({ format }: Pick<StatementWork, "format">): boolean =>
   format === "pipeline" || format === "cursor";
 
 /**
- * Returns the same request of a stream for a session on the leader. No node sends such a request twice, so it may commit.
- * The level `strong` is its mark: streams have no other use for a level, and leaders of earlier releases accept it.
+ * Marks a stream request to run in a session on the leader. Such a request is never retried, so it may commit. The marker is the level
+ * `strong`, because streams have no other use for a level and leaders of earlier releases accept it.
  */
 export const forSession = <Work extends StatementWork>(work: Work): Work => ({
   ...work,
@@ -51,27 +51,25 @@ export const forSession = <Work extends StatementWork>(work: Work): Work => ({
 
 const isForSession = (work: StatementWork): boolean => isOfStream(work) && work.requestOptions.level === "strong";
 
-/** Returns whether a request needs or makes a state that only the leader has: an open transaction, or temporary objects. */
+/** Returns whether a request uses or creates state that only the leader holds: an open transaction or temporary objects. */
 export const needsSession = (work: StatementWork, { baton, leavesOpen, isTemporary }: RequestSummary): boolean =>
   baton !== null || leavesOpen !== null || isTemporary || isForSession(work);
 
-/** Returns whether such a request may be sent again if its outcome is unknown. The next leader recognises a baton. */
+/** Returns whether a session request may be retried after an unknown outcome. The next leader recognizes a retry by its baton. */
 export const isRepeatable = (work: StatementWork, { baton, commits, isPartial }: RequestSummary): boolean =>
   baton !== null || (commits === "never" && !isPartial && !isForSession(work));
 
 /**
- * Returns whether the node that has sent a stream's first request may send it again. Earlier releases do so unless they see
- * a COMMIT, a RELEASE or temporary objects.
+ * Returns whether the forwarding node may retry a stream's first request. Earlier releases do, unless they see a COMMIT, a RELEASE or
+ * temporary objects.
  */
 export const mayArriveAgain = (work: StatementWork, { commits }: RequestSummary): boolean =>
   work.isForwarded === true && !isForSession(work) && commits !== "explicitly";
 
-/** Returns whether a stream's request was undone because it needs a session, and has to run again there. */
+/** Returns whether a stream request was rolled back because it left a transaction open, and must be rerun in a session. */
 export const mustMove = (reply: LocalReply): boolean => reply.type === "json" && reply.failed && isLeftOpen(reply.body);
 
-/**
- * Returns whether the request goes through the log. A `/db/request` of the level strong always does.
- */
+/** Returns whether the request goes through the log. A `/db/request` at level `strong` always does. */
 export function isWrite(work: StatementWork, summary: RequestSummary): boolean {
   const { endpoint, format, requestOptions } = work;
   if (needsSession(work, summary)) return true;
@@ -79,7 +77,7 @@ export function isWrite(work: StatementWork, summary: RequestSummary): boolean {
   return summary.writes || (requestOptions.level === "strong" && !isHrana(format));
 }
 
-/** Returns whether a request only reads, as far as its words show, and has nothing that the node would log. */
+/** Returns whether a request is read-only according to its keywords, and has no PRAGMA that the node would log. */
 export const isPlainRead = (work: StatementWork, summary: RequestSummary): boolean =>
   (work.endpoint === "query" || work.endpoint === "request") && summary.pragmas.length === 0 && !isWrite(work, summary);
 
@@ -87,16 +85,16 @@ export const isPlainRead = (work: StatementWork, summary: RequestSummary): boole
 export const isTransactional = ({ format, body }: Pick<StatementWork, "format" | "body">): boolean =>
   summaryOf(format, body).baton !== null;
 
-/** Returns a caller that counts as gone once it has closed its sending side: it can't send its transaction's next request. */
+/** Treats a half-closed connection as closed, because that client can't send its transaction's next request. */
 export const impatient = (client: ConnectionInfo): ConnectionInfo => ({
   isClosed: () => client.isClosed(true),
   remoteAddress: client.remoteAddress,
 });
 
-/** The caller of the node's own requests. */
+/** The caller of the node's internal requests. */
 export const ownCaller: Caller = { isClosed: () => false, remoteAddress: "this node", authorization: null };
 
-/** Returns the terms of one of the node's own requests. */
+/** Returns the request options for an internal request. */
 export const internalOptions = (level: RequestOptions["level"], options = plainOptions) => ({
   options,
   level,

@@ -7,7 +7,7 @@ import type { Task } from "./task.ts";
 export class RequestTable {
   readonly #cancelTokens: CancelTokenPool;
   readonly #tasks = new IdMap<RequestId, Task>();
-  /** Number of requests of each named database that has any. */
+  /** Number of requests in flight per named database. Zero counts are removed. */
   readonly #counts = new Map<string, number>();
   #lastId = 0;
 
@@ -27,7 +27,7 @@ export class RequestTable {
     return this.#tasks.get(task.id) !== undefined;
   }
 
-  /** Gives a request its ID and its cancel token. Returns false if all tokens are in use, or its named database has its share. */
+  /** Assigns the ID and cancel token. Returns false if all tokens are in use, or the request's named database has used up its share. */
   add(task: Task): boolean {
     const database = task.namedDatabase;
     const count = database === undefined ? 0 : (this.#counts.get(database) ?? 0);
@@ -51,8 +51,8 @@ export class RequestTable {
   }
 
   /**
-   * Cancels the requests whose clients have disconnected, or have read nothing of a response for `idleMsMax`. A connection is
-   * checked from the second call after its request on.
+   * Cancels requests whose client has disconnected or has not read from the response for `idleMsMax`. A connection is first checked on the
+   * second call after its request arrived.
    */
   cancelAbandoned(nowMs: number, idleMsMax: number): void {
     for (const [, task] of this.#tasks.entries()) {

@@ -25,8 +25,8 @@ import { indexEnd } from "./task-ends.ts";
 import type { WriteTurn } from "./write-turn.ts";
 
 /**
- * The fate of a request, for a caller that may repeat it. `written`: the engine has run it. `refused`, `stopped`: nothing of it has
- * happened on this node, by the node's decision or because the client no longer waits. Null: the reply tells all.
+ * What became of a request, for a caller that may retry it. `written`: the engine ran it. `refused` (by the node) and `stopped`
+ * (cancelled): it had no effect on this node. Null: there is nothing to add to the reply.
  */
 export type Fate = "written" | "refused" | "stopped" | UnknownOutcome | null;
 
@@ -34,28 +34,28 @@ type StatementEnded = (reply: LocalReply, fate: Fate) => void;
 
 const leaderLevels: ReadonlySet<string> = new Set(["weak", "linearizable", "strong"]);
 
-/** Returns the refusal of a node that is not the leader, if the body need not be parsed for it. Otherwise null. */
+/** On a follower: returns `not-leader` if the summary or read level alone shows that the leader is needed, otherwise null. */
 export function leaderOnly(work: StatementWork, summary: RequestSummary): NotLeader | null {
   if (isWrite(work, summary)) return { type: "not-leader", isRead: false };
   return leaderLevels.has(work.requestOptions.level) ? { type: "not-leader", isRead: true } : null;
 }
 
 /**
- * A request with statements in progress. It goes through the log, to a reader, or first to a reader and then through
- * the log.
+ * A statement request in flight. It runs on the writer, on a reader, or first on a reader and then, if it turns out to write, on the
+ * writer.
  */
 export class StatementTask extends ReadTask {
-  /** Set while a read on a follower waits for an index from the leader (thesis §6.4). Stopped if the read ends before. */
+  /** Set while a follower read waits for the leader's read index (thesis §6.4). Stopped if the read ends first. */
   indexWait: StopSwitch | null = null;
-  /** Set once a long body has come back from the engine thread. */
+  /** Set once the engine thread has transferred a large body back. */
   returnedBody: Uint8Array<ArrayBuffer> | null = null;
   readonly #call: StatementWork;
   readonly #ended: StatementEnded;
   #work: StatementRequest | null = null;
-  /** The `raft_index` that the body of a strong read needs, or null. The engine adds that of a write. */
+  /** The `raft_index` to add to a strong read's result, or null. For writes the engine adds it. */
   #raftIndex: LogIndex | null = null;
   #isWrite = false;
-  /** Programs send CREATE TABLE IF NOT EXISTS when they start, which must not end the migration of one that started earlier. */
+  /** Applications send CREATE TABLE IF NOT EXISTS at startup, which must not preempt another instance's running migration. */
   #isPatient = false;
   #isCanceled = false;
   #turn: WriteTurn | null = null;
@@ -64,7 +64,7 @@ export class StatementTask extends ReadTask {
   #deadlineMs = Number.POSITIVE_INFINITY;
   /** The error for a request that has waited too long, or null. */
   #expiredError: string | null = null;
-  /** The last bytes of a streamed body that still needs its `raft_index`. */
+  /** The last chunk of a streamed result, held back so that `raft_index` can be inserted. */
   #tail: Uint8Array<ArrayBuffer> | null = null;
 
   constructor(host: RequestContext, call: StatementWork, connection: ConnectionInfo, ended: StatementEnded) {
@@ -73,7 +73,7 @@ export class StatementTask extends ReadTask {
     this.#ended = ended;
   }
 
-  /** The write as values, or null. A write that may come again has none, because its key has to be in the log. */
+  /** The write as plain values, or null. A write that may be retried can't be direct, because its key has to be logged. */
   get direct(): DirectWrite | null {
     const { direct, write } = this.#call;
     return write === undefined && direct !== undefined ? direct : null;
@@ -99,7 +99,7 @@ export class StatementTask extends ReadTask {
     else this.refused("full");
   }
 
-  /** Begins an admitted request. `at` is the leader's read index, or null. The read waits until this node has committed that index. */
+  /** Starts an admitted request. If `at` is a read index from the leader, the read waits until this node has reached it. */
   begin(at: LogIndex | null, summary = summaryOfWork(this.#call)): void {
     const { level, freshnessMs, freshnessStrict } = this.#call.requestOptions;
     this.indexWait = null;
@@ -114,14 +114,14 @@ export class StatementTask extends ReadTask {
     }
   }
 
-  /** Ends a read with this error because it has waited too long for its turn. */
+  /** Fails a read that is still waiting to start. */
   expire(message: string): void {
     if (!this.host.isInProgress(this) || this.isReading || this.#isWrite) return;
     this.#expiredError = message;
     this.host.dispatch({ type: "gone", request: this.id });
   }
 
-  /** Submits a write that has not run: a reader has passed it on, or the writer has postponed it. */
+  /** Submits a write that has not run yet, because a reader found that it writes or the writer postponed it. */
   #moveToWriter(): void {
     this.isReading = false;
     if (this.#isCanceled) {
@@ -144,7 +144,7 @@ export class StatementTask extends ReadTask {
     const { writerShares } = this.host;
     if (format === "commit" || database === undefined) {
       writerShares.note(database);
-      // An open transaction has the lock when it commits.
+      // The COMMIT of an open transaction already holds the lock.
       if (format === "commit") this.#beginWrite();
       else this.#lock();
     } else {
@@ -168,12 +168,12 @@ export class StatementTask extends ReadTask {
     this.host.metrics.transactions.writes_delayed++;
   }
 
-  /** Called when the writer is done with the request. It need not be committed. */
+  /** Called when the writer has run the request, which may not be committed yet. */
   executed(): void {
     this.#share?.leave();
   }
 
-  /** Names of the databases to lock. The body of a write in the first database stays unread, because a getter may have to make it. */
+  /** The databases to lock. Avoids touching `body` for the default database, because it may be a getter that serializes the request. */
   get #writtenDatabases(): readonly string[] | undefined {
     const { options } = this.#call.requestOptions;
     return options.database === undefined ? undefined : writtenDatabases(options, this.#call.body);
@@ -191,13 +191,12 @@ export class StatementTask extends ReadTask {
     this.host.dispatch({ type: "write", request: this.id, bodyBytes, isDirect: direct !== undefined, nowMs });
   }
 
-  /** Gives a write up after its deadline, unless this node still leads. A leader carries it out, however long that takes. */
+  /** Fails an overdue write with "outcome unknown", unless this node still leads: a leader finishes it however long that takes. */
   override checkTime(nowMs: number): void {
     if (this.#isWrite && nowMs >= this.#deadlineMs && this.host.cluster.role !== "leader")
       this.outcomeUnknown("leadership-lost");
   }
 
-  /** Starts the read. */
   override read(strongIndex: LogIndex): void {
     if (strongIndex !== 0 && this.#call.requestOptions.options.raftIndex) this.#raftIndex = strongIndex;
     const answer = this.host.shortReads.read(this.work);
@@ -205,7 +204,7 @@ export class StatementTask extends ReadTask {
     else this.result(answer);
   }
 
-  /** Ends a request without a body in its reply: a direct write, or live queries. */
+  /** Completes a request whose reply has no body: a direct write, or live queries. */
   override installed(): void {
     this.#replied(emptyReply);
   }
@@ -239,7 +238,7 @@ export class StatementTask extends ReadTask {
 
   override chunk(bytes: Uint8Array<ArrayBuffer>): void {
     if (this.#tail === null) super.chunk(bytes);
-    // The closing bytes may be split anywhere. So a short last chunk stays with the one before it.
+    // A chunk boundary may split the closing bytes, so merge a short chunk into the held-back one.
     else if (bytes.length < closingBytesMax) this.#tail = joinBytes([this.#tail, bytes]);
     else {
       super.chunk(this.#tail);
@@ -257,16 +256,16 @@ export class StatementTask extends ReadTask {
   }
 
   override refused(reason: RefusalReason): void {
-    // Another leader may carry out a forwarded request.
+    // A forwarded write can be retried on the next leader.
     const isElsewhere = reason === "stopping" && this.#call.write !== undefined;
     if (reason === "no-leader" || isElsewhere) this.#finish({ type: "not-leader", isRead: !this.#isWrite }, null);
     else if (reason === "gone" && this.#expiredError === null) this.#finish(canceled, "stopped");
     else if (reason === "full") this.#finish(refusalReply(reason), "refused");
-    // Errors of statements are in the envelope, with status 200.
+    // Statement errors go into the JSON envelope, with status 200.
     else this.#finish({ type: "error", message: this.#expiredError ?? refusalReply(reason).message }, "refused");
   }
 
-  /** Handles a refusal of a read index by Raft. */
+  /** Handles Raft's refusal of a read index. */
   override answered(answer: NodeReply): void {
     const end = indexEnd(answer);
     if (end.type !== "refused") this.refused("no-leader");

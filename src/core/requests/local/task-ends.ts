@@ -3,7 +3,7 @@ import type { CheckpointResult } from "../../consensus/node/mod.ts";
 import type { TaskEvent } from "./event-task.ts";
 import { type NotLeader, refusalReply, unknownOutcome } from "./refusal-reply.ts";
 
-/** The outcome of a change of the cluster. It may still happen after `undecided`. All other outcomes are definite. */
+/** The outcome of a membership change, transfer or bootstrap. All outcomes but `undecided` are definite. */
 export type ClusterEnd =
   | { readonly type: "completed" }
   | {
@@ -17,7 +17,7 @@ export type IndexEnd =
   | NotLeader
   | { readonly type: "refused"; readonly reason: string };
 
-/** Returns the outcome of a change of the cluster from its last event. */
+/** Maps the final event of a cluster operation to its outcome. */
 export function clusterEnd(event: TaskEvent): ClusterEnd {
   if (event.type === "completed") return { type: "completed" };
   if (event.type !== "refused")
@@ -26,7 +26,7 @@ export function clusterEnd(event: TaskEvent): ClusterEnd {
   return { type: "declined", reason: event.reason === "full" ? "full" : "shutdown" };
 }
 
-/** Returns the outcome of a request for a read index from its last event. */
+/** Maps the final event of a ReadIndex request to its outcome. */
 export function indexEnd(event: TaskEvent): IndexEnd {
   if (event.type === "tell-index") return { type: "index", index: event.index };
   const reason = reasonOf(event);
@@ -34,14 +34,14 @@ export function indexEnd(event: TaskEvent): IndexEnd {
   return { type: "refused", reason: event.type === "decline" ? `failed to verify leader: ${reason}` : reason };
 }
 
-/** Returns the result of a request for a checkpoint from its last event. */
+/** Maps the final event of a checkpoint request to its result. */
 export function checkpointEnd(event: TaskEvent): CheckpointResult {
   if (event.type === "answer-checkpoint") return event.result;
   if (event.type === "refused" && event.reason !== "full") return { type: "failed", reason: event.reason };
   return { type: "failed", reason: event.type === "cancelled" ? "raft is already shutdown" : reasonOf(event) };
 }
 
-/** Returns the reason why settings were not changed. Null: they are committed. */
+/** Returns why a settings change failed, or null if it is committed. */
 export function settingsFault(event: TaskEvent): string | null {
   if (event.type === "completed") return null;
   return event.type === "lost" ? unknownOutcome(event.reason) : reasonOf(event);

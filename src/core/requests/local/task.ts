@@ -9,23 +9,23 @@ export type NodeReply = Extract<
   { type: "completed" | "decline" | "tell-index" | "answer-checkpoint" | "refuse-install" }
 >;
 
-/** No cell has this slot, so any use of the token throws. */
+/** The slot is out of range, so any use of this token throws. */
 const noToken: CancelToken = { slot: -1, key: 0 };
 
 /**
- * One request in progress, from its arrival to its last byte. These methods report its events. Each kind of request
- * overrides those that can happen to it.
+ * One request in flight, from its arrival to its last byte. Each method is an event in the request's life, and subclasses override those
+ * that can occur for them.
  */
 export abstract class Task {
   /** 0 until the request is admitted. */
   id = requestId(0);
-  /** Cancels the request in the worker threads. The request gets it when it is admitted. */
+  /** Cancels the request in the worker threads. Assigned on admission. */
   cancelToken = noToken;
   /** The client's connection, or null if there is none to watch. */
   readonly connection: ConnectionInfo | null;
-  /** Whether the request was already there at the last check of connections. */
+  /** Whether the request already existed at the last check for closed connections. */
   isOld = false;
-  /** The named database among whose requests it counts. */
+  /** The named database whose share of requests this one counts against. */
   readonly namedDatabase: string | undefined;
 
   constructor(connection: ConnectionInfo | null, namedDatabase?: string) {
@@ -33,7 +33,7 @@ export abstract class Task {
     this.namedDatabase = namedDatabase;
   }
 
-  /** The node has refused the request. Nothing happened. */
+  /** The node has refused the request, which had no effect. */
   abstract refused(reason: RefusalReason): void;
   /** The client has disconnected, or the node no longer waits. */
   abstract cancel(): void;
@@ -44,13 +44,13 @@ export abstract class Task {
   get isAbandoned(): boolean {
     return this.connection?.isClosed() === true;
   }
-  /** Returns for how long the client has not read waiting data. */
+  /** Returns how long response data has been waiting for the client to read it. */
   idleMs(_nowMs: number): number {
     return 0;
   }
-  /** Time has passed. Ends a request that has waited longer than its client wants. */
+  /** Called periodically, to enforce the request's timeout. */
   checkTime(_nowMs: number): void {}
-  /** The node allows the read. `strongIndex` is the entry of a strong read, or 0. */
+  /** The read may start. `strongIndex` is the index of a strong read's no-op entry, or 0. */
   read(strongIndex: LogIndex): void {
     assert(false, `request ${this.id} reads nothing at ${strongIndex}`);
   }
@@ -58,11 +58,11 @@ export abstract class Task {
   result(result: ThreadResult): void {
     assert(false, `request ${this.id} has no ${result.type} result`);
   }
-  /** Its group or install is in the log, but may be removed by another leader. */
+  /** The write was logged, but a new leader may or may not commit it. */
   outcomeUnknown(reason: LossReason): void {
     assert(false, `request ${this.id} is in no group: ${reason}`);
   }
-  /** Its image, its settings or its direct write are committed. */
+  /** The request's database install, settings change or direct write is committed. */
   installed(): void {
     this.answered({ type: "completed", request: this.id });
   }

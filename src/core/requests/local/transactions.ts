@@ -15,12 +15,12 @@ import type { StatementWork } from "./request-routing.ts";
 import { internalOptions, mayArriveAgain, ownCaller, summaryOfWork } from "./request-routing.ts";
 import type { IndexEnd } from "./task-ends.ts";
 
-/** Errors that are remembered for clients whose transaction the server has ended. */
+/** Maximum number of errors remembered for clients whose transaction the server aborted. */
 const endedMax = 1_000;
 const idBytes = 16;
-/** Longest time for the transaction that may write, once this node has to stop or another one shall lead. */
+/** Grace period for the transaction that holds the write lock, before a shutdown or a leadership transfer. */
 const writerMsMax = 5_000;
-/** Further time for all other transactions. */
+/** Additional grace period for all other transactions. */
 const othersMsMax = 500;
 
 const tooMany = failure("too many transactions are open", "TRANSACTION_BUSY");
@@ -37,11 +37,11 @@ const elsewhere = failure(
 );
 const unknownOutcome = failure("nobody knows whether this transaction was committed", "OUTCOME_UNKNOWN");
 
-/** Returns the key that the log keeps with the transaction's entry. A request may have several, one after the other. */
+/** Returns the idempotency key logged with a transaction's entry. A request that commits several times uses consecutive keys. */
 const keyOf = (id: string, place = 0): bigint =>
   BigInt.asUintN(64, BigInt(`0x${id.slice(0, 16)}`) + BigInt(place)) || 1n;
 
-/** Returns a text that is equal for requests that reach the same databases. */
+/** Returns a string that is equal for requests that can access the same databases. */
 const reachOf = ({ requestOptions: { options } }: StatementWork): string =>
   options.database === undefined ? "" : `${options.database}${options.isConfined === true ? "" : "+"}`;
 
@@ -60,31 +60,31 @@ function endOf(error: HranaError | null, hasCommitted: boolean) {
   return error.code === "TRANSACTION_TIMEOUT" || error.code === "STREAM_EXPIRED" ? "timed_out" : "broken_off";
 }
 
-/** A client's stream. Each of its transactions has another ID, by which batons and the log name it. */
+/** A client's stream. Each transaction on it gets a new ID, which identifies it in batons and in the log. */
 interface OpenStream {
   readonly transaction: OpenTransaction;
-  /** The stream ends with this term. A COMMIT that the engine has goes on. */
+  /** The stream ends with this term, but a COMMIT already in the engine continues. */
   readonly term: Term;
-  /** Null: the first database. */
+  /** Null for the default database. */
   readonly database: string | null;
   /** See `reachOf`. */
   readonly reach: string;
   id: string;
-  /** Address from which its last request has come: a client's, or that of the node that has forwarded it. */
+  /** Address that the last request came from: the client's, or the forwarding node's. */
   origin: string;
-  /** ID of the stream after a COMMIT, if another transaction is open then, or temporary objects are left. */
+  /** The ID to use after a COMMIT, if a new transaction is open or temporary objects remain. */
   nextId: string;
-  /** Number of entries of this transaction, or of statements outside of one. */
+  /** Number of commits under the current ID, including autocommitted statements. */
   commits: number;
-  /** True while the metrics have a transaction of it that has not ended. */
+  /** True while the metrics count a transaction of this stream as begun but not ended. */
   isCounted: boolean;
-  /** True while the request that has begun this transaction is under way. */
+  /** True while the request that began this transaction is in flight. */
   isNew: boolean;
-  /** True once requests of rqlite's API have used it. It ends with its transaction then. */
+  /** True once rqlite-style requests have used the stream, which then ends with its transaction. */
   isOfOwnApi: boolean;
 }
 
-/** Open transactions of clients, and their temporary objects, which this node has while it leads. */
+/** The clients' open transactions and temporary objects. They exist only on the leader, and end with its term. */
 export class Transactions {
   readonly #host: RequestContext;
   readonly #operations: TransactionOperations;
@@ -93,9 +93,9 @@ export class Transactions {
   readonly #open = new Map<string, OpenStream>();
   readonly #answers = new RepeatedAnswers();
   readonly #ended = new Map<string, HranaError>();
-  /** The term in which this node has last led, and the end of its log when it began to. */
+  /** The term in which this node last led, and its last log index when it took office. */
   #led: { readonly term: Term; readonly since: LogIndex } | null = null;
-  /** Stops and handovers of leadership that are under way. No transaction begins until they are over. */
+  /** Shutdowns and leadership transfers in progress. No transaction begins until they finish. */
   readonly #drains = new Set<Promise<unknown>>();
   /** Callbacks that wait until no transaction is open. */
   readonly #whenQuiet = new Set<() => void>();
@@ -113,7 +113,7 @@ export class Transactions {
     host.cluster.watch(() => {
       const { role, term } = host.cluster;
       if (role !== "leader") {
-        // The next leader may answer otherwise.
+        // The next leader may reply differently, so the cached replies are stale.
         this.#answers.clear();
         this.#rollBackAll();
       } else if (this.#led?.term !== term) this.#led = { term, since: host.node.lastIndex };
@@ -125,7 +125,7 @@ export class Transactions {
       transaction.abort(transaction.isResting ? objectsLost : leaderChanged);
   }
 
-  /** Rolls back the transactions that outlast a `drain`, because this node stops. */
+  /** For shutdown: drains the transactions, and rolls back those still open afterwards. */
   end(limitMs?: number): Promise<void> {
     return this.drain(() => this.#rollBackAll(), limitMs);
   }
@@ -136,8 +136,8 @@ export class Transactions {
   }
 
   /**
-   * Gives the open transactions time to end, and then calls `action`. Those that may write get `limitMs`. New transactions wait
-   * until the action has settled, and then begin on the node that leads.
+   * Gives the open transactions a grace period, `limitMs` for lock holders, then calls `action`. New transactions wait until the action has
+   * settled, and then begin on whichever node leads.
    */
   drain<T>(action: () => T | Promise<T>, limitMs = writerMsMax): Promise<T> {
     const drained = Promise.resolve(this.#isQuiet ? action() : this.#ending(limitMs).then(action));
@@ -160,7 +160,7 @@ export class Transactions {
     if (isInTime && !this.#isQuiet) await this.#waitFor(othersMsMax, forOthers);
   }
 
-  /** Returns whether an event has come within `limitMs`. `subscribe` returns the function that unsubscribes. */
+  /** Returns whether the event occurred within `limitMs`. `subscribe` returns a function that unsubscribes. */
   #waitFor(limitMs: number, subscribe: (done: () => void) => () => void): Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const cleanUps = [this.#ports.timers.after(limitMs, () => resolve(false)), subscribe(() => resolve(true))];
@@ -169,13 +169,13 @@ export class Transactions {
     });
   }
 
-  /** Rolls back the transactions that lock a name which their database has lost, so that its next database need not wait. */
+  /** Rolls back the transactions that lock a dropped or renamed database, so that they don't block the next one with that name. */
   vacated(name: string): void {
     const error = failure(`transaction rolled back: database ${name} was dropped or renamed`, "SQLITE_BUSY");
     for (const { transaction } of [...this.#open.values()]) if (transaction.locks(name)) transaction.abort(error);
   }
 
-  /** Handles the end of a member's process. See `NetworkEvents`. */
+  /** Called when a member's process has died. See `NetworkEvents`. */
   memberStopped(id: NodeId): void {
     const address = memberOf(this.#host.cluster.configuration, id)?.address;
     for (const { transaction, origin } of this.#open.values()) if (origin === address) transaction.clientNodeLost();
@@ -187,7 +187,7 @@ export class Transactions {
     return member !== undefined && node.raftStatus.peers.some(({ id, isSilent }) => id === member.id && isSilent);
   }
 
-  /** Runs a request on a stream with a state, or one that may give it such a state. */
+  /** Runs a request that continues a session, or may start one. */
   run(work: StatementWork, summary: RequestSummary, caller: Caller): LocalReply | Promise<LocalReply> {
     const { baton } = summary;
     return andThen(this.#operations.userOf(caller), (user) =>
@@ -209,7 +209,7 @@ export class Transactions {
         database,
         commit: async (body) => {
           const error = await this.#commit(keyOf(stream.id, stream.commits), stream, body);
-          // After any other error the log has no entry with this key. It is used again, so the first entry has the first key.
+          // After a definite error no entry has this key. Reuse it, so that the first entry always has the first key.
           if (error === null || error.code === unknownOutcome.code) stream.commits++;
           return error;
         },
@@ -232,7 +232,7 @@ export class Transactions {
     const stream: OpenStream = { transaction, ...place, id, origin, nextId: id, ...counts, isOfOwnApi: false };
     this.#open.set(id, stream);
     this.#host.metrics.transactions.open++;
-    // A request that has moved here leaves a transaction open, although its words do not show it.
+    // A request that was rerun here leaves a transaction open even though its keywords don't show it.
     this.#count(stream, summary.leavesOpen ?? (summary.isTemporary ? null : "deferred"));
     const mustWait = work.endpoint !== "query" && summary.needsLock;
     const locked = mustWait ? await transaction.acquireLock() : null;
@@ -248,19 +248,19 @@ export class Transactions {
     if (transaction.error === leaderChanged) return this.#postponed();
     if (!transaction.open()) transaction.abort(leaderChanged);
     const reply = await this.#run(stream, work, caller, mayArriveAgain(work, summary));
-    // The client may have left during the wait for the lock. Then it has no baton to continue the transaction.
+    // A client that disconnected while waiting for the lock never gets the baton, so nobody could continue the transaction.
     if (caller.isClosed(true)) transaction.abort(expired);
     const isUndone = transaction.error === leaderChanged && !leadsIn(this.#host, term) && summary.commits === "never";
     return isUndone && !summary.isPartial ? this.#postponed() : reply;
   }
 
-  /** Answers a request that would begin a transaction and has had no effect, so that its node sends it to the leader again. */
+  /** Waits for the drains, then refuses a first request that had no effect, so that its node retries it on the current leader. */
   async #postponed(): Promise<NotLeader> {
     await Promise.allSettled(this.#drains);
     return notBegun;
   }
 
-  /** Returns whether a named database may have another stream. Each counts twice, so it leaves two thirds to the others. */
+  /** Returns whether a named database may open another stream. Its streams count double, so it can take a third of the slots. */
   #hasRoomFor(database: string): boolean {
     let own = 0;
     for (const stream of this.#open.values()) if (stream.database === database) own++;
@@ -274,7 +274,7 @@ export class Transactions {
     if (answer !== null && answer !== "too long") return answer;
     const [, id = "", number] = baton.split(".");
     const stream = this.#open.get(id);
-    // In a later term, another leader may have told the client that its transaction is lost.
+    // If the term has changed, another leader may already have told the client that the transaction is lost.
     if (stream === undefined || !leadsIn(this.#host, stream.term)) {
       const error = this.#ended.get(id);
       return error === undefined ? this.#findOutcome(baton, work, caller) : failedReply(error);
@@ -290,12 +290,12 @@ export class Transactions {
     stream.isNew = transaction.isResting;
     const reply = transaction.isResting ? this.#wake(stream, work, caller) : this.#run(stream, work, caller);
     this.#answers.keep(baton, sender, work.body, reply);
-    // It may have ended before its first step.
+    // The transaction may have ended before its first step.
     if (!this.#open.has(stream.id)) this.#answers.end(baton);
     return copyOf(await reply);
   }
 
-  /** Runs a request of a stream that has no transaction. It sees everything that was committed before. */
+  /** Runs a request on a resting stream, after a ReadIndex so that it sees all earlier commits. */
   async #wake(stream: OpenStream, work: StatementWork, caller: ConnectionInfo): Promise<LocalReply> {
     const { transaction } = stream;
     transaction.wake();
@@ -318,9 +318,9 @@ export class Transactions {
     return transaction.run(work, offered, caller, commitsOnce);
   }
 
-  /** Gives the next transaction of a stream another ID, because the log may have an entry of this one. */
+  /** Gives the stream's next transaction a new ID, because the log may have an entry under the current one. */
   #left(stream: OpenStream, next: TransactionMode | null): void {
-    // A transaction that one request begins and ends is not counted.
+    // A transaction that begins and ends within one request is not counted.
     if (next === null || !stream.isNew) {
       this.#countEnd(stream, null);
       this.#count(stream, next);
@@ -346,8 +346,8 @@ export class Transactions {
   }
 
   /**
-   * Answers a request on a transaction that this node does not have. A former leader may have committed it: then its key
-   * is in the log. If not, it never will be, because this node has committed an entry of its own term.
+   * Finds the outcome of a transaction that this node doesn't have. If a former leader committed it, its key is in the log. Otherwise it
+   * can never commit, because this node has committed an entry in its own term.
    */
   async #findOutcome(baton: string, work: StatementWork, caller: ConnectionInfo): Promise<LocalReply> {
     const [, id = "", , since] = baton.split(".");
@@ -361,7 +361,7 @@ export class Transactions {
       const lost = isEarlier ? failure(lostStream(baton), expired.code) : expired;
       return failedReply(recent.covers(logIndex(Number(since))) ? lost : unknownOutcome);
     }
-    // An entry that has left this log may still be in that of the next leader.
+    // An entry truncated from this log may survive in the next leader's.
     if (!(await recent.isCommitted(known))) return failedReply(unknownOutcome);
     if (isResting(baton)) return failedReply(partlyLost);
     const body = work.format === "pipeline" ? committedResponse(work.body) : null;
@@ -379,7 +379,7 @@ export class Transactions {
     const reply = await this.#operations.statements(work, ownCaller);
     if (reply.type === "json") return reply.failed ? JSON.parse(new TextDecoder().decode(reply.body)) : null;
     if (reply.type === "not-leader") return leaderChanged;
-    // A text is a refusal before the beginning.
+    // A `text` reply is a refusal before the commit started, so it is definite.
     const code = reply.type === "text" ? "TRANSACTION_BUSY" : "OUTCOME_UNKNOWN";
     return failure("message" in reply ? reply.message : "the node is not open", code);
   }
@@ -391,7 +391,7 @@ export class Transactions {
     this.#host.metrics.transactions.open--;
     this.#countEnd(stream, error);
     if (this.#whenQuiet.size > 0 && this.#isQuiet) for (const done of this.#whenQuiet) done();
-    // A client that asks again gets the outcome of a COMMIT from the log.
+    // If a COMMIT may have happened, a client that retries gets the outcome from the log instead.
     if (error === null || error.code === unknownOutcome.code || stream.transaction.hasCommitted) return;
     this.#ended.set(id, error);
     const [oldest] = this.#ended.keys();

@@ -11,21 +11,21 @@ import { Task } from "./task.ts";
 
 /** The outcome of an upload. */
 export type UploadEnd =
-  /** `warning`: a text for the owner of the file, or null. */
+  /** `warning` is a message for the uploader, or null. */
   | { readonly type: "installed"; readonly warning: string | null }
-  /** The file is no sound database, and nothing has changed. */
+  /** The file is not a valid database. Nothing has changed. */
   | { readonly type: "unsound"; readonly reason: string }
   /** Nothing has changed. */
   | { readonly type: "refused"; readonly reason: RefusalReason }
-  /** A refusal that concerns named databases. Nothing has changed. */
+  /** An error about named databases. Nothing has changed. */
   | TextReply
   | { readonly type: "failed"; readonly reason: string };
 
-/** A checked database file that is not in the log yet. */
+/** A verified database file that is not in the log yet. */
 export interface HeldUpload {
   readonly type: "held";
   readonly image: CheckedImage;
-  /** Whether it has the tables of named databases. */
+  /** Whether the file contains named databases. */
   readonly hasDatabases: boolean;
   readonly warning: string | null;
   /** Replaces the database by the file, if this node leads. */
@@ -35,37 +35,37 @@ export interface HeldUpload {
 
 type BackgroundMessage = Extract<FromBackground, { type: "upload-credit" | "upload-checked" | "upload-refused" }>;
 
-/** Most chunks on their way to the background thread. */
+/** Backpressure: maximum number of chunks in flight to the background thread. */
 const windowChunks = 8;
 
-/** The upload of a database file. The background thread stores and checks it, and the log installs it. */
+/** The upload of a database file. The background thread stores and verifies it, and a log entry installs it. */
 export class UploadTask extends Task {
-  /** Null until the file is checked. */
+  /** Null until the file is verified. */
   held: HeldUpload | null = null;
   readonly #host: RequestContext;
   readonly #checkMsMax: () => number;
-  /** Resolves when the file is checked, or the upload has ended before. */
+  /** Resolves when the file is verified, or earlier if the upload fails. */
   readonly #checked = Promise.withResolvers<HeldUpload | UploadEnd>();
   readonly #ended = Promise.withResolvers<UploadEnd>();
   #credits = windowChunks;
   #credited: (() => void) | null = null;
   #step: "receiving" | "checking" | "held" | "installing" | "over" = "receiving";
 
-  /** `checkMsMax` is called when the file is complete, and returns the time limit of its check, or 0 for none. */
+  /** `checkMsMax` is called once the file is complete, and returns the timeout for verifying it, or 0 for none. */
   constructor(host: RequestContext, connection: ConnectionInfo, checkMsMax: () => number) {
     super(connection);
     this.#checkMsMax = checkMsMax;
     this.#host = host;
   }
 
-  /** Receives and checks a file. */
+  /** Receives and verifies a file. */
   run(body: ReadableStream<Uint8Array>): Promise<HeldUpload | UploadEnd> {
     if (this.#host.admit(this)) void this.#passOn(body);
     else this.refused("full");
     return this.#checked.promise;
   }
 
-  /** Resolves when the whole body has been passed on or the rest is not needed. */
+  /** Streams the body to the background thread, until it ends or the upload is cancelled. */
   async #passOn(body: ReadableStream<Uint8Array>): Promise<void> {
     this.#host.toBackground({ type: "upload-begin", id: this.id });
     const reader = body.getReader();
@@ -90,7 +90,7 @@ export class UploadTask extends Task {
 
   /** Resolves when the next chunk may be sent. */
   #send(value: Uint8Array): Promise<void> | undefined {
-    // A view would transfer the whole buffer behind it.
+    // Copy, because transferring a view would transfer its whole underlying buffer.
     const bytes = value.slice();
     freeBytes(value);
     this.#host.toBackground({ type: "upload-chunk", id: this.id, bytes }, [bytes.buffer]);
@@ -101,7 +101,6 @@ export class UploadTask extends Task {
     });
   }
 
-  /** Handles a message of the background thread. */
   receive(message: BackgroundMessage): void {
     switch (message.type) {
       case "upload-credit":
@@ -122,14 +121,14 @@ export class UploadTask extends Task {
     }
   }
 
-  /** Passes the checked file on to the log, unless the upload has ended. */
+  /** Submits the verified file to the log, unless the upload has already ended. */
   async #install(): Promise<UploadEnd> {
     if (this.#step === "held") {
       this.#step = "installing";
       this.#host.dispatch({ type: "install", request: this.id });
     }
     const end = await this.#ended.promise;
-    // A checkpoint makes the image `db.sqlite`. The client does not wait for it.
+    // A checkpoint turns the image into `db.sqlite`. The client does not wait for that.
     if (end.type === "installed") this.#host.dispatch({ type: "checkpoint", request: null });
     return end;
   }

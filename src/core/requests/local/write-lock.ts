@@ -2,7 +2,7 @@ import { LockQueue } from "./lock-queue.ts";
 import { WriteTurn } from "./write-turn.ts";
 import type { WriterShares } from "./writer-shares.ts";
 
-/** Takes a place in one line, and calls `reached` at its front. */
+/** Joins one lock queue, and calls `reached` when the lock is granted. */
 type Queue = (lockQueue: LockQueue, reached: () => void) => WriteTurn;
 
 const asTransaction: Queue = (lockQueue, reached) => lockQueue.acquire(reached);
@@ -10,15 +10,15 @@ const asNextTransaction: Queue = (lockQueue, reached) => lockQueue.acquire(reach
 const noNames: readonly string[] = [];
 
 /**
- * The write locks of all databases. A transaction in a named database holds up only writes to that one. A transaction in
- * the first database holds up all writes, because they take pages from the same file. Methods without names mean the first one.
+ * The write locks of all databases. A transaction in a named database blocks only writes to that database. One in the default database
+ * blocks all writes, because they all allocate pages from the same file. An empty `names` means the default database.
  */
 export class WriteLock {
   readonly #first = new LockQueue();
-  /** Only lines that are in use. */
+  /** Idle queues are removed. */
   readonly #named = new Map<string, LockQueue>();
 
-  /** Whether any transaction may write. */
+  /** Whether a transaction holds any of the locks. */
   get isTaken(): boolean {
     return this.#first.isTaken || [...this.#named.values()].some((lockQueue) => lockQueue.isTaken);
   }
@@ -35,29 +35,29 @@ export class WriteLock {
       : names.some((name) => this.#named.get(name)?.preempts(shares.holdsBackWrite(name)) === true);
   }
 
-  /** Calls `begin` when an ordinary write to these databases may begin, which may be at once. `isPatient`: see `WriteTurn`. */
+  /** Takes shared locks on these databases for an ordinary write. May call `begin` synchronously. See `WriteTurn` for `isPatient`. */
   enter(begin: (turn: WriteTurn) => void, names = noNames, isPatient = false): WriteTurn {
     if (names.length === 0) return this.#first.enter(begin, isPatient);
     return this.#pass([...names.toSorted(), null], (lockQueue, reached) => lockQueue.enter(reached, isPatient), begin);
   }
 
-  /** Resolves when such a write may begin. */
+  /** Like `enter`, as a promise. */
   turn(names = noNames): Promise<WriteTurn> {
     return new Promise((begin) => this.enter(begin, names));
   }
 
-  /** Calls `granted` once these databases have no other write in progress. The locks are taken until the turn leaves. */
+  /** Takes exclusive locks on these databases, from `granted` until the turn's `leave`. */
   acquire(granted: () => void, names = noNames): WriteTurn {
     return names.length === 0 ? this.#first.acquire(granted) : this.#pass(names.toSorted(), asTransaction, granted);
   }
 
-  /** Does the same for all locks that are taken, before all other transactions. The first database comes last: a COMMIT needs it. */
+  /** Acquires all locks now held, ahead of waiting transactions. The default database's comes last, because a holder's COMMIT needs it. */
   acquireTaken(granted: () => void): WriteTurn {
     const taken = [...this.#named].filter(([, lockQueue]) => lockQueue.isTaken).map(([name]) => name);
     return this.#pass([...taken.sort(), null], asNextTransaction, granted);
   }
 
-  /** Passes the lines of these databases in order, and keeps its place in each. Null stands for the first database. */
+  /** Takes the locks one after another, holding each while it waits for the next. Null stands for the default database. */
   #pass(names: readonly (string | null)[], queue: Queue, passed: (turn: WriteTurn) => void): WriteTurn {
     const leaves: (() => void)[] = [];
     const turn = new WriteTurn(passed, () => {
@@ -73,7 +73,7 @@ export class WriteLock {
         own.leave();
         if (name !== null && lockQueue.isIdle && this.#named.get(name) === lockQueue) this.#named.delete(name);
       };
-      // A write may end as soon as it begins.
+      // The write may have finished synchronously.
       if (turn.hasLeft) leave();
       else leaves.push(leave);
     };

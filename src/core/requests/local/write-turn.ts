@@ -1,4 +1,4 @@
-/** The place of a write or a transaction in a line. */
+/** A write's or transaction's position in a queue, from waiting through running until it leaves. */
 export class WriteTurn {
   /** True for a write that waits for a long transaction instead of preempting it. */
   isPatient = false;
@@ -6,7 +6,7 @@ export class WriteTurn {
   readonly #begin: (turn: WriteTurn) => void;
   readonly #left: (turn: WriteTurn, hasBegun: boolean) => void;
 
-  /** `begin` tells the owner that its turn has come. `left` tells the line that the turn is over. */
+  /** `begin` notifies the owner that its turn has come, and `left` notifies the queue that the turn is over. */
   constructor(begin: (turn: WriteTurn) => void, left: (turn: WriteTurn, hasBegun: boolean) => void) {
     this.#begin = begin;
     this.#left = left;
@@ -20,14 +20,14 @@ export class WriteTurn {
     return this.#state === "left";
   }
 
-  /** Lets the owner begin, unless it has left. Only the line calls this. */
+  /** Starts the owner, unless it has left. Only the queue calls this. */
   start(): void {
     if (this.#state !== "waiting") return;
     this.#state = "running";
     this.#begin(this);
   }
 
-  /** Called when the owner has ended, or waits no more. Later calls do nothing. */
+  /** Called by the owner when it has finished or stops waiting. Idempotent. */
   leave(): void {
     const state = this.#state;
     this.#state = "left";

@@ -2,52 +2,52 @@ import type { Clock, Timers } from "../../ports/mod.ts";
 import type { WriterUse } from "../../storage/work/mod.ts";
 import { WriteTurn } from "./write-turn.ts";
 
-/** Most databases that count as writing. Those without a `writerShare` get equal parts of the time. */
+/** Maximum number of databases counted as active writers. Those without a `writerShare` get equal shares of the time. */
 const writersMax = 10;
-/** Time after a write during which its database counts as one that writes. */
+/** A database counts as an active writer for this long after a write. */
 const activeMs = 1_000;
-/** Work that one database may have waiting for the writer. While others write, it gets its share of `shared`. One request may always go. */
+/** Estimated work that one database may have at the writer: its share of `shared` under contention. One request is always allowed. */
 const sliceMs = { shared: 4, alone: 20 } as const;
-/** Time of a request outside of the writer, mostly for HTTP. It is five times that of a short insert. */
+/** Time that a request costs outside the writer, mostly in HTTP. About five times as much as a small insert. */
 const overheadMs = 0.05;
-/** Assumed time of a request until one was measured. */
+/** Assumed cost of a request until one has been measured. */
 const costMsDefault = 0.1;
-/** Shortest rest, because timers are no finer. Shorter ones add up. */
+/** Shortest throttling pause, given the resolution of timers. Shorter debts accumulate. */
 const restMsMin = 2;
 const restMsMax = 60_000;
-/** Idle accounts are removed when there are so many, or twice as many as after the last removal. */
+/** Idle accounts are pruned at this count, or at twice the count left by the last pruning. */
 const accountsKept = 1_024;
 
 interface Account {
   /** Oldest first. */
   readonly waiting: Set<WriteTurn>;
   running: number;
-  /** Expected time of the next request. */
+  /** Estimated cost of the next request. */
   costMs: number;
-  /** Its `writerShare` at its last write. */
+  /** The database's `writerShare` as of its last write. */
   share: number | undefined;
-  /** Monotonic time from which it has used no more than its share. */
+  /** Monotonic time at which the database is back within its share. */
   dueMs: number;
-  /** True while a timer or a running loop will let the waiting writes go. */
+  /** True while a pending timer or a running loop is responsible for releasing the waiting writes. */
   isHeld: boolean;
 }
 
 /**
- * Shares the writer's time between named databases. A busy database gets it in slices, and rests in proportion to the time that it
- * has used. So its own writes wait, and those of others don't. The first database is never held back.
+ * Fair scheduling of the writer's time among named databases. A busy database runs in time slices and is then throttled in proportion to
+ * the time it used, so that its own writes wait and other tenants' don't. The default database is never throttled.
  */
 export class WriterShares {
   readonly #ports: { readonly clock: Clock; readonly timers: Timers };
   readonly #accounts = new Map<string, Account>();
   #accountsMax = accountsKept;
-  /** The databases of the latest writes and their times, oldest first. Undefined stands for the first database. */
+  /** The most recent writers with the time of their last write, oldest first. Undefined stands for the default database. */
   readonly #writers = new Map<string | undefined, number>();
 
   constructor(ports: { readonly clock: Clock; readonly timers: Timers }) {
     this.#ports = ports;
   }
 
-  /** Calls `begin` when a write may go on, perhaps at once. */
+  /** Calls `begin`, perhaps synchronously, when the write may proceed. */
   enter(name: string, begin: (turn: WriteTurn) => void): WriteTurn {
     const account = this.#accountOf(name);
     this.note(name);
@@ -62,12 +62,12 @@ export class WriterShares {
     return turn;
   }
 
-  /** Returns whether a write that is not patient waits here. It may be behind patient ones, which wait for a transaction. */
+  /** Returns whether a preempting write waits here, where it may be stuck behind patient ones that wait for a transaction. */
   holdsBackWrite(name: string): boolean {
     return [...(this.#accounts.get(name)?.waiting ?? [])].some(({ isPatient }) => !isPatient);
   }
 
-  /** Takes the writer's report of a group. Comes before the group's writes leave. */
+  /** Charges the time that a group used. Must be called before the group's writes leave their turns. */
   used(uses: readonly WriterUse[]): void {
     const nowMs = this.#ports.clock.monotonicMs();
     for (const { name, ms, requests, share } of uses) {
@@ -78,19 +78,19 @@ export class WriterShares {
       const writers = this.#countWriters(name, nowMs);
       if (writers === 1) continue;
       const dueMs = Math.max(account.dueMs, nowMs - usedMs) + usedMs / (share ?? 1 / writers);
-      // Without a limit of its own, one long write such as a migration does not lock a database out for many times as long.
+      // Without an explicit share, cap the pause, so that one long write such as a migration isn't penalized many times over.
       const restMs = share === undefined ? Math.max(usedMs, activeMs) : restMsMax;
       account.dueMs = Math.min(dueMs, nowMs + Math.min(restMs, restMsMax));
     }
   }
 
-  /** Called when a database has lost its name, so that the next one with that name does not rest for it. */
+  /** Resets the account of a dropped or renamed database, so that the next one with that name doesn't inherit its debt. */
   forget(name: string): void {
     const account = this.#accounts.get(name);
     if (account !== undefined) Object.assign(account, { costMs: costMsDefault, share: undefined, dueMs: 0 });
   }
 
-  /** Notes a write that is never held back. Undefined stands for the first database. */
+  /** Records a database as an active writer. Undefined stands for the default database. */
   note(name: string | undefined): void {
     if (this.#accounts.size === 0) return;
     const writers = this.#writers;
@@ -98,7 +98,7 @@ export class WriterShares {
     writers.set(name, this.#ports.clock.monotonicMs());
   }
 
-  /** Returns the number of databases that write, this one included. */
+  /** Returns the number of active writers, including this database. */
   #countWriters(name: string, nowMs: number): number {
     let writers = 1;
     for (const [other, wroteMs] of this.#writers) if (other !== name && nowMs - wroteMs < activeMs) writers++;
@@ -118,7 +118,7 @@ export class WriterShares {
       });
       return;
     }
-    // Writes that are refused at once leave within this loop. The flag keeps them from nesting it.
+    // A write that is refused synchronously calls back into this method. The flag prevents that recursion.
     account.isHeld = true;
     const ownMs = writers > 1 ? sliceMs.shared * (account.share ?? 1 / writers) : sliceMs.alone;
     for (const turn of account.waiting) {
