@@ -6,7 +6,7 @@ import type { RowPosition } from "../storage/rows/mod.ts";
 import type { WatchedResults } from "../storage/work/mod.ts";
 import type { PlainObject } from "./plain-value.ts";
 
-/** The database after one entry of the log: the same on every node. */
+/** The database as of one log entry, which is identical on every node. */
 export interface DatabaseVersion {
   /** The last entry that the database contains. */
   readonly index: LogIndex;
@@ -16,41 +16,41 @@ export interface DatabaseVersion {
   readonly checksum: bigint;
 }
 
-/** A committed entry that changed the database. It has no pages: read those from `Snapshots`. */
+/** A committed entry that changed the database. It carries no page contents; read those from `Snapshots`. */
 export interface CommittedEntry extends DatabaseVersion {
   readonly term: Term;
   /** Unix time at the leader. Null if the entry replaced the whole database. */
   readonly timeMs: number | null;
-  /** Numbers of the changed pages, ascending; not to be modified. "all": the entry replaced the whole database. */
+  /** Numbers of the changed pages, ascending; do not modify. "all" if the entry replaced the whole database. */
   readonly pages: Uint32Array | "all";
 }
 
-/** Receiver of committed entries. The calls never overlap. */
+/** A subscriber to committed entries. Calls never overlap. */
 export interface LogFollower {
-  /** Takes the next entry. The one after it follows when the promise resolves. An error is logged and ends the subscription. */
+  /** Handles the next entry. The following one is delivered once the promise resolves. An error is logged and ends the subscription. */
   committed(entry: CommittedEntry): void | Promise<void>;
   /**
-   * Ends the subscription because entries are missing: the follower was too slow, or this node received a snapshot from
-   * another one. Begin again with a snapshot.
+   * Ends the subscription because of a gap: the subscriber was too slow, or this node installed a snapshot from a peer. Start again from a
+   * snapshot.
    */
   compacted(): void;
 }
 
-/** A follower's place in the log. */
+/** A subscriber's position in the log. */
 export interface LogSubscription {
-  /** The follower has taken everything up to this entry. `follow` goes on from here. */
+  /** Everything through this entry has been delivered. Pass it to `follow` to resume. */
   readonly index: LogIndex;
-  /** Ends the subscription: no further call of the follower begins. */
+  /** Ends the subscription. No new callback starts afterwards. */
   unsubscribe(): void;
 }
 
-/** The log of this node as far as it is committed. A follower never holds back the log or a checkpoint. */
+/** The committed part of this node's log. A subscriber never holds back compaction or a checkpoint. */
 export interface CommittedLog {
-  /** The oldest database from which the log can be followed, by its index. */
+  /** The oldest version from which the log can be followed. */
   readonly start: DatabaseVersion;
   /**
-   * Sends every committed entry after `index` that changes the database, in order and without gaps. A transaction is one
-   * entry, however big. `index` may lie ahead of this node. "compacted": the log begins later, so begin with a snapshot.
+   * Delivers every committed entry after `index` that changes the database, in order and without gaps. A transaction of any size is one
+   * entry. `index` may be ahead of this node. Returns "compacted" if the log starts later; begin with a snapshot then.
    */
   follow(index: LogIndex, follower: LogFollower): LogSubscription | "compacted";
 }
@@ -58,15 +58,15 @@ export interface CommittedLog {
 /** Read access to the whole database at one index. */
 export interface Snapshots {
   /**
-   * Opens the newest committed database. Null if too many snapshots are open, or the node stops. An open snapshot delays
-   * checkpoints, so release it soon. Unused for 30 seconds, it is released.
+   * Opens a snapshot of the latest commit, or returns null if too many are open or the node is stopping. An open snapshot delays
+   * checkpoints, so release it soon. It is released automatically after 30 seconds without use.
    */
   open(): Snapshot | null;
 }
 
 /** The database at one index. `CommittedLog.follow(index, …)` sends what changed after it. */
 export interface Snapshot extends DatabaseVersion {
-  /** Reads pages by their numbers, from 1 on, and returns them one after another. Null if the snapshot was released. */
+  /** Returns the concatenated pages with these 1-based numbers, or null if the snapshot was released. */
   read(pgnos: Uint32Array): Promise<Uint8Array<ArrayBuffer> | null>;
   release(): void;
 }
@@ -79,69 +79,60 @@ export interface RowPiece {
   readonly index: LogIndex;
   /** Unix time at the leader. */
   readonly timeMs: number;
-  /** Number of the first change in the entry, from 0. Rows and SQL records count alike. */
+  /** 0-based position of this piece's first change within the entry. Row changes and SQL records both count. */
   readonly firstRow: number;
   /** Whether the entry ends with this piece. */
   readonly isLast: boolean;
   /** Changes in the format of `storage/rows`, with the tables that they need. Not to be modified. */
   readonly changes: Uint8Array;
-  /** The place behind this piece. */
+  /** The position after this piece. */
   readonly next: RowPosition;
 }
 
 export type RowRead =
   | RowPiece
-  /** The whole database was replaced at `index`. The changes go on after it. */
+  /** The whole database was replaced at `index`. Changes continue after it. */
   | { readonly type: "loaded"; readonly index: LogIndex }
-  /**
-   * No node has what follows. Go on with `oldest`, the first entry that can be had, or behind `newest` with a new copy of
-   * the tables.
-   */
+  /** No node has the next changes. Continue at `oldest`, the first available entry, or copy the tables and continue after `newest`. */
   | { readonly type: "missing"; readonly oldest: LogIndex; readonly newest: LogIndex }
   /** Nothing has changed up to `index`, the newest committed entry here. */
   | { readonly type: "end"; readonly index: LogIndex };
 
 /** Row changes of all committed entries, from memory, from this node's archive, or from other members. */
 export interface RowChanges {
-  /**
-   * Reads what follows a place: the next entry with changes, or a part of it, of about 1 MiB at most. The piece may begin
-   * before `after.row`.
-   */
+  /** Reads the next entry with changes after a position, or up to about 1 MiB of it. The piece may begin before `after.row`. */
   read(after: RowPosition): Promise<RowRead>;
-  /** Calls `listener` whenever something was committed here. Returns the function that ends this. */
+  /** Calls `listener` after each commit on this node. Returns a function that unsubscribes. */
   onCommit(listener: () => void): () => void;
 }
 
 /** Runs queries and finds the pages on which their results depend. */
 export interface LiveReads {
-  /** Runs them on one snapshot. `options.dbTimeoutMs` limits each. A text is the reason why none could run. */
+  /** Runs the queries on one snapshot, each limited by `options.dbTimeoutMs`. A string result says why none could run. */
   run(queries: readonly string[], options: StatementOptions): Promise<WatchedResults | string>;
 }
 
-/** Source of the report of `/cluster`. */
+/** Provides the report for `/cluster`. */
 export interface ClusterReports {
   /** Asks all other members for their state. */
   refresh(): Promise<void>;
-  /** Returns the report with the members' last answers. */
+  /** Builds the report from the members' latest replies. */
   report(): PlainObject;
-  /** Calls `changed` after each event. Returns the function that ends this. */
+  /** Calls `changed` after each event. Returns a function that unsubscribes. */
   onEvent(changed: () => void): () => void;
 }
 
 export type { ClusterSettings, KeysOff, WebhookPosition };
 
-/** This node's view of the cluster's settings, and the way to change them. */
+/** Reads and changes the cluster settings. */
 export interface SettingsService {
   /** Newest committed settings on this node. */
   readonly current: ClusterSettings;
   /**
-   * Turns the recording of row changes on, or keeps it on for another hour. Returns once it is on here, with the entry
-   * after which changes can be had. A text is the reason why it can't be: a member's version, or no leader.
+   * Turns row capture on, or extends it by an hour. Resolves once it is on at this node, with the index after which changes are available.
+   * A string result is the reason for failure: a member that is too old, or no leader.
    */
   keepCapturing(): Promise<{ readonly since: LogIndex } | string>;
-  /**
-   * Saves the webhook's position; null removes it. Only the leader of `term` can. False: this node isn't that leader any
-   * more, or the write failed.
-   */
+  /** Saves the webhook's position, or removes it if null. Returns false if this node no longer leads `term` or the write failed. */
   saveWebhook(position: WebhookPosition | null, term: Term): Promise<boolean>;
 }

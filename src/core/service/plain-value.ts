@@ -1,4 +1,4 @@
-/** JSON value in a form that can be printed as Go does. */
+/** A JSON value that can be printed the way Go's encoder does. */
 export type PlainValue = null | boolean | number | bigint | string | readonly PlainValue[] | PlainObject | PlainStruct;
 /** Object whose members print sorted by name, bytewise. */
 export interface PlainObject {

@@ -12,8 +12,8 @@ import type { DirectWrite } from "../storage/writer/mod.ts";
 import type { PlainObject } from "./plain-value.ts";
 
 /**
- * Interface between protocols and the node, implemented by `server/answers/client-service`. Expected errors are values. A rejected
- * promise is a broken invariant: `HttpConfig.failed` receives it, and the client a 500.
+ * The interface between protocols and the node, implemented by `server/answers/client-service`. Expected errors are returned as values. A
+ * rejected promise means a broken invariant: it goes to `HttpConfig.failed`, and the client gets a 500.
  */
 export interface Service {
   /** Runs statements: execute, query, request, and the SQL text of a load. Forwards them to the leader if necessary. */
@@ -22,15 +22,15 @@ export interface Service {
   enqueue(call: QueueCall, caller: Caller): Promise<QueueReply>;
   /** Describes each statement without running it (`/db/sql`). Returns the JSON body. */
   analyse(call: AnalyseCall, caller: Caller): Promise<Reply>;
-  /** Sends the results of queries on this node's database now, and again whenever a commit has changed them. */
+  /** Streams the results of queries on this node's database: now, and whenever a commit changes them. */
   watch(call: WatchCall, caller: Caller): Promise<EventsReply>;
-  /** Sends every committed change of a row from now on, or from an earlier place on. */
+  /** Streams every committed row change, from now or from an earlier position. */
   changes(call: ChangesCall, caller: Caller): Promise<EventsReply>;
   /** Resolves when the first bytes of a backup are ready. Cancelling the stream stops the backup. */
   backup(call: BackupCall, caller: Caller): Promise<BackupReply>;
   /** Replaces the database through the log. The body begins with `SQLite format`, and errors if the client disconnects. */
   loadFile(call: LoadCall, body: ReadableStream<Uint8Array>, caller: Caller): Promise<LoadFileReply>;
-  /** Replaces the database of a cluster of one node (`/boot`). The body is as for `loadFile`. */
+  /** Replaces the database of a single-node cluster (`/boot`). The body is as for `loadFile`. */
   boot(body: ReadableStream<Uint8Array>, caller: Caller): Promise<BootReply>;
   remove(call: RemoveCall, caller: Caller): Promise<ActionReply>;
   stepdown(call: StepdownCall, caller: Caller): Promise<ActionReply>;
@@ -39,11 +39,11 @@ export interface Service {
   nodes(call: NodesCall): Promise<NodesReply>;
   /** Asks all members for their state. Returns the report of `/cluster`. */
   cluster(): Promise<ClusterReply>;
-  /** Sends that report each second, and after each event. */
+  /** Streams the `/cluster` report every second and after each event. */
   followCluster(call: EventsCall, caller: Caller): Promise<EventsReply>;
-  /** Returns the API URLs of the other members, as far as `cluster` on this node or on them has found them. */
+  /** Returns the other members' API URLs, as far as `cluster` calls on this node or on them have revealed them. */
   memberUrls(): readonly string[];
-  /** Returns whether the cluster records row changes now, so that another stream of them costs nothing. */
+  /** Returns whether the cluster already captures row changes, so that another change stream adds no cost to writes. */
   isRecordingChanges(): boolean;
   /** Returns whether the cluster has, or had, a named database. */
   usesDatabases(): boolean;
@@ -52,11 +52,11 @@ export interface Service {
   readiness(call: ReadinessCall): Promise<Readiness>;
   status(): Promise<StatusReply>;
   processVars(): ProcessVars;
-  /** Profiles the main thread for `seconds`. Returns a `.cpuprofile`. Null: another profile is being made. */
+  /** Profiles the main thread for `seconds` and returns a `.cpuprofile`, or null if another profile is running. */
   cpuProfile(seconds: number): Promise<string | null>;
   /** Returns the main thread's heap as a `.heapsnapshot`. */
   heapProfile(): Promise<ReadableStream<Uint8Array>>;
-  /** Updates the metrics that are measured rarely. Call before reading metrics. */
+  /** Refreshes the metrics that are only sampled on demand. Call before reading metrics. */
   measure(): Promise<void>;
 }
 
@@ -65,7 +65,7 @@ export type ReadLevel = "none" | "weak" | "strong" | "auto" | "linearizable";
 
 /** Limits for forwarding a request to the leader. */
 export interface ForwardCall {
-  /** Zero and less expire at once. */
+  /** Zero or less expires immediately. */
   readonly timeoutMs: number;
   /** Returns `redirect` instead of forwarding. */
   readonly redirect: boolean;
@@ -75,7 +75,7 @@ export interface ForwardCall {
 export interface RequestOptions extends ForwardCall {
   readonly options: StatementOptions;
   readonly level: ReadLevel;
-  /** 0: off. Negative: always stale. */
+  /** Maximum staleness. 0 means unlimited, and a negative value treats all data as stale. */
   readonly freshnessMs: number;
   readonly freshnessStrict: boolean;
   readonly linearizableTimeoutMs: number;
@@ -97,7 +97,7 @@ export interface QueueCall extends DatabaseChoice {
   readonly wait: boolean;
   /** Accepts the write even if there is no leader. */
   readonly noleader: boolean;
-  /** Limit for `wait`. Zero and less expire at once. */
+  /** Timeout for `wait`. Zero or less expires immediately. */
   readonly timeoutMs: number;
 }
 
@@ -109,13 +109,13 @@ export interface AnalyseCall extends DatabaseChoice {
   readonly timings: boolean;
 }
 
-/** Common part of requests for events. */
+/** Common options of requests for event streams. */
 export interface EventsCall {
   /** Server-sent events, or one JSON object per line. */
   readonly format: "sse" | "ndjson";
   /** ID of the last event that the client received from an earlier stream. */
   readonly lastEventId: string | null;
-  /** Whether the caller may still read. Credentials can change meanwhile. */
+  /** Whether the caller is still authorized. Credentials can change during a stream. */
   isAllowed(): Promise<boolean>;
 }
 
@@ -123,25 +123,25 @@ export interface EventsCall {
 export interface WatchCall extends EventsCall {
   readonly queries: readonly string[];
   readonly options: StatementOptions;
-  /** False: no event has an ID, and none is a `position`. Row changes in the same stream tell the client its place. */
+  /** False omits event IDs and `position` events, when row changes in the same stream already tell the client its position. */
   readonly hasPositions: boolean;
-  /** Sends only the difference to the last result, if it is short. */
+  /** Sends only the difference from the previous result, if that is small. */
   readonly patch: boolean;
-  /** Shortest time between two runs. */
+  /** Minimum time between two runs. */
   readonly intervalMs: number;
-  /** Time after which the queries run without a commit, too. Null: never. */
+  /** Reruns the queries after this time even without a commit. Null means never. */
   readonly refreshMs: number | null;
 }
 
 /** Request to `/db/changes`. */
 export interface ChangesCall extends EventsCall, DatabaseChoice {
-  /** Index of the entry after which the changes begin, unless there is a `lastEventId`. Null: now. */
+  /** Changes start after this index, or now if null. `lastEventId` takes precedence. */
   readonly since: LogIndex | null;
-  /** Names of tables. Null: all but internal ones. */
+  /** Null means all tables except internal ones. */
   readonly tables: readonly string[] | null;
-  /** Leaves out the values of rows that have an ID. */
+  /** Omits the column values of rows that have a rowid. */
   readonly rowIdsOnly: boolean;
-  /** Writes values so that their types survive. */
+  /** Encodes values so that their SQLite types are preserved. */
   readonly exact: boolean;
 }
 
@@ -174,9 +174,9 @@ export interface StepdownCall extends ForwardCall {
   readonly wait: boolean;
 }
 
-/** Limits for requests to other nodes for their state. */
+/** Limits for probing other nodes. */
 export interface ProbeCall {
-  /** For each node. Zero and less expire at once. */
+  /** Per node. Zero or less expires immediately. */
   readonly timeoutMs: number;
   readonly retries: number;
 }
@@ -196,38 +196,38 @@ export interface ReadinessCall extends ProbeCall {
 /** Reason why a request was not carried out, common to several routes. */
 export type Refusal =
   | TextReply
-  /** Answer to `redirect`: the leader's API URL without a path (`http://host:port`). Null: it is unknown. */
+  /** Reply to a request with `redirect`: the leader's API URL without a path (`http://host:port`), or null if unknown. */
   | { readonly type: "redirect"; readonly leaderUrl: string | null }
   | { readonly type: "no-leader" }
   /** The node is starting, and its store is not open yet. */
   | { readonly type: "not-open" };
 
 /**
- * Answer to a request with statements, from the executor to the protocol. Between nodes it travels as a `StatementsValue`, the form
- * that earlier releases know. The protocol makes an HTTP answer of it.
+ * The reply to a statement request, which passes unchanged from the executor to the protocol that makes an HTTP response of it. Between
+ * nodes it travels as a `StatementsValue`, the form that earlier releases know.
  */
 export type Reply =
   | JsonReply
-  /** The same in chunks. If the body cannot be completed, the stream errors and the connection is closed. */
+  /** The same, streamed. If the body cannot be completed, the stream errors and the connection is closed. */
   | (Omit<JsonReply, "type" | "body"> & { readonly type: "stream"; readonly body: ReadableStream<Uint8Array> })
-  /** Failure of the whole request: a 200 with `{"results":[],"error":…}`. Nothing has happened, unless `code` says otherwise. */
+  /** The whole request failed: a 200 with `{"results":[],"error":…}`. It had no effect, unless `code` says otherwise. */
   | { readonly type: "error"; readonly message: string; readonly code?: "OUTCOME_UNKNOWN" | undefined }
   | Refusal;
 
 export type QueueReply =
-  /** `error`: of the write, if the request waited for it. */
+  /** `error` is the write's own error, if the request waited for it. */
   | { readonly type: "queued"; readonly sequenceNumber: bigint; readonly error: string | null }
   | { readonly type: "error"; readonly message: string }
   | Refusal;
 
-/** Events for a client, until it leaves or the node stops. */
+/** An event stream that lasts until the client disconnects or the node stops. */
 export type EventsReply = { readonly type: "stream"; readonly body: ReadableStream<Uint8Array> } | Refusal;
 
 export type BackupReply =
   | { readonly type: "stream"; readonly body: ReadableStream<Uint8Array>; readonly servedBy: string | null }
   | Refusal;
 export type ActionReply = { readonly type: "done"; readonly servedBy: string | null } | Refusal;
-/** `warning`: a text for the owner of the file, or null. */
+/** `warning` is a message for the uploader, or null. */
 export type LoadFileReply =
   | { readonly type: "done"; readonly servedBy: string | null; readonly warning: string | null }
   | Refusal;
@@ -258,7 +258,7 @@ export type Readiness =
   | { readonly type: "no-leader" }
   | { readonly type: "leader-not-contactable"; readonly reason: string }
   | { readonly type: "store-not-ready" }
-  /** This node leads, its disk is full, and no other node can take over. `isAlone`: there is no other member. */
+  /** This node leads, its disk is full, and no other node can take over. `isAlone` means that there is no other member. */
   | { readonly type: "disk-full"; readonly isAlone: boolean }
   /** The writer has been busy with one group of writes for `busyMs`. */
   | { readonly type: "writer-stalled"; readonly busyMs: number }

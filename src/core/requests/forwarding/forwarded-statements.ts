@@ -17,8 +17,8 @@ export interface StatementRunners {
 }
 
 /**
- * The means by which the leader recognises a repeated request. A write has a key. A request of an open transaction has its `baton`,
- * and is sent until there is an answer. Null: the request is a read, or is not repeated after a lost answer.
+ * How the leader recognizes a retry: a write by its idempotency key, and a request in an open transaction by its baton, so that it can be
+ * retried until a reply arrives. Null for reads, and for requests that are not retried after a lost reply.
  */
 type Recognition = ForwardedWrite | "baton" | null;
 
@@ -30,12 +30,12 @@ const counters = {
   request: { sent: "remote_requests", failed: "remote_requests_failed", retries: "num_client_request_retries" },
 } as const;
 
-/** Returns the call for a request. An older leader answers that it does not know the call, and runs nothing. */
+/** Chooses the RPC for a request. A leader too old to know that RPC rejects it without running anything. */
 function callNameOf(
   { format, requestOptions }: StatementCall,
   host: ForwardingHost,
 ): "statements" | "pipeline" | "databases" {
-  // Once all members know names, the usual calls carry them: short ones share frames.
+  // Once all members support named databases, the ordinary RPCs carry them, so that small calls can share frames.
   if (
     format === "databases" ||
     (requestOptions.options.database !== undefined && !host.store.settings.current.databases)
@@ -44,7 +44,7 @@ function callNameOf(
   return isHrana(format) || format === "transaction" ? "pipeline" : "statements";
 }
 
-/** One request's statements on their way to the leader, over all attempts. */
+/** A statement request that is being forwarded to the leader, across all its attempts. */
 export class ForwardedStatements implements LeaderOperation<Reply> {
   readonly #runners: StatementRunners;
   readonly #call: StatementCall;
@@ -52,7 +52,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
   readonly #recognition: Recognition;
   /** Number of attempts at other nodes. */
   #sentCount = 0;
-  /** True once a request of an open transaction has got no answer. */
+  /** True once an attempt has gone without a reply. */
   #isAnswerLost = false;
 
   constructor(runners: StatementRunners, call: StatementCall, caller: Caller, recognition: Recognition) {
@@ -67,7 +67,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     const write = this.#recognition;
     if (write === null || write === "baton")
       return this.#judged(localAttempt(await local.statements(this.#call, this.#caller)));
-    // The engine thread takes the body, and a later attempt may need it.
+    // Copy the body, because the engine thread takes ownership of it and a retry may need it.
     const work = await local.lonePragmas.follow({ ...this.#call, body: this.#call.body.slice() }, this.#caller);
     return write.localAttempt(await idempotentWrites.run(work, write.token(client.host.cluster.term), this.#caller));
   }
@@ -87,20 +87,20 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
       name: callNameOf(this.#call, client.host),
       args: { endpoint, format, requestOptions, write: write?.token(client.host.cluster.term) ?? null },
       authorization: this.#caller.authorization,
-      // The network copies short bodies.
+      // The transport copies small bodies itself.
       body: isShort(body) ? body : body.slice(),
-      // The next leader detects a write that has been carried out.
+      // The next leader deduplicates a write by its key.
       isRepeatable: write !== null || mapping.isRepeatable,
     };
     this.#countAttempt();
     client.send(leader, call, timeoutMs, signal, (result) => {
       if (write !== null) settle(write.remoteAttempt(result, mapping, leader));
-      // It may have been a COMMIT. The next attempt gets its outcome.
+      // The request may have been a COMMIT. The retry finds out its outcome.
       else settle(this.#judged(hasBaton && result.type === "unanswered" ? result : attemptOf(result, mapping, leader)));
     });
   }
 
-  /** Counts the final reply, and returns it. */
+  /** Updates the failure counter for the final reply, and returns the reply. */
   counted(reply: Reply): Reply {
     const hasFailed = this.#sentCount > 0 && reply.type !== "json" && reply.type !== "stream";
     if (hasFailed) this.#runners.client.host.metrics.proxy[counters[this.#call.endpoint].failed]++;
@@ -117,7 +117,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     }
   }
 
-  /** Turns a refusal after a lost answer into an unknown outcome. A write with a key does that itself. */
+  /** After a lost reply, turns a refusal into an unknown outcome. `ForwardedWrite` does the same for writes with a key. */
   #judged(attempt: Attempt<Reply>): Attempt<Reply> {
     this.#isAnswerLost ||= attempt.type === "unanswered";
     return this.#isAnswerLost ? afterLostAnswer(attempt) : attempt;

@@ -7,7 +7,7 @@ import type { IdempotentResult } from "../local/mod.ts";
 import { attemptOf, type ReplyMapping } from "./leader-replies.ts";
 import { type Attempt, notLeader } from "./leader-retry.ts";
 
-/** Makes keys for forwarded writes. They differ from those of all other processes. */
+/** Generates idempotency keys for forwarded writes: 32 random bits per process, and a 32-bit counter. */
 export class WriteKeys {
   readonly #process: bigint;
   #last = 0;
@@ -22,7 +22,7 @@ export class WriteKeys {
   }
 }
 
-/** A forwarded write over all its attempts. Its key makes sure that it is carried out once. */
+/** A forwarded write across all its attempts. Its idempotency key ensures that it is applied at most once. */
 export class ForwardedWrite {
   readonly #keys: WriteKeys;
   #key: bigint;
@@ -30,8 +30,8 @@ export class ForwardedWrite {
   #isRetry = false;
 
   /**
-   * `sinceIndex` is this node's commit index when the request arrived. Later entries of its log may be missing on the leader, and
-   * be truncated.
+   * `sinceIndex` is this node's commit index when the request arrived. Its last log index would not do, because uncommitted entries may be
+   * missing on the leader and get truncated.
    */
   constructor(keys: WriteKeys, sinceIndex: LogIndex) {
     this.#keys = keys;
@@ -54,7 +54,7 @@ export class ForwardedWrite {
     if (result.type === "failed") {
       const { error } = result;
       if (error.type === "outdated") return this.#restart(error.index);
-      // The refusal is definite for this attempt, but not for earlier ones.
+      // The refusal is definite for this attempt, but an earlier one may have succeeded.
       const mayBeDone = this.#isRetry && error.type !== "not-leader" && error.type !== "not-open";
       if (mayBeDone) return this.#unanswered(error.type === "refused" ? error.message : error.type);
     }
@@ -73,7 +73,7 @@ export class ForwardedWrite {
     return { type: "unanswered", reason, code };
   }
 
-  /** Takes a new key. Nothing has happened under the old one. */
+  /** Starts over with a new key. The old one definitely had no effect. */
   #restart(index: LogIndex): Attempt<Reply> {
     this.#key = this.#keys.next();
     this.#sinceIndex = index;

@@ -36,7 +36,7 @@ import {
 } from "./leader-replies.ts";
 import { type Attempt, type LeaderOperation, notLeader, refusedAttempt, retryAtLeader } from "./leader-retry.ts";
 
-/** Counters of forwarded calls. Those of backups and loads count each attempt, the others only the first. */
+/** Counters of forwarded calls. Backups and loads count every attempt, the others only the first. */
 const counters: { readonly [Name in CallName]?: keyof ForwardingHost["metrics"]["proxy"] } = {
   backup: "remote_backups",
   load: "remote_loads",
@@ -97,7 +97,7 @@ export class Forwarder {
   async stepdown(call: StepdownCall, { authorization }: Caller): Promise<ActionReply> {
     const { cluster } = this.#host;
     const { target, wait } = call;
-    // The leader knows the members best. Without a leader this node reports the faults that it can see.
+    // Normally the leader validates the target, since it knows the members best. Without a leader, report what this node can tell.
     const fault = cluster.leader === null ? stepdownFault(cluster, target) : null;
     if (fault !== null) return textError(fault);
     const there = this.#there({ name: "stepdown", args: { target, wait }, authorization }, actionMapping("stepdown"));
@@ -105,13 +105,13 @@ export class Forwarder {
     return this.#run({ here, there }, call.timeoutMs, null, textError);
   }
 
-  /** Asks the leader to record row changes. `here` does it on this node. */
+  /** Asks the leader to capture row changes. `here` is used if this node leads. */
   keepCapturing(timeoutMs: number, here: () => Promise<CaptureReply | NotLeader>): Promise<CaptureReply | Refusal> {
     const there = this.#there({ name: "keep-capturing", args: {}, authorization: null }, captureMapping);
     return this.#run({ here: async () => localAttempt(await here()), there }, timeoutMs, null, (message) => message);
   }
 
-  /** Asks the leader to allow named databases. `here` does it on this node. A text is the reason why it can't. */
+  /** Asks the leader to enable named databases. `here` is used if this node leads. A string result is the reason for failure. */
   useDatabases(timeoutMs: number, here: () => Promise<string | null | NotLeader>): Promise<string | null | Refusal> {
     const there = this.#there({ name: "use-databases", args: {}, authorization: null }, databasesMapping);
     return this.#run({ here: async () => localAttempt(await here()), there }, timeoutMs, null, (message) => message);
@@ -131,7 +131,7 @@ export class Forwarder {
     return { type: "redirect", leaderUrl: outcome.type === "done" ? outcome.value : null };
   }
 
-  /** Runs an operation as a request of its own. */
+  /** Admits the operation as a request of its own, and runs it. */
   async #run<T>(
     operation: LeaderOperation<T>,
     timeoutMs: number,
@@ -142,7 +142,7 @@ export class Forwarder {
     return task === null ? fullReply : this.#client.run(operation, task, timeoutMs, errorReply);
   }
 
-  /** Returns the function that makes a call at the leader, and counts it. */
+  /** Returns a function that makes one attempt at a remote leader and counts it. */
   #there<T, N extends CallName>(call: LeaderCall<N>, mapping: ReplyMapping<T, N>): LeaderOperation<T>["there"] {
     const counter = counters[call.name];
     let attempts = 0;

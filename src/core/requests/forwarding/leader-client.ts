@@ -53,7 +53,7 @@ export const fullReply = refusalReply("full");
 export class LeaderClient {
   readonly host: ForwardingHost;
   readonly watch: LeaderWatch;
-  /** Repeatable calls in progress. They are cancelled as soon as another node leads, so that they can be repeated there. */
+  /** Retryable calls in flight. They are cancelled as soon as another node leads, so that they can be retried there. */
   readonly #repeatable = new Set<{ readonly leader: NodeId; readonly stop: StopSwitch }>();
 
   constructor(host: ForwardingHost, watch: LeaderWatch) {
@@ -72,7 +72,7 @@ export class LeaderClient {
     return this.host.admit(task) ? { task, signal } : null;
   }
 
-  /** Runs an operation, and ends the request that `admit` has returned. `lost`: see `retryAtLeader`. */
+  /** Runs an operation, then ends the request that `admit` returned. See `retryAtLeader` for `lost`. */
   async run<T>(
     operation: LeaderOperation<T>,
     { task, signal }: ForwardTask,
@@ -98,7 +98,7 @@ export class LeaderClient {
     );
   }
 
-  /** Makes one call. `isRepeatable`: it may be carried out twice. May call `settle` before it returns. */
+  /** Makes one call. `isRepeatable` means that it is safe to retry. May call `settle` synchronously. */
   send<N extends CallName>(
     { id, address }: NodeAddress,
     { name, args, authorization, body = null, isRepeatable }: LeaderCall<N> & { readonly isRepeatable: boolean },
@@ -125,10 +125,10 @@ export class LeaderClient {
   }
 }
 
-/** Turns an error text into a reply. */
+/** Turns an error message into a reply. */
 type ErrorReply<T> = (message: string) => T;
 
-/** Returns the reply to the client. */
+/** Maps the final outcome of the retry loop to the client's reply. */
 export function outcomeReply<T>(outcome: LeaderResult<T>, errorReply: ErrorReply<T>): T | Refusal {
   if (outcome.type === "done") return outcome.value;
   if (outcome.type === "no-leader") return outcome;

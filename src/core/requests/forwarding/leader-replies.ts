@@ -12,7 +12,7 @@ import type { TextReply } from "../../sql/results/mod.ts";
 import { declinedReply, errorReply, textError, unknownOutcome, unknownReply, unsoundReply } from "../local/mod.ts";
 import { type Attempt, refusedAttempt } from "./leader-retry.ts";
 
-/** The entry after which row changes are recorded, or the reason why they are not. */
+/** The index after which row changes are captured, or an error message. */
 export type CaptureReply = { readonly since: LogIndex } | string;
 
 /** Turns results of a call into replies to the client. */
@@ -20,7 +20,7 @@ export interface ReplyMapping<T, N extends CallName> {
   answered(value: CallValues[N], body: CallBody | null, leader: NodeAddress): T;
   refused(message: string, code?: ReasonCode): T;
   readonly unauthorized: T;
-  /** Whether the call may be carried out twice. */
+  /** Whether the call is safe to retry after a lost reply. */
   readonly isRepeatable: boolean;
 }
 
@@ -65,7 +65,7 @@ const notAuthorized = (operation: string): TextReply => ({
   message: `remote ${operation} not authorized`,
 });
 
-/** `operation` is the endpoint's name in refusals. Only queries are repeatable, because they change nothing. */
+/** `operation` names the endpoint in error messages. Only queries are safe to retry, because they change nothing. */
 const statementMapping = (operation: string): ReplyMapping<Reply, "statements"> => ({
   answered: (value, body, { address: servedBy }) => {
     if (value.type === "error") return errorReply(value.message);
@@ -90,13 +90,13 @@ export const statementMappings = {
 } as const;
 
 /**
- * The mapping for requests of open transactions, which are repeated until there is an answer. A refusal says nothing about earlier
- * attempts, so the outcome stays unknown then.
+ * The mapping for requests in open transactions, which are retried until a reply arrives. A refusal says nothing about earlier attempts, so
+ * it becomes an unknown outcome.
  */
 export const transactionMapping: ReplyMapping<Reply, "statements"> = {
   ...statementMappings.request,
   answered(value, body, leader) {
-    // A 404 answers only a request that would begin a transaction.
+    // A 404 is definite, because only a request that would begin a transaction can get one.
     const isCertain = value.type === "json" || (value.type === "text" && value.status === 404);
     if (!isCertain) return unknownReply(value.message);
     return statementMappings.request.answered(value, body, leader);
@@ -105,7 +105,7 @@ export const transactionMapping: ReplyMapping<Reply, "statements"> = {
   isRepeatable: true,
 };
 
-/** Returns an attempt that follows one without an answer. Its refusal says nothing about the earlier attempt. */
+/** Maps a refusal that follows a lost reply to an unknown outcome, because the earlier attempt may have succeeded. */
 export function afterLostAnswer(attempt: Attempt<Reply>): Attempt<Reply> {
   if (attempt.type !== "done" || "body" in attempt.value) return attempt;
   const { value } = attempt;
@@ -141,7 +141,7 @@ export const backupMapping: ReplyMapping<BackupReply, "backup"> = {
   isRepeatable: true,
 };
 
-/** Returns the mapping for a member's own call, whose errors are texts. */
+/** Returns the mapping for a call that a member makes on its own behalf. Errors are plain strings. */
 const memberMapping = <T, N extends CallName>(answered: (value: CallValues[N]) => T): ReplyMapping<T | string, N> => ({
   answered,
   refused: (message) => message,
@@ -150,7 +150,7 @@ const memberMapping = <T, N extends CallName>(answered: (value: CallValues[N]) =
 });
 
 export const captureMapping = memberMapping<CaptureReply, "keep-capturing">(({ since }) => ({ since }));
-/** Null: the cluster may have named databases now. */
+/** Null means that named databases are now enabled. */
 export const databasesMapping = memberMapping<null, "use-databases">(() => null);
 
 /** Returns the mapping for a change of the cluster. */

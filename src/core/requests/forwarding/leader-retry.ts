@@ -7,16 +7,16 @@ import type { LeaderWatch } from "./leader-watch.ts";
 /** Outcome of one attempt. */
 export type Attempt<T> =
   | { readonly type: "done"; readonly value: T }
-  /** Nothing has happened, so the operation may be repeated. `leader` is the leader that the node knows. */
+  /** The attempt had no effect and can be retried. `leader` is the refusing node's hint at the current leader. */
   | { readonly type: "refused"; readonly reason: string; readonly leader: NodeAddress | null }
-  /** The operation may have been carried out. It may be repeated all the same: the next node detects the repetition. */
+  /** The attempt may have taken effect. Retrying is still safe, because the leader deduplicates it. */
   | Unanswered;
 
 /** Returns an attempt that has had no effect. */
 export const refusedAttempt = (reason: string): Attempt<never> => ({ type: "refused", reason, leader: null });
 export const notLeader = refusedAttempt("not leader");
 
-/** An attempt without an answer. `code` is present if the reason has one. */
+/** An attempt that got no reply. `code` is present if the reason has one. */
 export interface Unanswered {
   readonly type: "unanswered";
   readonly reason: string;
@@ -25,7 +25,7 @@ export interface Unanswered {
 
 /** An operation that only the leader can carry out. */
 export interface LeaderOperation<T> {
-  /** Runs on this node, which seems to lead. */
+  /** Runs on this node, which believes that it is the leader. */
   here(signal: StopSignal): Promise<Attempt<T>>;
   there(leader: NodeAddress, leftMs: number, signal: StopSignal): Promise<Attempt<T>>;
 }
@@ -40,16 +40,16 @@ export type LeaderResult<T> =
   /** The signal was aborted before anything happened. */
   | { readonly type: "gone" };
 
-/** Pause between attempts. A change of the leader ends it. */
+/** Pause between attempts. A leader change cuts it short. */
 const pauseMs = 50;
 
 /**
- * Repeats an operation until the leader has carried it out. Refused operations are repeated for about as long as an election
- * takes, so clients rarely notice a change of the leader. Unanswered ones are repeated until their time limit, because their
- * clients would get no definite result.
+ * Retries an operation until the leader has carried it out. Refused attempts are retried for about the duration of an election, so that
+ * clients rarely notice a failover. After a lost reply, retries continue until the timeout, because giving up would leave the client with
+ * an unknown outcome.
  *
- * `timeoutMs` is for all attempts together; zero and below allow one attempt. `signal` is aborted if the client no longer waits.
- * `lost` is an earlier attempt without an answer.
+ * `timeoutMs` covers all attempts; zero or less allows one. `signal` aborts when the client stops waiting. `lost` is an earlier attempt
+ * that got no reply.
  */
 export async function retryAtLeader<T>(
   watch: LeaderWatch,
@@ -87,10 +87,7 @@ export async function retryAtLeader<T>(
 
 const nodesMax = 10;
 
-/**
- * Calls a node. If it refuses and names another node as the leader, calls that one, and so on. Calls no node twice, and
- * `nodesMax` nodes at most. Returns the last result.
- */
+/** Calls a node and follows leader hints in its refusals, to at most `nodesMax` nodes and none twice. Returns the last result. */
 export async function callLeader<
   Node extends { readonly address: string },
   Result extends CallResult<CallName> | Attempt<unknown>,

@@ -4,15 +4,14 @@ import type { Member } from "../../consensus/raft/mod.ts";
 import type { Clock, Timers } from "../../ports/mod.ts";
 
 /**
- * Waits until a leader is known. Does not wait if this node is in no cluster, or has known no leader for longer than an election
- * takes.
+ * Waits until a leader is known. Fails fast if this node is in no cluster, or has been without a leader for longer than an election takes.
  */
 export class LeaderWatch {
   readonly waitMsMax: number;
   readonly cluster: ClusterState;
   readonly clock: Clock;
   readonly #timers: Timers;
-  /** Monotonic time at which the leader was lost. Null: a leader is known, or none is expected. */
+  /** Monotonic time at which the leader was lost. Null if a leader is known or none is expected. */
   #lostMs: number | null = null;
   #wasKnown = false;
   #wasMember = false;
@@ -58,7 +57,7 @@ export class LeaderWatch {
   #check(): void {
     const isKnown = this.cluster.leader !== null;
     const isMember = this.cluster.own !== null;
-    // After a restart, members soon get a message from their leader.
+    // A member that has just started can expect to hear from the leader soon.
     const isExpected = this.#wasKnown || (isMember && !this.#wasMember);
     if (isKnown) this.#lostMs = null;
     else if (isExpected) this.#lostMs = this.clock.monotonicMs();

@@ -1,4 +1,4 @@
-/** requests/forwarding: requests that only the leader can answer. */
+/** requests/forwarding: sends requests to the leader, and retries them across leader changes. */
 
 export { Forwarder } from "./forwarder.ts";
 export { LeaderClient } from "./leader-client.ts";

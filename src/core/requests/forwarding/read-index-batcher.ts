@@ -12,19 +12,19 @@ interface WaitingRead<T> {
 type IndexCall<T> = (limitMs: number) => Promise<Attempt<T>>;
 
 /**
- * Gets one index from the leader for all reads that came before the call was sent. Later reads share the next call. The leader
- * would have them wait for its next round anyway (`ReadQueue`).
+ * Batches a follower's ReadIndex calls: one call serves all reads that arrived before it was sent, and later reads share the next. This
+ * adds no latency, since the leader would make them wait for its next round anyway (`ReadQueue`).
  */
 export class ReadIndexBatcher<T> {
   readonly #timers: Timers;
-  /** For each key with a call under way: the reads that came after it was sent. */
+  /** For each key with a call in flight, the reads that arrived after that call was sent. */
   readonly #waiting = new Map<string, Set<WaitingRead<T>>>();
 
   constructor(timers: Timers) {
     this.#timers = timers;
   }
 
-  /** Returns the leader's answer for one read. Reads with the same `key` share calls. */
+  /** Gets the read index for one read. Reads with the same `key` share calls. */
   index(key: string, limitMs: number, signal: StopSignal, call: IndexCall<T>): Promise<Attempt<T>> {
     return new Promise((resolve) => {
       const waiting = this.#waiting.get(key) ?? new Set();
@@ -49,7 +49,7 @@ export class ReadIndexBatcher<T> {
       const reads = [...waiting];
       waiting.clear();
       const attempt = await call(Math.max(...reads.map(({ limitMs }) => limitMs)));
-      // After a failure another node may lead, so the later reads have to look for it, too.
+      // After a failure the leader may have changed, so the later reads must look it up again too.
       if (attempt.type !== "done") reads.push(...waiting);
       for (const { finish } of reads) finish(attempt);
     }

@@ -26,7 +26,7 @@ import {
 } from "./leader-retry.ts";
 import { ReadIndexBatcher } from "./read-index-batcher.ts";
 
-/** The index at which a read may run, or the reply to that read. Null: this node leads, or is no longer a member. */
+/** The read index, or a final reply to the read. Null if this node has become leader or is no longer a member. */
 type ReadIndex = LogIndex | null | Reply;
 
 /** Runs statements on the leader, which may be this node. Linearizable reads run here, at an index from the leader. */
@@ -41,21 +41,21 @@ export class StatementForwarder {
     this.#indexes = new ReadIndexBatcher(ports.timers);
   }
 
-  /** Runs statements that this node has refused. `isRead`: it refused them as a read. */
+  /** Forwards statements that this node could not run itself. `isRead` tells whether it had classified them as a read. */
   statements(call: StatementCall, client: Caller, isRead: boolean): Promise<Reply> {
     const isLinearizable = isRead && call.requestOptions.level === "linearizable";
     const first = isLinearizable ? this.#readHere(call, client) : this.#forward(call, client);
     if (!isOfStream(call)) return first;
-    // The leader moves no write with a key to a session, because a repeated call would begin a second one.
+    // The leader never moves a keyed write to a session itself, because a retry would open a second session.
     return first.then((reply) => (mustMove(reply) ? this.#forward(forSession(call), client) : reply));
   }
 
-  /** Returns a write that is carried out once, over all calls of `write`. */
+  /** Returns the idempotency state to pass to every `write` of one logical write. */
   newWrite(): ForwardedWrite {
     return new ForwardedWrite(this.#keys, this.#runners.client.host.node.commitIndex);
   }
 
-  /** Runs a write of this node. The outcome `done` is final. After any other outcome the same write may be repeated. */
+  /** Runs a write on this node's own behalf. `done` is final; after any other outcome the same write can be retried. */
   write(
     call: StatementCall,
     write: ForwardedWrite,
@@ -66,7 +66,7 @@ export class StatementForwarder {
     const statements = new ForwardedStatements(this.#runners, call, caller, write);
     const operation: LeaderOperation<Reply> = {
       here: () => statements.here(),
-      // Without a time limit: a long write would begin again after each. A lost connection or another leader ends the call.
+      // No timeout, or a long write would restart after each one. A lost connection or a leader change ends the call.
       there: (leader) => statements.there(leader, Number.POSITIVE_INFINITY, signal),
     };
     return retryAtLeader(this.#runners.client.watch, operation, call.requestOptions.timeoutMs, signal);
@@ -85,7 +85,7 @@ export class StatementForwarder {
     const statements = new ForwardedStatements(this.#runners, call, caller, hasBaton ? "baton" : write);
     const leader = host.cluster.leaderMember;
     const mayCall = leader !== null && leader.id !== host.cluster.id;
-    // A request that may run on this node counts against its database's share there.
+    // If the request may end up running locally, it is charged to its database's share then instead.
     const task = client.admit(caller, mayCall ? call.requestOptions.options.database : undefined);
     if (task === null) return Promise.resolve(fullReply);
     const timeoutMs = Math.max(0, call.requestOptions.timeoutMs);
@@ -93,8 +93,8 @@ export class StatementForwarder {
     const retry = async (unanswered: Unanswered | null): Promise<Reply> =>
       statements.counted(await client.run(statements, task, deadlineMs - host.nowMs(), errorReply, unanswered));
     if (!mayCall) return retry(null);
-    // The first attempt nearly always succeeds, so it skips everything that only retries need. That saves a follower with
-    // 64 clients 17 % of its processor time for reads, and 22 % for inserts.
+    // Fast path: the first attempt nearly always succeeds, so it skips the retry machinery. On a follower with 64 clients this saves 17 %
+    // of the CPU time for reads and 22 % for inserts.
     return new Promise((resolve) => {
       statements.send(leader, timeoutMs, task.signal, (attempt) => {
         if (attempt.type !== "done") return resolve(retry(attempt.type === "unanswered" ? attempt : null));
@@ -131,8 +131,8 @@ export class StatementForwarder {
 
   #askForIndex(leader: NodeAddress, { authorization }: Caller, timeoutMs: number): Promise<Attempt<ReadIndex>> {
     const { client } = this.#runners;
-    // Read the term when the call is sent: all of its reads have begun by then. If this node has a newer leader, its term is newer
-    // too, so the call cannot count as an answer to the old leader's heartbeat.
+    // Read the term at send time, when all reads of the batch have begun. If this node follows a newer leader, the term is newer too, so
+    // the old leader can't count the call as a confirmation.
     const call = { name: "read-index", args: { term: client.host.cluster.term }, authorization } as const;
     return client.call(leader, call, indexMapping, timeoutMs, new StopSwitch());
   }

@@ -19,18 +19,18 @@ export interface Batch extends DatabaseChoice {
 }
 
 export type BatchEnd =
-  /** A batch that the leader refuses for good has that fault for each write. */
+  /** If the leader rejects a batch permanently, every write in it has that error. */
   | { readonly type: "written"; readonly faults: BatchFaults }
   /** It will never be known whether the batch was written. */
   | { readonly type: "lost"; readonly reason: string };
 
-/** Pause after the first failure, and its maximum after many. A change of the leader ends it. */
+/** Bounds of the exponential backoff between attempts. A leader change cuts the pause short. */
 const pauseMsMin = 50;
 const pauseMsMax = 1_000;
 const attemptsMsMax = 30_000;
 const faultsLost = "what failed in its batch is not remembered";
 
-/** Writes batches through the leader. Repeats each until it is written, and writes it once even if the leader changes. */
+/** Writes batches through the leader, retrying each until it is applied. Idempotency keys prevent duplicates across failovers. */
 export class BatchWriter {
   readonly #forwarder: Pick<StatementForwarder, "newWrite" | "write">;
   readonly #watch: Pick<LeaderWatch, "change">;
@@ -49,7 +49,7 @@ export class BatchWriter {
     this.#log = log;
   }
 
-  /** Writes a batch in turns, because a database's time limit may end a turn early. Each turn runs one write at least. */
+  /** Writes a batch in rounds, because a database's time limit may stop it partway. Each round runs at least one write. */
   async write(batch: Batch, signal: AbortSignal): Promise<BatchEnd> {
     const faults = new Map<string, readonly number[]>();
     let left: readonly number[] | undefined;
@@ -62,7 +62,7 @@ export class BatchWriter {
     return { type: "written", faults };
   }
 
-  /** Sends the writes at `places` until the leader answers. Undefined: all writes. */
+  /** Retries the writes at the given positions, or all if undefined, until the leader replies. */
   async #writeTurn(batch: Batch, places: readonly number[] | undefined, signal: AbortSignal): Promise<BatchEnd> {
     const call = callOf(batch, places);
     let write = this.#forwarder.newWrite();
@@ -78,7 +78,7 @@ export class BatchWriter {
       const [reason, counter] = failureOf(end);
       this.#counters.queued_executions_failed++;
       if (counter !== null) this.#counters[counter]++;
-      // Repeating the batch would block the queue for ever.
+      // A permanent error: retrying would block the queue forever.
       if (end.type === "done" && end.value.type === "text" && end.value.status < 500)
         return { type: "written", faults: new Map([[reason, places ?? [...bodiesOf(batch).keys()]]]) };
       if (signal.aborted || (end.type === "unknown" && end.code === "forgotten")) return { type: "lost", reason };
@@ -86,7 +86,7 @@ export class BatchWriter {
         loggedReason = reason;
         this.#log.log("queue", `queued writes up to ${batch.sequenceNumber} have to wait: ${reason}`);
       }
-      // An answer "nothing happened" is definite, so this write needs a new attempt.
+      // The leader's refusal is final for this key, so the retry needs a new one.
       if (end.type === "done") write = this.#forwarder.newWrite();
       await this.#watch.change(pauseMs, signal);
       pauseMs = Math.min(pauseMsMax, pauseMs * 2);
@@ -113,7 +113,7 @@ const bodiesOf = ({ body }: Batch): readonly Uint8Array[] => splitBatch(body) ??
 
 function callOf(batch: Batch, places: readonly number[] | undefined): StatementCall {
   const { transaction } = batch;
-  // Empty bodies keep the positions.
+  // Replace the finished writes with empty bodies, so that the others keep their positions.
   const kept = places && bodiesOf(batch).map((one, place) => (places.includes(place) ? one : new Uint8Array(0)));
   const body = kept === undefined ? batch.body : joinBatch(kept);
   const limits = { linearizableTimeoutMs: 0, timeoutMs: attemptsMsMax, redirect: false };

@@ -4,16 +4,16 @@ import type { LocalOperations } from "../local/mod.ts";
 import { internalOptions } from "../local/mod.ts";
 
 /**
- * A reader thread checks longer bodies. Parsing this many bytes takes about 20 µs, and parsing the usual single statement less
- * than 1 µs. Passing a body to another thread costs the main thread 10 µs.
+ * Larger bodies are validated on a reader thread. Parsing this many bytes takes about 20 µs (a typical single statement under 1 µs), while
+ * handing a body to another thread costs the main thread 10 µs.
  */
 const shortBytesMax = 4096;
 
-/** Whether a body is empty: its client only waits for earlier writes, as in rqlite. */
+/** Whether a body is empty. As in rqlite, such a request is a barrier that only waits for earlier writes. */
 export const isBarrier = (body: Uint8Array): boolean =>
   body.length <= 8 && /^\s*(?:null|\[\s*\])?\s*$/.test(new TextDecoder().decode(body));
 
-/** Returns the number of statements in a body, or the error response: later the client would not get one. */
+/** Validates a body before it is queued, while the client can still get an error. Returns the number of statements, or the error. */
 export function checkQueued(
   body: Uint8Array<ArrayBuffer>,
   work: { readonly local: LocalOperations } | null,

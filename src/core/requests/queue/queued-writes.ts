@@ -14,12 +14,12 @@ export interface QueuedWrite extends DatabaseChoice {
   readonly body: Uint8Array<ArrayBuffer>;
   readonly statements: number;
   readonly wait: boolean;
-  /** Limit for waiting for room, and for the result if `wait` is set. */
+  /** Timeout for getting into the queue, and for the result if `wait` is set. */
   readonly timeoutMs: number;
   readonly caller: Caller;
 }
 
-/** A write that was added. It stays in the queue while the lookup of its database's identity is under way. */
+/** A submitted write. `isHeld` keeps it in the queue while its database's identity is being looked up. */
 type AddedWrite = Omit<QueuedWrite, "identity"> & { identity?: DatabaseIdentity; isHeld: boolean };
 
 /** A write in the queue. */
@@ -31,18 +31,18 @@ interface QueueItem {
   readonly ended: ((reply: QueueReply) => void) | null;
 }
 
-/** A write that waits for room in the queue. */
+/** A write that waits for space in the queue. */
 interface WaitingWrite {
   readonly write: AddedWrite;
   /** Ends the wait. */
   settle(hasRoom: boolean): void;
 }
 
-/** The room that one database uses, or all together. */
+/** Queue space used by one database, or by all together. */
 class Room {
   writes = 0;
   bytes = 0;
-  /** Bytes of the writes that wait for room. */
+  /** Bytes of the writes that wait for space. */
   waitingBytes = 0;
 }
 
@@ -50,7 +50,7 @@ class Room {
 class Lane extends Room {
   readonly database: string | undefined;
   readonly items: QueueItem[] = [];
-  /** Writes that wait for room, the oldest first. */
+  /** Writes that wait for space, oldest first. */
   readonly waiting = new Set<WaitingWrite>();
   /** The batch that is being written. */
   taken: readonly QueueItem[] = [];
@@ -69,13 +69,13 @@ type QueueMetrics = Pick<Metrics, "http" | "queue">;
 
 const noRoom = new Room();
 
-/** Limits for the bodies in the queue and for those that wait for room. A single body may be longer. */
+/** Bounds of the byte limit, which applies to queued bodies and again to those waiting for space. A single body may exceed it. */
 const bodyBytesMax = 64 * 1024 * 1024;
 const bodyBytesLeast = 1024 * 1024;
 /** Size at which a batch is full. A single body may be longer. */
 const batchBytesMax = 4 * 1024 * 1024;
 
-/** Bodies of this length are freed as soon as their batch has a copy. */
+/** Bodies of at least this size are freed as soon as they are copied into a batch. */
 const freedBytesMin = 1024 * 1024;
 
 /** Interval between log lines about failed writes. */
@@ -84,8 +84,8 @@ const logIntervalMs = 1_000;
 const text = (status: 408 | 500 | 503, message: string): QueueReply => ({ type: "text", status, message });
 
 /**
- * Queue of writes on this node. Clients get a response at once, and the writes follow in order, one batch at a
- * time for each database. No database waits for the batch of another. Clients wait while the queue has no room for them.
+ * This node's write queue. Clients get a response immediately, and the writes are applied in order, one batch at a time per database.
+ * Databases don't wait for each other's batches. A full queue applies backpressure by making clients wait.
  */
 export class QueuedWrites {
   readonly #batchRequestsMax: number;
@@ -95,11 +95,11 @@ export class QueuedWrites {
   readonly #ports: QueuePorts;
   readonly #metrics: QueueMetrics;
   readonly #log: Logger;
-  /** Aborted once the queue is closed, and is empty or has no time left. */
+  /** Aborted once the queue is closed and has either drained or timed out. */
   readonly #stop = new AbortController();
   #writer: Pick<BatchWriter, "write"> | null = null;
   readonly #lanes = new Map<string | undefined, Lane>();
-  /** Lanes with writes that wait for room, in the order of their turns. */
+  /** Lanes with writes that wait for space, in round-robin order. */
   readonly #crowded = new Set<Lane>();
   readonly #used = new Room();
   #lastSequenceNumber: bigint;
@@ -108,7 +108,7 @@ export class QueuedWrites {
   #unloggedFailures = 0;
   #nextLogMs = 0;
 
-  /** `startedMs` is the start of the process by the wall clock. Sequence numbers begin there, in nanoseconds. */
+  /** `startedMs` is the process's wall-clock start time. Sequence numbers start from it, in nanoseconds. */
   constructor(config: Config, startedMs: number, ports: QueuePorts, metrics: QueueMetrics, log: Logger) {
     this.#batchRequestsMax = Math.max(1, config.writeQueueBatchSize);
     // The queue must hold a full batch.
@@ -121,7 +121,7 @@ export class QueuedWrites {
     this.#lastSequenceNumber = BigInt(Math.round(startedMs * 1000)) * 1000n;
   }
 
-  /** Sequence number up to which all writes have ended; 0 if none was carried out. */
+  /** Sequence number through which all writes have finished, or 0 if none has been applied. */
   get writtenNumber(): bigint {
     let number = this.#highestWritten;
     for (const { taken, items } of this.#lanes.values()) {
@@ -131,7 +131,7 @@ export class QueuedWrites {
     return number;
   }
 
-  /** Starts writing. Until then writes only collect. */
+  /** Starts writing. Until then, writes only accumulate. */
   open(writer: Pick<BatchWriter, "write">): void {
     this.#writer = writer;
     this.#continueAll();
@@ -154,7 +154,7 @@ export class QueuedWrites {
     });
     if (lane.waiting.size === 0 && this.#hasRoomFor(lane, write)) return this.#admit(lane, write);
     const reply = this.#waitForRoom(lane, write);
-    // Batches that are not full may have the room.
+    // Partial batches may be holding the space, so send them.
     if (lane.taken.length === 0) this.#continueAll();
     return reply;
   }
@@ -179,12 +179,12 @@ export class QueuedWrites {
     for (const { ended } of lost) ended?.(text(500, "queue is closed"));
   }
 
-  /** Returns the room that a lane must leave to others: as much as it uses. The first database may fill the queue while it is alone. */
+  /** Returns the space that a lane must leave free for others: as much as it uses. The default database may fill the queue if alone. */
   #reserveOf(lane: Lane): Room {
     return lane.database === undefined && this.#lanes.size === 1 ? noRoom : lane;
   }
 
-  /** Returns the bytes that a write counts for. A single body for a named database never fills the queue. */
+  /** Returns the bytes charged for a write, capped so that one body for a named database never fills the queue. */
   #bytesOf({ body, database }: QueuedWrite): number {
     return database === undefined ? body.length : Math.min(body.length, this.#bodyBytesMax >> 1);
   }
@@ -192,7 +192,7 @@ export class QueuedWrites {
   #hasRoomFor(lane: Lane, write: QueuedWrite): boolean {
     const { writes, bytes } = this.#used;
     if (writes === 0) return true;
-    // A body for the first database may be longer than the queue, and must not wait until all others are idle.
+    // A body for the default database may exceed the byte limit, and must not have to wait until all other lanes are idle.
     if (lane.database === undefined && lane.writes === 0) return writes < this.#itemsMax;
     const reserve = this.#reserveOf(lane);
     return (
@@ -218,7 +218,7 @@ export class QueuedWrites {
     });
   }
 
-  /** Returns a function that passes a write's result on. `reply` gets an error instead once the write's time is over. */
+  /** Returns a callback that passes on the write's result. If the timeout expires first, `reply` gets a 408. */
   #withinLimit({ timeoutMs }: QueuedWrite, reply: (reply: QueueReply) => void): QueueItem["ended"] {
     const cancel = this.#ports.timers.after(Math.max(0, timeoutMs), () => {
       this.#metrics.http.queued_executions_wait_timeout++;
@@ -250,7 +250,7 @@ export class QueuedWrites {
       const waiting = { write, settle };
       const cancel = this.#ports.timers.after(Math.max(0, write.timeoutMs), () => {
         settle(false);
-        // A shorter write behind this one may have room.
+        // A smaller write behind this one may fit.
         this.#release(lane, 0, 0);
       });
       lane.waiting.add(waiting);
@@ -258,7 +258,7 @@ export class QueuedWrites {
     });
   }
 
-  /** Gives room back, and admits the writes that wait for it, one of each lane in turn. */
+  /** Frees space, and admits waiting writes round-robin across lanes. */
   #release(lane: Lane, writes: number, bytes: number): void {
     this.#use(lane, -writes, -bytes);
     for (const crowded of this.#crowded) {
@@ -284,7 +284,7 @@ export class QueuedWrites {
     else if (this.#config.writeQueueTimeoutMs > 0) lane.cancelTimer ??= this.#setTimer(lane, oldest);
   }
 
-  /** Returns whether the next batch would be cut short by a lookup. Its rest might then never become a full batch. */
+  /** Returns whether a pending identity lookup would cut the next batch short. The remainder might then never fill a batch. */
   #awaitsLookup({ database, items }: Lane): boolean {
     return database !== undefined && items.slice(0, this.#batchRequestsMax).some(({ write }) => write.isHeld);
   }
@@ -311,7 +311,7 @@ export class QueuedWrites {
     const taken = lane.items.splice(0, count);
     lane.taken = taken;
     const sent = this.#send(writer, taken);
-    // Any number of named databases may have a batch under way, so those keep their room.
+    // Any number of named databases may have a batch in flight, so theirs keep their space until they finish.
     if (lane.database === undefined) this.#release(lane, count, bytes);
     this.#finish(taken, await sent);
     if (lane.database !== undefined) this.#release(lane, count, bytes);
@@ -337,7 +337,7 @@ export class QueuedWrites {
 
   #send(writer: Pick<BatchWriter, "write">, taken: readonly QueueItem[]): Promise<BatchEnd> {
     const statements = taken.reduce((sum, { write }) => sum + write.statements, 0);
-    // The clients only wait for earlier writes.
+    // The batch contains only barriers.
     if (statements === 0) return Promise.resolve({ type: "written", faults: new Map() });
     this.#metrics.http.queued_executions_num_stmts_tx += statements;
     this.#metrics.queue.objects_tx += statements;
@@ -368,7 +368,7 @@ export class QueuedWrites {
     }
   }
 
-  /** Logs failures, which most clients do not wait for. One line per `logIntervalMs`, so that no client can fill the log. */
+  /** Logs failures, since most clients don't wait for them. At most one line per `logIntervalMs`, so that no client can flood the log. */
   #logFaults(taken: readonly QueueItem[], faults: BatchFaults): void {
     const [first] = faults;
     if (first === undefined) return;

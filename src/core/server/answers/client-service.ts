@@ -60,7 +60,7 @@ import type { NodeProbes } from "./node-probes.ts";
 import type { StatusSources, VacuumTimes } from "./status-report.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
-/** The parts of a node that answer clients. */
+/** The parts of a node that serve clients. */
 interface NodeServices {
   readonly host: NodeHost;
   readonly local: LocalOperations;
@@ -81,8 +81,8 @@ interface NodeServices {
 const notOpen: Refusal = { type: "not-open" };
 
 /**
- * Answers requests of clients on this node if possible, and forwards the others to the leader. Until `attach` has been called
- * and the store is open, refuses with "not-open".
+ * Serves client requests on this node if possible, and forwards the others to the leader. Refuses with "not-open" until `attach` has been
+ * called and the store is open.
  */
 export class ClientService implements Service {
   readonly #sources: StatusSources;
@@ -100,8 +100,8 @@ export class ClientService implements Service {
   }
 
   /**
-   * Called when the node begins to stop. It still answers requests, but reports that it is not ready for more. Resolves once
-   * there are no open transactions.
+   * Called at the start of a shutdown. The node keeps serving requests but reports that it is not ready. Resolves once no transaction is
+   * open.
    */
   async stopping(): Promise<void> {
     this.#isStopping = true;
@@ -130,7 +130,7 @@ export class ClientService implements Service {
     if (!call.noleader && !(await knowsLeader(services))) return { type: "no-leader" };
     const { body, wait, timeoutMs } = call;
     const choice = choiceOf(call);
-    // Most clients would never learn of a misspelt name.
+    // Check the name now: most clients don't wait for the result, and would never notice a typo.
     const unknown =
       choice.database === undefined ? null : ((await services?.databases.refusalOf(choice, caller)) ?? null);
     if (unknown !== null && (unknown.type === "text" || !call.noleader)) return unknown;
@@ -138,7 +138,7 @@ export class ClientService implements Service {
       return this.#sources.queue.add({ body: new Uint8Array(0), statements: 0, wait, timeoutMs, caller, ...choice });
     const checked = await checkQueued(body, services, caller);
     if (typeof checked !== "number") return checked;
-    // The write may wait for long, and must not reach another database that has got the name by then.
+    // The write may be queued for a long time, and must not land in another database that has taken the name by then.
     const identity = choice.database === undefined ? undefined : services?.identities.find(choice.database);
     return this.#sources.queue.add({ body, statements: checked, wait, timeoutMs, caller, ...choice }, identity);
   }
@@ -305,15 +305,12 @@ export class ClientService implements Service {
     return untilClosed(run(forwarder), closing);
   }
 
-  /**
-   * Whether the node has got through its start. It names no leader to clients before: scripts wait for that name, and then
-   * expect a node that is ready.
-   */
+  /** Whether startup has finished. Until then the node reports no leader, because scripts take a leader as the sign that it is ready. */
   get #hasBegun(): boolean {
     return (this.#open?.host.cluster.own ?? null) !== null && !this.#sources.webhook.isBeginning;
   }
 
-  /** The host, while it answers clients. */
+  /** The host, or null while the node is not serving clients. */
   get openHost(): NodeHost | null {
     return this.#open?.host ?? null;
   }
@@ -333,7 +330,7 @@ function run(services: NodeServices, call: StatementCall, caller: Caller): Reply
   });
 }
 
-/** Settles as an error if the node is closed first: then nothing else would settle a call that waits for a retry. */
+/** Resolves with "outcome unknown" if the node closes first, because a call that waits for a retry would otherwise never settle. */
 function untilClosed<T>(reply: Promise<T>, closing: AbortSignal): Promise<T | ReturnType<typeof textError>> {
   return unlessAborted(closing, reply).catch((error) => {
     if (error !== closing.reason) throw error;
@@ -354,7 +351,7 @@ function bootReply(end: Exclude<UploadEnd, { type: "text" }>): BootReply {
   }
 }
 
-/** Waits for an election that may be in progress. */
+/** Returns whether a leader is known, after waiting for any election in progress. */
 function knowsLeader(services: NodeServices | null): boolean | Promise<boolean> {
   if (services === null) return false;
   const { host, leaderWatch, closing } = services;
@@ -362,14 +359,14 @@ function knowsLeader(services: NodeServices | null): boolean | Promise<boolean> 
   return leaderWatch.leader(Number.POSITIVE_INFINITY, closing).then((leader) => leader !== null);
 }
 
-/** Converts the reply to a request that needs no leader, and so never is refused for the lack of one. */
+/** Narrows the reply type for a request that needs no leader, and so never gets `not-leader`. */
 function notLeaderless(reply: LocalReply): Reply {
   return reply.type === "not-leader" ? { type: "no-leader" } : reply;
 }
 
-/** Reports errors in the body even while the store is not open, as rqlite does. */
+/** Replies while the store is not open. As in rqlite, an invalid body is still reported as such. */
 function unopened({ format, body }: StatementWork): Reply {
-  // Only the log tells what has become of an open transaction.
+  // Only the log can tell what became of an open transaction.
   if (format === "databases" || isTransactional({ format, body })) return notOpen;
   const parsed = parseBody(format, body);
   if (!parsed.ok) return refusedBody(parsed.error);

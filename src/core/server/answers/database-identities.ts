@@ -3,18 +3,18 @@ import type { NodeHost } from "../../cluster/host/mod.ts";
 import { internalOptions, type LocalOperations, ownCaller } from "../../requests/local/mod.ts";
 import { isListMissing, listedIdentity, listQuery } from "../../sql/request/mod.ts";
 
-/** A node that can't reach the leader goes by its own copy after this time. */
+/** A node that can't reach the leader falls back to its own copy after this time. */
 const askMsMax = 1_000;
-/** Stands for a name that the leader does not know, so that no database which gets it later matches. */
+/** Sentinel for a name unknown to the leader. It matches no database that is created under that name later. */
 const nobody = databaseIdentity(2 ** 48);
 
 type Found = Promise<DatabaseIdentity | undefined>;
 
-/** Finds out which database has a name now, for work that goes on after its request was accepted. */
+/** Resolves a name to the identity of the database that has it now, for work that outlives its request. */
 export class DatabaseIdentities {
   readonly #host: Pick<NodeHost, "cluster" | "network">;
   readonly #local: Pick<LocalOperations, "statements">;
-  /** For each name, the lookup in progress, and the one that all later callers share. */
+  /** For each name, the lookup in flight, and the next one, which all later callers share. */
   readonly #lookups = new Map<string, { readonly running: Found; next: Found | null }>();
 
   constructor(host: Pick<NodeHost, "cluster" | "network">, local: Pick<LocalOperations, "statements">) {
@@ -22,7 +22,7 @@ export class DatabaseIdentities {
     this.#local = local;
   }
 
-  /** The lookup begins after the call, so it sees every earlier change of names. Undefined: nobody can tell. */
+  /** The lookup starts after this call, so it sees all earlier creates, drops and renames. Undefined if it can't be determined. */
   find(name: string): Found {
     const lookup = this.#lookups.get(name);
     if (lookup !== undefined) {
@@ -32,7 +32,7 @@ export class DatabaseIdentities {
     return this.#begin(name);
   }
 
-  /** Reads this node's list. Null: no database has the name. Undefined: the read has failed. */
+  /** Looks the name up in this node's catalog. Null if no database has it, undefined if the read failed. */
   async findHere(name: string, level: "none" | "weak"): Promise<DatabaseIdentity | null | undefined> {
     const body = new TextEncoder().encode(listQuery({ name }));
     const query = { endpoint: "query", format: "text", body, requestOptions: internalOptions(level) } as const;

@@ -3,21 +3,21 @@ import { isLoneVoter } from "../../consensus/raft/mod.ts";
 import { endOfTurn, type Timers } from "../../ports/mod.ts";
 import type { DirectRow } from "../../storage/reader/mod.ts";
 
-/** Time for one read on the caller's thread, if other threads can take it over. */
+/** Time limit of an inline read, if there are reader threads to fall back on. */
 const readMs = 25;
-/** Time after which the caller's other work has a turn. Otherwise a loop of reads would hold up its timers and connections. */
+/** Yield to the event loop after this long, or a loop of reads would starve the application's timers and connections. */
 const turnMs = 10;
 
 /**
- * Reads of the program that contains the node. While the node is the only voter, its newest snapshot has everything that was
- * committed, so no other node is asked.
+ * Direct reads for the embedded library. While this node is the only voter, its latest snapshot contains every commit, so a read needs no
+ * coordination.
  */
 export class DirectReads {
   readonly #host: NodeHost;
   readonly #timers: Timers;
   readonly #limitMs: number;
   #isLoaded = false;
-  /** Null: no read has come in this turn of the event loop. */
+  /** Time of the first read in this event loop iteration, or null. */
   #turnSinceMs: number | null = null;
 
   constructor(host: NodeHost, timers: Timers, threads: NodeThreads) {
@@ -26,7 +26,7 @@ export class DirectReads {
     this.#limitMs = threads === "callerThread" ? Number.POSITIVE_INFINITY : readMs;
   }
 
-  /** Returns null if the read must go through `Service.submit`, which also has its error. */
+  /** Returns null if the read must go through `Service.submit` instead, which also reports any error. */
   async query(sql: string, values: readonly unknown[]): Promise<DirectRow[] | null> {
     if (!this.#isPossible) return null;
     if (!this.#isLoaded) await this.#host.shortReads.load();
@@ -35,7 +35,7 @@ export class DirectReads {
     return this.#isPossible ? this.#host.shortReads.query(sql, values, this.#limitMs) : null;
   }
 
-  /** Lets the caller's other work have a turn, if reads have kept the thread for long. */
+  /** Yields to the event loop if reads have occupied the thread for `turnMs`. */
   async turn(): Promise<void> {
     const nowMs = this.#host.nowMs();
     if (this.#turnSinceMs === null) {

@@ -8,26 +8,26 @@ import { type DatabaseOrder, type DatabaseOrderReply, isListMissing, parseOrder 
 import { choiceOf, type DatabaseChoice, plainOptions, type StatementEndpoint } from "../../sql/results/mod.ts";
 import type { NodeErasure } from "./node-erasure.ts";
 
-/** A sweep rests this many times as long as it took, so that clients keep most of the writer's time. */
+/** A sweep pauses for this multiple of its running time, so that clients keep most of the writer's time. */
 const restFactor = 3;
 const restMsMin = 10;
-/** Pause after a sweep, or a change of the settings, has failed. */
+/** Retry delay after a failed sweep or settings change. */
 const retryMs = 5_000;
 /**
- * Time from the end of the sweeps until all nodes erase their files, which takes a checkpoint. Drops share it, and the webhook
- * gets their last changes.
+ * Delay between the last sweep and the erasure of files on all nodes. It lets several drops share the checkpoint that an erasure needs, and
+ * lets the webhook receive their last changes.
  */
 const erasureDelayMs = 10_000;
-/** Interval of erasures while sweeps go on, which they may do for ever if copies are dropped all the time. */
+/** Interval of erasures while sweeps are still running, since they never finish if copies are dropped continually. */
 const interimErasureMs = 20_000;
 const erasureRetryMs = 1_000;
 const erasurePollMs = 100;
-/** Longest pause of the sweeps for the leader's own erasure. */
+/** Maximum time that sweeps pause for the leader's own erasure. */
 const ownErasureMsMax = 3_000;
-/** Time for which a name counts as known without another look, and the number of such names. */
+/** Lifetime and size limit of the cache of names known to exist. */
 const knownMs = 1_000;
 const knownMax = 10_000;
-/** Time for which a report waits for the number of databases. A million take some 50 ms. */
+/** How long a status report waits for the number of databases. Counting a million takes about 50 ms. */
 const countMsMax = 250;
 const askMsMax = 30_000;
 
@@ -47,7 +47,7 @@ interface NamedContext {
   readonly closing: AbortSignal;
 }
 
-/** A node's duties around named databases: older nodes are shut out before the first one, and the leader erases dropped ones. */
+/** Manages named databases: locks out older nodes before the first one is created and, on the leader, erases dropped ones. */
 export class NamedDatabases {
   readonly #context: NamedContext;
   readonly #service: Pick<Service, "submit">;
@@ -58,7 +58,7 @@ export class NamedDatabases {
   #counting: Promise<void> | null = null;
   #nextUseMs = 0;
   #isWatching = false;
-  /** Term in which this node has last begun to sweep as a new leader. */
+  /** The last term in which this node started a sweep on becoming leader. */
   #sweptTerm = 0;
   #needsSweep = false;
   #isSweeping = false;
@@ -75,13 +75,13 @@ export class NamedDatabases {
     context.host.cluster.watch(() => this.#leaderChanged());
   }
 
-  /** Runs a client's change of the list of databases. `send` takes it to the leader. */
+  /** Runs a client's catalog operation, such as a create or drop. `send` takes it to the leader. */
   async order(call: StatementCall, caller: Caller, send: () => Reply | Promise<Reply>): Promise<Reply> {
     const order = parseOrder(call.body);
     if (!order.ok) return { type: "text", status: 400, message: order.error };
     if (!this.#context.settings.current.databases) {
       if (order.value.type === "erase") return nothingToErase;
-      // An order that fails anyway must not shut older nodes out.
+      // An operation that will fail anyway must not lock out older nodes.
       const database = order.value.type === "create" ? order.value.from : order.value.name;
       const missing = database === undefined ? null : await this.refusalOf({ database }, caller);
       const refusal = missing ?? (await this.#context.settings.useDatabases());
@@ -90,13 +90,13 @@ export class NamedDatabases {
     const reply = await send();
     this.ordered(reply);
     if (order.value.type !== "erase") return reply;
-    // The order is valid, so only a leader of an earlier release can have refused it.
+    // The operation is valid, so only a leader of an earlier release can have rejected it.
     if (reply.type === "text" && reply.status === 400)
       return { type: "text", status: 503, message: "the leader's version of quolite can't erase: upgrade it first" };
     return (answerIn(reply) === null ? null : await this.#awaitErasure(call.requestOptions.timeoutMs, caller)) ?? reply;
   }
 
-  /** Returns null once all members have erased what was dropped so far, or the reason why they have not in time. */
+  /** Waits until all members have erased everything dropped so far. Returns null, or an error on timeout. */
   async #awaitErasure(timeoutMs: number, caller: Caller): Promise<Refusal | null> {
     const { erasure, closing } = this.#context;
     const { clock, timers } = this.#ports;
@@ -123,13 +123,13 @@ export class NamedDatabases {
     }
   }
 
-  /** Returns the refusal of an order from another node, or null. */
+  /** Validates a catalog operation forwarded by a peer, and enables named databases. Returns the refusal, or null. */
   async refusalOfForwarded(endpoint: StatementEndpoint, body: Uint8Array): Promise<Refusal | null> {
     const order = endpoint === "execute" ? parseOrder(body) : failed("a change of databases is a write");
     return order.ok ? this.#context.settings.useDatabases() : { type: "text", status: 400, message: order.error };
   }
 
-  /** Takes note of the reply to an order. */
+  /** Follows up on a catalog operation: clears the state of a freed name, and starts a sweep if needed. */
   ordered(reply: LocalReply): void {
     const { needsSweep, needsErasure, isUrgent, vacated } = answerIn(reply) ?? {};
     const { host, local } = this.#context;
@@ -143,7 +143,7 @@ export class NamedDatabases {
     if (needsSweep || needsErasure) this.sweep();
   }
 
-  /** Takes note of the reply to a request in a named database. An older node may have loaded a file with such databases. */
+  /** Enables named databases if a request to one succeeded while they were off: an older node may have loaded a file that has some. */
   answered(reply: Reply): void {
     const { settings } = this.#context;
     if (settings.current.databases || (reply.type !== "json" && reply.type !== "stream")) return;
@@ -196,7 +196,7 @@ export class NamedDatabases {
     if (reply.type === "json") this.#count = Number(firstResultIn(reply).values?.[0]?.[0] ?? 0);
   }
 
-  /** Frees the pages that drops and copies have left, piece by piece, while this node leads. */
+  /** Incrementally frees the pages left behind by drops and copies, while this node leads. */
   sweep(): void {
     this.#needsSweep = true;
     if (!this.#isSweeping) void this.#sweep();
@@ -206,7 +206,7 @@ export class NamedDatabases {
     const { host, local, closing } = this.#context;
     const { clock, timers } = this.#ports;
     this.#isSweeping = true;
-    // A sweep may have failed for lack of room. Dropped databases then go first.
+    // After a failed sweep, which may mean a lack of space, free dropped databases first.
     let onlyFrees = false;
     let isAnnounced = false;
     let interimMs = clock.monotonicMs() + interimErasureMs;
@@ -232,7 +232,7 @@ export class NamedDatabases {
     this.#isSweeping = false;
   }
 
-  /** Tells all nodes to erase their files if that is due, and plans it otherwise. Returns whether they were told. */
+  /** Tells all nodes to erase their files if that is due, and otherwise schedules it. Returns whether they were told. */
   async #announceErasure(): Promise<boolean> {
     const { erasure, closing } = this.#context;
     const isDue = this.#erasure === "due";
@@ -258,17 +258,17 @@ export class NamedDatabases {
   /** Returns false if the nodes can't be told to erase now. */
   async #tellNodes(): Promise<boolean> {
     const { host, settings } = this.#context;
-    // A node that is getting a snapshot needs the entries after it, or it would have to begin again.
+    // A node that is downloading a snapshot needs the entries after it, or it would have to start over.
     const isCatchingUp = host.node.raftStatus.peers.some(({ state, isSilent }) => state === "snapshot" && !isSilent);
     return !isCatchingUp && settings.announceErasure();
   }
 
-  /** A former leader may have left work. */
+  /** Starts a sweep on becoming leader, because the previous leader may have left one unfinished. */
   #leaderChanged(): void {
     const { host, settings } = this.#context;
     const { role, term } = host.cluster;
     if (role !== "leader" || term === this.#sweptTerm) return;
-    // The settings may be committed only in this term.
+    // The setting that enables named databases may commit only later in this term.
     if (!this.#isWatching) host.store.settings.watch(() => this.#leaderChanged());
     this.#isWatching = true;
     if (!settings.current.databases) return;
@@ -277,7 +277,7 @@ export class NamedDatabases {
   }
 }
 
-/** Returns null if the order has failed. */
+/** Returns null if the operation failed. */
 const answerIn = (reply: LocalReply): DatabaseOrderReply | null =>
   reply.type !== "json" || reply.failed ? null : JSON.parse(decoder.decode(reply.body));
 

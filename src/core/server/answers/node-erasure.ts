@@ -3,10 +3,10 @@ import type { NodeHost } from "../../cluster/host/mod.ts";
 import { lacksAbility, type NodeAddress } from "../../peers/wire/mod.ts";
 import { delay, FileError, type Files, type Logger, readText, replaceText, type Timers } from "../../ports/mod.ts";
 
-/** Pause before each attempt. The first one lets followers get the entries that are about to leave the log. */
+/** Delay before each attempt. The first one lets followers receive the entries that are about to be compacted. */
 const pauseMs = 250;
 const askMsMax = 2_000;
-/** The file with `through`. Without it a node would repeat the last erasure at each start. */
+/** Persists `through`, so that a node doesn't repeat the last erasure at every start. */
 const fileName = "erased";
 
 type ErasingHost = Pick<NodeHost, "cluster" | "store" | "network" | "eraser" | "isOpen">;
@@ -15,13 +15,13 @@ interface ErasurePorts {
   readonly timers: Timers;
   readonly files: Files;
   readonly log: Logger;
-  /** The data folder. */
+  /** The data directory. */
   readonly folder: string;
   /** Aborted when the node begins to stop. */
   readonly stopping: AbortSignal;
 }
 
-/** Erases dropped databases from this node's files whenever the cluster's settings ask for it, also after a long absence. */
+/** Erases dropped databases from this node's files whenever the cluster settings ask for it, even after a long time offline. */
 export class NodeErasure {
   readonly #host: ErasingHost;
   readonly #ports: ErasurePorts;
@@ -41,7 +41,7 @@ export class NodeErasure {
     return this.through >= (this.#host.store.settings.current.erasure ?? 0);
   }
 
-  /** Returns what keeps a member from having completed the newest erasure, or null if all have. */
+  /** Returns why some member has not completed the latest erasure, or null if all have. */
   async unfinished(): Promise<string | null> {
     const { cluster, store } = this.#host;
     const { erasure = logIndex(0) } = store.settings.current;
@@ -57,7 +57,7 @@ export class NodeErasure {
     return result.value.through < erasure ? `node ${member.id} is still erasing its files` : null;
   }
 
-  /** The store exists once the node knows anything about its cluster. */
+  /** Starts watching the settings at the first cluster event, by which time the store exists. */
   #watch(): void {
     if (this.#isWatching) return;
     this.#isWatching = true;
@@ -74,7 +74,7 @@ export class NodeErasure {
     const newest = (): LogIndex => store.settings.current.erasure ?? this.through;
     if (this.#isRunning) return;
     this.#isRunning = true;
-    // The file may be ahead of a log that was repaired or replaced.
+    // Compare for inequality, because the saved index may be ahead of a log that was repaired or replaced.
     for (let erasure = newest(); erasure !== this.through; erasure = newest()) {
       do await delay(timers, pauseMs, stopping);
       while (!stopping.aborted && !(this.#host.isOpen && (await eraser.eraseLog(erasure))));
@@ -87,7 +87,7 @@ export class NodeErasure {
     this.#isRunning = false;
   }
 
-  /** A failure only makes the node repeat an erasure. */
+  /** Ignores file errors, since at worst the node repeats an erasure. */
   #withFile(use: (path: string) => void): void {
     try {
       use(`${this.#ports.folder}/${fileName}`);

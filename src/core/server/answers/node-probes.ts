@@ -5,7 +5,7 @@ import type { NodeAddress, NodeMeta } from "../../peers/wire/mod.ts";
 import { type Clock, delay, type Timers } from "../../ports/mod.ts";
 import type { LeaderReply, NodeReport, NodesCall, ProbeCall, Readiness, ReadinessCall } from "../../service/mod.ts";
 
-/** Returns the node's answer to `node-meta`. */
+/** Returns this node's reply to `node-meta`. */
 export function ownMeta(host: NodeHost): NodeMeta {
   const { cluster, node } = host;
   return {
@@ -24,7 +24,7 @@ type Answer =
 /** Interval between checks of the commit index. */
 const pollIntervalMs = 20;
 
-/** Asks members for address, version and leader. This node answers without a call. */
+/** Probes members for their address, version and leader. This node's own entry needs no network call. */
 export class NodeProbes {
   readonly #host: NodeHost;
   readonly #fullLeader: FullLeader;
@@ -53,7 +53,7 @@ export class NodeProbes {
 
   async #report({ id, address }: NodeAddress, voter: boolean, call: ProbeCall): Promise<NodeReport> {
     const answer = await this.#ask({ id, address }, call);
-    // A node that doesn't answer is not reported as the leader.
+    // An unreachable node is not reported as the leader.
     const leader = answer.type === "meta" && this.#host.cluster.leader === id;
     const about = { id, addr: address, voter, leader };
     if (answer.type === "silent") return { ...about, probe: { reachable: false, error: answer.reason } };

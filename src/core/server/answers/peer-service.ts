@@ -37,7 +37,7 @@ import { ownMeta } from "./node-probes.ts";
 
 type Needs = { readonly [N in CallName]: (args: CallArguments[N]) => readonly Permission[] };
 
-/** Permissions for each call, as for the same request over HTTP. `isForMembers` checks calls of members. */
+/** Permissions for each call, the same as for the request over HTTP. Calls that `isForMembers` lists need proof of membership instead. */
 const needs: Needs = {
   "node-meta": () => [],
   "node-state": () => [],
@@ -85,10 +85,10 @@ function databaseOf(args: CallArguments[CallName]): string | null {
   return "database" in args ? (args.database ?? null) : null;
 }
 
-/** Returns whether a decision allows a call. A bound user's call must stay within that user's database. */
+/** Returns whether an authorization decision allows a call. A user who is bound to a database must stay within it. */
 export function isAllowed(decision: Decision, name: CallName, args: CallArguments[CallName]): boolean {
   if (decision === "allow") return true;
-  // An index tells nothing of any database.
+  // A read index reveals nothing about any database.
   if (name === "read-index") return decision === "elsewhere" || typeof decision === "object";
   if (typeof decision === "string" || databaseOf(args) !== decision.database) return false;
   return (
@@ -97,8 +97,8 @@ export function isAllowed(decision: Decision, name: CallName, args: CallArgument
 }
 
 /**
- * Returns the Raft message of a heartbeat that came as a call. Null: it is for another data folder than this node's, or
- * comes from another one than the member's. Links for Raft's messages refuse the same.
+ * Converts an out-of-band heartbeat call to a Raft message. Returns null if the data directory ID of sender or receiver is not the expected
+ * one, the same check that Raft's own connections make.
  */
 export function heartbeatOf(
   { from, args }: Pick<IncomingCall<"heartbeat">, "from" | "args">,
@@ -113,16 +113,16 @@ export function heartbeatOf(
   return { type: "append-entries", from: from.id, to: to.id, ...heartbeat, entries };
 }
 
-/** Calls for database files and row changes, which `snapshotCalls` and `RowFeed` answer. */
+/** Calls for database files and row changes, which `snapshotCalls` and `RowFeed` serve. */
 type ImageCallName = "snapshot-describe" | "snapshot-ask" | "image-ask" | "rows";
 
 type Answers = { readonly [N in CallName]: (call: IncomingCall<N>) => Promise<OutgoingReply<N>> };
 
 interface PeerServiceOptions {
   readonly host: NodeHost;
-  /** Identifies this node's data folder (`Member.folder`). */
+  /** ID of this node's data directory (`Member.folder`). */
   readonly folder: string;
-  /** Null: every client may do everything. */
+  /** Null if authentication is off. */
   readonly authorizer: Authorizer | null;
   readonly local: LocalOperations;
   readonly idempotentWrites: IdempotentWrites;
@@ -131,15 +131,15 @@ interface PeerServiceOptions {
   readonly databases: NamedDatabases;
   readonly identities: Pick<DatabaseIdentities, "findHere">;
   readonly erasure: Pick<NodeErasure, "through">;
-  /** Whether the database that the cluster begins with is not loaded yet. */
+  /** True until the backup from which the cluster starts has been loaded. */
   isRestoring(): boolean;
-  /** Called when a node wants to found a cluster with this one. Returns the reason of a refusal, or null. */
+  /** Called when a node wants to bootstrap a cluster with this one. Returns the reason for refusing, or null. */
   notified(founder: Founder): ReasonCode | null;
   readonly clusterWatch: ClusterWatch;
   readonly images: { readonly [N in ImageCallName]: (call: IncomingCall<N>) => Promise<OutgoingReply<N>> };
 }
 
-/** Answers calls of other nodes. Never forwards: a node that is not the leader returns the leader's address. */
+/** Serves the calls of peers. Never forwards: a node that is not the leader replies with the leader's address. */
 export class PeerService {
   readonly #options: PeerServiceOptions;
   readonly #answers: Answers;
@@ -368,7 +368,7 @@ export class PeerService {
   }
 }
 
-/** Calls that are answered while the store is opening. */
+/** Calls that are served even while the store is opening. */
 const needsNoStore: ReadonlySet<CallName> = new Set<CallName>(["node-meta", "abilities", "heartbeat"]);
 
 type Failed = { readonly type: "failed"; readonly error: CallError };
@@ -377,7 +377,7 @@ const failed = (error: CallError): Failed => ({ type: "failed", error });
 const encoder = new TextEncoder();
 const answered = <V>(value: V): { type: "answered"; value: V; body: null } => ({ type: "answered", value, body: null });
 
-/** Reads `call.signal` only when asked, as few calls need one. */
+/** Reads `call.signal` lazily, because few calls need it. */
 function callerOf<N extends CallName>(call: IncomingCall<N>): Caller {
   const { authorization } = call;
   return { isClosed: () => call.signal.aborted, remoteAddress: call.from.address, authorization };

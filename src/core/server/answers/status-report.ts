@@ -21,18 +21,18 @@ export interface StatusSources {
   /** Unix time. */
   readonly startedMs: number;
   readonly startedMonotonicMs: number;
-  /** `127.0.0.1:4001` */
+  /** For example `127.0.0.1:4001`. */
   boundAddress(): string;
-  /** Returns the number of threads that serve clients. 0: the main thread does. */
+  /** Returns the number of serving threads, or 0 if the main thread serves clients. */
   httpThreads(): number;
-  /** The section `disco`; null: the node looks for no others. */
+  /** The `disco` section, or null if discovery is off. */
   discovery(): PlainObject | null;
   readonly queue: QueuedWrites;
 }
 
 /** Times of automatic vacuums, in Unix time. */
 export interface VacuumTimes {
-  /** Last one by this node. Null: none yet. */
+  /** The last one run by this node, or null. */
   readonly lastMs: number | null;
   /** Earliest time of the next one. */
   readonly nextMs: number;
@@ -46,7 +46,7 @@ interface StatusState {
   readonly databases: number | null;
   readonly lastBackupMs: number | null;
   readonly vacuums: VacuumTimes | null;
-  /** Whether the node has got through its start. */
+  /** Whether startup has finished. */
   readonly hasBegun: boolean;
 }
 
@@ -139,7 +139,7 @@ function tlsReport({ httpTls }: Config): PlainObject {
 /** First bytes of rqlite's two protocols on this port: Raft and cluster calls. */
 const peerHandlers = "\u0001\u0002";
 
-/** Returns the port for other nodes, and the traffic of all connections between nodes. */
+/** Reports the peer port, and the traffic on all connections between nodes. */
 function muxReport({ raftAddress, nodeTls }: Config, stats: NetworkStats): PlainObject {
   return {
     addr: raftAddress.text,

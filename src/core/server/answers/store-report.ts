@@ -113,10 +113,10 @@ function lastContact(host: NodeHost): number | string {
   return contactMs === null ? "never" : goDuration(Math.max(0, host.nowMs() - contactMs));
 }
 
-/** Returns the pragma values that clients check, also where this engine has no such setting. */
+/** Reports the PRAGMA values that clients check, even where this engine has no such setting. */
 function sqliteReport(config: Config, host: NodeHost, sizes: FolderSizes): PlainObject {
   const { pageSize, pageCount } = host.store.history.shape;
-  // `size` is that of the file, which is as old as the last checkpoint.
+  // `db_size` is the logical size, while `size` is the file's size as of the last checkpoint.
   const databaseBytes = pageSize * pageCount;
   const path = `${config.dataFolder}/db.sqlite`;
   const { foreignKeys } = config;

@@ -20,15 +20,15 @@ import type {
 import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
 import type { DatabaseIdentities } from "./database-identities.ts";
 
-/** Streams of all kinds together. */
+/** Limit on event streams of all kinds together. */
 const streamsMax = 1_024;
 const streamsLeast = 32;
 const resultBytesMax = 256 * 1024 * 1024;
 const resultBytesLeast = 2 * 1024 * 1024;
-/** Memory for events that several clients need. */
+/** Memory for events shared between clients. */
 const eventBytesMax = 32 * 1024 * 1024;
 const eventBytesLeast = 1024 * 1024;
-/** Limit for catching up with the leader. */
+/** Timeout for catching up with the leader. */
 const catchUpMsMax = 10_000;
 
 /** The parts of the node that streams use. */
@@ -48,7 +48,7 @@ interface Loaded {
   readonly cluster: ClusterStreams;
 }
 
-/** Live queries, and streams of changes and of the cluster's state. Their code is loaded with the first client. */
+/** Live queries, change streams and cluster streams. Their code is loaded lazily, for the first client. */
 export class Subscriptions {
   readonly #load: () => Promise<Loaded>;
   readonly #service: Pick<Service, "submit">;
@@ -98,7 +98,7 @@ export class Subscriptions {
     if (refusal !== null) return refusal;
     this.#loaded ??= this.#load();
     const { database, isConfined } = call.options;
-    // Other users reach every database, so their queries follow the name.
+    // Only a confined user is pinned to the database's identity. Others may access any database, so their queries follow the name.
     const identity = database !== undefined && isConfined ? await this.#identities.find(database) : undefined;
     const options = identity === undefined ? call.options : { ...call.options, identity };
     return (await this.#loaded).queries.watch({ ...call, options }, caller);
@@ -111,7 +111,9 @@ export class Subscriptions {
     return (await this.#loaded).changes.open(call, caller);
   }
 
-  /** Returns the refusal for an unknown database, or null. Only that is certain: browsers give up after any other status. */
+  /**
+   * Returns a 404 for an unknown database, or null. Transient errors are ignored, because browsers don't reconnect after an error status.
+   */
   async #refusalOf(choice: DatabaseChoice, caller: Caller): Promise<Refusal | null> {
     if (choice.database === undefined) return null;
     let reply = await read(this.#service, "none", choice, caller);
@@ -125,14 +127,13 @@ export class Subscriptions {
     return (await this.#loaded).cluster.open(call, caller);
   }
 
-  /** Called when the node begins to stop. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     (await this.#loaded)?.streams.stop();
   }
 }
 
-/** Runs a linearizable read. Afterwards this node has everything that was committed before. */
+/** Runs a linearizable read, after which this node has every earlier commit. */
 async function catchUp(service: Pick<Service, "submit">, caller: Caller): Promise<boolean> {
   const reply = await read(service, "linearizable", {}, caller);
   return reply.type === "json" && !new TextDecoder().decode(reply.body).includes('"error"');
