@@ -278,7 +278,6 @@ export const table: Readonly<Record<string, Module>> = {
     modules: ["base", "ports", "sql/words", "sql/request", "sql/results", "api/http"],
     types: ["auth", "service"],
   },
-  "api/middleware": { modules: ["api/http"], types: ["ports"], packages: ["hono"] },
   "api/files": {
     modules: ["base", "ports", "sql/results", "tabular/writing", "tabular/reading", "api/http"],
     types: ["service"],
@@ -292,7 +291,6 @@ export const table: Readonly<Record<string, Module>> = {
       "metrics",
       "api/http",
       "api/hrana",
-      "api/middleware",
       "api/console",
       "api/files",
       "api/openapi",

@@ -1,4 +1,4 @@
-import type { Context, Handler, MiddlewareHandler } from "hono";
+import type { Context, Handler } from "hono";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Caller, Service } from "../../service/mod.ts";
 import type { BodyMemoryLimit } from "./body.ts";
@@ -23,13 +23,12 @@ export interface ApiEnv {
   /** `c.var` in every route. */
   Variables: RouteContext & {
     /** The request has failed although the status is 200. */
-    readonly hasFailed: boolean;
+    readonly hasFailed?: boolean;
   };
 }
 
 export type ApiContext = Context<ApiEnv>;
 export type ApiHandler = Handler<ApiEnv>;
-export type ApiMiddleware = MiddlewareHandler<ApiEnv>;
 
 /** Returns whether a server of this project has received the request. */
 export const isAtOwnPort = (c: ApiContext): c is ApiContext & { env: ConnectionInfo } => c.env?.isClosed !== undefined;

@@ -33,7 +33,6 @@ export {
   type ApiContext,
   type ApiEnv,
   type ApiHandler,
-  type ApiMiddleware,
   isAtOwnPort,
   type RouteContext,
 } from "./context.ts";
@@ -43,6 +42,7 @@ export { licenseText } from "./license-text.ts";
 export type { Logins } from "./logins.ts";
 export { nodeStruct } from "./node-report.ts";
 export { type NoResults, type OwnRow, ownQuery } from "./own-query.ts";
+export type { Page } from "./page-guard.ts";
 export { commaList, type Parameters } from "./parameters.ts";
 export { headersFor, standardHeadersOf } from "./standard-headers.ts";
 export {

@@ -10,6 +10,7 @@ import {
   webTokenOf,
 } from "../../auth/mod.ts";
 import { isUnchecked } from "../../base/mod.ts";
+import type { HttpRequest } from "../../ports/mod.ts";
 import { acceptsGzip, consoleFiles, contentOf, policyOf } from "../console/mod.ts";
 import {
   type ApiContext,
@@ -20,6 +21,7 @@ import {
   parseJson,
   readBody,
   send,
+  type Target,
   textError,
 } from "../http/mod.ts";
 
@@ -44,9 +46,8 @@ function consolePath(c: ApiContext): string {
 const folder = "/console/";
 
 /** Returns whether a browser needs the file for the login page. Such files hold no data. */
-export function isLoginFile(c: ApiContext): boolean {
-  const { path } = c.var.target;
-  return path === folder ? c.req.header("Accept")?.includes("text/html") === true : path.startsWith(`${folder}static/`);
+export function isLoginFile({ headers }: HttpRequest, { path }: Target): boolean {
+  return path === folder ? headers.get("accept")?.includes("text/html") === true : path.startsWith(`${folder}static/`);
 }
 
 /** `/console/…`: the console's page and its files. */

@@ -1,75 +1,50 @@
 import { andThen } from "../../base/mod.ts";
 import type { HttpApp, HttpResponse } from "../../ports/mod.ts";
-import {
-  type Api,
-  type ApiResponse,
-  authorize,
-  contentTypes,
-  headersFor,
-  internalError,
-  RequestCaller,
-  standardHeadersOf,
-  strayDatabaseWord,
-  textError,
-} from "../http/mod.ts";
-import { entryTo, type FastPathRoute, type RouteTable } from "./route.ts";
+import { type Api, type ApiResponse, internalError, strayDatabaseWord } from "../http/mod.ts";
+import { type Endpoint, Exchange, endpointOf } from "./exchange.ts";
+import type { FastPathRoute, RouteTable } from "./route.ts";
 
-/**
- * Answers the table's direct routes without Hono, by the same rules. Hono's context, middleware and headers cost 1.7 times
- * the CPU time for each statement request (64 clients on Node). Their answers are JSON by default.
- */
-export function fastPathTo(
-  table: RouteTable,
-  { service, config, bodyMemory, targets, recorder, guard, logins }: Api,
-): HttpApp["fastPath"] {
-  /** By method, then by path. */
-  const routes = new Map<string, Map<string, FastPathRoute>>();
-  // Hono takes the body out of an answer to HEAD.
+interface FastEndpoint extends Endpoint<FastPathRoute> {
+  /** A response's complete headers, keyed by its own. Reusing the object lets the server cache its serialized form. */
+  readonly merged: WeakMap<HttpResponse["headers"], HttpResponse["headers"]>;
+}
+
+/** Serves the table's `FastPathRoute`s without Hono, which takes 1.7 times the CPU time per statement request (64 clients on Node). */
+export function fastPathTo(table: RouteTable, api: Api): HttpApp["fastPath"] {
+  /** By method, then by path. HEAD is left to Hono, which strips the body. */
+  const endpoints = new Map<string, Map<string, FastEndpoint>>();
   for (const [path, methods] of Object.entries(table))
-    for (const [method, route] of Object.entries(methods))
-      if ("answer" in route && method !== "HEAD")
-        routes.set(method, (routes.get(method) ?? new Map()).set(path, route));
-  const standardHeaders = { ...standardHeadersOf(config), "Content-Type": contentTypes.json };
-  /** All headers of an answer, keyed by its own headers. Servers cache the text that they make of each object. */
-  const complete = new WeakMap<HttpResponse["headers"], HttpResponse["headers"]>();
+    for (const [method, route] of Object.entries(methods)) {
+      if (!("answer" in route) || method === "HEAD") continue;
+      const endpoint = { ...endpointOf(api, path, route), merged: new WeakMap() };
+      endpoints.set(method, (endpoints.get(method) ?? new Map()).set(path, endpoint));
+    }
 
   return (request, connection) => {
-    const { method } = request;
-    const target = targets.read(request.url);
-    const route = routes.get(method)?.get(target.route);
-    if (route === undefined || !target.parameters.ok) return null;
+    const target = api.targets.read(request.url);
+    const endpoint = endpoints.get(request.method)?.get(target.route);
+    if (endpoint === undefined || !target.parameters.ok) return null;
+    // Such a request is valid only if the cluster has no named databases, which a serving thread doesn't know.
     if (strayDatabaseWord(target.parameters.value, request.headers) !== null) return null;
-    const page = guard.pageAtPort(request.headers, target.route);
-    const standard = headersFor(page, request.headers, standardHeaders);
-    const startedMs = config.clock.monotonicMs();
-    const caller = new RequestCaller(request, connection, logins);
-    const context = { service, config, bodyMemory, caller, target, parameters: target.parameters.value };
+    const exchange = new Exchange(api, endpoint, request, target, connection, true);
 
     const finish = ({ status, headers, body, hasFailed = false }: ApiResponse): HttpResponse => {
-      recorder.record({ method, path: target.path, route: target.route, caller, status, hasFailed, startedMs });
-      if (standard !== standardHeaders) return { status, headers: { ...standard, ...headers }, body };
-      let all = complete.get(headers);
+      exchange.finish(status, hasFailed);
+      if (exchange.headers !== endpoint.headers) return { status, headers: { ...exchange.headers, ...headers }, body };
+      let all = endpoint.merged.get(headers);
       if (all === undefined) {
-        all = { ...standardHeaders, ...headers };
-        complete.set(headers, all);
+        all = { ...endpoint.headers, ...headers };
+        endpoint.merged.set(headers, all);
       }
       return { status, headers: all, body };
     };
-    const fail = (error: unknown): HttpResponse => finish(internalError(error, config));
+    const fail = (error: unknown): HttpResponse => finish(internalError(error, api.config));
 
-    if (page.type === "foreign") return finish(textError(403, page.message));
-    if (route.counter !== undefined) config.metrics.http[route.counter]++;
     try {
-      const { permissions } = route;
-      const answer =
-        permissions === null
-          ? route.answer(request, context)
-          : andThen(authorize(caller, permissions, config, context.parameters), (decision) => {
-              if (decision === "allow" && route.isInDatabase === true) return route.answer(request, context);
-              const entry = entryTo(route, decision, context.parameters);
-              return entry.ok ? route.answer(request, { ...context, parameters: entry.value }) : entry.error;
-            });
-      return answer instanceof Promise ? answer.then(finish, fail) : finish(answer);
+      const response = andThen(exchange.admit(), (admission) =>
+        admission.ok ? endpoint.rules.answer(request, admission.value) : admission.error,
+      );
+      return response instanceof Promise ? response.then(finish, fail) : finish(response);
     } catch (error) {
       return fail(error);
     }

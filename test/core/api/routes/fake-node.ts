@@ -1,4 +1,4 @@
-import type { HttpConfig } from "../../../../src/core/api/http/mod.ts";
+import type { AnsweredRequest, HttpConfig } from "../../../../src/core/api/http/mod.ts";
 import { type App, createApp } from "../../../../src/core/api/routes/mod.ts";
 import type { Authorizer } from "../../../../src/core/auth/mod.ts";
 import { createMetrics, Registry } from "../../../../src/core/metrics/mod.ts";
@@ -36,6 +36,9 @@ export class FakeNode {
   readonly notices: string[] = [];
   readonly metrics = createMetrics();
   readonly registry = new Registry();
+  readonly logged: AnsweredRequest[] = [];
+  readonly service: Service;
+  readonly config: HttpConfig;
   readonly app: App;
   monotonicMs = 1000;
 
@@ -68,7 +71,7 @@ export class FakeNode {
       measure: async () => undefined,
       ...answers,
     };
-    const seen = new Proxy(service, {
+    this.service = new Proxy(service, {
       get:
         (target, name: keyof Service) =>
         (argument: unknown, ...rest: unknown[]) => {
@@ -76,7 +79,7 @@ export class FakeNode {
           return Reflect.apply(target[name], target, [argument, ...rest]);
         },
     });
-    this.app = createApp(seen, {
+    this.config = {
       versionHeader: "v10.3.0",
       servedBy: "here:4001",
       allowOrigin: null,
@@ -99,14 +102,15 @@ export class FakeNode {
       timers: { after: () => () => undefined, soon: (run) => void setImmediate(run) },
       metrics: this.metrics,
       registry: this.registry,
-      answered: null,
+      answered: (request) => this.logged.push(request),
       notice: (text) => this.notices.push(text),
       failed: (error) => this.failures.push(error),
       ...config,
-    });
+    };
+    this.app = createApp(this.service, this.config);
   }
 
-  /** Sends a request as a server does: to the shortcut first. */
+  /** Sends a request as a server does: to the fast path first. */
   async send(method: string, path: string, init: RequestInit = {}): Promise<Response> {
     const streaming = init.body instanceof ReadableStream ? ({ duplex: "half" } as const) : {};
     const headers = new Headers(init.headers);

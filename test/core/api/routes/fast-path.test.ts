@@ -1,20 +1,35 @@
 import { describe, expect, test } from "vitest";
+import { createApi } from "../../../../src/core/api/http/mod.ts";
+import { routeTable } from "../../../../src/core/api/routes/route-table.ts";
 import type { Decision } from "../../../../src/core/auth/mod.ts";
+import { Registry } from "../../../../src/core/metrics/mod.ts";
 import type { Reply, Service } from "../../../../src/core/service/mod.ts";
 import { bytesOf, FakeNode, streamOf } from "./fake-node.ts";
 
 const connection = { isClosed: () => false, remoteAddress: "127.0.0.1" };
+const sample = new FakeNode();
+const table = routeTable(createApi(sample.service, { ...sample.config, registry: new Registry() }));
+/** Every method of every path in the table. */
+const routes = Object.entries(table).flatMap(([path, methods]) =>
+  Object.entries(methods).map(([method, route]) => ({
+    method: method === "*" ? "GET" : method,
+    path: path.replace("*", "x"),
+    isFast: "answer" in route && method !== "HEAD",
+  })),
+);
 const requests = [
-  ["POST", "/db/execute"],
+  ...routes
+    .filter(({ isFast }) => isFast)
+    .flatMap(({ method, path }) => [
+      [method, path],
+      [method, `${path}?db=a`],
+    ]),
   ["POST", "/db/execute?queue"],
   ["POST", "/db/execute?timings&pretty"],
   ["POST", "/db/execute?redirect"],
   ["POST", "/db/queryfoo"],
   ["GET", "/db/query?q=SELECT+1"],
-  ["POST", "/db/request"],
-  ["GET", "/readyz"],
   ["GET", "/readyz?noleader"],
-  ["GET", "/status"],
   ["GET", "/status?key=store"],
   ["GET", "/nodes?pretty"],
 ] as const;
@@ -35,7 +50,10 @@ const replies: Readonly<Record<string, () => Reply | Promise<Reply>>> = {
 };
 
 /** Everything that a request leaves behind. */
-async function outcomeOf({ calls, failures, metrics, registry }: FakeNode, response: Response): Promise<unknown> {
+async function outcomeOf(
+  { calls, failures, logged, metrics, registry }: FakeNode,
+  response: Response,
+): Promise<unknown> {
   const { status, headers } = response;
   return {
     status,
@@ -43,6 +61,7 @@ async function outcomeOf({ calls, failures, metrics, registry }: FakeNode, respo
     text: await response.text(),
     calls,
     failures,
+    logged,
     metrics,
     all: registry.collect(),
   };
@@ -67,17 +86,20 @@ async function compare(
     expect(answer).not.toBeNull();
     const { status = 0, headers = {}, body = null } = answer ?? {};
     const expected = await outcomeOf(slow, await slow.app.fetch(request(), connection));
-    expect(await outcomeOf(quick, new Response(body, { status, headers }))).toEqual(expected);
+    expect(await outcomeOf(quick, new Response(body, { status, headers })), `${method} ${path}`).toEqual(expected);
   }
 }
 
-describe("the shortcut answers as Hono does", () => {
+describe("the fast path and Hono produce the same response, counters and log records", () => {
   test.each(Object.entries(replies))("%s", (_name, submit) => compare(submit, null));
-  test.each(["allow", "deny", "busy", "broken"] as const)("to callers whose permissions say %s", async (decision) => {
-    const submit = replies["results at once"] ?? (() => ({ type: "no-leader" }));
-    await compare(submit, decision);
-    await compare(submit, Promise.resolve(decision));
-  });
+  test.each(["allow", "deny", "busy", "broken", "expired", { database: "b" }] as const)(
+    "to callers whose permissions say %j",
+    async (decision) => {
+      const submit = replies["results at once"] ?? (() => ({ type: "no-leader" }));
+      await compare(submit, decision);
+      await compare(submit, Promise.resolve(decision));
+    },
+  );
   test.each<Record<string, string>>([
     { Origin: "http://foreign.example" },
     { Origin: "http://member:4001", "X-Quolite-Console": "1" },
@@ -99,4 +121,16 @@ test.each([
   const node = new FakeNode();
   expect(node.app.fastPath(new Request(`http://here:4001${path}`, { method }), connection)).toBeNull();
   expect([node.calls, node.metrics]).toEqual([[], new FakeNode().metrics]);
+});
+
+test("the fast path leaves every other route of the table to Hono, which applies the same rules", async () => {
+  for (const { method, path } of routes.filter(({ isFast }) => !isFast)) {
+    const node = new FakeNode();
+    expect(node.app.fastPath(new Request(`http://here:4001${path}`, { method }), connection)).toBeNull();
+    const foreign = await node.send(method, path, { headers: { Origin: "http://foreign.example" } });
+    const invalid = await node.send(method, `${path}?timeout=5`);
+    expect([foreign.status, invalid.status], `${method} ${path}`).toEqual([403, 400]);
+    expect(invalid.headers.get("x-rqlite-version")).toBe("v10.3.0");
+    expect(node.logged.map(({ status }) => status)).toEqual([403, 400]);
+  }
 });

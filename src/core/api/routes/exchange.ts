@@ -1,0 +1,139 @@
+/** The rules that apply to every HTTP request, whether Hono or the fast path serves it. A new rule belongs here. */
+
+import { type Decision, isAboutData } from "../../auth/mod.ts";
+import { andThen, done, failed, type Outcome } from "../../base/mod.ts";
+import type { ConnectionInfo, HttpRequest, HttpResponse } from "../../ports/mod.ts";
+import {
+  type Api,
+  type ApiResponse,
+  admitted,
+  authorize,
+  deniedAnswer,
+  headersFor,
+  type Page,
+  type Parameters,
+  RequestCaller,
+  type RouteContext,
+  standardHeadersOf,
+  strayDatabaseWord,
+  type Target,
+  textError,
+} from "../http/mod.ts";
+import type { RouteRules } from "./route.ts";
+
+/** A route, with the values that all of its requests share. */
+export interface Endpoint<Rules extends RouteRules = RouteRules> {
+  /** The value of the `route` label in metrics. */
+  readonly label: string;
+  readonly rules: Rules;
+  /** The standard headers and the route's content type. */
+  readonly headers: HttpResponse["headers"];
+}
+
+/** `path` is the route's key in the route table. */
+export function endpointOf<Rules extends RouteRules>({ config }: Api, path: string, rules: Rules): Endpoint<Rules> {
+  const type = rules.type === undefined ? null : { "Content-Type": rules.type };
+  return { label: path.replace(/\/\*$/, ""), rules, headers: { ...standardHeadersOf(config), ...type } };
+}
+
+/** The context in which the route runs, or the response that refuses the request. */
+export type Admission = Outcome<RouteContext, ApiResponse>;
+
+/** These paths hold no data, so a link on any page may lead there. */
+const consolePage = /^\/(?:console\/?)?$/;
+
+/** One request, from its arrival until its response begins. Call `admit` before the route runs, and `finish` afterwards. */
+export class Exchange {
+  /** The headers that every response to this request gets. Usually the endpoint's own object, so that callers can cache by it. */
+  readonly headers: HttpResponse["headers"];
+  readonly #api: Api;
+  readonly #endpoint: Endpoint;
+  readonly #request: HttpRequest;
+  readonly #target: Target;
+  readonly #page: Page;
+  readonly #caller: RequestCaller;
+  readonly #startedMs: number;
+
+  /** `isAtOwnPort` is false if another server has received the request, in which case that server must check the host name. */
+  constructor(
+    api: Api,
+    endpoint: Endpoint,
+    request: HttpRequest,
+    target: Target,
+    connection: ConnectionInfo,
+    isAtOwnPort: boolean,
+  ) {
+    const { headers, url } = request;
+    this.#api = api;
+    this.#endpoint = endpoint;
+    this.#request = request;
+    this.#target = target;
+    this.#startedMs = api.config.clock.monotonicMs();
+    this.#caller = new RequestCaller(request, connection, api.logins);
+    this.#page = isAtOwnPort ? api.guard.pageAtPort(headers, target.route) : api.guard.pageOf(headers, url);
+    this.headers = headersFor(this.#page, headers, endpoint.headers);
+  }
+
+  /** Returns the refusal for a request from a foreign web page, or null. This is the only check for a CORS preflight. */
+  checkPage(): ApiResponse | null {
+    if (this.#page.type !== "foreign") return null;
+    const isLink = this.#request.method === "GET" && this.#request.headers.get("sec-fetch-dest") === "document";
+    return isLink && consolePage.test(this.#target.path) ? null : textError(403, this.#page.message);
+  }
+
+  /** Checks the page and the query, counts the request, and authorizes it. Synchronous unless the authorizer has to wait. */
+  admit(): Admission | Promise<Admission> {
+    const refusal = this.checkPage();
+    if (refusal !== null) return failed(refusal);
+    const query = this.#checkQuery();
+    if (!query.ok) return query;
+    const { config } = this.#api;
+    const { counter, permissions, isOpen } = this.#endpoint.rules;
+    if (counter !== undefined) config.metrics.http[counter]++;
+    if (permissions === null || isOpen?.(this.#request, this.#target)) return this.#accept(query.value);
+    return andThen(authorize(this.#caller, permissions, config, query.value), (decision) =>
+      this.#apply(decision, query.value),
+    );
+  }
+
+  /** Records the request in the metrics and the request log. */
+  finish(status: number, hasFailed: boolean): void {
+    this.#api.recorder.record({
+      method: this.#request.method,
+      path: this.#target.path,
+      route: this.#endpoint.label,
+      caller: this.#caller,
+      status,
+      hasFailed,
+      startedMs: this.#startedMs,
+    });
+  }
+
+  #checkQuery(): Outcome<Parameters, ApiResponse> {
+    const { parameters, path, route } = this.#target;
+    // libSQL clients show the message only if the content type has no charset.
+    if (!parameters.ok)
+      return failed(textError(400, parameters.error, path.includes("/dev/") ? { "Content-Type": "text/plain" } : {}));
+    // The request would run in the default database. Clients may rely on that as long as the cluster has no named databases.
+    const stray = strayDatabaseWord(parameters.value, this.#request.headers);
+    if (stray !== null && /^\/(?:db|v\d[^/]*)\//.test(route) && this.#api.service.usesDatabases())
+      return failed(textError(400, `"${stray}" names no database: use db=NAME, or the path /dev/NAME/ for libSQL`));
+    return parameters;
+  }
+
+  #apply(decision: Decision, parameters: Parameters): Admission {
+    const { permissions, isInDatabase } = this.#endpoint.rules;
+    if (isInDatabase) {
+      const scoped = admitted(decision, parameters);
+      return scoped.ok ? this.#accept(scoped.value) : failed(deniedAnswer(scoped.error, permissions ?? []));
+    }
+    if (decision !== "allow") return failed(deniedAnswer(decision, permissions ?? []));
+    if (parameters.database === null || !permissions?.some(isAboutData)) return this.#accept(parameters);
+    return failed(textError(400, "db can't be used with this route"));
+  }
+
+  #accept(parameters: Parameters): Admission {
+    const { service, config, bodyMemory } = this.#api;
+    return done({ service, config, bodyMemory, caller: this.#caller, target: this.#target, parameters });
+  }
+}
