@@ -31,7 +31,11 @@ export const table: Readonly<Record<string, Module>> = {
   auth: { modules: ["base", "config"], types: ["ports"], packages: ["@noble/hashes", "bcryptjs"] },
   "sql/wasm": { modules: ["base"] },
   "sql/sqlite": { modules: ["base", "sql/wasm", "sql/words"], types: ["ports"] },
-  loader: { modules: ["base", "sql/wasm", "sql/sqlite", "sql/extensions"], types: ["ports"], packages: ["fflate"] },
+  loader: {
+    modules: ["base", "sql/words", "sql/wasm", "sql/sqlite", "sql/extensions"],
+    types: ["ports"],
+    packages: ["fflate"],
+  },
   "sql/extensions": {
     modules: ["base", "ports", "sql/sqlite"],
     types: ["config"],
@@ -45,7 +49,7 @@ export const table: Readonly<Record<string, Module>> = {
     modules: ["base", "sql/words", "sql/sqlite", "sql/results", "sql/request", "sql/dump"],
     types: ["ports"],
   },
-  "tabular/writing": { modules: [] },
+  "tabular/writing": { modules: ["sql/words"] },
   "tabular/excel": { modules: [], packages: ["fflate", "saxen"] },
   "tabular/reading": { modules: ["tabular/writing", "tabular/excel"] },
   "consensus/metadata": { modules: ["base"] },
@@ -382,15 +386,29 @@ export const table: Readonly<Record<string, Module>> = {
     modules: ["base", "config", "server", "cli/shell", "cli/bench", "cli/inspect", "cli/manual", "cli/restore"],
     types: ["ports"],
   },
-  client: { modules: ["base", "ports", "sql/words", "sql/results", "sql/request"], types: ["sql/extensions"] },
+  "client/protocol": { modules: [] },
+  client: {
+    modules: ["client/protocol", "base", "ports", "sql/words", "sql/results", "sql/request"],
+    types: ["sql/extensions"],
+  },
   "client/adapters": {
     modules: ["sql/sqlite", "sql/words", "sql/results", "sql/request", "client"],
     types: ["sql/extensions"],
     packages: ["drizzle-orm", "kysely"],
   },
-  "client/http": { modules: ["base", "ports", "sql/words", "sql/results", "sql/request", "client"] },
+  "client/http": { modules: ["base", "ports", "sql/words", "sql/results", "sql/request", "client", "client/protocol"] },
   library: {
-    modules: ["client", "client/http", "base", "base/streams", "ports", "config", "server", "sql/results"],
+    modules: [
+      "client",
+      "client/http",
+      "client/protocol",
+      "base",
+      "base/streams",
+      "ports",
+      "config",
+      "server",
+      "sql/results",
+    ],
     types: ["sql/extensions", "sql/request", "service"],
   },
   "cli/bench": { modules: ["base", "ports", "config"] },
@@ -402,7 +420,10 @@ export const table: Readonly<Record<string, Module>> = {
   "cli/restore": {
     modules: ["base", "ports", "config", "storage/ltx", "storage/background", "backup/objects", "backup/log", "server"],
   },
-  "cli/shell": { modules: ["base", "ports", "auth", "tabular/writing"], types: ["config"] },
+  "cli/shell": {
+    modules: ["base", "ports", "auth", "sql/words", "tabular/writing", "client/protocol"],
+    types: ["config"],
+  },
   "runtime/shared": { modules: ["base", "ports", "sql/wasm"] },
   "runtime/http": { modules: ["base", "ports", "runtime/shared"] },
 };

@@ -52,10 +52,11 @@ const isRuntimeModule = (specifier: string): boolean => /^(?:node|bun|npm|jsr|ht
 function judge(path: string, specifier: string, typeOnly: boolean): string | null {
   const target = join(dirname(path), specifier);
   if (path.startsWith(browser))
-    return (target.startsWith(browser) || /^src\/core\/tabular\/\w+\/mod\.ts$/.test(target)) &&
+    return (target.startsWith(browser) ||
+      /^src\/core\/(?:tabular\/\w+|sql\/words|client\/protocol)\/mod\.ts$/.test(target)) &&
       !isRuntimeModule(specifier)
       ? null
-      : "the console imports its own files, the modules of tabular, and packages only";
+      : "the console may import only its own files, packages, and the modules tabular/*, sql/words and client/protocol";
   if (path === "src/core/api/console/files.ts" && target === "dist/console/files.js") return null;
   const from = placeOf(path);
   if (from.kind === "elsewhere")

@@ -36,7 +36,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.button("Switch the database: customer-21").click();
     await tab.page.getByPlaceholder("Go to a database").waitFor();
 
-    tab.expected.push(/status of 404 .*db=templat$/);
+    tab.expected.push(/status of 404 .*db=templat\b/);
     await tab.page.goto(`${url}/console/?db=templat`);
     await tab.shows("main .empty", /no such database: templat$/);
   });

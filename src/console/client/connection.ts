@@ -1,5 +1,6 @@
 /** Requests to the page's node, or to another member once that node is gone. */
 import { signal } from "@preact/signals";
+import { backoffMs, nextNode, withDatabase } from "../../core/client/protocol/mod.ts";
 import { parseExact } from "../../core/tabular/writing/mod.ts";
 
 /** Root of the API that has served this page. */
@@ -9,10 +10,7 @@ export const homeUrl = new URL("..", location.href).href;
 export const database = new URLSearchParams(location.search).get("db");
 
 /** Returns a path of the API for the page's database. */
-export function inDatabase(path: string): string {
-  if (database === null || !path.startsWith("db/")) return path;
-  return `${path}${path.includes("?") ? "&" : "?"}db=${encodeURIComponent(database)}`;
-}
+export const inDatabase = (path: string): string => withDatabase(path, path.startsWith("db/") ? database : null);
 
 /** Root of the API that gets the requests now. */
 export const apiUrl = signal(homeUrl);
@@ -81,8 +79,7 @@ export interface Request {
 
 function leave(url: string): void {
   if (apiUrl.peek() !== url) return;
-  const urls = [...new Set([homeUrl, ...spareUrls])];
-  apiUrl.value = urls[(urls.indexOf(url) + 1) % urls.length] ?? homeUrl;
+  apiUrl.value = nextNode([...new Set([homeUrl, ...spareUrls])], url);
   isLost.value = true;
   if (apiUrl.peek() !== url) repeatRequests();
 }
@@ -121,7 +118,7 @@ const retryTimeoutMs = 15_000;
 export async function sendPatiently<T>(path: string, request: Request = {}): Promise<T> {
   const isRead = /^db\/(?:query|tables)\b/.test(path);
   let endMs = performance.now() + retryTimeoutMs;
-  for (let delayMs = 50; ; delayMs = Math.min(1000, delayMs * 2)) {
+  for (let rounds = 0; ; rounds++) {
     try {
       const signal = AbortSignal.any([leaving.signal, request.signal ?? leaving.signal]);
       const level = isRead && readsOwnCopy.peek() ? `${path.includes("?") ? "&" : "?"}level=none` : "";
@@ -132,7 +129,7 @@ export async function sendPatiently<T>(path: string, request: Request = {}): Pro
       const mayPass = error instanceof NoResponse || (error instanceof Refusal && [408, 503].includes(error.status));
       if (!mayPass || performance.now() > endMs) throw error;
     }
-    await pause(delayMs);
+    await pause(backoffMs(rounds));
     request.signal?.throwIfAborted();
   }
 }

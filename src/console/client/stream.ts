@@ -3,6 +3,7 @@
  * hidden tab closes its stream.
  */
 import { effect, signal } from "@preact/signals";
+import { linesOf } from "../../core/client/protocol/mod.ts";
 import { parseExact } from "../../core/tabular/writing/mod.ts";
 import type { Change } from "../sql/changes.ts";
 import { apiUrl, pause, Refusal, send } from "./connection.ts";
@@ -70,15 +71,8 @@ function forget(query: LiveQuery): void {
   if (liveQueries.peek().includes(query)) liveQueries.value = liveQueries.peek().filter((other) => other !== query);
 }
 
-async function readLines(response: Response, take: (line: string) => void): Promise<void> {
-  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-  let rest = "";
-  for (let chunk = await reader?.read(); chunk?.done === false; chunk = await reader?.read()) {
-    const lines = chunk.value.split("\n");
-    lines[0] = rest + lines[0];
-    rest = lines.pop() ?? "";
-    for (const line of lines) if (line !== "") take(line);
-  }
+async function readLines({ body }: Response, take: (line: string) => void): Promise<void> {
+  if (body !== null) for await (const lines of linesOf(body)) for (const line of lines) if (line !== "") take(line);
 }
 
 function dispatch(event: StreamEvent, queries: readonly LiveQuery[]): void {

@@ -1,8 +1,9 @@
 /** Splits a script into statements, and tells what each one does. */
+import { isComment, statementRanges, tokens } from "../../core/sql/words/mod.ts";
 
 export interface Statement {
   readonly sql: string;
-  /** Place in the script after the statement and its semicolon. */
+  /** Offset in the script after the statement and its semicolon. */
   readonly end: number;
   /** The main keyword in capitals. A leading `WITH` doesn't count. */
   readonly verb: string;
@@ -10,56 +11,45 @@ export interface Statement {
   readonly words: readonly string[];
 }
 
-/** SQLite reads a byte order mark before a word as a space. */
-const tokens =
-  /--[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|(?:'[^']*(?:'|$))+|(?:"[^"]*(?:"|$))+|(?:`[^`]*(?:`|$))+|\[[^\]]*\]?|(?!\ufeff)[\w$\u0080-\uffff]+|\S/g;
-
 function unquoted(token: string): string {
   const [quote = ""] = token;
   return /["'`[]/.test(quote) ? token.slice(1, -1).replaceAll(quote + quote, quote) : token;
 }
 
-function statementOf(sql: string, end: number, outer: readonly string[]): Statement {
+function statementIn(script: string, start: number, end: number): Statement {
+  const outer: string[] = [];
+  let [first, last, depth] = [end, end, 0];
+  for (const { 0: token, index } of script.slice(start, end).matchAll(tokens)) {
+    if (isComment(token)) continue;
+    first = Math.min(first, start + index);
+    last = start + index + token.length;
+    if (token === ")") depth--;
+    if (depth <= 0) outer.push(token);
+    if (token === "(") depth++;
+  }
   const main = /^WITH$/i.test(outer[0] ?? "")
     ? outer.findIndex(
         (word, at) => outer[at - 1] === ")" && /^(?:SELECT|VALUES|INSERT|REPLACE|UPDATE|DELETE)$/i.test(word),
       )
     : 0;
   const words = outer.slice(Math.max(0, main));
-  return { sql, end, verb: words[0]?.toUpperCase() ?? "", words: words.map(unquoted) };
+  const sql = script.slice(first, last);
+  return {
+    sql,
+    end: end < script.length ? end + 1 : last,
+    verb: words[0]?.toUpperCase() ?? "",
+    words: words.map(unquoted),
+  };
 }
-
-/** Returns whether these tokens are a trigger whose body is still open. */
-const isInTrigger = (outer: readonly string[]): boolean =>
-  /^(?:EXPLAIN )?CREATE (?:TEMP\w* )?TRIGGER\b/i.test(outer.slice(0, 4).join(" ")) &&
-  !/^; END$/i.test(outer.slice(-2).join(" "));
 
 /** Returns the statements of a script, without the comments between them. */
-export function splitStatements(script: string): readonly Statement[] {
-  const statements: Statement[] = [];
-  let outer: string[] = [];
-  let [start, last, depth] = [0, 0, 0];
-  for (const { 0: token, index } of script.matchAll(tokens)) {
-    if (/^(?:--|\/\*)/.test(token)) continue;
-    if (token === ";" && !isInTrigger(outer)) {
-      if (outer.length > 0) statements.push(statementOf(script.slice(start, last), index + 1, outer));
-      [outer, depth] = [[], 0];
-      continue;
-    }
-    if (outer.length === 0) start = index;
-    last = index + token.length;
-    if (token === ")") depth--;
-    if (depth <= 0) outer.push(token);
-    if (token === "(") depth++;
-  }
-  if (outer.length > 0) statements.push(statementOf(script.slice(start, last), last, outer));
-  return statements;
-}
+export const splitStatements = (script: string): readonly Statement[] =>
+  statementRanges(script).map(([start, end]) => statementIn(script, start, end));
 
-/** Returns the statement at a place. The rest of a statement's last line belongs to it. */
-export function statementAt(script: string, place: number): Statement | undefined {
+/** Returns the statement at an offset. The rest of a statement's last line belongs to it. */
+export function statementAt(script: string, offset: number): Statement | undefined {
   const statements = splitStatements(script);
-  const isAt = ({ end }: Statement): boolean => place <= end || /^[ \t]*(?:--.*)?$/.test(script.slice(end, place));
+  const isAt = ({ end }: Statement): boolean => offset <= end || /^[ \t]*(?:--.*)?$/.test(script.slice(end, offset));
   return statements.find(isAt) ?? statements.at(-1);
 }
 

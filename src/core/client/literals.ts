@@ -1,20 +1,18 @@
 import { hexOf } from "../base/mod.ts";
 import { bytesOfBase64 } from "../sql/results/mod.ts";
+import { tokens } from "../sql/words/mod.ts";
 import { type EncodedStatement, type HranaValue, unfit } from "./values.ts";
-
-/** Strings, quoted names, comments and words, which stay as they are, and parameters. */
-const tokens =
-  /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\n]*|\/\*.*?(?:\*\/|$)|[\w\x80-\uffff][\w$\x80-\uffff]*|(\?\d*|[:@$#][\w$\x80-\uffff]+)(\(|::)?/gs;
 
 /** Returns a statement with its values in the text, since `/db/watch` takes no others. SQLite must have accepted the statement. */
 export function withLiterals({ sql, args = [], named_args: named }: EncodedStatement): string {
   /** Numbers of the named parameters, as SQLite gives them. */
   const numbers = new Map<string, number>();
   let highest = 0;
-  return sql.replace(tokens, (token, parameter: string | undefined, suffix: string | undefined) => {
-    if (parameter === undefined) return token;
-    // SQLite reads such a name further, as Tcl would.
-    if (suffix !== undefined) throw unfit(`a live query can't have the parameter ${token}`);
+  return sql.replace(tokens, (parameter, offset: number) => {
+    if (!/^(?:\?|[:@$#].)/.test(parameter)) return parameter;
+    // SQLite would read these characters as part of the name, following Tcl's syntax.
+    const [suffix] = /^(?:\(|::)/.exec(sql.slice(offset + parameter.length)) ?? [];
+    if (suffix !== undefined) throw unfit(`a live query can't have the parameter ${parameter}${suffix}`);
     const isNumbered = /^\?\d/.test(parameter);
     const number = isNumbered ? Number(parameter.slice(1)) : (numbers.get(parameter) ?? highest + 1);
     if (!parameter.startsWith("?")) numbers.set(parameter, number);

@@ -23,7 +23,6 @@ export {
   type ImportResponse,
   type NodeEvent,
   type Transport,
-  withDatabase,
 } from "./transport.ts";
 export {
   decodeValue,

@@ -1,6 +1,6 @@
 import type { Row } from "./database.ts";
 import { failure, type HranaFailure, statementFailure } from "./failure.ts";
-import { linesOf } from "./lines.ts";
+import { linesOf } from "./protocol/mod.ts";
 import { type EncodedStatement, type HranaColumn, type HranaRequest, type HranaValue, rowReader } from "./values.ts";
 
 /** A line of a cursor in the JSON of libSQL's clients. Others have no rows. */

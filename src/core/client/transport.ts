@@ -1,6 +1,6 @@
 import type { ClientOrder } from "../sql/request/mod.ts";
 import type { ChangeEvent, Execution, ImportData, ImportResult, Row, SqlParameters } from "./database.ts";
-import { linesOf } from "./lines.ts";
+import { linesOf } from "./protocol/mod.ts";
 import type { HranaRequest } from "./values.ts";
 
 /** The way to a node. Its promises reject with a `DatabaseError`, or with the reason of their signal. */
@@ -51,13 +51,6 @@ export type NodeEvent = { readonly id?: string } & (
 
 /** An answer of `/db/import`. */
 export type ImportResponse = { readonly result: ImportResult } | { readonly status: number; readonly message: string };
-
-/** Returns a path or a URL for a named database. */
-export function withDatabase(address: string, name: string | null): string {
-  if (name === null) return address;
-  // The first value of a parameter counts.
-  return address.replace(/\?|(?=#)|$/, (mark) => `?db=${name}${mark === "" ? "" : "&"}`);
-}
 
 /** Returns the format of a request's body. */
 export function formatOf(request: HranaRequest): "single" | "cursor" | "pipeline" {

@@ -18,8 +18,8 @@ import {
   type SqlParameters,
   statementFailure,
   type Transport,
-  withDatabase,
 } from "../client/mod.ts";
+import { withDatabase } from "../client/protocol/mod.ts";
 import type { NodeServer } from "../server/mod.ts";
 import type {
   Caller,

@@ -1,4 +1,5 @@
 import type { Heap } from "../sql/sqlite/mod.ts";
+import { quotedName } from "../sql/words/mod.ts";
 import { type BuildExports, buildOf, newString } from "./build.ts";
 import type { CalledFromC } from "./typed-functions.ts";
 
@@ -84,7 +85,7 @@ export class Blobs {
     into: number,
   ): number {
     this.#heap.setWord(into, 0);
-    const quoted = (name: number): string => `"${this.#heap.string(name).replaceAll('"', '""')}"`;
+    const quoted = (name: number): string => quotedName(this.#heap.string(name));
     const [place, name] = [`${quoted(schema)}.${quoted(table)}`, quoted(column)];
     const selectSql = `SELECT ${name} FROM ${place} WHERE rowid=?1`;
     const prepared = this.#take(database, selectSql);

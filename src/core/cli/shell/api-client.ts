@@ -1,4 +1,5 @@
 import { basicHeader } from "../../auth/mod.ts";
+import { withDatabase } from "../../client/protocol/mod.ts";
 import {
   type ClientTls,
   type Clock,
@@ -46,7 +47,7 @@ export class ApiClient {
   readonly #settings: ShellSettings;
   readonly #tls: ClientTls | null;
   readonly #headers: Readonly<Record<string, string>>;
-  /** The named database of all requests about data. Null: the first one. */
+  /** The named database of all requests about data. Null: the default database. */
   database: string | null = null;
   #current = 0;
   #running: AbortController | null = null;
@@ -59,7 +60,7 @@ export class ApiClient {
     this.#headers = settings.user === "" ? {} : { Authorization: basicHeader(name, password.join(":")) };
   }
 
-  /** The node that answered last. */
+  /** The node that responded last. */
   get host(): string {
     return this.#settings.hosts[this.#current] ?? "";
   }
@@ -108,9 +109,7 @@ export class ApiClient {
 
   /** Sends the request, also to where a 301 points. */
   async #follow(request: ApiRequest): Promise<HttpClientResponse> {
-    const { database } = this;
-    const isNamed = database !== null && /^(?:db\/|boot)/.test(request.path);
-    const path = isNamed ? `${request.path}${request.path.includes("?") ? "&" : "?"}db=${database}` : request.path;
+    const path = withDatabase(request.path, /^(?:db\/|boot)/.test(request.path) ? this.database : null);
     let url = request.base === undefined ? this.urlOf(path) : request.base + path;
     for (let redirects = 0; ; redirects++) {
       const response = await this.#sendTo(url, request);

@@ -1,4 +1,5 @@
 import type { Completed } from "../../ports/mod.ts";
+import { quotedName } from "../../sql/words/mod.ts";
 import { commandsOf } from "./commands.ts";
 import type { Session } from "./session.ts";
 import { goText } from "./verbatim-json.ts";
@@ -96,7 +97,7 @@ export class Completion {
 
 /** Returns a name as SQL needs it. */
 const written = (name: string, hasQuote: boolean): string =>
-  !hasQuote && /^[a-z_\u0080-\uffff][\w$\u0080-\uffff]*$/i.test(name) ? name : `"${name.replaceAll('"', '""')}"`;
+  !hasQuote && /^[a-z_\u0080-\uffff][\w$\u0080-\uffff]*$/i.test(name) ? name : quotedName(name);
 
 function matching(word: string, names: readonly string[]): Completed {
   const bare = (text: string): string => text.replace(/^"/, "").toLowerCase();

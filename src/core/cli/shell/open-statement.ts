@@ -1,5 +1,5 @@
-const quotations = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\n]*|\/\*[\s\S]*?\*\//g;
-const trigger = /^\s*create\s+(?:temp(?:orary)?\s+)?trigger\b/i;
+import { codeOf, isOpenTrigger, quotations, statementRanges } from "../../sql/words/mod.ts";
+
 /** Words that can't be a statement's last. */
 const dangling =
   /(?:\b(?:all|and|as|between|by|except|from|having|in|intersect|into|join|like|not|on|or|set|table|then|union|values|when|where)|[-,=+*/|<>])\s*$/i;
@@ -17,29 +17,9 @@ const parts: readonly (readonly [RegExp, RegExp])[] = [
 const beginning =
   /^\s*(?:$|\.|--|\/\*|(?:alter|analyze|attach|begin|commit|create|delete|detach|drop|end|exit|explain|insert|pragma|quit|reindex|release|replace|rollback|savepoint|select|update|vacuum|values|with)\b)/i;
 
-/** A trigger's body has statements of its own, and may have `CASE … END`. */
-const triggerEnd = /;\s*end\s*$/i;
-const quotationsAndEnds = new RegExp(`${quotations.source}|;`, "g");
-
-/** Returns SQL without its comments, and with `x` for each string. Quoted names stay. */
-export const codeOf = (sql: string): string =>
-  sql.replace(quotations, (part) => (/^[-/]/.test(part) ? " " : part.startsWith("'") ? " x " : part));
-
 /** Returns the statements of a text, without their semicolons. Leaves out those that are empty or only comments. */
-export function statementsOf(sql: string): readonly string[] {
-  const statements: string[] = [];
-  let start = 0;
-  for (const { 0: part, index } of sql.matchAll(quotationsAndEnds)) {
-    if (part !== ";") continue;
-    const text = sql.slice(start, index);
-    const code = codeOf(text);
-    if (trigger.test(code) && !triggerEnd.test(code)) continue;
-    if (code.trim() !== "") statements.push(text.trim());
-    start = index + 1;
-  }
-  const rest = sql.slice(start);
-  return codeOf(rest).trim() === "" ? statements : [...statements, rest.trim()];
-}
+export const statementsOf = (sql: string): readonly string[] =>
+  statementRanges(sql).map(([start, end]) => sql.slice(start, end).trim());
 
 /** Returns SQL without its comments, and with `x` for each quotation. */
 const unquoted = (sql: string): string => codeOf(sql).replace(quotations, " x ");
@@ -75,14 +55,13 @@ export function endsInWrite(sql: string): boolean {
 /** Returns whether a statement must go on in the next line. SQLite would refuse it as it is. */
 export function isOpen(sql: string): boolean {
   if (sql.startsWith(".")) return false;
-  const words = unquoted(sql);
-  if (/['"`[]|\/\*/.test(words)) return true;
-  const plain = outerWords(words);
+  // An unclosed string, name or comment would swallow the semicolon.
+  if (!unquoted(`${sql}\n;`).endsWith(";")) return true;
+  const plain = outerWords(unquoted(sql));
   if (plain.includes("(") || (dangling.test(plain) && !returningAll.test(plain) && !pragmaValue.test(plain)))
     return true;
   if (parts.some(([begin, part]) => begin.test(plain) && !part.test(plain))) return true;
-  const last = statementsOf(plain).at(-1) ?? "";
-  return trigger.test(last) && !triggerEnd.test(last);
+  return isOpenTrigger(statementsOf(plain).at(-1) ?? "");
 }
 
 /** Returns whether a line goes on with the statement before it: `WHERE …` after `DELETE FROM t`. */

@@ -1,3 +1,4 @@
+import { quotedField } from "../../tabular/writing/mod.ts";
 import { goText, isNumber, type Json } from "./verbatim-json.ts";
 
 export const modes = ["column", "csv", "json", "line"] as const;
@@ -68,7 +69,7 @@ export function displayWidth(text: string): number {
 }
 
 function csvText({ columns, values }: Rows, hasHeaders: boolean): string {
-  const field = (text: string): string => (/[",\r\n]|^ /.test(text) ? `"${text.replaceAll('"', '""')}"` : text);
+  const field = (text: string): string => (/[",\r\n]|^ /.test(text) ? quotedField(text) : text);
   const line = (row: readonly string[]): string => `${row.map(field).join(",")}\n`;
   return [...(hasHeaders ? [columns] : []), ...values.map((row) => row.map((value) => goText(value, "NULL")))]
     .map(line)

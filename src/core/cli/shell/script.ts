@@ -1,4 +1,5 @@
-import { codeOf, statementsOf } from "./open-statement.ts";
+import { codeOf } from "../../sql/words/mod.ts";
+import { statementsOf } from "./open-statement.ts";
 import type { Json } from "./verbatim-json.ts";
 
 /** Limits for the writes of one request, outside of transactions. */

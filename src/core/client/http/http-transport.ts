@@ -16,8 +16,8 @@ import {
   type NodeEvent,
   refusalCode,
   type Transport,
-  withDatabase,
 } from "../mod.ts";
+import { withDatabase } from "../protocol/mod.ts";
 import { kindOf, type RequestKind } from "./repetition.ts";
 import { type Order, type Sender, unknown } from "./sender.ts";
 

@@ -1,3 +1,4 @@
+import { nextNode } from "../protocol/mod.ts";
 import { RemoteNode, type WebPorts } from "./remote-node.ts";
 
 /** Silence after which a node counts as dead: if another one can take over, and if not. */
@@ -36,7 +37,7 @@ export class NodeList {
   /** Goes on to the node behind one that has failed, unless another call has done so. */
   leave(node: RemoteNode): void {
     node.doubt();
-    if (node === this.current) this.current = this.#nodes[(this.#nodes.indexOf(node) + 1) % this.count] ?? node;
+    if (node === this.current) this.current = nextNode(this.#nodes, node);
   }
 
   /**

@@ -8,16 +8,15 @@ import {
   refusalCode,
   statementFailure,
 } from "../mod.ts";
+import { backoffMs } from "../protocol/mod.ts";
 import type { NodeList } from "./node-list.ts";
 import type { RemoteNode, SilenceTimeouts, WebPorts } from "./remote-node.ts";
 import { isUnsent, type RequestKind, sentOnce } from "./repetition.ts";
 
 /** Time from a call's first failure until it gives up. An election or a restart takes far less. */
 const retryMs = 10_000;
-/** Pauses after all nodes have failed. Each is twice as long as the last. */
-const pauseMs = { min: 50, max: 1_000 };
-/** Age at which the list of members is read again. */
-const membersMs = 60_000;
+/** Age at which the member list is refreshed: normally, and after a failover. */
+const membersMs = { usual: 60_000, afterFailover: 1_000 };
 const tooLong = "the request is over -http-header-max. A live query has its values in its URL";
 
 /** A request, and the way to read its response. */
@@ -65,7 +64,8 @@ export class Sender {
       const node = this.#nodes.current;
       const attempt = await this.#attempt(node, order);
       if (attempt.type === "done") {
-        if (clock.monotonicMs() - this.#learnedMs > (failures > 1 ? pauseMs.max : membersMs)) void this.learn();
+        if (clock.monotonicMs() - this.#learnedMs > (failures > 1 ? membersMs.afterFailover : membersMs.usual))
+          void this.learn();
         return attempt.value;
       }
       order.signal?.throwIfAborted();
@@ -182,7 +182,7 @@ export class Sender {
   /** Waits after so many rounds in which no node has answered. `close` ends the pause. */
   async pause(rounds: number, signal: AbortSignal | null): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
-    const cancel = this.#ports.timers.after(Math.min(pauseMs.max, pauseMs.min * 2 ** rounds), resolve);
+    const cancel = this.#ports.timers.after(backoffMs(rounds), resolve);
     await this.#until(signal, new AbortController(), () => promise).catch(cancel);
     signal?.throwIfAborted();
   }

@@ -1,6 +1,6 @@
-/** sql/words: what the keywords of an SQL text tell, without SQLite. */
+/** sql/words: tokenizes SQL and classifies statements by their keywords, without SQLite. */
 
-export { quotedName } from "./quoted-name.ts";
+export { codeOf, isComment, isOpenTrigger, quotations, quotedName, statementRanges, tokens } from "./sql-text.ts";
 export {
   insertsRows,
   isOn,

@@ -33,12 +33,15 @@ export function unguarded(text: string, separator: string): string {
   );
 }
 
+/** Quotes a CSV field as RFC 4180 specifies. */
+export const quotedField = (text: string): string => `"${text.replaceAll('"', '""')}"`;
+
 function field(value: Value, { separator = ",", mark = ".", isLossless = false }: CsvFormat): string {
   const plain = isNumber(value) ? (isLossless ? literal(value) : textOf(value)).replace(".", mark) : textOf(value);
   const text = isLossless || isNumber(value) ? plain : guarded(plain, separator);
   // Quotes tell the empty text from NULL.
   const isQuoted = (isLossless && typeof value === "string") || value === "" || /["\r\n;\t]/.test(text);
-  return isQuoted || text.includes(separator) ? `"${text.replaceAll('"', '""')}"` : text;
+  return isQuoted || text.includes(separator) ? quotedField(text) : text;
 }
 
 const line = (row: Row, format: CsvFormat): string =>

@@ -6,6 +6,7 @@ export {
   distinctNames,
   jsonObjects,
   jsonParts,
+  quotedField,
   tabbed,
   unguarded,
 } from "./export-text.ts";

@@ -1,4 +1,5 @@
 /** Names and values as SQL text. */
+import { quotedName } from "../../sql/words/mod.ts";
 import { hexOf, textOf, type Value } from "./values.ts";
 
 /** Keywords that SQLite refuses or misreads as bare names. */
@@ -12,7 +13,7 @@ const reserved = new Set(
 
 /** Returns a name, in quotes only if it needs them. */
 export const quoted = (name: string): string =>
-  /^[a-z_]\w*$/i.test(name) && !reserved.has(name.toLowerCase()) ? name : `"${name.replaceAll('"', '""')}"`;
+  /^[a-z_]\w*$/i.test(name) && !reserved.has(name.toLowerCase()) ? name : quotedName(name);
 
 /** Returns the name of the table for a file: `Sales (2026).csv.gz` goes into `sales_2026`. */
 export const tableNameOf = (path: string): string =>

@@ -1,0 +1,3 @@
+/** client/protocol: the parts of an HTTP client that the library, the shell and the console share. */
+export { linesOf } from "./lines.ts";
+export { backoffMs, nextNode, withDatabase } from "./routing.ts";

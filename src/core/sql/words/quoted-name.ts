@@ -1,2 +1,0 @@
-/** Returns a name as a quoted SQL identifier. */
-export const quotedName = (name: string): string => `"${name.replaceAll('"', '""')}"`;

@@ -1,0 +1,37 @@
+/** Tokens and statements of SQL in a string. The engine reads UTF-8 with `WordReader` instead, which allocates nothing. */
+
+/** Matches comments, string literals and quoted names. An unclosed one extends to the end of the input, as in SQLite. */
+export const quotations =
+  /--[^\n]*|\/\*.*?(?:\*\/|$)|'[^']*(?:''[^']*)*'?|"[^"]*(?:""[^"]*)*"?|`[^`]*(?:``[^`]*)*`?|\[[^\]]*\]?/gs;
+
+const quotationsOr = (other: RegExp): RegExp => new RegExp(`${quotations.source}|${other.source}`, "gs");
+
+/** Matches every token and comment. SQLite treats a byte order mark before a word as white space. */
+export const tokens = quotationsOr(/\?\d*|(?!\ufeff)[:@#]?[\w$\x80-\uffff]+|\S/);
+
+export const isComment = (token: string): boolean => token.startsWith("--") || token.startsWith("/*");
+
+/** Returns the SQL without comments and with `x` for each string literal, so that patterns match only its code. */
+export const codeOf = (sql: string): string =>
+  sql.replace(quotations, (part) => (isComment(part) ? " " : part.startsWith("'") ? " x " : part));
+
+/** Returns whether code ends inside the body of a trigger, which has semicolons of its own and may contain `CASE … END`. */
+export const isOpenTrigger = (code: string): boolean =>
+  /^\s*(?:explain\s+)?create\s+(?:temp(?:orary)?\s+)?trigger\b/i.test(code) && !/;\s*end\s*$/i.test(code);
+
+/** Returns the offsets of each statement, up to its semicolon or the end of the input. Empty statements are skipped. */
+export function statementRanges(sql: string): readonly (readonly [start: number, end: number])[] {
+  const ranges: [number, number][] = [];
+  let start = 0;
+  for (const { 0: part, index } of sql.matchAll(quotationsOr(/;|$/))) {
+    if (part !== ";" && part !== "") continue;
+    const code = codeOf(sql.slice(start, index));
+    if (part === ";" && isOpenTrigger(code)) continue;
+    if (code.trim() !== "") ranges.push([start, index]);
+    start = index + 1;
+  }
+  return ranges;
+}
+
+/** Returns a name as a quoted SQL identifier. */
+export const quotedName = (name: string): string => `"${name.replaceAll('"', '""')}"`;

@@ -1,0 +1,23 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { statementEnd, statementRanges, tokens } from "../../../../src/core/sql/words/mod.ts";
+
+test("doubled quotes, parameters and comments are single tokens", () => {
+  const expected = ["'a''b'", '"c""d"', "`e``f`", "[g h]", "?12", ":i", "$j", "/* ' */", "(", "'unclosed; x"];
+  expect(expected.join(" ").match(tokens)).toEqual(expected);
+});
+
+test("a statement ends at the same offset in a string as in the engine's reader of UTF-8", () => {
+  const parts = ["'", '"', "`", "[", "]", "--", "/*", "*/", "\n", ";", " END", " x", " CASE"];
+  const first = fc.constantFrom("SELECT ", "CREATE TRIGGER t BEGIN x", "EXPLAIN CREATE TEMP TRIGGER t BEGIN x");
+  fc.assert(
+    fc.property(first, fc.array(fc.constantFrom(...parts)), (start, rest) => {
+      const sql = start + rest.join("");
+      // After `; END` anything but a semicolon is a syntax error, and the two readers may disagree.
+      fc.pre(!/;.*END(?!;|$)/s.test(sql));
+      const [[, end = 0] = []] = statementRanges(sql);
+      expect(Math.min(end + 1, sql.length)).toBe(statementEnd(new TextEncoder().encode(sql), 0));
+    }),
+    { seed: 1, numRuns: 1000 },
+  );
+});
