@@ -1,8 +1,10 @@
 /**
- * Checks the imports of the architecture. A folder with a `mod.ts` is a module. `src/core` has two levels of them: `base`,
- * `storage/log`. A module imports other modules only where `module-table.ts` allows it, and only their `mod.ts`. There are no cycles
- * between files, modules or top-level folders, counting type imports and dynamic imports. Runtimes never import each other.
- * Prints the graph. `node scripts/check/modules.ts`
+ * Checks the import rules of the architecture, and prints the module graph. `node scripts/check/modules.ts`
+ *
+ * A module is a directory with a `mod.ts`, at most two levels below `src/core`, such as `base` or `storage/log`. It may
+ * import only the modules that `module-table.ts` lists for it, and only through their `mod.ts`. There are no cycles
+ * between files, modules or top-level directories, counting type imports and dynamic imports. Runtimes never import
+ * each other.
  */
 import { dirname, join } from "node:path";
 import { type Module, table } from "./module-table.ts";
@@ -17,12 +19,12 @@ const runtimes = ["node", "bun", "deno", "web"];
 /** The modules outside `src/core`: code that the adapters of several runtimes share. */
 const shared = ["runtime/shared", "runtime/http"];
 
-/** The program of the console's page. It knows a node only by its HTTP API. */
+/** The console runs in a browser and knows a node only through its HTTP API. */
 const browser = "src/console/";
 
 const folderOf = (module: string): string => (shared.includes(module) ? `src/${module}` : `src/core/${module}`);
 
-/** The top-level folder of a module. */
+/** The top-level directory of a module. */
 const topOf = (module: string): string => module.split("/")[0] ?? module;
 
 type Place =
@@ -48,7 +50,7 @@ const packageOf = (specifier: string): string =>
 
 const isRuntimeModule = (specifier: string): boolean => /^(?:node|bun|npm|jsr|https?):|^bun$/.test(specifier);
 
-/** Returns the mistake in one import of one file, or null. */
+/** Returns the rule that an import violates, or null. */
 function judge(path: string, specifier: string, typeOnly: boolean): string | null {
   const target = join(dirname(path), specifier);
   if (path.startsWith(browser))
@@ -63,15 +65,14 @@ function judge(path: string, specifier: string, typeOnly: boolean): string | nul
     return `${path} lies outside the modules; put it in a module of src/core or in src/runtime/<runtime>`;
   if (!specifier.startsWith(".")) {
     if (from.kind === "runtime") return null;
-    if (isRuntimeModule(specifier))
-      return `core is neutral: take what "${specifier}" gives through a port of src/core/ports`;
+    if (isRuntimeModule(specifier)) return `core is neutral: use "${specifier}" through a port of src/core/ports`;
     const allowed = table[from.name]?.packages ?? [];
     return allowed.includes(packageOf(specifier))
       ? null
       : `module ${from.name} may not import the package "${specifier}"`;
   }
-  if (!/\.(?:ts|json|wasm)$/.test(specifier)) return `write the file's ending: "${specifier}.ts"`;
-  // The version stands only there.
+  if (!/\.(?:ts|json|wasm)$/.test(specifier)) return `add the file extension: "${specifier}.ts"`;
+  // The version number is kept only there.
   if (target === "package.json") return null;
   const to = placeOf(target);
   if (from.kind === "runtime") {
@@ -80,20 +81,20 @@ function judge(path: string, specifier: string, typeOnly: boolean): string | nul
         ? null
         : `a runtime never imports another: move what both need to src/runtime/shared`;
     }
-    if (to.kind === "module") return target.endsWith("/mod.ts") ? null : `enter module ${to.name} through its mod.ts`;
+    if (to.kind === "module") return target.endsWith("/mod.ts") ? null : `import module ${to.name} through its mod.ts`;
     return "a runtime imports modules, its own files and packages only";
   }
   if (to.kind === "module" && to.name === from.name) {
     return target.endsWith("/mod.ts") ? "inside a module import the file itself, not the module's entry" : null;
   }
   if (to.kind !== "module" || (shared.includes(to.name) && !shared.includes(from.name)))
-    return `core imports core only; hand "${specifier}" in through a port`;
-  if (!target.endsWith("/mod.ts")) return `enter module ${to.name} through its mod.ts`;
+    return `core imports core only; pass "${specifier}" in through a port`;
+  if (!target.endsWith("/mod.ts")) return `import module ${to.name} through its mod.ts`;
   const module = table[from.name];
   if (module?.modules.includes(to.name) || (typeOnly && module?.types?.includes(to.name))) return null;
   if (module?.types?.includes(to.name))
     return `module ${from.name} may import only types of ${to.name}: write "import type"`;
-  return `module ${from.name} may not import module ${to.name} (the arrows are in scripts/check/module-table.ts)`;
+  return `module ${from.name} may not import module ${to.name} (the allowed imports are in scripts/check/module-table.ts)`;
 }
 
 /** Returns the cycles of a graph, each once. */
@@ -117,7 +118,7 @@ function cycles(edges: ReadonlyMap<string, readonly string[]>): readonly (readon
   return found;
 }
 
-/** Returns the cycles among the modules of a table, and among their top-level folders. Types count. */
+/** Returns the cycles among the modules of a table, and among their top-level directories. Type imports count. */
 export function tableCycles(modules: Readonly<Record<string, Module>>): readonly (readonly string[])[] {
   const inner = new Map<string, readonly string[]>();
   const outer = new Map<string, readonly string[]>();
@@ -159,15 +160,16 @@ export function checkModules(sources: readonly SourceFile[]): readonly Finding[]
       findings.push({
         path,
         line: 1,
-        message: `module ${name} has no arrows yet: add it to the table in scripts/check/module-table.ts`,
+        message: `module ${name} is not listed yet: add it to the table in scripts/check/module-table.ts`,
       });
     }
     if (name.split("/").length > 2)
       findings.push({ path, line: 1, message: `modules have two levels at most: ${name}` });
     const files = sources.filter((source) => dirname(source.path) === folderOf(name)).length;
     if (files > filesMax)
-      findings.push({ path, line: 1, message: `module ${name} has ${files} files: find its two purposes` });
-    if (entry === null) findings.push({ path, line: 1, message: `module ${name} has no entry: write its mod.ts` });
+      findings.push({ path, line: 1, message: `module ${name} has ${files} files: split it by purpose` });
+    if (entry === null)
+      findings.push({ path, line: 1, message: `module ${name} has no entry point: write its mod.ts` });
     else if (!entry.text.startsWith(`/** ${name}: `) && !entry.text.startsWith(`/**\n * ${name}: `)) {
       findings.push({ path, line: 1, message: `begin with the module's purpose: /** ${name}: one sentence. */` });
     }
@@ -201,9 +203,9 @@ export function drawModules(sources: readonly SourceFile[]): string {
       }
     }
     const size = own.reduce((sum, source) => sum + lineAt(source.text, source.text.length) - 1, 0);
-    const arrows = names.filter((other) => used.has(other)).join(" ");
+    const imported = names.filter((other) => used.has(other)).join(" ");
     lines.push(
-      `${name.padEnd(20)}${String(own.length).padStart(3)} files ${String(size).padStart(6)} lines  -> ${arrows || "nothing"}`,
+      `${name.padEnd(20)}${String(own.length).padStart(3)} files ${String(size).padStart(6)} lines  -> ${imported || "nothing"}`,
     );
   }
   return lines.join("\n");
@@ -212,5 +214,5 @@ export function drawModules(sources: readonly SourceFile[]): string {
 if (import.meta.main) {
   const sources = readSources(join(import.meta.dirname, "../.."), ["src"]);
   console.log(drawModules(sources));
-  process.exitCode = report(checkModules(sources), "modules: every arrow points where it may");
+  process.exitCode = report(checkModules(sources), "modules: all imports are allowed");
 }

@@ -1,16 +1,16 @@
 /**
- * Checks rules that neither the compiler nor the linter knows. Each message names the alternative. `node
- * scripts/check/tidy.ts`
+ * Checks the project's rules that neither the compiler nor the linter knows. Each message names the alternative.
+ * `node scripts/check/tidy.ts`
  */
 import { join } from "node:path";
 import { codeOnly, type Finding, lineAt, readSources, report, type SourceFile } from "./source-text.ts";
 
 interface Rule {
-  /** The forbidden text. */
+  /** The forbidden pattern. */
   readonly pattern: RegExp;
   /** Paths for which the rule holds. */
   readonly where: RegExp;
-  /** Searches only the code, or comments and strings, too. */
+  /** `code` skips comments and strings; `text` searches them too. */
   readonly within: "code" | "text";
   readonly message: string;
 }
@@ -18,7 +18,6 @@ interface Rule {
 const core = /^src\/(?:core|runtime\/(?:shared|http))\//;
 const anywhere = /^(?:src|scripts|test)\//;
 
-/** One rule for each line: the forbidden text, its place and the alternative. */
 const rules: readonly Rule[] = [
   { pattern: /\bDate\.now\b/g, where: core, within: "code", message: "Date.now is banned in core, use the Clock port" },
   {
@@ -74,13 +73,13 @@ const rules: readonly Rule[] = [
     pattern: /\basync\b|\bawait\b|\bPromise\b/g,
     where: /^src\/core\/(?:consensus\/(?:raft|node)|storage\/(?:log|pages)|peers\/wire)\//,
     within: "code",
-    message: "this module is synchronous: hand the work out as an output and take its completion as an input",
+    message: "this module is synchronous: emit the work as an output and receive its completion as an input",
   },
   {
     pattern: /\b(?:timeout|delay|interval|elapsed|deadline|latency)\??: (?:readonly )?(?:number|bigint)\b/gi,
     where: /^(?:src|scripts)\//,
     within: "code",
-    message: "a time says its unit: write timeoutMs, delayTicks, …",
+    message: "a duration needs its unit in its name: write timeoutMs, delayTicks, …",
   },
   {
     pattern: /\bas unknown as\b/g,
@@ -104,7 +103,7 @@ const rules: readonly Rule[] = [
     pattern: /(?<![\w/.])\/(?:root|work|home\/\w+)\//g,
     where: anywhere,
     within: "text",
-    message: "no path of one machine belongs in the tree: use import.meta.dirname or a temporary folder",
+    message: "no path of one machine belongs in the tree: use import.meta.dirname or a temporary directory",
   },
   {
     pattern: /\b(?:http-api|operations|DESIGN|STYLE)(?:\.md)? §/g,
@@ -112,13 +111,19 @@ const rules: readonly Rule[] = [
     within: "text",
     message: "this document is not in the repository: state the rule, or name a page of docs/",
   },
+  {
+    pattern: /(?<![A-Za-z])(?:parting|manner|patience)s?(?![a-z])|(?:Parting|Manner|Patience|Outline)s?(?![a-z])/g,
+    where: /^src\//,
+    within: "code",
+    message: "use the field's own term: connection draining, options, timeouts, summary",
+  },
   { pattern: /[ \t]+$/gm, where: anywhere, within: "text", message: "white space at the end of a line" },
 ];
 
-const linesWarned = 900;
+/** A safety net, not a target: split a file when it has two jobs. */
 const linesMax = 1000;
 
-/** These files contain the forbidden texts themselves. */
+/** These files contain the forbidden patterns themselves. */
 const exempt = new Set(["scripts/check/tidy.ts", "test/house/tidy.test.ts"]);
 
 const vagueName = /(?:^|[-/])(?:utils?|helpers?|misc|common|stuff)(?:\.test)?\.tsx?$/;
@@ -142,7 +147,7 @@ function undocumented(source: SourceFile, code: string): readonly Finding[] {
     findings.push({
       path: source.path,
       line,
-      message: `${match[1]} is public: say what it is above it (units, errors, source)`,
+      message: `${match[1]} is exported: document what its name can't say (units, errors, invariants)`,
     });
   }
   return findings;
@@ -166,13 +171,14 @@ export function checkTidy(sources: readonly SourceFile[]): readonly Finding[] {
     if (!/^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.(?:test|config|d))*\.tsx?$/.test(name)) {
       findings.push({ path, line: 1, message: "name files in kebab-case" });
     }
-    if (vagueName.test(path)) findings.push({ path, line: 1, message: "name the file for the one noun it holds" });
+    if (vagueName.test(path))
+      findings.push({ path, line: 1, message: "name the file after the concept that it holds" });
     const lines = lineAt(text, text.length);
     if (lines > linesMax) {
       findings.push({
         path,
         line: linesMax,
-        message: `${lines} lines: one file, one noun; split it (at most ${linesMax})`,
+        message: `${lines} lines: the limit is ${linesMax}, so split the file by concept`,
       });
     }
     if (core.test(path) && !path.endsWith(".d.ts")) findings.push(...undocumented(source, code));
@@ -180,17 +186,7 @@ export function checkTidy(sources: readonly SourceFile[]): readonly Finding[] {
   return findings;
 }
 
-/** Returns files that should soon be split. They do not fail the check. */
-export function longFiles(sources: readonly SourceFile[]): readonly string[] {
-  const long = sources.filter(({ text }) => {
-    const lines = lineAt(text, text.length);
-    return lines > linesWarned && lines <= linesMax;
-  });
-  return long.map(({ path, text }) => `${path} has ${lineAt(text, text.length)} lines`);
-}
-
 if (import.meta.main) {
   const sources = readSources(join(import.meta.dirname, "../.."), ["src", "scripts", "test"]);
-  for (const line of longFiles(sources)) console.log(`soon too long: ${line}`);
   process.exitCode = report(checkTidy(sources), `tidy: ${sources.length} files in order`);
 }

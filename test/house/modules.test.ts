@@ -7,10 +7,10 @@ const entry = (module: string): { path: string; text: string } => ({
 });
 
 function messages(path: string, text: string): readonly string[] {
-  const doors = ["base", "ports", "consensus/raft", "storage/writer", "service", "sql/results", "api/routes"].filter(
+  const entries = ["base", "ports", "consensus/raft", "storage/writer", "service", "sql/results", "api/routes"].filter(
     (module) => path !== `src/core/${module}/mod.ts`,
   );
-  return checkModules([...doors.map(entry), { path, text }]).map((finding) => finding.message);
+  return checkModules([...entries.map(entry), { path, text }]).map((finding) => finding.message);
 }
 
 describe("allowed", () => {
@@ -29,7 +29,7 @@ describe("allowed", () => {
   ])("%s %s", (path, text) => expect(messages(path, text)).toEqual([]));
 });
 
-describe("refused, with the way out", () => {
+describe("refused, with a hint", () => {
   test.each([
     [
       "src/core/consensus/raft/a.ts",
@@ -39,14 +39,14 @@ describe("refused, with the way out", () => {
     ["src/core/storage/writer/a.ts", `import { x } from "../../base/brand.ts";`, "through its mod.ts"],
     ["src/core/storage/writer/a.ts", `import { x } from "../log/entry.ts";`, "through its mod.ts"],
     ["src/core/storage/writer/a.ts", `import { x } from "./mod.ts";`, "inside a module import the file itself"],
-    ["src/core/storage/writer/a.ts", `import { x } from "./b";`, "file's ending"],
+    ["src/core/storage/writer/a.ts", `import { x } from "./b";`, "file extension"],
     ["src/core/storage/writer/a.ts", `import { readFileSync } from "node:fs";`, "port"],
     ["src/core/storage/writer/a.ts", `import { serve } from "bun";`, "port"],
     ["src/core/storage/writer/a.ts", `import { z } from "zod";`, `may not import the package "zod"`],
     ["src/core/storage/writer/a.ts", `import { x } from "../../../runtime/node/files.ts";`, "core imports core only"],
     ["src/core/storage/writer/a.ts", `import { x } from "../../../runtime/shared/mod.ts";`, "core imports core only"],
     ["src/core/service/a.ts", `import { runQuery } from "../sql/results/mod.ts";`, `write "import type"`],
-    ["src/core/fog/mod.ts", `/** fog: nobody knows. */`, "module fog has no arrows yet"],
+    ["src/core/fog/mod.ts", `/** fog: nobody knows. */`, "module fog is not listed yet"],
     ["src/core/storage/writer/mod.ts", `export {};`, "begin with the module's purpose"],
     ["src/core/peers/wire/frames.ts", `export {};`, "module peers/wire has no entry"],
     ["src/core/storage/a.ts", `export {};`, "module storage has no entry"],
@@ -101,6 +101,6 @@ test("a module has 40 files at most", () => {
   ];
   expect(checkModules(module(40))).toEqual([]);
   expect(checkModules(module(41)).map(({ message }) => message)).toEqual([
-    "module base has 41 files: find its two purposes",
+    "module base has 41 files: split it by purpose",
   ]);
 });

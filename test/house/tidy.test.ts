@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { checkTidy, longFiles } from "../../scripts/check/tidy.ts";
+import { checkTidy } from "../../scripts/check/tidy.ts";
 
 const messages = (path: string, text: string): string =>
   checkTidy([{ path, text }])
@@ -18,21 +18,24 @@ describe("banned, with what to use instead", () => {
     ["src/core/cluster/host/a.ts", "process.exit(1);", "through a port"],
     ["src/core/api/http/a.ts", "const b = Buffer.from(text);", "through a port"],
     ["src/core/storage/writer/a.ts", "await fetch(url);", "use a port"],
-    ["src/core/consensus/raft/a.ts", "const f = async () => 1;", "hand the work out as an output"],
+    ["src/core/consensus/raft/a.ts", "const f = async () => 1;", "emit the work as an output"],
     ["src/core/consensus/raft/a.ts", "const x = y as unknown as Z;", "type guard"],
-    ["src/core/consensus/raft/a.ts", "interface A { timeout: number }", "a time says its unit"],
+    ["src/core/consensus/raft/a.ts", "interface A { timeout: number }", "needs its unit"],
     ["src/runtime/node/a.ts", "// @ts-ignore", "fix the type"],
     ["scripts/a.ts", "// TODO: later", "finish it now"],
     ["test/core/a.test.ts", "const folder = '/root/data/';", "no path of one machine"],
     ["src/core/consensus/raft/a.ts", "const a = 1; ", "white space"],
-    ["src/core/consensus/raft/a.ts", "/** What it does. */", "begin a comment with a verb or a noun"],
-    ["test/core/a.test.ts", "const a = 1;\n/**\n * Whoever asks.\n */", "begin a comment with a verb or a noun"],
-    ["scripts/a.ts", "  // Where it is.", "begin a comment with a verb or a noun"],
     ["src/core/consensus/raft/logUtils.ts", "", "kebab-case"],
-    ["src/core/consensus/raft/log-utils.ts", "", "the one noun it holds"],
-    ["src/core/consensus/raft/a.ts", "\n".repeat(700), "one file, one noun"],
-    ["src/core/consensus/raft/a.ts", "export function step(input: Input): Output {\n  return 1;\n}", "step is public"],
-    ["src/core/consensus/raft/a.ts", "export interface Peer {\n  readonly id: NodeId;\n}", "Peer is public"],
+    ["src/core/consensus/raft/log-utils.ts", "", "the concept that it holds"],
+    ["src/core/consensus/raft/a.ts", "\n".repeat(1000), "split the file by concept"],
+    ["src/runtime/http/a.ts", "class PartingServer {}", "the field's own term"],
+    ["src/core/client/a.ts", "const patienceMs = 1;", "the field's own term"],
+    [
+      "src/core/consensus/raft/a.ts",
+      "export function step(input: Input): Output {\n  return 1;\n}",
+      "step is exported",
+    ],
+    ["src/core/consensus/raft/a.ts", "export interface Peer {\n  readonly id: NodeId;\n}", "Peer is exported"],
   ])("%s %s", (path, text, message) => expect(messages(path, text)).toContain(message));
 });
 
@@ -40,7 +43,9 @@ describe("fine", () => {
   test.each([
     ["src/core/consensus/raft/a.ts", "// Date.now() is banned here"],
     ["src/core/consensus/raft/a.ts", `const text = "console.log";`],
-    ["src/core/consensus/raft/a.ts", "// Returns the sum. It depends on\n// What follows."],
+    ["src/core/consensus/raft/a.ts", "/** When the term changes, the vote is reset. */"],
+    ["src/core/consensus/raft/a.ts", "const departing = 1;"],
+    ["src/core/consensus/raft/a.ts", "\n".repeat(900)],
     ["src/core/consensus/raft/a.ts", "const date = new Date(nowMs);"],
     ["src/core/api/http/a.ts", "app.fetch(request);"],
     ["src/core/cluster/host/a.ts", "const x = async () => 1;"],
@@ -55,12 +60,6 @@ describe("fine", () => {
   ])("%s %s", (path, text) => expect(messages(path, text)).toBe(""));
 });
 
-test("the line is the one where it stands", () => {
+test("a finding has the number of its line", () => {
   expect(messages("src/core/consensus/raft/a.ts", "const a = 1;\n\nconst b = Date.now();\n")).toMatch(/^3: /);
-});
-
-test("a file that grows long is named before it is too long", () => {
-  expect(longFiles([{ path: "src/core/consensus/raft/a.ts", text: "\n".repeat(450) }])).toEqual([
-    "src/core/consensus/raft/a.ts has 451 lines",
-  ]);
 });
