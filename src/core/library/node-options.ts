@@ -1,199 +1,199 @@
 // Written by scripts/build/flags-table.ts. The published package has a copy, so nothing is imported here.
 
-/** The flags of a node as options. Durations are texts such as `10s`. */
+/** The flags of a node as options. Durations are strings such as `10s`. */
 export interface NodeOptions {
-  /** `-memory-max`: Memory for the whole node, which sets the sizes of its caches; 0 = that of the machine or of the container. */
+  /** `-memory-max`: Memory limit of the node, which determines its cache sizes; 0 = the machine's or container's memory. */
   readonly memoryMax?: number | undefined;
-  /** `-node-id`: Unique name of this node, which can't change; by default its advertised Raft address. */
+  /** `-node-id`: Unique, permanent ID of this node; defaults to its advertised Raft address. */
   readonly nodeId?: string | undefined;
   /** `-http-addr`: Address to serve HTTP on. */
   readonly httpAddr?: string | undefined;
-  /** `-http-adv-addr`: HTTP address that others use for this node; by default -http-addr. */
+  /** `-http-adv-addr`: HTTP address to advertise to others; defaults to -http-addr. */
   readonly httpAdvAddr?: string | undefined;
-  /** `-http-allow-origin`: Origin of other web pages that may use this node, or *. It is sent as the header Access-Control-Allow-Origin. */
+  /** `-http-allow-origin`: Origin allowed to make cross-origin requests, or * for any. Sent in the Access-Control-Allow-Origin header. */
   readonly httpAllowOrigin?: string | undefined;
-  /** `-http-body-max`: Largest request body held in memory; SQLite files are streamed. Lower by default with less than 2 GiB of memory. */
+  /** `-http-body-max`: Maximum size of a buffered request body; SQLite files are streamed. The default is lower below 2 GiB of memory. */
   readonly httpBodyMax?: number | undefined;
-  /** `-http-header-max`: Largest request line and headers; 16 KiB by default below 256 MiB of memory. Deno before 2.8: 64 KiB. */
+  /** `-http-header-max`: Maximum size of request line and headers; 16 KiB by default below 256 MiB of memory. Deno before 2.8: 64 KiB. */
   readonly httpHeaderMax?: number | undefined;
-  /** `-http-conns-max`: Most client connections at a time; fewer by default below 2 GiB of memory. Deno before 2.8: no limit. */
+  /** `-http-conns-max`: Maximum number of client connections; the default is lower below 2 GiB of memory. Deno before 2.8: no limit. */
   readonly httpConnsMax?: number | undefined;
-  /** `-http-threads`: Threads that serve clients, on Linux; 0 = the main thread does; -1 = cores minus 2, from 4 cores and 1 GiB on. */
+  /** `-http-threads`: Number of HTTP serving threads (Linux only); 0 = none; -1 = cores minus 2, given at least 4 cores and 1 GiB. */
   readonly httpThreads?: number | undefined;
-  /** `-http-request-timeout`: Longest silence of a client before its request is complete; 0 = no limit. Deno before 2.8: only in bodies. */
+  /** `-http-request-timeout`: Inactivity timeout while receiving a request; 0 = no limit. Deno before 2.8: applies only to bodies. */
   readonly httpRequestTimeout?: string | undefined;
-  /** `-http-idle-timeout`: How long an idle connection is kept; 0 = no limit. Deno before 2.8: no limit. */
+  /** `-http-idle-timeout`: Timeout for idle connections; 0 = no limit. Deno before 2.8: no limit. */
   readonly httpIdleTimeout?: string | undefined;
-  /** `-fk`: Enforce foreign keys. Must be the same on all nodes. */
+  /** `-fk`: Enforce foreign key constraints. Must be the same on all nodes. */
   readonly fk?: boolean | undefined;
-  /** `-sql-length-max`: Longest statement. */
+  /** `-sql-length-max`: Maximum length of an SQL statement. */
   readonly sqlLengthMax?: number | undefined;
-  /** `-sql-result-max`: Longest answer of a request that writes, and longest row of any result. Results of reads have no limit. */
+  /** `-sql-result-max`: Maximum size of a write request's result, and of any single row. The total size of a read is unlimited. */
   readonly sqlResultMax?: number | undefined;
-  /** `-sql-memory-max`: Memory for all running statements together; less by default with less than 2 GiB for the node. */
+  /** `-sql-memory-max`: Total memory for all running statements. The default is lower below 2 GiB of memory. */
   readonly sqlMemoryMax?: number | undefined;
-  /** `-readers`: Threads that run queries; 0 = one per processor core beyond the first, at least one. */
+  /** `-readers`: Number of reader threads; 0 = the number of CPU cores minus one, but at least one. */
   readonly readers?: number | undefined;
-  /** `-db-max-ro-conns`: Most read-only SQLite connections at a time; 0 or less = no limit. */
+  /** `-db-max-ro-conns`: Maximum number of read-only SQLite connections; 0 or less = no limit. */
   readonly dbMaxRoConns?: number | undefined;
-  /** `-raft-log-segment`: Size of a log file; an empty database has three. 0 = 16 MiB, or less if the disk has less than 4 GiB free. */
+  /** `-raft-log-segment`: Size of a log segment file; an empty database has three. 0 = 16 MiB, or less if under 4 GiB of disk is free. */
   readonly raftLogSegment?: number | undefined;
-  /** `-raft-snap`: Log entries after which a checkpoint is written; 0 = 8192. */
+  /** `-raft-snap`: Number of log entries that triggers a checkpoint; 0 = 8192. */
   readonly raftSnap?: number | undefined;
-  /** `-raft-snap-wal-size`: Bytes of log after which a checkpoint is written; 0 = off. */
+  /** `-raft-snap-wal-size`: Log size that triggers a checkpoint; 0 = disabled. */
   readonly raftSnapWalSize?: number | undefined;
-  /** `-raft-snap-int`: How often the log's size is checked; 0 = every 2m0s, and -raft-snap-wal-size is off. */
+  /** `-raft-snap-int`: Interval for checking the log size; 0 = every 2m0s, with -raft-snap-wal-size disabled. */
   readonly raftSnapInt?: string | undefined;
-  /** `-auto-vacuum-int`: How often the leader runs VACUUM when it has little to do; 0 = never. */
+  /** `-auto-vacuum-int`: How often the leader runs VACUUM, while its load is low; 0 = never. */
   readonly autoVacuumInt?: string | undefined;
   /** `-auto-optimize-int`: How often the leader runs PRAGMA optimize; 0 = never. */
   readonly autoOptimizeInt?: string | undefined;
-  /** `-extensions`: SQL functions to add: crypto, regexp, stats, text, uuid, vector, or builtin for all. The same on all nodes. */
+  /** `-extensions`: SQL functions to add: crypto, regexp, stats, text, uuid, vector, or builtin for all. Must match on all nodes. */
   readonly extensions?: string | undefined;
-  /** `-extensions-path`: Files, folders, zip and tar.gz archives of SQLite extensions in WASM, and JavaScript modules. */
+  /** `-extensions-path`: WASM SQLite extensions and JavaScript modules to load: files, directories, or zip and tar.gz archives. */
   readonly extensionsPath?: string | undefined;
   /** `-raft-addr`: Address on which this node listens for other nodes. */
   readonly raftAddr?: string | undefined;
-  /** `-raft-adv-addr`: Raft address that others use for this node; by default -raft-addr. */
+  /** `-raft-adv-addr`: Raft address to advertise to other nodes; defaults to -raft-addr. */
   readonly raftAdvAddr?: string | undefined;
-  /** `-raft-log-level`: How much Raft logs: ERROR, WARN, INFO or DEBUG. */
+  /** `-raft-log-level`: Raft log level: ERROR, WARN, INFO or DEBUG. */
   readonly raftLogLevel?: string | undefined;
-  /** `-raft-heartbeat-timeout`: Silence of the leader after which a follower starts an election. */
+  /** `-raft-heartbeat-timeout`: Time without leader contact before a follower starts an election. */
   readonly raftHeartbeatTimeout?: string | undefined;
-  /** `-raft-election-timeout`: Time after which a candidate gives up an election; not below the heartbeat timeout. */
+  /** `-raft-election-timeout`: Time before a candidate abandons an election; must be at least the heartbeat timeout. */
   readonly raftElectionTimeout?: string | undefined;
-  /** `-raft-leader-lease-timeout`: Time without contact to a majority after which a leader steps down; not above the heartbeat timeout; 0 = 500ms. */
+  /** `-raft-leader-lease-timeout`: Time without contact with a quorum before a leader steps down; at most the heartbeat timeout; 0 = 500ms. */
   readonly raftLeaderLeaseTimeout?: string | undefined;
   /** `-raft-commit-timeout`: Idle time after which a leader sends the commit index to its followers. */
   readonly raftCommitTimeout?: string | undefined;
-  /** `-raft-apply-timeout`: Longest time that a write waits for its place in the log. */
+  /** `-raft-apply-timeout`: Maximum time that a write waits to be appended to the log. */
   readonly raftApplyTimeout?: string | undefined;
-  /** `-raft-shutdown-stepdown`: Transfer leadership before stopping. */
+  /** `-raft-shutdown-stepdown`: Transfer leadership before shutting down. */
   readonly raftShutdownStepdown?: boolean | undefined;
-  /** `-raft-remove-shutdown`: Stop Raft when this node is removed from the cluster while it leads. */
+  /** `-raft-remove-shutdown`: Stop Raft if this node is removed from the cluster while it is the leader. */
   readonly raftRemoveShutdown?: boolean | undefined;
-  /** `-raft-cluster-remove-shutdown`: Leave the cluster when stopping. */
+  /** `-raft-cluster-remove-shutdown`: Remove this node from the cluster when it shuts down. */
   readonly raftClusterRemoveShutdown?: boolean | undefined;
   /** `-join`: Raft addresses of nodes through which to join a cluster. */
   readonly join?: string | readonly string[] | undefined;
-  /** `-join-attempts`: Rounds over the addresses of -join. */
+  /** `-join-attempts`: Number of times to try the addresses in -join. */
   readonly joinAttempts?: number | undefined;
-  /** `-join-interval`: Pause between the rounds. */
+  /** `-join-interval`: Delay between join attempts. */
   readonly joinInterval?: string | undefined;
-  /** `-join-as`: User of the -auth file with whose credentials this node joins and leaves. */
+  /** `-join-as`: User in the -auth file whose credentials this node uses to join and leave. */
   readonly joinAs?: string | undefined;
-  /** `-bootstrap-expect`: Number of nodes that must find each other before they found a cluster. */
+  /** `-bootstrap-expect`: Number of nodes that must find each other to bootstrap a new cluster. */
   readonly bootstrapExpect?: number | undefined;
-  /** `-bootstrap-expect-timeout`: Limit for forming a cluster. */
+  /** `-bootstrap-expect-timeout`: Timeout for bootstrapping a cluster. */
   readonly bootstrapExpectTimeout?: string | undefined;
-  /** `-disco-mode`: How to find other nodes instead of -join: consul-kv, etcd-kv, dns or dns-srv. */
+  /** `-disco-mode`: Node discovery method, instead of -join: consul-kv, etcd-kv, dns or dns-srv. */
   readonly discoMode?: string | undefined;
-  /** `-disco-key`: Prefix of the keys in Consul or etcd. */
+  /** `-disco-key`: Key prefix in Consul or etcd. */
   readonly discoKey?: string | undefined;
-  /** `-disco-config`: Settings of -disco-mode, as JSON or as the path of a JSON file. */
+  /** `-disco-config`: Configuration for -disco-mode, as JSON or the path of a JSON file. */
   readonly discoConfig?: string | undefined;
-  /** `-cluster-connect-timeout`: Limit for connecting to another node. */
+  /** `-cluster-connect-timeout`: Timeout for connecting to another node. */
   readonly clusterConnectTimeout?: string | undefined;
   /** `-compress-snap-transport`: Compress the snapshots that this node sends to others. */
   readonly compressSnapTransport?: boolean | undefined;
-  /** `-raft-non-voter`: Run as a read replica, which has no vote. */
+  /** `-raft-non-voter`: Run as a non-voting read replica. */
   readonly raftNonVoter?: boolean | undefined;
-  /** `-raft-reap-node-timeout`: Time after which the leader removes an unreachable voter; off if not given. */
+  /** `-raft-reap-node-timeout`: Time before the leader removes an unreachable voter; disabled by default. */
   readonly raftReapNodeTimeout?: string | undefined;
-  /** `-raft-reap-read-only-node-timeout`: Time after which the leader removes an unreachable read replica; off if not given. */
+  /** `-raft-reap-read-only-node-timeout`: Time before the leader removes an unreachable read replica; disabled by default. */
   readonly raftReapReadOnlyNodeTimeout?: string | undefined;
-  /** `-auth`: JSON file of users, passwords and permissions; without it everything is allowed. */
+  /** `-auth`: JSON file of users, passwords and permissions; without it, all requests are allowed. */
   readonly auth?: string | undefined;
-  /** `-auth-jwt-key`: PEM file of the public keys (Ed25519) of JSON Web Tokens, which clients may send instead of passwords. */
+  /** `-auth-jwt-key`: PEM file of Ed25519 public keys for verifying JSON Web Tokens, which clients can send instead of passwords. */
   readonly authJwtKey?: string | undefined;
-  /** `-auth-audience`: Accept only JSON Web Tokens whose claim aud includes this value. */
+  /** `-auth-audience`: Accept only JSON Web Tokens whose aud claim includes this value. */
   readonly authAudience?: string | undefined;
-  /** `-http-ca-cert`: PEM file of the authorities that HTTPS clients' certificates are checked against. */
+  /** `-http-ca-cert`: PEM file of CA certificates for verifying HTTPS clients. */
   readonly httpCaCert?: string | undefined;
-  /** `-http-cert`: PEM certificate; together with -http-key it turns HTTP into HTTPS. */
+  /** `-http-cert`: PEM certificate that enables HTTPS, together with -http-key. */
   readonly httpCert?: string | undefined;
-  /** `-http-key`: PEM private key of -http-cert. */
+  /** `-http-key`: PEM private key for -http-cert. */
   readonly httpKey?: string | undefined;
-  /** `-http-verify-client`: Accept only HTTPS clients with a valid certificate. */
+  /** `-http-verify-client`: Require a valid certificate from HTTPS clients (mutual TLS). */
   readonly httpVerifyClient?: boolean | undefined;
-  /** `-http-verify-common-name`: Common name that an HTTPS client's certificate must have. */
+  /** `-http-verify-common-name`: Common name required in the certificates of HTTPS clients. */
   readonly httpVerifyCommonName?: string | undefined;
-  /** `-node-ca-cert`: PEM file of the authorities that other nodes' certificates are checked against. */
+  /** `-node-ca-cert`: PEM file of CA certificates for verifying other nodes. */
   readonly nodeCaCert?: string | undefined;
-  /** `-node-cert`: PEM certificate; together with -node-key it turns on TLS between nodes. */
+  /** `-node-cert`: PEM certificate that enables TLS between nodes, together with -node-key. */
   readonly nodeCert?: string | undefined;
-  /** `-node-key`: PEM private key of -node-cert. */
+  /** `-node-key`: PEM private key for -node-cert. */
   readonly nodeKey?: string | undefined;
-  /** `-node-no-verify`: Connect to other nodes without checking their certificates. */
+  /** `-node-no-verify`: Skip certificate verification when connecting to other nodes. */
   readonly nodeNoVerify?: boolean | undefined;
-  /** `-node-verify-client`: Accept only nodes with a valid certificate. */
+  /** `-node-verify-client`: Require a valid certificate from connecting nodes (mutual TLS). */
   readonly nodeVerifyClient?: boolean | undefined;
-  /** `-node-verify-common-name`: Common name that a connecting node's certificate must have. */
+  /** `-node-verify-common-name`: Common name required in the certificates of connecting nodes. */
   readonly nodeVerifyCommonName?: string | undefined;
   /** `-node-verify-server-name`: Host name expected in another node's certificate, instead of the host in its address. */
   readonly nodeVerifyServerName?: string | undefined;
-  /** `-write-queue-capacity`: Most requests in the queue. Clients wait while it is full. */
+  /** `-write-queue-capacity`: Maximum number of queued requests. Clients wait while the queue is full. */
   readonly writeQueueCapacity?: number | undefined;
-  /** `-write-queue-batch-size`: Queued requests after which a batch is written. */
+  /** `-write-queue-batch-size`: Number of queued requests that triggers writing a batch. */
   readonly writeQueueBatchSize?: number | undefined;
-  /** `-write-queue-timeout`: Age at which an incomplete batch is written; 0 = never, negative = at once. */
+  /** `-write-queue-timeout`: Time before a partial batch is written; 0 = never, negative = immediately. */
   readonly writeQueueTimeout?: string | undefined;
   /** `-write-queue-tx`: Run each queued request as a transaction. */
   readonly writeQueueTx?: boolean | undefined;
-  /** `-tx-max`: Most open transactions at a time. */
+  /** `-tx-max`: Maximum number of open transactions. */
   readonly txMax?: number | undefined;
-  /** `-tx-wait-max`: Longest wait of a transaction for others; keep it above -tx-lock-max. */
+  /** `-tx-wait-max`: Maximum time a transaction waits for others; keep it above -tx-lock-max. */
   readonly txWaitMax?: string | undefined;
-  /** `-tx-lock-max`: Longest time that a transaction keeps others from writing, unless it is an active migration. */
+  /** `-tx-lock-max`: Maximum time that a transaction can block other writers, unless it is an active migration. */
   readonly txLockMax?: string | undefined;
-  /** `-tx-idle-max`: Longest pause between two requests of a transaction. */
+  /** `-tx-idle-max`: Maximum idle time between a transaction's requests. */
   readonly txIdleMax?: string | undefined;
-  /** `-tx-age-max`: Longest duration of a transaction, which holds back checkpoints. */
+  /** `-tx-age-max`: Maximum lifetime of a transaction, which delays checkpoints while open. */
   readonly txAgeMax?: string | undefined;
-  /** `-auto-backup`: JSON file with the place and interval of automatic backups. */
+  /** `-auto-backup`: JSON file with the destination and interval of automatic backups. */
   readonly autoBackup?: string | undefined;
-  /** `-auto-restore`: JSON file with the backup that a new node or cluster begins with. */
+  /** `-auto-restore`: JSON file that names the backup to restore into a new node or cluster. */
   readonly autoRestore?: string | undefined;
-  /** `-replicate`: Where to ship every commit: s3://BUCKET/PREFIX, gs://…, sftp://… or file:///DIR. */
+  /** `-replicate`: Continuous backup target: s3://BUCKET/PREFIX, gs://…, sftp://… or file:///DIR. */
   readonly replicate?: string | undefined;
-  /** `-replicate-interval`: How often changes are shipped, and so the most that can be lost. */
+  /** `-replicate-interval`: How often changes are uploaded, which bounds the possible data loss. */
   readonly replicateInterval?: string | undefined;
-  /** `-replicate-snapshot-interval`: How often the whole database is shipped. */
+  /** `-replicate-snapshot-interval`: How often a full snapshot is uploaded. */
   readonly replicateSnapshotInterval?: string | undefined;
-  /** `-replicate-retention`: Time for which old states can be restored. */
+  /** `-replicate-retention`: How long restore points are kept. */
   readonly replicateRetention?: string | undefined;
-  /** `-replicate-takeover`: Go on with a replica of another cluster or of Litestream. */
+  /** `-replicate-takeover`: Take over a backup replica from another cluster or Litestream. */
   readonly replicateTakeover?: boolean | undefined;
-  /** `-restore-from`: Replica that a new cluster begins with, written by quolite or Litestream. */
+  /** `-restore-from`: quolite or Litestream backup replica to restore into a new cluster. */
   readonly restoreFrom?: string | undefined;
-  /** `-restore-at`: State of that replica: the newest before this time, or this TXID. */
+  /** `-restore-at`: Restore point for -restore-from: the last before this time, or this TXID. */
   readonly restoreAt?: string | undefined;
-  /** `-cdc-config`: Where to send every change of a row. */
+  /** `-cdc-config`: Destination for change data capture, which sends every row change. */
   readonly cdcConfig?: string | undefined;
-  /** `-cdc-keep`: Most disk space for changes of rows that -cdc-config has not sent; at most half of what is free. */
+  /** `-cdc-keep`: Maximum disk space for row changes that -cdc-config has not yet delivered; at most half of the free space. */
   readonly cdcKeep?: number | undefined;
-  /** `-changes-keep`: Disk space for changes of rows, so that clients can go on where they stopped; at most an eighth of what is free. */
+  /** `-changes-keep`: Disk space for row changes, which lets clients resume their streams; at most an eighth of the free space. */
   readonly changesKeep?: number | undefined;
-  /** `-slow-query`: Log requests that take the database at least this long, without their values; 0 = none. */
+  /** `-slow-query`: Log requests that spend at least this long in the database, with their values redacted; 0 = disabled. */
   readonly slowQuery?: string | undefined;
-  /** `-http-log`: Log each HTTP request: client, method, path without the query, status and time. */
+  /** `-http-log`: Log each HTTP request: client, method, path (no query string), status and duration. */
   readonly httpLog?: boolean | undefined;
   /** `-otlp-endpoint`: OTLP collector (gRPC) to send metrics to. */
   readonly otlpEndpoint?: string | undefined;
-  /** `-otlp-interval`: Interval between two pushes of metrics. */
+  /** `-otlp-interval`: How often metrics are sent to the collector. */
   readonly otlpInterval?: string | undefined;
   /** `-otlp-insecure`: Send metrics without TLS. */
   readonly otlpInsecure?: boolean | undefined;
-  /** `-otlp-no-verify`: Send metrics without checking the collector's certificate. */
+  /** `-otlp-no-verify`: Skip verification of the collector's certificate. */
   readonly otlpNoVerify?: boolean | undefined;
-  /** `-otlp-ca-cert`: PEM file of the authorities that the collector's certificate is checked against. */
+  /** `-otlp-ca-cert`: PEM file of CA certificates for verifying the collector. */
   readonly otlpCaCert?: string | undefined;
-  /** `-otlp-cert`: PEM certificate for the collector. */
+  /** `-otlp-cert`: PEM client certificate to present to the collector. */
   readonly otlpCert?: string | undefined;
-  /** `-otlp-key`: PEM private key of -otlp-cert. */
+  /** `-otlp-key`: PEM private key for -otlp-cert. */
   readonly otlpKey?: string | undefined;
-  /** `-cpu-profile`: File for a CPU profile of the main thread, written at the end (.cpuprofile for Chrome). */
+  /** `-cpu-profile`: Write a CPU profile of the main thread to this file at shutdown (.cpuprofile for Chrome). */
   readonly cpuProfile?: string | undefined;
-  /** `-mem-profile`: File for the main thread's heap, written at the end (.heapsnapshot for Chrome). */
+  /** `-mem-profile`: Write a main-thread heap snapshot here at shutdown (.heapsnapshot for Chrome). */
   readonly memProfile?: string | undefined;
 }
