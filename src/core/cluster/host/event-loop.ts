@@ -1,14 +1,14 @@
 import type { ClusterNode, NodeEffect, NodeEvent } from "../../consensus/node/mod.ts";
 
 /**
- * Passes events to the node one at a time, and performs the effects of one before it passes the next. An exception goes to
- * `broken`: the caller of `dispatch` may have nothing to do with it.
+ * Feeds events to the node one at a time, performing all effects of one event before the next. Exceptions go to `broken`, because the
+ * caller of `dispatch` may have nothing to do with them.
  */
 export class EventLoop {
   readonly #node: Pick<ClusterNode, "handle">;
   readonly #perform: (effect: NodeEffect) => void;
   readonly #broken: (error: unknown) => void;
-  /** Events that came during the effects of another. */
+  /** Events dispatched reentrantly, by the effects of another event. */
   readonly #waiting: NodeEvent[] = [];
   #isDispatching = false;
 

@@ -13,17 +13,17 @@ import type { Config } from "../../config/mod.ts";
 import { type Configuration, configuration, type Member } from "../../consensus/raft/mod.ts";
 import { type Entropy, type Files, randomHex, readText, replaceText } from "../../ports/mod.ts";
 
-/** A first member of a cluster. */
+/** An initial member of a cluster. */
 export interface Founder {
   readonly id: NodeId;
   readonly address: string;
-  /** Random for each data folder, so that no two clusters have the same ID. */
+  /** Random for each data directory, so that no two clusters get the same ID. */
   readonly nonce: string;
-  /** The cluster that it is in already. Absent: none. */
+  /** The cluster that the node already belongs to, if any. */
   readonly clusterId?: string | null;
 }
 
-/** Returns the ID of the cluster that these nodes found: 16 hexadecimal digits, the same on each of them. */
+/** Derives a new cluster's ID from its initial members: 16 hex digits, the same on each of them. */
 export function foundedClusterId(founders: readonly Founder[], hasher: Hasher): string {
   return hashOf(
     "founded",
@@ -33,8 +33,8 @@ export function foundedClusterId(founders: readonly Founder[], hasher: Hasher): 
 }
 
 /**
- * Returns the ID of a cluster whose members an operator has forced with `raft/peers.json`. The old ID would also match the nodes that
- * were left out, which may run as a cluster of their own. `nonce` belongs to this node, so it counts for a single member only.
+ * Derives a new ID for a cluster recovered with `raft/peers.json`. The old ID would also match the excluded nodes, which may still run as a
+ * cluster of their own. `nonce` is local to this node, so it is used only if there is a single member.
  */
 function forcedClusterId(members: readonly Member[], nonce: string, hasher: Hasher): string {
   const kind = members.length === 1 ? `forced ${nonce}` : "forced";
@@ -53,10 +53,7 @@ function hashOf(kind: string, rows: readonly Row[], hasher: Hasher): string {
   return hasher.hash64(new TextEncoder().encode(text)).toString(16).padStart(16, "0");
 }
 
-/**
- * Reads the members from `[{"id": …, "address": …, "non_voter": …}]`. Upper and lower case of the
- * names are the same.
- */
+/** Parses `[{"id": …, "address": …, "non_voter": …}]`. Field names are case-insensitive. */
 function parseMembers(value: unknown): Outcome<readonly Member[]> {
   if (!Array.isArray(value)) return failed("not a JSON array of nodes");
   const members: Member[] = [];
@@ -90,25 +87,22 @@ function parseMember(item: unknown): Outcome<Member> {
 export const memberObjects = (members: readonly Member[]): readonly object[] =>
   members.map(({ id, address, voter }) => ({ id, address, non_voter: !voter }));
 
-/** A node's name, and its cluster as far as the data folder shows without the log. */
+/** A node's ID, and what its data directory says about its cluster without reading the log. */
 export interface Identity {
   readonly id: NodeId;
-  /**
-   * 16 hexadecimal digits, created with the folder. They become a part of the ID of a cluster that this node helps to
-   * found.
-   */
+  /** 16 random hex digits, created with the data directory. They go into the ID of any cluster that this node bootstraps. */
   readonly nonce: string;
   /** ID of the cluster in `configuration`, or null. The log's newest membership entry takes precedence. */
   readonly clusterId: string | null;
-  /** Valid if the log has no membership entry. It comes from a folder of the first format or from `peers.json`. */
+  /** Applies if the log has no membership entry. Comes from `peers.json`, or from a data directory in format version 1. */
   readonly configuration: Configuration;
-  /** `configuration` is newer than membership entries up to here. */
+  /** `configuration` supersedes the membership entries through this index. */
   readonly configurationIndex: LogIndex;
   /** The members in `peers.json`, which must replace those in the log. Call `settlePeers` afterwards. */
   readonly forced: Configuration | null;
-  /** Whether the folder is new or was never written to. */
+  /** Whether the data directory is new or was never written to. */
   readonly isNew: boolean;
-  /** Messages for the log. */
+  /** Messages for the node's log output. */
   readonly notices: readonly string[];
 }
 
@@ -122,8 +116,8 @@ interface IdentityPorts {
 const formatVersion = 2;
 
 /**
- * Reads a folder's identity from `raft/node.json` and `raft/peers.json`, and saves what is new.
- * Creates the folder if it is missing. The error continues `failed to open store: …`. Throws FileError.
+ * Reads the node's identity from `raft/node.json` and `raft/peers.json`, creating the directory and saving any changes. The error message
+ * is meant to follow `failed to open store: `. Throws FileError.
  */
 export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Identity> {
   const { files } = ports;
@@ -160,10 +154,7 @@ export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Iden
   });
 }
 
-/**
- * Records that the members of `peers.json` are valid from `index` on, so that they are not forced again. Throws
- * FileError.
- */
+/** Records that the members of `peers.json` apply from `index` on, so that they are not forced again. Throws FileError. */
 export function settlePeers(files: Files, config: Config, identity: Identity, index: LogIndex): void {
   const folder = raftFolder(config);
   const { id, nonce, clusterId: cluster, configuration } = identity;
@@ -173,13 +164,13 @@ export function settlePeers(files: Files, config: Config, identity: Identity, in
   files.syncFolder(folder);
 }
 
-/** Returns the reason to refuse a data folder of rqlite, or null. `raft.db` is rqlite's log. Changes nothing. */
+/** Returns an error message if the data directory is rqlite's, as recognized by its log `raft.db`, or else null. Read-only. */
 export function foreignFolderFault(files: Files, dataFolder: string): string | null {
   if (!files.exists(`${dataFolder}/raft.db`) || files.exists(`${dataFolder}/raft/node.json`)) return null;
   return `${dataFolder} is a folder of rqlite, which keeps its data in another way: start with an empty folder, and load a backup that rqlite has made`;
 }
 
-/** Returns the identity of a stopped node, or null if the folder has none. Changes nothing. Throws FileError. */
+/** Returns the identity of a stopped node, or null if the directory has none. Read-only. Throws FileError. */
 export const readIdentity = (files: Files, dataFolder: string): Outcome<StoredIdentity | null> =>
   readStored(files, `${dataFolder}/raft/node.json`);
 
@@ -188,7 +179,7 @@ const raftFolder = ({ dataFolder }: Config): string => `${dataFolder}/raft`;
 /** Content of `raft/node.json`. */
 export interface StoredIdentity {
   readonly id: NodeId;
-  /** Null in the first format, which had none. */
+  /** Null in format version 1, which had none. */
   readonly nonce: string | null;
   readonly cluster: string | null;
   readonly members: readonly Member[];
@@ -221,7 +212,7 @@ const hexOf = (value: unknown): string | null =>
 
 const makeNonce = (entropy: Entropy): string => randomHex(entropy, 8);
 
-/** Chooses the node's ID. A folder keeps its ID for ever, even if it was the node's address at first. */
+/** Chooses the node's ID. A data directory keeps its first ID forever, even one that was only the node's address by default. */
 function chooseId(config: Config, stored: NodeId | null): Outcome<{ id: NodeId; notices: string[] }> {
   if (stored === null || stored === config.nodeId) return done({ id: config.nodeId, notices: [] });
   if (config.nodeId !== config.raftAdvertised.text)
@@ -247,10 +238,7 @@ function readPeers(files: Files, path: string, own: NodeId): Outcome<readonly Me
   );
 }
 
-/**
- * Updates the address of a single node, which may have moved. A list of several members must be the same on all of
- * them.
- */
+/** Updates the address of a single node, which may have moved. A list of several members must stay identical on all of them. */
 function withOwnAddress(members: readonly Member[], id: NodeId, address: string): readonly Member[] {
   const [only, ...others] = members;
   return only?.id === id && others.length === 0 ? [{ ...only, address }] : members;

@@ -4,7 +4,7 @@ import type { Logger } from "../../ports/mod.ts";
 
 const levels: readonly LogLevel[] = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "OFF"];
 
-/** Logs changes of the leader, and changes of role and membership from `-raft-log-level` on. */
+/** Logs leader changes, and also role and membership changes if `-raft-log-level` allows. */
 export class LeadershipLog {
   readonly #cluster: ClusterState;
   readonly #log: Logger;

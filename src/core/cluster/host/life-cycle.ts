@@ -7,8 +7,8 @@ import type { SnapshotServer } from "../replication/mod.ts";
 import type { NodeTimers } from "./node-timers.ts";
 
 /**
- * Time after which an open node starts the threads that it has not needed yet. They take as much CPU time as the start before,
- * and a node that is just used briefly does without.
+ * Delay before an open node starts the threads that it has not needed yet. Starting them takes as much CPU time as the rest of startup,
+ * which a short-lived node can thus avoid.
  */
 const restAfterMs = 2_000;
 
@@ -21,19 +21,19 @@ export interface LifeCycleParts {
   readonly snapshots: SnapshotServer;
   readonly nodeTimers: NodeTimers;
   readonly timers: Timers;
-  /** Whether the node keeps room for a full disk. */
+  /** Whether the node reserves disk space for getting out of a full disk. */
   readonly hasReserve: boolean;
-  /** Whether no thread may start after the node has opened. */
+  /** Whether all threads must start before the node opens. */
   readonly startsAllFirst: boolean;
   dispatch(event: NodeEvent): void;
   startReaders(): void;
 }
 
-/** Reports of a life cycle. */
+/** Callbacks for the node's state changes. */
 export interface LifeCycleEvents {
   /** The node accepts requests. */
   opened(): void;
-  /** The node cannot continue. Nothing else may be called afterwards. `inOpening`: it never accepted requests. */
+  /** The node cannot continue, and must not be used afterwards. `inOpening` is true if it never accepted requests. */
   failed(reason: string, inOpening: boolean): void;
 }
 
@@ -78,7 +78,7 @@ export class LifeCycle {
     this.#parts.startReaders();
   }
 
-  /** A cluster of one voter has no committed state to show before that voter leads. */
+  /** A sole voter can't serve until it has elected itself and committed its log. */
   get #canServe(): boolean {
     const { cluster, node } = this.#parts;
     if (!isLoneVoter(cluster.configuration, cluster.id)) return true;
@@ -86,8 +86,8 @@ export class LifeCycle {
   }
 
   /**
-   * Cancels all requests. Resolves once everything is on disk and closed, after a failure, or after 10 s if a statement
-   * can't be stopped: the log is then as after a crash.
+   * Cancels all requests. Resolves once everything is synced and closed, or after a failure. If a statement can't be interrupted, gives up
+   * after 10 s and leaves the log as a crash would.
    */
   stop(): Promise<void> {
     return new Promise((resolve) => {
@@ -128,7 +128,7 @@ export class LifeCycle {
     this.#stopped?.();
   }
 
-  /** Fails the node because of an exception: a stopped node is better than one with wrong data. */
+  /** Fails the node on an exception, because stopping is safer than continuing with possibly corrupt state. */
   readonly failWith = (error: unknown): void =>
     this.fail(error instanceof Error ? (error.stack ?? error.message) : String(error));
 

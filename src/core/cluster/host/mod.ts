@@ -1,4 +1,4 @@
-/** cluster/host: runs one node: effects become calls, completions become events. */
+/** cluster/host: drives one node's state machine, turning its effects into I/O and I/O completions into events. */
 export { apiUrlOf } from "./api-url.ts";
 export {
   type Founder,

@@ -55,9 +55,8 @@ import { toRecoveredNode } from "./recovered-event.ts";
 import { uploadHandlers } from "./upload-messages.ts";
 
 /**
- * Start of a node's threads. `atStart`: all start with the node. `soon`: some start shortly after it. `onDemand`: readers start when
- * a read needs them. `callerThread`: none starts, and `workers` of the ports must run all SQL on the caller's thread. That is for
- * data that nobody keeps.
+ * When a node's threads start. `atStart`: all with the node. `soon`: some shortly afterwards. `onDemand`: readers only when a read needs
+ * them. `callerThread`: never, so the `workers` port must run all SQL on the caller's thread; for throwaway data.
  */
 export type NodeThreads = "atStart" | "soon" | "onDemand" | "callerThread";
 
@@ -69,22 +68,20 @@ export interface NodeHostOptions extends LifeCycleEvents {
   readonly registry: Registry;
   readonly log: Logger;
   readonly network: Network;
-  /** SQLite for the threads. */
+  /** SQLite's WASM module, passed on to the threads. */
   readonly wasm: unknown;
   readonly extensionFiles: readonly ExtensionFile[];
   readonly threads: NodeThreads;
-  /** The members of `peers.json` are valid from this index on. */
+  /** Called with the index from which the members of `peers.json` apply. */
   peersForced(index: LogIndex): void;
 }
 
-/**
- * A request whose client has read nothing for this long is cancelled if its snapshot keeps the log from being reused.
- */
+/** A request whose client has read nothing for this long is cancelled if its snapshot prevents the log from being recycled. */
 const idleMsMax = 60_000;
 
 /**
- * Runs one node. Its effects become messages to the worker threads and results of requests. The threads' messages
- * become its events.
+ * Drives one `ClusterNode`: turns its effects into messages to the worker threads and results for requests, and turns the threads' messages
+ * into its events.
  */
 export class NodeHost implements RequestContext {
   readonly cancelTokens = new CancelTokenPool();
@@ -96,7 +93,7 @@ export class NodeHost implements RequestContext {
   readonly sizes: DataFolderSizes;
   readonly disk: FullDisk;
   readonly eraser: FileEraser;
-  /** Packs files for replicas. */
+  /** Packs files for backup replicas. */
   readonly packer: FilePacker;
   readonly cluster: ClusterState;
   readonly node: ClusterNode;
@@ -221,7 +218,7 @@ export class NodeHost implements RequestContext {
     this.sizes = new DataFolderSizes(ports, () => this.toBackground({ type: "measure" }));
   }
 
-  // For requests and the service
+  // Interface for requests and the service
 
   get isOpen(): boolean {
     return this.#lifeCycle.isOpen;
@@ -247,7 +244,7 @@ export class NodeHost implements RequestContext {
     return this.store.recent;
   }
 
-  /** Requests that this node has written as the leader. */
+  /** Number of write requests that this node has run as leader. */
   get writes(): number {
     return this.#watch.writes;
   }
@@ -307,14 +304,14 @@ export class NodeHost implements RequestContext {
     return this.#replication.snapshots;
   }
 
-  /** Sets the ID of a cluster that this node founds by a `bootstrap`. */
+  /** Sets the ID of the cluster that this node is about to bootstrap. */
   found(clusterId: string): void {
     this.#replication.setClusterId(clusterId);
   }
 
   dispatch(event: NodeEvent): void {
     if (this.#lifeCycle.isOver) return;
-    // Writes of one turn of the event loop form a group. A strong read joins them.
+    // The writes of one event loop iteration form a group, and strong reads go along with it.
     if (event.type === "write" || (event.type === "read" && event.level === "strong")) this.#timers.awaitTurnEnd();
     this.#timers.ticks.catchUp();
     this.#events.dispatch(event);
@@ -326,21 +323,21 @@ export class NodeHost implements RequestContext {
     return this.node.mayReadNow(requestOptions, this.nowMs());
   };
 
-  /** Handles the end of another node's process. */
+  /** Called when a peer's process has died. */
   peerGone(id: NodeId): void {
     this.#lifeCycle.guard(() => {
       if (this.#store !== null) this.dispatch({ type: "peer-gone", id });
     });
   }
 
-  /** Handles a Raft message of another node. */
+  /** Handles a Raft message from a peer. */
   receive(message: Message, batch: EntryPayload | null): void {
     this.#lifeCycle.guard(() => {
       if (this.#store !== null && !this.cluster.isShutDown) this.#replication.receive(message, batch);
     });
   }
 
-  /** Lets the log keep differences of pages, or only whole ones. */
+  /** Chooses whether the log may store page deltas, or only full pages. */
   keepDifferences(isOn: boolean): void {
     if (!this.#lifeCycle.isOver)
       this.#lifeCycle.guard(() => this.#threads.toEngine({ type: "keep-differences", isOn }));
@@ -363,7 +360,7 @@ export class NodeHost implements RequestContext {
     return this.#lifeCycle.stop();
   }
 
-  // Messages of the threads
+  // Messages from the worker threads
 
   #engineHandlers(): StorageThreadsEvents["fromEngine"] {
     return {
@@ -540,7 +537,7 @@ export class NodeHost implements RequestContext {
         this.#tellRole(effect);
         break;
       case "close":
-        // `db.sqlite` gets its name back now, so no reader may open it.
+        // `db.sqlite` is about to be renamed back, so no reader may open it any more.
         this.#store?.close();
         this.#threads.toEngine({ type: "stop" });
         break;
@@ -552,7 +549,7 @@ export class NodeHost implements RequestContext {
     const wasLeader = cluster.role === "leader";
     if (effect.leader !== null && effect.leader !== cluster.leader) this.metrics.store.leader_changes_observed++;
     cluster.setRole(effect);
-    // A leader that was removed and has `-raft-remove-shutdown` never starts an election again.
+    // With `-raft-remove-shutdown`, a leader that was removed never starts an election again.
     const isRemoved = wasLeader && effect.role !== "leader" && cluster.own === null;
     if (isRemoved && this.#options.config.removeShutdown) cluster.isShutDown = true;
     this.#timers.ticks.turn(effect.ticking && !cluster.isShutDown);
@@ -564,7 +561,7 @@ export class NodeHost implements RequestContext {
     this.#store?.pool.dispatch();
   }
 
-  /** Checks the requests that were already there at the last check. Returns whether any are left. */
+  /** Periodic housekeeping for timeouts and disconnected clients. Returns whether it needs to run again. */
   #lookAfter(): boolean {
     this.#lifeCycle.guard(() => {
       const nowMs = this.nowMs();
@@ -572,20 +569,20 @@ export class NodeHost implements RequestContext {
       this.#requests.checkTime(nowMs);
       this.#replication.check();
       this.#watch.writer.check();
-      // A long answer keeps the log from its snapshot on. If its client reads nothing, the log fills the disk.
+      // A streamed result pins the log from its snapshot on, so a client that stops reading could fill the disk.
       const isLogHeld = this.node.logBytes >= this.#options.sizes.logBytesMax * 2;
       this.#requests.cancelAbandoned(nowMs, isLogHeld ? idleMsMax : Number.POSITIVE_INFINITY);
     });
     return this.#requests.size > 0 || this.node.isBusy || !this.snapshots.isIdle;
   }
 
-  /** Names of the packs and files that SQL can use. */
+  /** Names of the extension packs and files available to SQL. */
   get extensionNames(): readonly string[] {
     const { config, extensionFiles } = this.#options;
     return [...config.extensions, ...extensionFiles.map(({ name }) => name)];
   }
 
-  /** Start data of every thread. */
+  /** Startup data common to all threads. */
   get #threadData() {
     const { config, wasm, extensionFiles: files } = this.#options;
     return {

@@ -4,38 +4,38 @@ import type { NodeOptions } from "../../consensus/node/mod.ts";
 import type { RaftOptions } from "../../consensus/raft/mod.ts";
 import { cancelTokensMax } from "../../storage/work/mod.ts";
 
-/** Sizes without a flag. Tests use smaller ones. */
+/** Tuning parameters that have no flag. Tests use smaller values. */
 export interface NodeSizes {
-  /** Size of a log segment: large enough to last, small enough to be filled with zeros quickly. */
+  /** Size of a log segment: large enough to roll over rarely, small enough to be zero-filled quickly. */
   readonly segmentBytes: number;
   /** Bytes of log that are kept after a checkpoint for slow followers. */
   readonly keptBytesMax: number;
-  /** Bytes of log after which a checkpoint begins at once. */
+  /** Log bytes that trigger a checkpoint immediately. */
   readonly logBytesMax: number;
   /** One group runs while the previous one is synced. More would only wait in the engine's queue. */
   readonly groupsInFlightMax: number;
-  /** See `WriteOptions`. Smaller groups may run on the main thread, where nothing runs beside them. */
+  /** See `WriteOptions`. Smaller groups may run inline, where nothing overlaps with them. */
   readonly earlyGroupRequestsMin: number;
   readonly groupRequestsMax: number;
   readonly groupBytesMax: number;
-  /** Memory for committed entries that one slow follower of the log has not taken. */
+  /** Memory for the backlog of one slow subscriber to the committed log. */
   readonly followerBytesMax: number;
-  /** Number of short writes in a row after which the main thread asks for a write lease (`InlineWrites`). */
+  /** Number of consecutive short writes after which the main thread requests a write lease (`InlineWrites`). */
   readonly leaseAfterWrites: number;
-  /** Time after which the leader stops recording row changes if nobody has asked for them. */
+  /** The leader stops capturing row changes if nobody has asked for them for this long. */
   readonly captureIdleMsMax: number;
-  /** The same if a webhook has a position in them. */
+  /** The same limit while a webhook has a saved position. */
   readonly webhookIdleMsMax: number;
 }
 
 const hourMs = 3_600_000;
 
-/** Without a flag, a log segment has at most this share of the disk's free space. */
+/** By default, a log segment takes at most this fraction of the disk's free space. */
 const segmentShareMax = 1 / 256;
 const segmentBytesMost = 16 * 1024 * 1024;
 const segmentBytesLeast = 1024 * 1024;
 
-/** Returns the sizes of a node whose disk has `freeBytes` left. Those of the log follow from its segments. */
+/** Returns the sizes for a node whose disk has `freeBytes` left. The log's limits scale with the segment size. */
 export function nodeSizes({ logSegmentBytes }: Pick<Config, "logSegmentBytes">, freeBytes: number): NodeSizes {
   const segmentBytes = logSegmentBytes ?? affordableSegment(freeBytes);
   return {
@@ -53,7 +53,7 @@ export function nodeSizes({ logSegmentBytes }: Pick<Config, "logSegmentBytes">, 
   };
 }
 
-/** Returns a power of two, so that it seldom changes: spare segments of another size are replaced. */
+/** Returns a power of two, so that the size rarely changes: spare segments of another size have to be replaced. */
 function affordableSegment(freeBytes: number): number {
   let segmentBytes = segmentBytesMost;
   while (segmentBytes > segmentBytesLeast && segmentBytes > freeBytes * segmentShareMax) segmentBytes /= 2;
@@ -63,10 +63,10 @@ function affordableSegment(freeBytes: number): number {
 /** Memory for bodies that wait for the writer, as a multiple of the largest body. */
 const queueBodiesMax = 2;
 
-/** Number of elections for which a write waits until its outcome is known. */
+/** A write orphaned by lost leadership waits about this many elections for its outcome. */
 const fateElections = 4;
 
-/** Returns a node's limits, from its settings if they have them. */
+/** Derives the options of `ClusterNode` from the flags and sizes. */
 export function nodeOptions(
   config: Config,
   raft: RaftOptions,
@@ -93,15 +93,15 @@ export function nodeOptions(
   };
 }
 
-/** More than the window of entries that are on their way to one follower. */
+/** Larger than Raft's window of entries in flight to one follower. */
 const sentEntriesBytesMax = 32 * 1024 * 1024;
 const entriesBytesLeast = 2 * 1024 * 1024;
-/** Memory for the newest changes of rows, and for older ones that clients read. */
+/** Memory for the latest row changes, and for older ones that clients are reading. */
 const recentRowsBytesMost = 32 * 1024 * 1024;
 const readRowsBytesMost = 8 * 1024 * 1024;
 const rowsBytesLeast = 1024 * 1024;
 
-/** Returns the limits for entries that other nodes and followers of the log take from memory. */
+/** Returns the memory limits for entries cached for followers and for log subscribers. */
 export function replicationLimits(
   { checkpointEntries, memoryBytesMax, changeBytesMax, unsentChangeBytesMax }: Config,
   { followerBytesMax }: Pick<NodeSizes, "followerBytesMax">,
@@ -119,22 +119,19 @@ export function replicationLimits(
   };
 }
 
-/** Readers that may be started because all others are stuck. */
+/** Maximum number of extra readers, started when all others are stuck. */
 const extraReadersMax = 16;
-/** Memory of a node for each of them. A reader with a text of 8 MB takes 120 MB, of which `-sql-memory-max` counts a fifth. */
+/** Memory needed per extra reader. A reader with an 8 MB string takes 120 MB, of which `-sql-memory-max` counts only a fifth. */
 const extraReaderBytes = 192 * 1024 * 1024;
-/**
- * Memory below which a node runs no SQL on its main thread. Each instance of SQLite
- * takes 15 MB.
- */
+/** With less memory, a node runs no SQL inline, because each SQLite instance takes 15 MB. */
 const smallNodeBytes = 256 * 1024 * 1024;
-/** Memory below which a node starts no extra readers, so that long reads hold up others. */
+/** With less memory, a node starts no extra readers, and accepts that long reads delay others. */
 const tinyNodeBytes = 192 * 1024 * 1024;
 
-/** Returns whether the main thread runs short statements itself. They are quicker there than in another thread. */
+/** Returns whether short statements run inline, which is faster than handing them to another thread. */
 export const runsInline = ({ memoryBytesMax }: Config): boolean => memoryBytesMax >= smallNodeBytes;
 
-/** Returns the number of readers at the start and the largest number. */
+/** Returns the initial and the maximum number of reader threads. */
 export function poolLimits({ readers, readOnlyConnectionsMax, memoryBytesMax }: Config) {
   const fitting = Math.floor((memoryBytesMax - smallNodeBytes) / extraReaderBytes);
   const extraMax = memoryBytesMax < tinyNodeBytes ? 0 : Math.max(1, Math.min(extraReadersMax, fitting));

@@ -1,22 +1,22 @@
 import type { Clock, Timers } from "../../ports/mod.ts";
 import { type TickReceiver, TickTimer, type TickTiming } from "./tick-timer.ts";
 
-/** An event of the node that a timer causes. */
+/** A node event that is driven by a timer. */
 export type NodeTimerEvent = "turn-ended" | "group-delay-passed" | "checkpoint-due";
 
-/** Calls of a node's timers. */
+/** Callbacks of a node's timers. */
 export interface NodeTimersEvents extends TickReceiver {
   passed(type: NodeTimerEvent): void;
   /** Checks the requests in progress. Returns whether any are left. */
   checkRequests(): boolean;
 }
 
-/** The shortest delay of a timer. */
+/** The shortest delay that a timer can provide. */
 const groupDelayMs = 1;
 /** Interval between checks for disconnected clients and writes that have waited too long. */
 const checkIntervalMs = 100;
 
-/** A node's timers. An idle node that leads nobody has only the timer for checkpoints. */
+/** A node's timers. An idle single node runs only the checkpoint timer. */
 export class NodeTimers {
   readonly ticks: TickTimer;
   readonly #timers: Timers;
@@ -39,7 +39,7 @@ export class NodeTimers {
     this.#events = events;
   }
 
-  /** Causes "turn-ended" after this turn of the event loop. */
+  /** Schedules "turn-ended" for the end of this event loop iteration. */
   awaitTurnEnd(): void {
     if (this.#turnDue) return;
     this.#turnDue = true;
@@ -83,7 +83,7 @@ export class NodeTimers {
     });
   }
 
-  /** No event follows. */
+  /** No event fires after this. */
   stop(): void {
     this.#stopped = true;
     this.ticks.stop();

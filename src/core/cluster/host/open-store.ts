@@ -29,26 +29,26 @@ export interface OpenStoreOptions {
   readonly metrics: Metrics;
 }
 
-/** Reports of an open store. `dispatch` passes on the changes that affect checkpoints. */
+/** Callbacks of an open store. `dispatch` receives the events that affect checkpoints. */
 export interface OpenStoreEvents extends Pick<ReaderPoolEvents, "pagesRead" | "ran" | "slow" | "log" | "failed"> {
   dispatch(event: NodeEvent): void;
 }
 
-/** Threads that read the newest snapshot without asking for each read. */
+/** Threads that read the latest snapshot without asking the main thread each time. */
 export interface OtherReaders {
-  /** Called after a commit of `count` entries, before any of their writes is answered. */
+  /** Called after `count` entries commit, before any of their writes is acknowledged. */
   committed(frames: readonly EntryFrames[], count: number): void;
-  /** Called when reads may be allowed at other levels. */
+  /** Called when the consistency levels that they may serve could have changed. */
   changed(): void;
-  /** Resolves once they read no older snapshot than `index`. */
+  /** Resolves once none of them reads a snapshot older than `index`. */
   leaveBefore(index: LogIndex): Promise<void>;
   /** Tells them that the database file has all versions of pages up to `base`. */
   dropVersions(base: BaseShape): void;
 }
 
-/** Number of the main thread among the readers. Reader threads have numbers from 1. */
+/** The main thread's reader number. Reader threads are numbered from 1. */
 const mainReader = 0;
-/** Time for the short reads of one turn. Raft waits meanwhile. */
+/** Time budget for inline reads per event loop iteration, since they block Raft. */
 const turnMs = 1;
 
 /** The parts of a node that exist once its log is recovered. */
@@ -60,15 +60,14 @@ export class OpenStore {
   readonly pool: ReaderPool;
   readonly shortReads: ShortReads;
   readonly #options: OpenStoreOptions;
-  /** Null: there was nothing to copy. */
+  /** The latest checkpoint plan, or null if there was nothing to copy. */
   checkpointOrder: CheckpointOrder | null = null;
   /** The database file as the newest checkpoint left it. */
   checkpointBase: BaseShape | null = null;
-  /** Null: there are none. */
   otherReaders: OtherReaders | null = null;
   #lastCommitMs = 0;
 
-  /** Starts the reader threads. `commitIndex`: entries up to here are committed. */
+  /** Starts the reader threads. Entries through `commitIndex` are known to be committed. */
   constructor(recovered: RecoveredStore, commitIndex: LogIndex, options: OpenStoreOptions, events: OpenStoreEvents) {
     const { ports, cancelTokens, metrics, readers } = options;
     const { dispatch } = events;
@@ -93,13 +92,13 @@ export class OpenStore {
     this.pool = new ReaderPool(ports, cancelTokens, this.history, readers, events);
   }
 
-  /** Returns the start data for another instance of SQLite that runs short reads. */
+  /** Returns the startup data for another SQLite instance that runs short reads. */
   readerData(): ThreadData {
     const { data, memory } = this.#options.readers;
     return { ...data, memory: memory.share() };
   }
 
-  /** Wall clock. 0: nothing was committed since the start. */
+  /** Wall-clock time, or 0 if nothing was committed since startup. */
   get lastCommitMs(): number {
     return this.#lastCommitMs;
   }

@@ -9,12 +9,12 @@ export interface RaftSettings {
 }
 
 const tickMsMax = 50;
-/** Even the shortest timeout has this many ticks. */
+/** Minimum number of ticks in the leader lease, which is the shortest timeout. */
 const leaseTicksMin = 5;
 /** A shorter tick would keep an idle node busy. */
 const commitMsMin = 5;
 
-/** Converts the times of the flags to ticks of the Raft state machine. */
+/** Converts the flags' durations to Raft ticks. */
 export function raftSettings(config: Config, id: NodeId): RaftSettings {
   const leasePartMs = Math.floor(config.leaderLeaseTimeoutMs / leaseTicksMin);
   const commitMs = Math.max(commitMsMin, config.commitTimeoutMs);

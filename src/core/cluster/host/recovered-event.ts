@@ -15,7 +15,7 @@ type RecoveredMessage = Extract<FromEngine, { type: "recovered" }>;
 /** The membership in `node.json` or `peers.json`. */
 export interface KnownConfiguration {
   readonly configuration: Configuration;
-  /** It replaces membership entries up to here. */
+  /** `configuration` supersedes the membership entries through this index. */
   readonly index: LogIndex;
   /** True if an operator has forced it with `raft/peers.json`. It then replaces all membership entries. */
   readonly isForced: boolean;
@@ -28,7 +28,7 @@ export interface RecoveredNode {
   readonly clusterId: string | null;
 }
 
-/** Converts the engine's message to the node's event. `entropy`: 32 random bits. Fails if the log cannot be used. */
+/** Converts the engine's recovery report to the node's event. `entropy` is 32 random bits. Fails if the log is unusable. */
 export function toRecoveredNode(
   recovered: RecoveredMessage,
   known: KnownConfiguration,
@@ -66,10 +66,7 @@ export function toRecoveredNode(
   return done({ event, clusterId });
 }
 
-/**
- * Removes the entries up to `index`. They belong to the cluster before the forced membership, so other nodes
- * get the database instead.
- */
+/** Hides the entries through `index` from Raft. They predate the forced membership, so other nodes get a snapshot instead. */
 function withoutEntries(summary: LogSummary, index: LogIndex): LogSummary {
   const { base, runs, bytes, configurations } = summary;
   const skipped = Math.min(index - base.index, bytes.length);

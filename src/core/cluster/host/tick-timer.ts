@@ -1,20 +1,20 @@
 import type { Clock, Timers } from "../../ports/mod.ts";
 
-/** Length of a Raft tick. */
+/** Timing of Raft's ticks. */
 export interface TickTiming {
   readonly tickMs: number;
-  /** Without a tick for this long, another leader may have been elected. */
+  /** After a stall of this many ticks, another leader may have been elected. */
   readonly stallTicks: number;
 }
 
 /** The node that receives the ticks. */
 export interface TickReceiver {
   ticks(count: number): void;
-  /** Number of next ticks that may come late and together, if no event comes before. */
+  /** How many of the next ticks may be delivered late, as one batch, if no event arrives first. */
   ticksAtOnce(): number;
 }
 
-/** Gives a node its Raft ticks. Those without effect come together, so that an idle node sleeps longer. */
+/** Delivers Raft's ticks. Ticks without effect are batched, so that an idle node wakes up less often. */
 export class TickTimer {
   readonly #timers: Timers;
   readonly #clock: Clock;
@@ -22,11 +22,11 @@ export class TickTimer {
   readonly #node: TickReceiver;
   #isOn = false;
   #isStopped = false;
-  /** Null: no timer is running. */
+  /** Null while no timer is running. */
   #cancel: (() => void) | null = null;
   /** Time of the last tick. */
   #lastMs = 0;
-  /** Number of ticks from then until the timer's end. */
+  /** Number of ticks from `#lastMs` until the timer fires. */
   #awaited = 0;
 
   constructor(
@@ -46,19 +46,19 @@ export class TickTimer {
     else if (this.#cancel === null) this.#restart();
   }
 
-  /** No tick follows. */
+  /** No tick is delivered after this. */
   stop(): void {
     this.#isStopped = true;
     this.turn(false);
   }
 
-  /** Delivers the ticks whose time has passed. Call it before an event, which may depend on the time. */
+  /** Delivers overdue ticks. Call it before each event, whose handling may depend on the time. */
   catchUp(): void {
     if (this.#cancel === null) return;
     const { tickMs, stallTicks } = this.#timing;
     const nowMs = this.#clock.monotonicMs();
     const passed = Math.floor((nowMs - this.#lastMs) / tickMs);
-    // The process was suspended. An old leader must not answer the event.
+    // The process was suspended. Expire the timeouts first, so that a deposed leader doesn't serve the event.
     if (passed - this.#awaited >= stallTicks) {
       this.#stopWaiting();
       this.#lastMs = nowMs;
@@ -66,7 +66,7 @@ export class TickTimer {
       if (this.#isOn && this.#cancel === null) this.#restart();
       return;
     }
-    // The timer delivers the last tick, so that a short delay of this node does not count as silence of others.
+    // Leave the last tick to the timer, so that a brief local stall isn't mistaken for silent peers.
     const count = Math.min(passed, this.#awaited - 1);
     if (count <= 0) return;
     this.#lastMs += count * tickMs;
@@ -74,7 +74,7 @@ export class TickTimer {
     this.#node.ticks(count);
   }
 
-  /** Ends the wait earlier if the last event needs that. */
+  /** Reschedules the timer if the last event made an earlier tick necessary. */
   adjust(): void {
     if (this.#cancel === null || this.#awaited === 1) return;
     const awaited = this.#node.ticksAtOnce();

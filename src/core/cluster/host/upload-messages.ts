@@ -3,7 +3,7 @@ import type { Logger } from "../../ports/mod.ts";
 import { type RequestTable, UploadTask } from "../../requests/local/mod.ts";
 import type { FromBackground, MessageHandlers, ToBackground } from "../../storage/work/mod.ts";
 
-/** Returns the handlers of the background thread's messages about uploads. An upload may have ended before its message comes. */
+/** Returns handlers for the background thread's upload messages, which may arrive after their upload has ended. */
 export function uploadHandlers(requests: RequestTable, log: Logger, toBackground: (message: ToBackground) => void) {
   const upload = (id: RequestId): UploadTask | null => {
     const task = requests.get(id);

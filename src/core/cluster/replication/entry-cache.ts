@@ -12,7 +12,7 @@ interface Run {
   readonly ends: Uint32Array;
   readonly images: readonly ImageEntry[];
   readonly bytes: Uint8Array<ArrayBuffer>;
-  /** Size of the entries with whole pages. Their encoded form may be far smaller, but small entries need memory too. */
+  /** Size of the entries with full pages. Charged instead of the encoded size, which may be tiny although the entry still costs memory. */
   readonly logBytes: number;
 }
 
@@ -21,7 +21,7 @@ export interface FoundEntries extends EntryPayload {
   readonly last: LogIndex;
 }
 
-/** The newest entries of a leader, for followers. Saves reading them from the disk. */
+/** Caches the leader's latest entries, so that replicating them needs no disk read. */
 export class EntryCache {
   readonly #logBytesMax: number;
   #runs: Run[] = [];
@@ -59,7 +59,7 @@ export class EntryCache {
     this.#images = [];
   }
 
-  /** Returns these entries up to the first image among them. Null if some are missing, or their terms differ. */
+  /** Returns the entries of the range, through the first image entry if any. Null if some are not cached or their terms differ. */
   find({ first, runs, bytes: sizes }: EntryRange): FoundEntries | null {
     const [term] = runs;
     const lastWanted = logIndex(first + sizes.length - 1);
@@ -72,7 +72,7 @@ export class EntryCache {
     let next: number = first;
     for (let at = from; at <= to; at++) {
       const run = this.#runs[at];
-      // Entries between two runs are missing if no other node followed yet, or if they did not fit into a batch.
+      // There is a gap between runs if there was no follower at the time, or if entries did not fit into a batch.
       if (run === undefined || run.term !== term.term || run.first > next) return null;
       next = run.last + 1;
       const start = at === from ? first - run.first : 0;
@@ -84,7 +84,7 @@ export class EntryCache {
     return { last, bytes: parts.length === 1 && whole !== undefined ? whole : joinBytes(parts), images };
   }
 
-  /** Drops a quarter at once, because removing the first runs moves all others. */
+  /** Evicts a quarter at once, because removing from the front of the array shifts all the rest. */
   #dropOldest(): void {
     let count = 0;
     for (; this.#logBytes > this.#logBytesMax * 0.75 && count < this.#runs.length - 1; count++)
@@ -94,7 +94,7 @@ export class EntryCache {
     this.#images = this.#images.filter((image) => image >= oldest);
   }
 
-  /** Returns the position in `#runs` of the run with this entry. -1: none has it. */
+  /** Returns the position in `#runs` of the run that holds this entry, or -1. */
   #findRun(index: LogIndex): number {
     const found = partitionPoint(0, this.#runs.length, (place) => (this.#runs[place]?.last ?? 0) < index);
     return index >= (this.#runs[found]?.first ?? Number.POSITIVE_INFINITY) ? found : -1;

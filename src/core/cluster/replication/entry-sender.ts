@@ -5,21 +5,21 @@ import type { EntryBatch } from "../../storage/files/mod.ts";
 import type { ToEngine } from "../../storage/work/mod.ts";
 import { EntryCache, type FoundEntries } from "./entry-cache.ts";
 
-/** Messages to one node that wait for entries from the disk. Raft's window is not wider. */
+/** Maximum number of messages per peer that queue behind a disk read. Raft's window is no larger. */
 const waitingMax = 128;
-/** Bytes per read: writes wait meanwhile. A bigger entry is read alone. */
+/** Bytes per disk read, limited because it blocks writes. A larger entry is read on its own. */
 const readBytesMax = 1 << 20;
 
 type ReadEntries = Extract<ToEngine, { type: "read-entries" }>;
 
-/** Messages to one node, in order. The first waits for its entries. */
+/** Messages for one peer, in order. The first is waiting for its entries to be read. */
 interface Waiting {
   readonly to: NodeId;
   readonly ticket: number;
   readonly messages: Message[];
 }
 
-/** Sends Raft's messages with the contents of their entries, from memory or from the log. */
+/** Attaches entry bodies to Raft's messages, from the cache or from disk, and sends them in order. */
 export class EntrySender {
   readonly #network: Pick<PeerNetwork, "send">;
   readonly #read: (request: ReadEntries) => void;
@@ -27,7 +27,7 @@ export class EntrySender {
   readonly #waiting = new Map<NodeId, Waiting>();
   #lastTicket = 0;
 
-  /** `read`: answered by `entriesRead`. */
+  /** `read` starts a disk read, whose result arrives at `entriesRead`. */
   constructor(network: Pick<PeerNetwork, "send">, read: (request: ReadEntries) => void, cacheBytesMax: number) {
     this.#cache = new EntryCache(cacheBytesMax);
     this.#network = network;
@@ -47,11 +47,11 @@ export class EntrySender {
   send(message: Message): void {
     const waiting = this.#waiting.get(message.to);
     if (waiting === undefined) this.#sendOrRead(message);
-    // Raft repeats a message that is dropped here.
+    // Dropping is safe, because Raft retries.
     else if (waiting.messages.length < waitingMax) waiting.messages.push(message);
   }
 
-  /** Sends the message that waited for the read `ticket`. Null: the log begins later, so the message is dropped. */
+  /** Sends the message that waited for read `ticket`, or drops it if `batch` is null because the entries were compacted. */
   entriesRead(ticket: number, batch: EntryBatch | null): void {
     const waiting = [...this.#waiting.values()].find(({ ticket: other }) => other === ticket);
     if (waiting === undefined) return;
@@ -93,7 +93,7 @@ export class EntrySender {
   }
 }
 
-/** Returns the entries up to the first image: its file must be fetched before any later entry can be stored. */
+/** Cuts a batch after its first image entry, whose file the follower must download before it can store later entries. */
 function untilImage({ first, sizes, carriedSizes, images, bytes }: EntryBatch): FoundEntries {
   const [image] = images;
   if (image === undefined) return { last: logIndex(first + sizes.length - 1), bytes, images };

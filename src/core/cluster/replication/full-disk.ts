@@ -3,8 +3,8 @@ import type { Logger, Timers } from "../../ports/mod.ts";
 const retryMs = 1_000;
 
 /**
- * State of a full disk. The node goes on serving reads, and looks for room every second. A leader refuses what its disk
- * has no room for. A follower can refuse nothing, so it acknowledges no new entries.
+ * Tracks a full disk. The node keeps serving reads, and checks for free space every second. A leader refuses writes that don't fit. A
+ * follower can't refuse entries, so it stops acknowledging them.
  */
 export class FullDisk {
   readonly #timers: Timers;
@@ -12,9 +12,9 @@ export class FullDisk {
   readonly #retry: () => void;
   #isRetryDue = false;
   #listener = (): void => undefined;
-  /** Error of the operating system, or what was refused. Null: the disk has room. */
+  /** The operating system's error, or what was refused. Null while there is free space. */
   reason: string | null = null;
-  /** True if entries of the leader or a vote wait for room, so that this node falls behind. */
+  /** True if replicated entries or a vote are waiting for space, so that this node falls behind. */
   isWaiting = false;
 
   constructor({ timers, log }: { readonly timers: Timers; readonly log: Logger }, retry: () => void) {

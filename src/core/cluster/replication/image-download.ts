@@ -6,7 +6,7 @@ import type { FromBackground, ToBackground } from "../../storage/work/mod.ts";
 /** Download of a whole database from another node. */
 export interface ImageJob {
   readonly shape: ImageShape;
-  /** Fetches a chunk of pages. Null: no answer came. */
+  /** Fetches a chunk of pages. Null if there was no reply. */
   request(pages: PageRequest): Promise<Uint8Array<ArrayBuffer> | null>;
   /** Receives the complete file, verified and synced. */
   fetched(image: CheckedImage): void;
@@ -15,25 +15,25 @@ export interface ImageJob {
 
 type BackgroundMessage = Extract<FromBackground, { type: `fetch-${string}` }>;
 
-/** Longest pause for the sender after a chunk. A slow network does not mean that the sender is busy. */
+/** Cap on the pause that spares the sender, because a slow network does not mean that the sender is busy. */
 const pauseMsMax = 100;
-/** Pauses of the sender and of this node's disk after a chunk, in multiples of the time that the chunk took. */
+/** Throttling: pauses for the sender and for the local disk after each chunk, as multiples of the time that the chunk took. */
 const requestPauses = 2;
 const diskPauses = 2;
-/** Longest pause for the disk after a chunk. A process that was stopped did not keep its disk busy. */
+/** Cap on the pause that spares the disk, because a long measurement may only mean that the process was suspended. */
 const diskPauseMsMax = 1_000;
 /** Delay before a missing or damaged chunk is requested again. */
 const repeatMs = 200;
-/** Time without any chunk after which the download fails. The next one uses the pages that have arrived. */
+/** The download fails after this long without a chunk. The next attempt reuses the pages that have arrived. */
 const idleMsMax = 20_000;
 
-/** Downloads databases from other nodes: one at a time, chunk by chunk, continuing an earlier attempt. */
+/** Downloads database images from peers, one at a time and in chunks, resuming an earlier attempt where possible. */
 export class ImageDownload {
   readonly #ports: { readonly clock: Clock; readonly timers: Timers };
   readonly #toBackground: (message: ToBackground, transfer?: readonly ArrayBuffer[]) => void;
   #current: { readonly id: number; readonly job: ImageJob; lastChunkMs: number } | null = null;
   #lastId = 0;
-  /** No chunk is requested before, to spare the disk. */
+  /** No chunk is requested before this time, to spare the disk. */
   #pausedUntilMs = 0;
 
   constructor(
@@ -44,7 +44,7 @@ export class ImageDownload {
     this.#toBackground = toBackground;
   }
 
-  /** Starts a download. A running one fails. */
+  /** Starts a download, failing any that is in progress. */
   begin(job: ImageJob): void {
     this.#current?.job.failed("another database takes its place");
     const id = ++this.#lastId;
@@ -93,7 +93,7 @@ export class ImageDownload {
     this.#toBackground({ type: "fetch-chunk", id, ask: pages, bytes }, [bytes.buffer]);
   }
 
-  /** Requests a missing or damaged chunk again, or ends a download for which no chunks come any more. */
+  /** Retries a missing or corrupt chunk, or fails the download if it has stalled. */
   async #repeat(id: number, job: ImageJob, pages: PageRequest): Promise<void> {
     const { clock, timers } = this.#ports;
     await delay(timers, repeatMs);

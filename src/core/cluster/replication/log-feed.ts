@@ -3,7 +3,7 @@ import type { CommittedEntry, CommittedLog, DatabaseVersion, LogFollower, LogSub
 import type { EntryFrames } from "../../storage/pages/mod.ts";
 import type { FrameHistory } from "../../storage/threads/mod.ts";
 
-/** Memory for an entry without its pages, and for each page's number and place in the log. */
+/** Estimated memory per entry, and per page for its number and position in the log. */
 const entryBytes = 256;
 const pageBytes = 16;
 
@@ -13,14 +13,14 @@ export interface LogFeedHost {
   log(text: string): void;
 }
 
-/** Sends this node's committed entries to followers on this node. Reaches back to the last checkpoint. */
+/** Delivers committed entries to local subscribers (`LogFollower`s, not Raft followers). Reaches back to the last checkpoint. */
 export class LogFeed implements CommittedLog {
   readonly #host: LogFeedHost;
   readonly #waitingBytesMax: number;
   readonly #subscriptions = new Set<Subscription>();
   #installedIndex = logIndex(0);
 
-  /** `waitingBytesMax`: memory for entries that one follower has not taken and that a checkpoint has dropped from the log. */
+  /** `waitingBytesMax` limits one subscriber's backlog once a checkpoint has dropped those entries from the log. */
   constructor(host: LogFeedHost, waitingBytesMax: number) {
     this.#host = host;
     this.#waitingBytesMax = waitingBytesMax;
@@ -50,7 +50,7 @@ export class LogFeed implements CommittedLog {
     for (const subscription of this.#subscriptions) this.#collect(subscription);
   }
 
-  /** The database at `index` came from another node: entries between the last committed one and `index` are unknown here. */
+  /** A snapshot from a peer was installed at `index`, so the entries between the last commit and `index` are unknown here. */
   installed(index: LogIndex): void {
     this.#installedIndex = index;
   }
@@ -58,7 +58,7 @@ export class LogFeed implements CommittedLog {
   #collect(subscription: Subscription): void {
     const history = this.#host.history();
     const { waitingIndex, waitingBytes, collectedIndex } = subscription;
-    // Entries that wait stay in memory after a checkpoint drops them from the log, up to a limit.
+    // A backlog survives a checkpoint in memory, but only up to a limit.
     const isSlow = waitingBytes > this.#waitingBytesMax && waitingIndex !== null && waitingIndex <= history.base.index;
     if (isSlow || collectedIndex < this.#installedIndex) subscription.compact();
     else subscription.add(history.since(collectedIndex), history.newest);
@@ -70,11 +70,11 @@ interface SubscriptionEvents {
   ended(): void;
 }
 
-/** One follower, and the entries that wait for it. */
+/** One subscriber and its backlog. */
 class Subscription implements LogSubscription {
   readonly #follower: LogFollower;
   readonly #events: SubscriptionEvents;
-  /** The entry that the follower is taking. */
+  /** The entry that the subscriber is processing. */
   #current: EntryFrames | null = null;
   #waiting: EntryFrames[] = [];
   #waitingBytes = 0;
@@ -99,7 +99,7 @@ class Subscription implements LogSubscription {
     return this.#collectedIndex;
   }
 
-  /** The next entry that the follower will receive. Null: there is none. */
+  /** Index of the next entry to deliver, or null if the backlog is empty. */
   get waitingIndex(): LogIndex | null {
     return this.#waiting[0]?.index ?? null;
   }
@@ -118,7 +118,7 @@ class Subscription implements LogSubscription {
     if (this.#waiting.length > 0) this.#send();
   }
 
-  /** Drops what waits, and tells the follower as soon as it is done with its last entry. */
+  /** Drops the backlog, and notifies the subscriber once it has finished its current entry. */
   compact(): void {
     this.#end("compacted");
     this.#send();
@@ -138,7 +138,7 @@ class Subscription implements LogSubscription {
   async #send(): Promise<void> {
     if (this.#isSending) return;
     this.#isSending = true;
-    // The follower runs after the commit, not in the middle of it.
+    // Yield, so that the subscriber runs after the commit rather than in the middle of it.
     await null;
     try {
       for (let entry = this.#waiting.shift(); entry !== undefined; entry = this.#waiting.shift()) {

@@ -41,6 +41,6 @@ function parseRow(row: unknown): Member | null {
   if (!Array.isArray(row)) return null;
   const [id, address, voter, folder]: unknown[] = row;
   if (typeof id !== "string" || typeof address !== "string" || typeof voter !== "boolean") return null;
-  // JSON encodes a missing folder as null.
+  // JSON encodes an unknown directory ID as null.
   return { id: nodeId(id), address, voter, folder: typeof folder === "string" ? folder : undefined };
 }

@@ -3,7 +3,7 @@ import { reservedSpaceBytes } from "../../storage/log/mod.ts";
 
 const asSize = (bytes: number): number => Math.min(Math.max(0, Math.floor(bytes)), Number.MAX_SAFE_INTEGER);
 
-/** Tells other nodes how much room this node's disk has. */
+/** Measures this node's free disk space, for reporting to peers. */
 export class NodeDisk {
   readonly #files: Pick<Files, "space">;
   readonly #folder: string;
@@ -16,15 +16,15 @@ export class NodeDisk {
   }
 
   /**
-   * Returns the bytes by which the database could surely grow, or 0 if the disk does not tell. A checkpoint may need as much as
-   * the log has. The kept room counts twice, so that a disk that is nearly full has none.
+   * Returns a safe estimate of how much the database can grow, or 0 if unknown. It subtracts the log's size, which a checkpoint may need
+   * again, and twice the reserve, so that a nearly full disk reports none.
    */
   roomForGrowth(logBytes: number): number {
     const space = this.#space();
     return space === null ? 0 : asSize(space.freeBytes - logBytes - 2 * this.#keptBytes(space));
   }
 
-  /** Returns the size at which a leader with this disk would stop the database's growth. `fileBytes` is the size of its file now. */
+  /** Returns the database size at which a leader with this disk would refuse to grow. `fileBytes` is the current file size. */
   databaseBytesMax(fileBytes: number): number {
     const space = this.#space();
     return asSize(space === null ? Number.POSITIVE_INFINITY : fileBytes + space.freeBytes - this.#keptBytes(space));

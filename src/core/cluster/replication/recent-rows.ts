@@ -1,31 +1,31 @@
 import { type LogIndex, logIndex, partitionPoint } from "../../base/mod.ts";
 import type { EntryRows, RowPosition } from "../../storage/rows/mod.ts";
 
-/** Memory for an entry in addition to its changes. */
+/** Memory charged per entry on top of its changes. */
 const entryBytes = 200;
 const noChanges = new Uint8Array(0);
 
-/** Row changes of the newest entries: committed ones up to a limit, and those that are not committed yet. */
+/** In-memory row changes of the latest entries: all uncommitted ones, and committed ones up to a size limit. */
 export class RecentRows {
   readonly #bytesMax: number;
   #committed: EntryRows[] = [];
-  /** Number of entries at the start of `#committed` that are dropped. Removing them one by one would move all others. */
+  /** Number of evicted entries at the start of `#committed`. They are removed in bulk, to avoid shifting the array each time. */
   #dropped = 0;
   #bytes = 0;
   #ahead: EntryRows[] = [];
-  /** All committed entries after this one are here if they have changed anything. */
+  /** Every committed entry after this index that has changes is present. */
   #after = logIndex(0);
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
 
-  /** Adds entries that are in the log. Reports about truncated entries must not come here. */
+  /** Adds newly logged entries. The caller must filter out truncated ones. */
   logged(entries: readonly EntryRows[]): void {
     for (const entry of entries) this.#ahead.push(entry);
   }
 
-  /** Drops the entries from `from` on, which leave the log. */
+  /** Drops the entries from `from` on, which are being truncated. */
   cut(from: LogIndex): void {
     if (this.#ahead.length > 0) this.#ahead = this.#ahead.filter(({ index }) => index < from);
   }
@@ -43,7 +43,7 @@ export class RecentRows {
     this.#shrink();
   }
 
-  /** Forgets all committed entries. From now on only the entries behind `after` are known. */
+  /** Forgets all committed entries, so that only those after `after` are known from now on. */
   restart(after: LogIndex): void {
     this.#after = logIndex(Math.max(after, this.#after));
     this.#committed = [];
@@ -51,7 +51,7 @@ export class RecentRows {
     this.#bytes = 0;
   }
 
-  /** Returns the next entry with changes behind a place. `none`: there is no committed one. Null: it is unknown here. */
+  /** Returns the next committed entry with changes after a position, "none" if there is none, or null if this cache can't tell. */
   next({ index }: RowPosition): EntryRows | "none" | null {
     if (index < this.#after) return null;
     const isBefore = (place: number): boolean => (this.#committed[place]?.index ?? 0) <= index;
@@ -64,7 +64,7 @@ export class RecentRows {
       if (oldest === undefined) break;
       this.#bytes -= bytesOf(oldest);
       this.#after = logIndex(oldest.index);
-      // The place stays for a while, but must not keep the changes: that would double the memory.
+      // The slot stays until the next bulk removal. Release its changes now, or memory use could double.
       this.#committed[this.#dropped++] = { ...oldest, changes: noChanges };
     }
     if (this.#dropped <= this.#committed.length / 2) return;

@@ -22,11 +22,11 @@ import { RowFeed, type RowFeedLimits } from "./row-feed.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { SnapshotServer } from "./snapshot-server.ts";
 
-/** Has this node's threads erase the traces of dropped databases from the data folder. */
+/** Has the worker threads erase all traces of dropped databases from the data directory. */
 export class FileEraser {
   readonly #host: Pick<ReplicationHost, "node" | "dispatch" | "toEngine">;
   readonly #rows: Pick<RowFeed, "erase">;
-  /** Takes the answer of the thread that was asked last. */
+  /** Receives the reply to the pending request. */
   answered: (isDone: boolean) => void = () => undefined;
 
   constructor(host: Pick<ReplicationHost, "node" | "dispatch" | "toEngine">, rows: Pick<RowFeed, "erase">) {
@@ -42,7 +42,7 @@ export class FileEraser {
     return false;
   }
 
-  /** Erases a part of the row changes. Returns false if there are more. */
+  /** Erases one batch of archived row changes. Returns false if more remain. */
   eraseRows(): Promise<boolean> {
     return this.#ask(() => this.#rows.erase());
   }
@@ -66,7 +66,7 @@ type EffectType =
   | "restore"
   | "discard-snapshot";
 
-/** Effects that concern other nodes, or the log that comes from them. */
+/** Effects that involve peers, or entries received from them. */
 type ReplicationEffect = Extract<NodeEffect, { type: EffectType }>;
 
 /** The node that owns this part. */
@@ -77,20 +77,20 @@ interface ReplicationHost {
   readonly log: Logger;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** Available once the log is recovered, as `recent` and `settings`. */
+  /** Available once the log is recovered, as are `recent` and `settings`. */
   history(): FrameHistory;
   recent(): RecentWrites;
   settings(): SettingsHistory;
   dispatch(event: NodeEvent): void;
   toEngine(message: ToEngine, transfer?: readonly ArrayBuffer[]): void;
   toBackground(message: ToBackground, transfer?: readonly ArrayBuffer[]): void;
-  /** Answered by `SnapshotServer.pagesRead`. False: no reader is ready. */
+  /** The result arrives at `SnapshotServer.pagesRead`. Returns false if no reader is ready. */
   readPages(id: number, at: LogIndex, pages: PageRequest | PageList): boolean;
-  /** Calls `check` regularly as long as a snapshot is in use. */
+  /** Asks the host to call `check` periodically while a snapshot is in use. */
   watch(): void;
-  /** Frees what this node can do without while its disk is full. */
+  /** Frees whatever disk space the node can spare. */
   freeRoom(): void;
-  /** Ends the node. */
+  /** Fails the node. */
   fail(reason: string): void;
 }
 
@@ -113,7 +113,7 @@ interface LoggedEntries {
   readonly rows?: readonly EntryRows[];
 }
 
-/** Entries that a checkpoint leaves in the log for slow nodes, in multiples of `checkpointEntries`. */
+/** Trailing entries that a checkpoint keeps for slow followers, as a multiple of `checkpointEntries`. */
 const trailingShare = 1.25;
 
 /** Exchanges entries and snapshots with other nodes. Also holds the cluster's ID. */
@@ -131,7 +131,7 @@ export class Replication {
   #firstMembership: IndexedConfiguration = { index: logIndex(0), configuration: noConfiguration };
   #lastPin = 0;
 
-  /** Handles the engine thread's messages about entries and snapshots of other nodes. */
+  /** Handlers for the engine thread's messages about replication. */
   readonly fromEngine = {
     logged: ({ ticket, term, entries, answers }) => {
       this.logged({ ticket, answers });
@@ -162,7 +162,7 @@ export class Replication {
     },
   } satisfies Partial<MessageHandlers<FromEngine>>;
 
-  /** Handles the background thread's messages about databases on their way from and to other nodes. */
+  /** Handlers for the background thread's messages about database transfers and archived row changes. */
   readonly fromBackground = {
     "fetch-ask": (message) => this.#receiver.receive(message),
     "fetch-done": (message) => this.#receiver.receive(message),
@@ -174,7 +174,7 @@ export class Replication {
     "rows-lost": ({ reason }) => this.#host.log.log("store", reason),
   } satisfies Partial<MessageHandlers<FromBackground>>;
 
-  /** `clusterId`: from the data folder without its log. */
+  /** `clusterId` is the one that the data directory has before the log is read. */
   constructor(
     host: ReplicationHost,
     clusterId: string | null,
@@ -185,7 +185,7 @@ export class Replication {
     this.#clusterId = clusterId;
     this.#trailingEntries = Math.floor(trailingShare * checkpointEntries);
     this.#sender = new EntrySender(network, (ask) => host.toEngine(ask), cacheBytesMax);
-    // Only the sender itself knows its present address. A node that is joining knows no members.
+    // Prefer the address that the peer itself reports: it may have moved, and a joining node knows no members yet.
     const addressOf = (id: NodeId): string | null => network.addressOf(id) ?? cluster.addressOf(id);
     this.#receiver = new SnapshotReceiver(
       { clock, timers, network, addressOf },
@@ -232,22 +232,22 @@ export class Replication {
     });
   }
 
-  /** Null: this node is in no cluster yet. */
+  /** Null if this node is not in a cluster yet. */
   get clusterId(): string | null {
     return this.#clusterId;
   }
 
-  /** Called with the ID in the recovered log, or with a new one before this node founds a cluster. */
+  /** Called with the ID from the recovered log, or with a new one before this node bootstraps a cluster. */
   setClusterId(clusterId: string): void {
     this.#clusterId = clusterId;
   }
 
-  /** Sets the membership from the data folder. It replaces membership entries up to its index. */
+  /** Sets the membership from the data directory, which supersedes the membership entries through its index. */
   setFirstMembership(first: IndexedConfiguration): void {
     this.#firstMembership = first;
   }
 
-  /** Passes on a message of another node. Drops it while an image is missing: the sender repeats it. */
+  /** Dispatches a peer's message, or drops it while its image file is still being downloaded. The sender will retry. */
   receive(message: Message, batch: EntryPayload | null): void {
     const bodies = this.#receiver.bodiesFor(message, batch);
     const nowMs = this.#host.clock.monotonicMs();
@@ -260,13 +260,13 @@ export class Replication {
     this.#host.settings().watch(() => this.rows.settingsChanged());
   }
 
-  /** Lets followers on this node have the entries up to `through`. */
+  /** Publishes the entries through `through` to local subscribers. */
   committed(through: LogIndex): void {
     this.committedLog.committed();
     this.rows.commit(through);
   }
 
-  /** Notes entries that the engine has appended (see `UncommittedItems.logged`). */
+  /** Records entries that the engine has appended (see `UncommittedItems.logged`). */
   logged({ ticket, frames = [], answers = [], settings = [], rows = [] }: LoggedEntries): void {
     const { ahead } = this.#host.history();
     ahead.logged(ticket, frames);
@@ -324,13 +324,13 @@ export class Replication {
     }
   }
 
-  /** Returns the index after which entries stay in the log, for nodes that are or will be behind. */
+  /** Returns the index after which a checkpoint must keep entries in the log, for followers that lag or may come to. */
   keepAfter(through: LogIndex): LogIndex {
     const { cluster, node } = this.#host;
     if (cluster.others.length === 0) return through;
     let after = Math.max(0, through - this.#trailingEntries);
     for (const { matchIndex } of node.raftStatus.peers) if (matchIndex < after) after = matchIndex;
-    // A node that is further behind gets a snapshot, because those entries have the pages of dropped databases.
+    // Entries before an erasure contain pages of dropped databases, so a follower that far behind gets a snapshot instead.
     return logIndex(Math.max(after, this.#host.settings().current.erasure ?? 0));
   }
 
@@ -348,7 +348,7 @@ export class Replication {
     this.snapshots.check(role === "leader" && peers.every(({ state }) => state !== "snapshot"));
   }
 
-  /** Drops the offer of a snapshot that cannot be read here. */
+  /** Sends a message. An InstallSnapshot is dropped if its snapshot can't be pinned. */
   #send(message: Message): void {
     if (message.type === "install-snapshot") {
       this.#host.watch();
@@ -369,7 +369,7 @@ export class Replication {
   }
 
   #pin(at: LogIndex): number {
-    // Reader pins are positive.
+    // Negative, so as not to collide with the readers' pins.
     const pin = -++this.#lastPin;
     this.#host.dispatch({ type: "pinned", pin, at });
     return pin;

@@ -2,15 +2,15 @@ import { assert, type Hasher, partitionPoint } from "../../base/mod.ts";
 import type { RowRead } from "../../service/mod.ts";
 import { behind, decodePiece, type FoundPiece, findPiece, hasPiece, type RowPosition } from "../../storage/rows/mod.ts";
 
-/** All row changes from one place to another, as the archive has them. */
+/** All row changes between two positions, in the archive's encoding. */
 export class RowBlock {
   readonly after: RowPosition;
   readonly end: RowPosition;
   readonly bytes: Uint8Array;
-  /** Position of each piece. */
+  /** Byte offset of each piece. */
   readonly #positions: readonly number[];
 
-  /** The pieces must be whole. */
+  /** `bytes` must consist of whole pieces. */
   constructor(after: RowPosition, end: RowPosition, bytes: Uint8Array) {
     const positions: number[] = [];
     for (let at = 0; at < bytes.length; at = pieceAt(bytes, at).end) positions.push(at);
@@ -20,7 +20,7 @@ export class RowBlock {
     this.#positions = positions;
   }
 
-  /** Returns what another node has sent. Null: it is damaged. */
+  /** Validates a block received from a peer. Returns null if it is corrupt. */
   static received(after: RowPosition, end: RowPosition, bytes: Uint8Array, hasher: Hasher): RowBlock | null {
     for (let at = 0; at < bytes.length; ) {
       const piece = decodePiece(bytes, at, hasher);
@@ -30,12 +30,12 @@ export class RowBlock {
     return new RowBlock(after, end, bytes);
   }
 
-  /** Returns whether the block has what follows this place. */
+  /** Returns whether the block contains what follows this position. */
   follows(place: RowPosition): boolean {
     return !isBefore(place, this.after) && isBefore(place, this.end);
   }
 
-  /** Returns the first change behind a place. Null: there is none up to the end. */
+  /** Returns the first change after a position, or null if the block has none. */
   read(place: RowPosition): Exclude<RowRead, { type: "missing" | "end" }> | null {
     const first = partitionPoint(0, this.#positions.length, (nth) => hasPiece(place, this.#pieceOf(nth)));
     for (let nth = first; nth < this.#positions.length; nth++) {

@@ -28,36 +28,33 @@ export interface RowFeedHost {
 export interface RowFeedLimits {
   /** Size of the archive (`-changes-keep`). */
   readonly archiveBytesMax: number;
-  /** Its size while the webhook needs old changes (`-cdc-keep`). */
+  /** Size of the archive while the webhook still needs old changes (`-cdc-keep`). */
   readonly neededBytesMax: number;
   /** Memory for the changes of the newest entries, and for older ones that were read. */
   readonly recentBytesMax: number;
   readonly blockBytesMax: number;
 }
 
-/** Size of a block. Larger changes of a single row come as a whole. */
+/** Size limit of a block. The change of a single row is never split, so it may exceed this. */
 const blockBytesMax = 1024 * 1024;
 const blocksMax = 64;
 const callTimeoutMs = 10_000;
 /**
- * Rounds of questions to other members, as long as one of them may have the changes and doesn't answer. Only those with a
- * leader count: without one, a member that has them may be about to come back.
+ * Maximum rounds of asking the other members while one that may have the changes is unreachable. Rounds without a leader don't count,
+ * because that member may be about to come back.
  */
 const roundsMax = 5;
 const pauseMs = 1_000;
 
-/**
- * Reads row changes from this node's archive, or from other members. While none are recorded, it does nothing and the archive
- * doesn't exist.
- */
+/** Reads row changes from memory, this node's archive or other members. While capture is off it is idle and there is no archive. */
 export class RowFeed implements RowChanges {
   readonly #host: RowFeedHost;
   readonly #limits: RowFeedLimits;
   readonly #listeners = new Set<() => void>();
   readonly #recent: RecentRows;
-  /** Blocks that were read, the oldest first. */
+  /** Cache of blocks that were read, oldest first. */
   #blocks: RowBlock[] = [];
-  /** Reads in progress, by place. */
+  /** Reads in flight, by position. */
   readonly #reading = new Map<string, Promise<RowBlock | Missing>>();
   /** Number of blocks that may be read at the same time. */
   readonly #readsMax: number;
@@ -105,25 +102,25 @@ export class RowFeed implements RowChanges {
     this.settingsChanged();
   }
 
-  /** Adds entries that are in the log. Reports about truncated entries must not come here. */
+  /** Adds newly logged entries. The caller must filter out truncated ones. */
   logged(entries: readonly EntryRows[]): void {
     this.#recent.logged(entries);
   }
 
-  /** Drops the entries from `from` on, which leave the log. */
+  /** Drops the entries from `from` on, which are being truncated. */
   cut(from: LogIndex): void {
     this.#recent.cut(from);
   }
 
-  /** Lets readers have the entries up to `through`. */
+  /** Makes the entries through `through` readable. */
   commit(through: LogIndex): void {
     this.#recent.commit(through);
-    // From then on they can't be read.
+    // With capture off, the cached changes can no longer be read.
     if (this.#host.settings().capture === null) this.#recent.restart(through);
     for (const listener of this.#listeners) listener();
   }
 
-  /** The database at `index` came from another node, without the log before it. */
+  /** A snapshot from a peer was installed at `index`, without the log before it. */
   installed(index: LogIndex): void {
     this.#installedIndex = index;
     this.#recent.restart(index);
@@ -148,14 +145,14 @@ export class RowFeed implements RowChanges {
     this.#host.toBackground({ type: "drop-rows" });
   }
 
-  /** Handles the background thread's answer to `read-rows`. */
+  /** Handles the background thread's reply to `read-rows`. */
   found(id: number, found: Found): void {
     const resolve = this.#asked.get(id);
     this.#asked.delete(id);
     resolve?.(found);
   }
 
-  /** Answers calls of other members, from this node's archive only. */
+  /** Serves other members' calls, from this node's archive only. */
   get calls(): CallHandlers<"rows"> {
     return {
       rows: async ({ args: { after, bytesMax } }) => {
@@ -202,7 +199,7 @@ export class RowFeed implements RowChanges {
     });
   }
 
-  /** Reads a block for all who wait for it. */
+  /** Reads a block, sharing one read among concurrent callers. */
   #readOnce(place: RowPosition): Promise<RowBlock | Missing> {
     const key = `${place.index} ${place.row} ${this.#host.newest()}`;
     const reading = this.#reading.get(key);
@@ -212,7 +209,7 @@ export class RowFeed implements RowChanges {
     return block;
   }
 
-  /** Starts `read` once fewer than `#readsMax` others are in progress: clients at many old places would fill the memory. */
+  /** Limits concurrency to `#readsMax`, because clients at many different old positions would otherwise exhaust memory. */
   async #inTurn<T>(read: () => Promise<T>): Promise<T> {
     if (this.#reads === this.#readsMax) await new Promise<void>((start) => this.#waiting.push(start));
     else this.#reads++;
@@ -246,7 +243,7 @@ export class RowFeed implements RowChanges {
     return found.type === "later" ? found : this.#keep(new RowBlock(place, found.end, found.bytes));
   }
 
-  /** Asks the other members, the leader first. Without a block, `isSure` tells that none has one. */
+  /** Asks the other members, the leader first. If no block is found, `isSure` tells whether all of them replied that they have none. */
   async #askMembers(place: RowPosition): Promise<RowBlock | { readonly oldest: number; readonly isSure: boolean }> {
     const { cluster, network } = this.#host;
     const hasher = await createHasher();
@@ -264,7 +261,7 @@ export class RowFeed implements RowChanges {
       }
       const { value, body } = answer;
       if (value.type === "later") {
-        // A member that lags has nothing behind the place.
+        // A lagging member has nothing after the position, which says nothing about the oldest available change.
         if (value.after > place.index) oldest = Math.min(oldest, value.after);
         continue;
       }

@@ -11,7 +11,7 @@ const missing: { readonly type: "failed"; readonly error: CallError } = {
 
 type Chunk = Uint8Array<ArrayBuffer> | null;
 
-/** Answers calls of nodes that fetch this node's database page by page. `compressed`: sends pages as gzip. */
+/** Serves the calls of peers that download this node's database in chunks. `compressed` sends the pages gzipped. */
 export const snapshotCalls = (
   snapshots: SnapshotServer,
   compressed: boolean,

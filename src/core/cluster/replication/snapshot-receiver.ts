@@ -24,7 +24,7 @@ export interface SnapshotReceiverPorts {
 
 /** The node and its background thread. */
 export interface SnapshotReceiverEvents {
-  /** Returns whether the entries of the message can follow in the node's log. */
+  /** Returns whether the message passes Raft's consistency check against the node's log. */
   continuesLog(message: AppendEntries): boolean;
   toBackground(message: ToBackground, transfer?: readonly ArrayBuffer[]): void;
   dispatch(event: NodeEvent): void;
@@ -41,7 +41,7 @@ interface AwaitedImage {
 
 type Fetched = { readonly shape: SnapshotShape; readonly image: CheckedImage };
 
-/** Fetches databases from other nodes: snapshots for Raft, and the files of image entries. */
+/** Downloads databases from peers: Raft snapshots, and the files of image entries, which replace the whole database. */
 export class SnapshotReceiver {
   readonly #ports: SnapshotReceiverPorts;
   readonly #events: SnapshotReceiverEvents;
@@ -61,7 +61,7 @@ export class SnapshotReceiver {
     this.#download.receive(message);
   }
 
-  /** Returns the contents of a message's entries. Undefined: an image must be fetched first, so drop the message. */
+  /** Returns the entry bodies of a message. Undefined means that an image must be downloaded first, so the message must be dropped. */
   bodiesFor(message: Message, batch: EntryPayload | null): StoredBodies | null | undefined {
     if (batch === null || message.type !== "append-entries") return null;
     const [entry] = batch.images;
@@ -70,7 +70,7 @@ export class SnapshotReceiver {
     if (awaited !== null && isSame(awaited.entry, entry)) {
       return awaited.image === null ? undefined : { bytes: batch.bytes, images: [awaited.image] };
     }
-    // An earlier image must be stored first. Otherwise the two downloads would restart each other without end.
+    // An earlier image must be stored first, or the two downloads would keep restarting each other.
     if (this.#events.continuesLog(message)) this.#fetchImage(message.from, entry);
     return undefined;
   }
@@ -82,7 +82,7 @@ export class SnapshotReceiver {
     return bodies;
   }
 
-  /** Fetches a snapshot that the leader `from` offers. The event `snapshot-fetched` or `snapshot-missed` follows. */
+  /** Downloads the snapshot that the leader `from` offers, and then dispatches `snapshot-fetched` or `snapshot-missed`. */
   async fetchSnapshot(from: NodeId, snapshot: Snapshot): Promise<void> {
     const { index, term } = snapshot;
     const missed = (reason: string): void => {

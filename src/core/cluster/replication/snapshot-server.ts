@@ -11,49 +11,49 @@ export interface SnapshotServerHost {
   history(): FrameHistory;
   nowMs(): number;
   delay(delayMs: number): Promise<void>;
-  /** Calls `check` from now on, until `isIdle`. */
+  /** Asks the host to call `check` periodically until `isIdle`. */
   watch(): void;
   canPin(at: LogIndex): boolean;
   pin(at: LogIndex): number;
   unpin(pin: number): void;
-  /** Answered by `pagesRead`. False: no reader is ready. */
+  /** The result arrives at `pagesRead`. Returns false if no reader is ready. */
   readPages(id: number, at: LogIndex, pages: PageRequest | PageList): boolean;
   toEngine(message: Extract<ToEngine, { type: "describe-snapshot" }>): void;
   toBackground(message: Extract<ToBackground, { type: "image-ask" }>): void;
-  /** The configuration from this node's folder, in force after membership entries up to its index. */
+  /** The configuration from the data directory, which supersedes the membership entries through its index. */
   firstMembership(): { readonly index: LogIndex; readonly body: Uint8Array<ArrayBuffer> };
 }
 
-/** A snapshot that no checkpoint passes. */
+/** A snapshot that checkpoints may not pass. */
 interface PinnedSnapshot {
   readonly index: LogIndex;
   readonly pin: number;
   usedMs: number;
-  /** Reads that no thread has answered yet. The pin outlives them. */
+  /** Number of reads in flight. The pin is held until they finish. */
   reads: number;
   isReleased: boolean;
 }
 
 type Pages = Uint8Array<ArrayBuffer>;
 
-/** A read that a thread is about to answer. */
+/** A read in flight on a worker thread. */
 interface PendingRead {
-  /** Null: the pages of an image file, which needs no pin. */
+  /** Null for pages of an image file, which need no pin. */
   readonly snapshot: PinnedSnapshot | null;
   resolve(pages: Pages | null): void;
 }
 
 /** An unused snapshot is released after this time. */
 const idleMsMax = 30_000;
-/** The same for one that every follower has already. Another offer of it may still be on its way. */
+/** Shorter timeout once every follower has the snapshot. Not zero, because a duplicate offer may still be in flight. */
 const doneMs = 1_000;
-/** Requests of other nodes at the same time, for up to 240 KiB of pages each. A node that fetches has 16. */
+/** Maximum concurrent reads for peers, of up to 240 KiB each. One downloading node keeps 16 in flight. */
 const remoteReadsMax = 128;
-/** Snapshots that are open on this node at the same time. */
+/** Maximum number of snapshots open for local use. */
 const openMax = 16;
-/** Pages that a reader thread reads at once: other reads wait meanwhile. */
+/** Bytes that a reader thread reads at once, limited because it blocks other reads. */
 const readBytesMax = 512 * 1024;
-/** Interval and limit of waiting for a reader thread. */
+/** Retry interval and timeout when waiting for a reader thread. */
 const retryMs = 50;
 const retryMsMax = 10_000;
 
@@ -67,7 +67,7 @@ export class SnapshotServer implements Snapshots {
   readonly #opened = new Set<PinnedSnapshot>();
   readonly #describes = new Map<number, (shape: SnapshotShape | null) => void>();
   readonly #reads = new Map<number, PendingRead>();
-  /** The last index that could not be described: a transaction's first parts end there, and the rest never came. */
+  /** The last index that could not be described, because it ends in the middle of a multi-entry transaction that never completed. */
   #unreadable: LogIndex | null = null;
   #lastId = 0;
   #isClosed = false;
@@ -80,7 +80,7 @@ export class SnapshotServer implements Snapshots {
     return this.#offered.size === 0 && this.#opened.size === 0;
   }
 
-  // For this node
+  // Local snapshots
 
   /** See `Snapshots`. */
   open(): Snapshot | null {
@@ -117,7 +117,7 @@ export class SnapshotServer implements Snapshots {
     return parts.length === 1 && only !== undefined ? only : joinBytes(parts);
   }
 
-  /** Waits for a reader thread if none is ready, or the one that was reading has ended. */
+  /** Retries if no reader thread is ready, or if the thread exits during the read. */
   async #readPart(snapshot: PinnedSnapshot, pages: PageList): Promise<Pages | null> {
     const host = this.#host;
     const endMs = host.nowMs() + retryMsMax;
@@ -138,14 +138,14 @@ export class SnapshotServer implements Snapshots {
     this.#release(snapshot);
   }
 
-  // For other nodes
+  // Snapshots for peers
 
-  /** Pins the snapshot that an outgoing message offers. False: it cannot be read, or not yet. */
+  /** Pins the snapshot that an outgoing InstallSnapshot offers. Returns false if it can't be read, or not yet. */
   offer({ snapshot: { index } }: InstallSnapshot): boolean {
     return index !== this.#unreadable && this.#use(index) !== null;
   }
 
-  /** Null: the snapshot cannot be read here. */
+  /** Resolves with null if the snapshot can't be read here. */
   describe(index: LogIndex, term: Term): Promise<SnapshotShape | null> {
     if (this.#use(index) === null) return Promise.resolve(null);
     return new Promise((resolve) => {
@@ -158,14 +158,14 @@ export class SnapshotServer implements Snapshots {
     });
   }
 
-  /** Reads a chunk of pages (`encodePageChunk`). Null: it cannot be read now. */
+  /** Reads a chunk of pages (`encodePageChunk`), or resolves with null if that is not possible now. */
   async pages(index: LogIndex, ask: PageRequest): Promise<Pages | null> {
     const snapshot = this.#use(index);
     if (snapshot === null || this.#reads.size >= remoteReadsMax) return null;
     return this.#read(snapshot, (id) => this.#host.readPages(id, index, ask));
   }
 
-  /** Reads a chunk of an image file of this node, whose entry is in its log. Null: it cannot be read now. */
+  /** Reads a chunk of an image file whose entry is in this node's log, or resolves with null if that is not possible now. */
   async imagePages(file: string, ask: PageRequest): Promise<Pages | null> {
     const pageSize = this.#host.history().imagePageSize(file);
     if (pageSize === null || this.#isClosed || this.#reads.size >= remoteReadsMax) return null;
@@ -176,8 +176,8 @@ export class SnapshotServer implements Snapshots {
   }
 
   /**
-   * Adds the membership from this node's folder where the log has none that is newer: an unchanged cluster of one node has
-   * no membership entry, and in a cluster that an operator forced those entries name the members of the cluster before.
+   * Substitutes the data directory's membership unless the log has a newer one. A single-node cluster that never changed has no membership
+   * entry, and after a forced recovery the log's entries still list the old cluster's members.
    */
   #withMembership(shape: SnapshotShape): SnapshotShape {
     const { index, body } = this.#host.firstMembership();
@@ -199,14 +199,14 @@ export class SnapshotServer implements Snapshots {
     return snapshot;
   }
 
-  // Answers of the threads
+  // Replies from the worker threads
 
   described(ticket: number, shape: SnapshotShape | null): void {
     this.#describes.get(ticket)?.(shape);
     this.#describes.delete(ticket);
   }
 
-  /** Null: the thread ended before it could answer. */
+  /** `pages` is null if the thread exited before it could reply. */
   pagesRead(id: number, pages: Pages | null): void {
     const read = this.#reads.get(id);
     if (read === undefined) return;
@@ -218,7 +218,7 @@ export class SnapshotServer implements Snapshots {
 
   // Pins
 
-  /** Releases unused snapshots. `isOver`: this node leads, and every follower has the snapshot that it was offered. */
+  /** Releases unused snapshots. `isOver` means that this node leads and no follower is still installing one. */
   check(isOver: boolean): void {
     const nowMs = this.#host.nowMs();
     const offeredMsMax = isOver ? doneMs : idleMsMax;
@@ -245,7 +245,7 @@ export class SnapshotServer implements Snapshots {
     return { index, pin: this.#host.pin(index), usedMs: this.#host.nowMs(), reads: 0, isReleased: false };
   }
 
-  /** A checkpoint would change pages that a thread is still reading, so the pin stays until then. */
+  /** Keeps the pin until the reads in flight finish, because a checkpoint would overwrite pages that they are reading. */
   #release(snapshot: PinnedSnapshot): void {
     if (snapshot.isReleased) return;
     snapshot.isReleased = true;

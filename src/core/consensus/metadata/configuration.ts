@@ -9,9 +9,8 @@ export interface Member {
   readonly address: string;
   readonly voter: boolean;
   /**
-   * ID of the data folder, which holds the server's votes and acknowledged entries. A server with the same `id` and
-   * another folder is a different server. Undefined if unknown (after a start with `raft/peers.json`): then only `id`
-   * counts.
+   * ID of the data directory, which holds the server's votes and acknowledged entries. The same `id` with another directory is a different
+   * server. Undefined if unknown (after recovery with `raft/peers.json`), in which case only `id` is compared.
    */
   readonly folder?: string | undefined;
 }
@@ -31,9 +30,8 @@ export interface IndexedConfiguration {
 }
 
 /**
- * A change of at most one vote. Any majority before and any majority after it then have a server in common (thesis
- * §4.1). `put` adds a member, or changes a member's address or vote. It can't change a data folder, because that would
- * be two changes. `remove` of an unknown member has no effect.
+ * A change of at most one vote, so that any old majority overlaps any new one (thesis §4.1). `put` adds a member or changes its address or
+ * vote. It can't change the data directory, because that would be a removal plus an addition. Removing an unknown member has no effect.
  */
 export type ConfigurationChange =
   | { readonly type: "put"; readonly member: Member }
@@ -41,7 +39,7 @@ export type ConfigurationChange =
 
 const byId = (left: Member, right: Member): number => (left.id < right.id ? -1 : left.id > right.id ? 1 : 0);
 
-/** Returns a configuration of these members, sorted by `id`. The error is the reason why they are invalid. */
+/** Returns a configuration of these members, sorted by `id`. Fails on an empty or duplicate ID. */
 export function configuration(members: readonly Member[]): Outcome<Configuration> {
   const sorted = [...members].sort(byId);
   for (const [position, member] of sorted.entries()) {
@@ -67,14 +65,11 @@ export const isLoneVoter = (of: Configuration, id: NodeId): boolean => {
   return voters.length === 1 && voters[0] === id;
 };
 
-/** Returns whether members with the same `id` are different servers, because their data folders are known to differ. */
+/** Returns whether two members with the same `id` are different servers, because their data directories are known to differ. */
 export const isOtherFolder = (one: Pick<Member, "folder">, other: Pick<Member, "folder">): boolean =>
   one.folder !== undefined && other.folder !== undefined && one.folder !== other.folder;
 
-/**
- * Returns the configuration after the change, or `before` itself if nothing changes. The error is the reason why the
- * change is impossible.
- */
+/** Applies a change. Returns `before` itself if nothing changes. */
 export function changed(
   before: Configuration,
   change: ConfigurationChange,
@@ -93,11 +88,10 @@ export function changed(
 }
 
 /**
- * All configurations in the log. A server uses the latest one, committed or not (thesis §4.1). If the log is truncated,
- * the one before is in force again.
+ * All configurations in the log. A server uses the latest one, committed or not, and falls back to the previous one if that entry is
+ * truncated (thesis §4.1).
  *
- * Invariant: indexes ascend strictly. The list is never empty, because its first configuration is in force at the log's
- * base.
+ * Invariant: indexes increase strictly. The list is never empty, because its first configuration is the one in effect at the log's base.
  */
 export class ConfigurationHistory {
   #configurations: IndexedConfiguration[];

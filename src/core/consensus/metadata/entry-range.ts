@@ -34,7 +34,7 @@ export interface EntryRange {
 /** Returns the index of the last entry, or `first - 1` if the range is empty. */
 export const lastOf = (range: EntryRange): LogIndex => logIndex(range.first + range.bytes.length - 1);
 
-/** Returns the rule above that the range breaks, or null. Ranges from other servers need this check. */
+/** Validates a range received from a peer against the rules above. Returns the violation, or null. */
 export function rangeFault(range: EntryRange): string | null {
   const { first, runs, bytes, configurations } = range;
   if (first < 1) return "entries begin at 1";

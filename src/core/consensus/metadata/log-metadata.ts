@@ -7,7 +7,7 @@ import {
 } from "./configuration.ts";
 import { type EntryId, type EntryRange, lastOf, rangeFault, type TermRun } from "./entry-range.ts";
 
-/** Body sizes of consecutive entries, as running totals: a subtraction gives the size of any part of the log. */
+/** Body sizes of consecutive entries as prefix sums, so that the size of any range is one subtraction. */
 class EntrySizes {
   /** Total through entry `#first + i`. Includes entries that were dropped since. */
   #totals: number[] = [];
@@ -76,10 +76,10 @@ class EntrySizes {
 }
 
 /**
- * The term of every entry, as one run per term.
+ * The term of every entry, run-length encoded.
  *
- * Invariant: runs ascend strictly in index and term, and each has at least one entry. The first run begins directly
- * after `base` and may have the same term.
+ * Invariant: runs increase strictly in index and term, and none is empty. The first run begins directly after `base` and may have the same
+ * term.
  */
 export class TermHistory {
   #base: EntryId;
@@ -170,7 +170,7 @@ export class TermHistory {
   }
 }
 
-/** The log as recovery has found it. All of it is on disk. */
+/** The log as found by recovery. All of it is durable. */
 export interface LogSummary {
   /** The entry before the log's first one: that of a checkpoint, or (0, 0). */
   readonly base: EntryId;
@@ -182,10 +182,7 @@ export interface LogSummary {
   readonly configurations: readonly IndexedConfiguration[];
 }
 
-/**
- * Description of an image: it contains everything through entry (index, term), and this is the configuration at that
- * index.
- */
+/** Snapshot metadata (§7): the database image contains everything through entry (index, term), with this configuration in effect. */
 export interface Snapshot {
   readonly index: LogIndex;
   readonly term: Term;
@@ -244,8 +241,8 @@ export class LogMetadata {
   }
 
   /**
-   * Returns whether the log of a leader that has this entry is identical up to it (Log Matching Property, Figure 3).
-   * Entries before the base are committed, so the leader has the same ones (Leader Completeness Property).
+   * Raft's consistency check: does our log match, through `index`, that of a leader which has this entry (Log Matching, Figure 3)? Entries
+   * before the base always match, because they are committed (Leader Completeness).
    */
   isSameUpTo(index: LogIndex, term: Term): boolean {
     return index < this.base.index || this.termAt(index) === term;

@@ -6,7 +6,7 @@ import type { StatementsCall } from "./outgoing-call.ts";
 /** Limit for the bodies of one frame. The last body may exceed it. */
 export const batchBytesMax = 256 * 1024;
 
-/** Batches that are collected at the same time. */
+/** Maximum number of open batches. */
 const batchesMax = 8;
 
 /** Calls that share a frame. */
@@ -18,15 +18,15 @@ interface CallBatch {
   deadlineMs: number;
 }
 
-/** Collects short calls of statements that are made in the same turn of the event loop. */
+/** Batches small statement calls that are made in the same event loop iteration. */
 export class CallBatcher {
   readonly #clock: Clock;
   readonly #write: (frame: GroupFrame<HeadValue>, bodies: Uint8Array) => void;
   #batches: CallBatch[] = [];
   #count = 0;
-  /** Calls of this turn. */
+  /** Calls added in this iteration. */
   #newCalls = 0;
-  /** Clients that got their answers together and have not sent their next request. */
+  /** Clients that got their replies together and have not sent their next request yet. */
   #expectedCalls = 0;
 
   /** `write` sends one frame. */
@@ -45,14 +45,14 @@ export class CallBatcher {
     this.#newCalls++;
   }
 
-  /** Reports answers that arrived together. */
+  /** Records replies that arrived together. */
   answered(count: number): void {
     this.#expectedCalls += count;
   }
 
   /**
-   * Sends the calls at the end of a turn. Returns true, and sends nothing, if more calls are expected in the next turn:
-   * clients that were answered together send their next requests within microseconds.
+   * Sends the batch at the end of an iteration. Returns true without sending if more calls are expected in the next one, since clients that
+   * got their replies together send their next requests within microseconds.
    */
   endTurn(): boolean {
     this.#expectedCalls = this.#newCalls === 0 ? 0 : Math.max(0, this.#expectedCalls - this.#newCalls);
@@ -88,10 +88,7 @@ export class CallBatcher {
   }
 }
 
-/**
- * Returns true if the calls differ only in keys and bodies. Requests with the same query string share one `requestOptions`
- * object.
- */
+/** Returns whether the calls differ only in keys and bodies. Requests with the same query string share one `requestOptions` object. */
 function canShareFrame(one: StatementsCall, other: StatementsCall): boolean {
   const { endpoint, format, requestOptions, write } = one.args;
   const { args } = other;

@@ -81,11 +81,11 @@ class CallDeadlines {
 
 /** A connection without calls closes after this time. */
 const idleMaxMs = 30_000;
-/** Limit for the calls of one connection. */
+/** Maximum number of calls in flight on one connection. */
 const callsMax = 8192;
 /** New calls fail while this much is unsent. */
 const unsentBytesMax = 64 * 1024 * 1024;
-/** Longest delay of a timer. */
+/** The longest delay that a timer supports. */
 const timerMsMax = 2 ** 31 - 1;
 
 const callsText = "a call where an answer should be";
@@ -93,7 +93,7 @@ const callsText = "a call where an answer should be";
 interface CallClientPorts {
   readonly clock: Clock;
   readonly timers: Timers;
-  /** Returns an error if the address is invalid. */
+  /** Returns an error message if the address is invalid. */
   dial(address: string, events: ConnectionEvents): PeerConnection | string;
   /** Called when there are neither calls nor a connection. */
   idle(): void;
@@ -107,10 +107,10 @@ export class CallClient implements ConnectionEvents {
   /** Calls that wait for the connection, in order. */
   readonly #waiting: ClientCall[] = [];
   readonly #calls = new Map<number, ClientCall>();
-  /** Holds the calls of `#calls` that the next flush sends. */
+  /** Holds the calls in `#calls` that the next flush will send. */
   readonly #batcher: CallBatcher;
   #lastId = 0;
-  /** The last call that the other node accepted before it closed the connection. */
+  /** ID of the last call that the peer accepted before it closed the connection. */
   #acceptedThrough = Number.POSITIVE_INFINITY;
   #usedAtMs = 0;
   #isClosed = false;
@@ -131,7 +131,7 @@ export class CallClient implements ConnectionEvents {
     });
   }
 
-  /** Sends statements without a promise. `settle` may be called at once. */
+  /** Like `call`, without the cost of a promise. May call `settle` synchronously. */
   statements(
     args: CallArguments["statements"],
     options: CallOptions,
@@ -191,7 +191,7 @@ export class CallClient implements ConnectionEvents {
       return null;
     }
     const call = this.#calls.get(frame.id);
-    // The call was cancelled before the other node knew.
+    // The call was cancelled, and this frame crossed the cancellation.
     if (call === undefined) return null;
     return this.#receive(call, frame, tail);
   }
@@ -233,7 +233,7 @@ export class CallClient implements ConnectionEvents {
       if (neverLeft) call.unsent(reason, fault);
       else call.unanswered(reason);
     }
-    // Calls that were never sent get a new connection, if the old one was open.
+    // Redial for the calls that were never sent, but only if the old connection had been established.
     if (wasOpen && !this.#isClosed && this.#waiting.length > 0) this.#dial();
     else this.#failWaiting(reason, fault);
     this.#stopIfIdle();
@@ -354,7 +354,7 @@ export class CallClient implements ConnectionEvents {
     }
   }
 
-  /** Returns what is wrong with the answer, or null. */
+  /** Handles the start of a reply. Returns a protocol error, or null. */
   #answer(call: ClientCall, value: unknown, form: BodyForm, tail: Uint8Array<ArrayBuffer>): string | null {
     if (form === null || form === "whole") {
       this.#finish(call, "answered");

@@ -28,7 +28,7 @@ import { OutgoingBody } from "./outgoing-body.ts";
 import { collectedBytesMax, formOf } from "./outgoing-call.ts";
 import type { PeerConnection } from "./peer-connection.ts";
 
-/** Sends short answers to statements in one frame, if they are ready in the same turn of the event loop. */
+/** Batches small replies to statement calls that become ready in the same event loop iteration. */
 class AnswerBatcher {
   readonly #write: (frame: GroupFrame<never>, bodies: Uint8Array) => void;
   #answers: GroupedReply[] = [];
@@ -58,9 +58,9 @@ class AnswerBatcher {
   }
 }
 
-/** Limit for the open calls of one connection. Further calls are refused. */
+/** Maximum number of calls in flight on one connection. Further calls are refused. */
 const callsMax = 8192;
-/** Limit for the bodies of these calls together. */
+/** Limit on the total size of their bodies. */
 const bodyBytesMax = 256 * 1024 * 1024;
 
 const answersText = "an answer where a call should be";
@@ -92,13 +92,13 @@ class ReceivedCall<N extends CallName> implements IncomingCall<N> {
     this.#entry = entry;
   }
 
-  /** Created on first use: most calls end before anybody could cancel them. */
+  /** Created lazily, because most calls finish before anybody could cancel them. */
   get signal(): AbortSignal {
     return this.#entry.signal;
   }
 }
 
-/** State of a call until its answer is sent. */
+/** State of a call until its reply is sent. */
 class ActiveCall {
   readonly id: number;
   /** Size of the request's body, if it was sent as bytes. */
@@ -130,13 +130,13 @@ class ActiveCall {
   }
 }
 
-/** Answers the calls of one connection. */
+/** Serves the calls that arrive on one connection. */
 export class CallServer {
   readonly #connection: PeerConnection;
   readonly #from: NodeAddress;
   readonly #handler: CallHandler;
   readonly #calls = new Map<number, ActiveCall>();
-  /** Holds short answers until the next flush. */
+  /** Holds small replies until the next flush. */
   readonly #batcher = new AnswerBatcher((frame, bodies) => this.#send(frame, bodies));
   #bodyBytes = 0;
   #lastId = 0;
@@ -151,7 +151,7 @@ export class CallServer {
     return this.#calls.size > 0;
   }
 
-  /** Returns what is wrong with the frame, or null. */
+  /** Returns a protocol error, or null. */
   frame(head: unknown, tail: Uint8Array<ArrayBuffer>): string | null {
     const decoded = decodeCallFrame(head);
     if (!decoded.ok) return decoded.error;
@@ -160,7 +160,7 @@ export class CallServer {
     if (frame.type === "answers") return answersText;
     const entry = this.#calls.get(frame.id);
     if (frame.type === "call") return entry === undefined ? this.#start(frame, tail) : "a call's number twice";
-    // The call was answered before the caller cancelled it or sent more of its body.
+    // The reply has already been sent, and crossed this cancellation or body chunk.
     if (entry === undefined) return null;
     return this.#receive(entry, frame, tail);
   }
@@ -173,7 +173,7 @@ export class CallServer {
     for (const entry of this.#calls.values()) entry.outgoing?.pump();
   }
 
-  /** Tells the caller which calls were accepted, before the connection closes. */
+  /** Tells the caller which calls were accepted before the connection closes, like HTTP/2's GOAWAY. */
   goodbye(): void {
     this.#batcher.write();
     this.#send({ type: "goodbye", id: this.#lastId });
@@ -259,7 +259,7 @@ export class CallServer {
     return null;
   }
 
-  /** Returns null if the limits are reached. The caller gets an error then. */
+  /** If a limit is reached, sends the caller an error and returns null. */
   #admit(id: number, bodyBytes: number): ActiveCall | null {
     // A single body may exceed the limit.
     const isFull = this.#bodyBytes > 0 && this.#bodyBytes + bodyBytes > bodyBytesMax;
@@ -275,7 +275,7 @@ export class CallServer {
     return entry;
   }
 
-  /** Passes the body on: a stream at once, bytes when they are complete. */
+  /** Hands the body to the handler: a stream immediately, bytes once they are complete. */
   #receiveBody(
     entry: ActiveCall,
     form: BodyForm,
@@ -341,7 +341,7 @@ export class CallServer {
     this.#send({ type: "failed", id, error }, encodeReasonCode(error.type === "refused" ? error.code : undefined));
   }
 
-  /** Removes an answered call. The rest of its body is ignored. */
+  /** Removes a finished call, ignoring the rest of its body. */
   #finish(entry: ActiveCall): void {
     if (this.#calls.delete(entry.id)) this.#bodyBytes -= entry.bodyBytes;
     entry.incoming?.fail("answered");

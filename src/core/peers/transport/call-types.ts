@@ -2,14 +2,11 @@ import type { StopSignal } from "../../base/streams/mod.ts";
 import type { CallArguments, CallError, CallName, CallValues, NodeAddress, ReasonCode } from "../wire/mod.ts";
 import type { ConnectionFault } from "./handshake.ts";
 
-/** Body of a call or of an answer. */
+/** Body of a call or of a reply. */
 export type CallBody = Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array>;
 
 export interface CallOptions {
-  /**
-   * Time until the answer starts, or until it is complete if it is sent as bytes. The call fails at once if this is not
-   * positive.
-   */
+  /** Timeout until a streamed reply starts, or until any other reply is complete. Zero or less fails the call immediately. */
   readonly timeoutMs: number;
   /** The network owns the body from now on. */
   readonly body?: CallBody | null;
@@ -33,7 +30,7 @@ export interface IncomingCall<N extends CallName> {
   readonly signal: AbortSignal;
 }
 
-/** Answer to a call. */
+/** Reply to a call. */
 export type OutgoingReply<N extends CallName> =
   | {
       readonly type: "answered";
@@ -58,7 +55,7 @@ export type CallResult<N extends CallName> =
   /** The call never left this node. */
   | { readonly type: "unsent"; readonly reason: string; readonly fault?: ConnectionFault | undefined };
 
-/** Longer bodies get a frame of their own, so that the receiver can free their memory. */
+/** Larger bodies get a frame of their own, so that the receiver can free their memory separately. */
 const shortBytesMax = 16 * 1024;
 
 /** Returns true if a body may share a frame with others. */

@@ -19,7 +19,7 @@ import {
   reasonTexts,
 } from "../wire/mod.ts";
 
-/** Failures that callers act upon. `no-listener`: the machine answers, but nobody listens at the address. */
+/** Failures that callers act on. `no-listener` means "connection refused": the host is up, but nothing listens on the port. */
 export type ConnectionFault = ReasonCode | "http-server" | "no-listener";
 
 /** This node, as it introduces itself. */
@@ -33,20 +33,18 @@ export interface Peer {
   readonly lane: Lane;
   readonly clusterId: string | null;
   readonly from: NodeAddress;
-  /** The node that the dialler expects here. Null: any node, or this node is the dialler. */
+  /** The node that the dialler expects to reach. Null if any node will do, or if this node is the dialler. */
   readonly to: Addressee | null;
 }
 
-/**
- * Reason why a handshake failed. `node`: another node refused it. `other`: the other end does not speak the protocol.
- */
+/** Why a handshake failed. `by` is "node" if a peer refused it, and "other" if the other end does not speak the protocol. */
 export interface HandshakeFailure {
   readonly reason: string;
   readonly fault?: ConnectionFault | undefined;
   readonly by: "node" | "other";
 }
 
-/** Reason why an acceptor refuses a dialler: a text for people, and a code if the dialler acts upon it. */
+/** Why an acceptor refuses a dialler: a message for humans, and a code if the dialler acts on it. */
 export interface Refusal {
   readonly reason: string;
   readonly code?: ReasonCode;
@@ -58,9 +56,7 @@ export interface Handshake {
   readonly first: { readonly bytes: Uint8Array<ArrayBuffer>; readonly hello: HeadValue } | null;
   /** Checks the bytes before the first frame. Returns the rest of the chunk. */
   checkStart(chunk: Uint8Array): Outcome<Uint8Array, HandshakeFailure>;
-  /**
-   * Handles the hello of the other end, and returns the answer to it. A refused dialler closes the connection itself.
-   */
+  /** Handles the other end's hello, and returns the reply to send. A refused dialler closes the connection itself. */
   receive(
     head: unknown,
     tail: Uint8Array,
@@ -70,7 +66,7 @@ export interface Handshake {
   >;
 }
 
-/** Creates the dialler's end. `to` is the expected node. Null: any node. */
+/** Creates the dialler's end. `to` is the expected node, or null for any. */
 export function dialHandshake(self: LocalNode, address: string, lane: Lane, to: Addressee | null): Handshake {
   const { id, address: own, folder } = self;
   const hello: Hello = { lane, clusterId: self.clusterId(), from: { id, address: own, folder }, to };
@@ -101,10 +97,7 @@ export function dialHandshake(self: LocalNode, address: string, lane: Lane, to: 
   };
 }
 
-/**
- * Creates the acceptor's end, which sends nothing to other protocols. `heard` gets every valid hello, even if it is
- * refused.
- */
+/** Creates the acceptor's end, which never responds to other protocols. `heard` gets every valid hello, even a refused one. */
 export function acceptHandshake(self: LocalNode, heard: (hello: Hello) => void): Handshake {
   let seen = 0;
   return {
@@ -127,14 +120,14 @@ export function acceptHandshake(self: LocalNode, heard: (hello: Hello) => void):
         return done({ peer: null, answer: encodeHelloAnswer({ type: "refused", reason }), refusal });
       }
       const { lane, clusterId, from, to } = hello.value;
-      // The answer repeats the cluster that the dialler named. It never reveals this node's cluster.
+      // Echo the cluster ID that the dialler sent. Never reveal our own, because it serves as proof of membership.
       const answer = encodeHelloAnswer({ type: "welcome", clusterId, from: { id: self.id, address: self.address } });
       return done({ peer: { lane, clusterId, from, to }, answer, refusal: null });
     },
   };
 }
 
-/** Refusal for nodes that rely on the promises of a lost data folder, or of another node with the same name. */
+/** Refusal for a peer that expects this node's ID with another data directory, whose votes and entries this node lacks. */
 export const otherFolderText = "has another data folder than the member of its name";
 
 /** Returns the reason to refuse a dialler, or null. */
@@ -147,8 +140,8 @@ function judge(self: LocalNode, { lane, clusterId, from, to }: Hello): Refusal |
 }
 
 /**
- * Returns the reason to refuse a connection that names this cluster, another one, or none. Nodes without a cluster may
- * make calls, but Raft's messages are accepted only from nodes that name this cluster.
+ * Checks the cluster ID that a connection names. Nodes without a cluster may make calls, but Raft messages are accepted only from nodes
+ * that name this cluster. Returns the refusal, or null.
  */
 export function clusterFault(own: string | null, lane: Lane, named: string | null): Refusal | null {
   if (own === null || named === own) return null;

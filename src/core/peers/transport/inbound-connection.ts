@@ -9,7 +9,7 @@ import type { EntryPayload } from "./raft-link.ts";
 /** Handler of what an accepted connection delivers. */
 export interface InboundEvents extends CallHandler {
   readonly id: NodeId;
-  /** Undefined until the data folder is open. */
+  /** Undefined until the data directory is open. */
   readonly folder: string | undefined;
   clusterId(): string | null;
   greeted(inbound: InboundConnection, peer: Peer): void;
@@ -17,7 +17,7 @@ export interface InboundEvents extends CallHandler {
   ended(inbound: InboundConnection, ending: Ending): void;
 }
 
-/** Connection that another node made. It delivers either Raft's messages or calls. */
+/** A connection accepted from a peer. It carries either Raft messages or calls. */
 export class InboundConnection implements ConnectionEvents {
   readonly remoteAddress: string;
   readonly #events: InboundEvents;
@@ -61,7 +61,7 @@ export class InboundConnection implements ConnectionEvents {
     const { message, images } = decoded.value;
     if (message.from !== peer?.from.id || message.to !== this.#events.id)
       return "a message that is none of these nodes'";
-    // This node's data folder may have been opened after the handshake.
+    // The data directory may have been opened since the handshake.
     if (peer.to !== null && isOtherFolder(peer.to, this.#events)) return otherFolderText;
     if (images === null && tail.length > 0) return "entries with what has none";
     this.#events.raft(message, images === null ? null : { bytes: tail, images });

@@ -9,12 +9,12 @@ import { type ConnectionPorts, type Ending, PeerConnection } from "./peer-connec
 import type { EntryPayload } from "./raft-link.ts";
 
 const connectionsMax = 512;
-/** Limit for remembered nodes. They need not be members. */
+/** Maximum number of remembered peers, which need not be members. */
 const peersMax = 256;
-/** An accepted connection without a sign of life ends after this time. */
+/** An accepted connection is closed if the peer is unresponsive for this long. */
 const silenceMs = 10_000;
 
-/** Member of a cluster that dials this node, because it takes this node for another member. */
+/** A cluster member that dialled this node in the belief that it is a member too. */
 export interface MembershipClaim {
   readonly clusterId: string;
   readonly by: NodeAddress;
@@ -24,18 +24,18 @@ export interface MembershipClaim {
 export interface InboundHandler {
   raft(message: Message, batch: EntryPayload | null): void;
   called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>>;
-  /** A node has made a link for its Raft messages. */
+  /** A peer has opened a link for its Raft messages. */
   linked(from: NodeAddress): void;
   log(text: string): void;
 }
 
-/** Accepts connections of other nodes, and remembers the nodes that made links for Raft's messages. */
+/** Accepts connections from peers, and remembers those that opened Raft links. */
 export class InboundConnections {
   readonly #ports: ConnectionPorts;
   readonly #self: LocalNode;
   readonly #handler: InboundHandler;
   readonly #open = new Set<InboundConnection>();
-  /** Nodes that have made links to this one, from their hellos. The newest is last. */
+  /** Peers that have opened links to this node, as described in their hellos, oldest first. */
   readonly #peers = new Map<NodeId, Peer>();
   #claim: MembershipClaim | null = null;
   #isClosed = false;
@@ -55,12 +55,12 @@ export class InboundConnections {
     return this.#claim;
   }
 
-  /** Returns the address that a node gave when it made a link to this one. Undefined: it has made none. */
+  /** Returns the address that a peer gave when it opened a link to this node, if it has. */
   addressOf(id: NodeId): NodeAddress | undefined {
     return this.#peers.get(id)?.from;
   }
 
-  /** Returns the cluster that a node named when it made a link to this one. */
+  /** Returns the cluster ID that a peer gave when it opened a link to this node. */
   clusterOf(isIt: (node: NodeAddress) => boolean): string | null {
     return [...this.#peers.values()].find(({ from }) => isIt(from))?.clusterId ?? null;
   }
@@ -95,7 +95,7 @@ export class InboundConnections {
     return connection;
   }
 
-  /** Ends links of members that have lost their disk since: their earlier messages no longer count. */
+  /** Closes links whose data directory is not the member's current one, because their messages must no longer count. */
   setMembers(members: ReadonlyMap<NodeId, NodeAddress>): void {
     for (const inbound of [...this.#open]) {
       const from = inbound.peer?.lane === "raft" ? inbound.peer.from : null;
@@ -110,7 +110,7 @@ export class InboundConnections {
     for (const inbound of [...this.#open]) inbound.end("the node is stopping");
   }
 
-  /** Ends the oldest connection without a hello. If all have sent their hello, ends the newest. */
+  /** Evicts the oldest connection that has not sent its hello, or the newest connection if all have. */
   #makeRoom(newest: InboundConnection): void {
     let silent = newest;
     for (const inbound of this.#open) {
@@ -125,7 +125,7 @@ export class InboundConnections {
   #greeted(inbound: InboundConnection, peer: Peer): void {
     const { lane, from } = peer;
     if (lane !== "raft") return;
-    // Messages of an older link would arrive out of order.
+    // Close any older link from this peer, whose messages would arrive out of order.
     for (const other of [...this.#open]) {
       const older = other === inbound ? null : other.peer;
       if (older?.lane === "raft" && older.from.id === from.id) other.end("it has made a new link");

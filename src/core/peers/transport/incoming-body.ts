@@ -4,7 +4,7 @@ import { bodyWindowBytes, chunkCost } from "../wire/mod.ts";
 /** Credit is returned in steps of this size, not for every chunk. */
 const creditBytesMin = bodyWindowBytes / 4;
 
-/** Tells the sender of a body how much more it may send, or that it may stop. */
+/** Credit-based flow control: tells the sender of a body how much more it may send, or to stop. */
 export interface FlowControl {
   credit(bytes: number): void;
   stop(): void;
@@ -12,18 +12,18 @@ export interface FlowControl {
 
 /** Body that arrives in chunks from another node. */
 export interface IncomingBody {
-  /** Returns what is wrong with the chunk, or null. */
+  /** Returns a protocol error, or null. */
   chunk(bytes: Uint8Array<ArrayBuffer>): string | null;
-  /** Ends the body. Returns what is wrong with its length, or null. */
+  /** Ends the body. Returns a protocol error if its length is wrong, or null. */
   end(): string | null;
   fail(reason: string): void;
 }
 
-/** Body that is passed on as it arrives, at the speed of its reader. */
+/** A body that is streamed to its consumer, with backpressure. */
 export class StreamedBody implements IncomingBody {
   readonly #body: StreamBody;
   readonly #flow: FlowControl;
-  /** Cost of each chunk that the reader has not taken. */
+  /** Credit cost of each chunk that the consumer has not read yet. */
   readonly #costs: number[] = [];
   /** Bytes that the sender may still send. */
   #window = bodyWindowBytes;
@@ -77,7 +77,7 @@ export class StreamedBody implements IncomingBody {
   }
 }
 
-/** Body that is passed on when it is complete, because it did not fit into one frame. */
+/** A body too large for one frame, which is reassembled and handed over when complete. */
 export class CollectedBody implements IncomingBody {
   readonly #bytes: Uint8Array<ArrayBuffer>;
   readonly #flow: FlowControl;

@@ -1,9 +1,9 @@
 import { sameSecret } from "../../base/mod.ts";
 import type { CallName } from "../wire/mod.ts";
 
-// Only members know their cluster's ID, and nodes that are joining. No node reveals it to a node that has not named it.
+// The cluster ID serves as a shared secret: only members and joining nodes know it, and no handshake reveals it.
 
-/** Calls that members make for themselves, and not for a client. */
+/** Calls that members make on their own behalf rather than for a client. */
 const forMembers: ReadonlySet<CallName> = new Set([
   "heartbeat",
   "snapshot-describe",

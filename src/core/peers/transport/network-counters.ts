@@ -4,7 +4,7 @@ export interface NetworkCounters {
   framesReceived: number;
   bytesSent: number;
   bytesReceived: number;
-  /** Raft messages that were not sent. */
+  /** Raft messages that were dropped instead of sent. */
   dropped: number;
   /** Connections made by other nodes. */
   accepted: number;

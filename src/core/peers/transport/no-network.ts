@@ -4,7 +4,7 @@ import type { Network, NetworkStats } from "./peer-network.ts";
 
 const unsent = { type: "unsent", reason: "this node is in no cluster" } as const;
 
-/** The network of a node that never has other members. It needs none of the code for connections. */
+/** A null network for a node that never has peers, so that the transport code need not be loaded. */
 export class NoNetwork implements Network {
   readonly stats: NetworkStats = { ...noTraffic(), inbound: 0, links: 0, callClients: 0 };
   readonly claim = null;

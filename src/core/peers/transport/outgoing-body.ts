@@ -4,7 +4,7 @@ import type { CallBody } from "./call-types.ts";
 
 /** Receiver of a body's chunks. */
 export interface BodySink {
-  /** True while too much is unsent. Call `pump` again afterwards. */
+  /** True under backpressure. Call `pump` again once the connection has drained. */
   readonly isFull: boolean;
   chunk(bytes: Uint8Array): void;
   end(): void;
@@ -57,7 +57,7 @@ export class OutgoingBody {
     if (this.#over) return;
     this.#over = true;
     this.#rest = new Uint8Array(0);
-    // The source may fail to cancel. That changes nothing here.
+    // A failure to cancel the source makes no difference here.
     this.#reader?.cancel(new Error(reason)).catch(() => {});
   }
 

@@ -26,7 +26,7 @@ export function formOf(body: CallBody | null): BodyForm {
   return body.length <= chunkBytesMax ? "whole" : body.length;
 }
 
-/** Call as `CallClient` sees it, whatever its name. */
+/** A call of any name, as `CallClient` sees it. */
 export interface ClientCall {
   readonly id: number;
   readonly name: CallName;
@@ -34,15 +34,15 @@ export interface ClientCall {
   readonly payload: HeadValue;
   readonly body: CallBody | null;
   readonly authorization: string | null;
-  /** Time on the monotonic clock at which the call fails. Infinite once the answer has started. */
+  /** Monotonic time at which the call times out. Infinite once the reply has started. */
   deadlineMs: number;
-  /** Value of `PeerConnection.flushes` when the call was written. Null: not written. */
+  /** Value of `PeerConnection.flushes` when the call was written, or null if it has not been. */
   writtenInFlush: number | null;
-  /** The call was written to a connection that closed before sending it. */
+  /** True if the call was requeued because its connection closed before delivering it. That happens at most once. */
   isRetry: boolean;
   /** Body of the request. */
   outgoing: OutgoingBody | null;
-  /** Body of the answer. */
+  /** Body of the reply. */
   incoming: IncomingBody | null;
   /** Removes deadline and abort signal. */
   release(): void;
@@ -61,7 +61,7 @@ export interface CallFields<N extends CallName> {
   readonly deadlineMs: number;
 }
 
-/** One call until its answer. Only the first outcome counts. */
+/** One call in flight. Only its first outcome counts. */
 export class OutgoingCall<N extends CallName> implements ClientCall {
   readonly id: number;
   readonly name: N;
@@ -103,7 +103,7 @@ export class OutgoingCall<N extends CallName> implements ClientCall {
     this.#signal?.removeEventListener("abort", this.#stopped);
   }
 
-  /** Returns what is wrong with the value, or null. */
+  /** Returns a protocol error if the value is invalid, or null. */
   answer(payload: unknown, body: CallBody | null): string | null {
     const value = readValue(this.name, payload);
     if (!value.ok) return value.error;
@@ -130,7 +130,7 @@ export class OutgoingCall<N extends CallName> implements ClientCall {
   }
 }
 
-/** Forwarded statements. They are by far the most calls, so short ones share frames, and so do their answers. */
+/** Forwarded statements. They make up most calls, so small ones share frames, as do their replies. */
 export class StatementsCall extends OutgoingCall<"statements"> {
   answered(value: CallValues["statements"], body: Uint8Array<ArrayBuffer>): void {
     this.settle({ type: "answered", value, body });

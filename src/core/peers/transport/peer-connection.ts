@@ -13,13 +13,13 @@ import {
 import type { ConnectionFault, Handshake, HandshakeFailure, Peer } from "./handshake.ts";
 import type { NetworkCounters } from "./network-counters.ts";
 
-/** Frames are sent before the end of the turn once they have this size. */
+/** Buffered frames are flushed before the end of the event loop iteration once they reach this size. */
 const flushedBytesMax = 512 * 1024;
-/** Interval between checks for signs of life. */
+/** Interval between liveness checks. */
 const checkIntervalMs = 1000;
 /** An accepted connection closes after this idle time. The dialler makes a new one when needed. */
 const idleMaxMs = 300_000;
-// Heads of frames that ask for a sign of life and answer it.
+// Headers of the keepalive frames.
 const ping = 0;
 const pong = 1;
 
@@ -45,14 +45,14 @@ export interface Ending {
 export interface ConnectionEvents {
   /** The handshake is done, and frames may be written. */
   connected(peer: Peer): void;
-  /** Returns what is wrong with the frame, or null. A fault ends the connection. */
+  /** Returns a protocol error, which closes the connection, or null. */
   frame(head: unknown, tail: Uint8Array<ArrayBuffer>): string | null;
   /**
-   * Called before a flush, to write what was collected in this turn of the event loop. Returns true to delay the flush
-   * by a turn, if more is about to come.
+   * Called before a flush, to write whatever was batched in this event loop iteration. Returning true delays the flush by one iteration,
+   * because more is about to come.
    */
   beforeFlush(): boolean;
-  /** Nothing is unsent any more. */
+  /** The send buffer is empty. */
   drained(): void;
   /** Returns true while a call waits for the other end. */
   isBusy(): boolean;
@@ -60,12 +60,12 @@ export interface ConnectionEvents {
   ended(ending: Ending): void;
 }
 
-/** Sends and receives frames. Flushes once for each turn of the event loop, and detects a dead peer. */
+/** A framed connection to a peer. Flushes once per event loop iteration, and detects a dead peer with keepalive pings. */
 export class PeerConnection implements PeerSocketEvents {
   readonly #ports: ConnectionPorts;
   readonly #handshake: Handshake;
   readonly #events: ConnectionEvents;
-  /** The connection ends after this many checks without a sign of life. */
+  /** The connection is closed after this many consecutive failed liveness checks. */
   readonly #silentChecksMax: number;
   readonly #reader: FrameReader;
   readonly #writer: FrameWriter;
@@ -108,7 +108,7 @@ export class PeerConnection implements PeerSocketEvents {
     return this.#state === "open";
   }
 
-  /** Bytes that the system has not accepted yet. */
+  /** Bytes that the kernel has not accepted yet. */
   get unsentBytes(): number {
     return this.#writer.bytes + (this.#socket?.unsentBytes ?? 0);
   }
@@ -136,7 +136,7 @@ export class PeerConnection implements PeerSocketEvents {
     this.#flush();
   }
 
-  /** Copies head and tail. The connection must be open. */
+  /** Copies the header and the payload. The connection must be open. */
   write(head: HeadValue, tail?: Uint8Array): void {
     assert(this.#state === "open", "frames are written to an open connection");
     this.#hasWritten = true;
@@ -144,7 +144,7 @@ export class PeerConnection implements PeerSocketEvents {
     this.watch();
   }
 
-  /** Schedules a flush for the end of this turn, preceded by `beforeFlush`. The connection must be open. */
+  /** Schedules `beforeFlush` and a flush for the end of this event loop iteration. The connection must be open. */
   requestFlush(): void {
     this.#hasWritten = true;
     this.#flushSoon();
@@ -156,7 +156,7 @@ export class PeerConnection implements PeerSocketEvents {
     if (this.#state === "open" && this.#writer.bytes > 0) this.#flush();
   }
 
-  /** Starts checks for signs of life. They end when nothing is sent or awaited. */
+  /** Starts the liveness checks, which stop by themselves when nothing is being sent or awaited. */
   watch(): void {
     if (this.#state !== "open" || this.#cancelCheck !== null) return;
     this.#cancelCheck = this.#ports.timers.after(checkIntervalMs, () => this.#check());
@@ -255,7 +255,7 @@ export class PeerConnection implements PeerSocketEvents {
     this.#events.connected(peer);
   }
 
-  /** Keeps the connection open until the refusal has arrived. The refused node closes it. */
+  /** Keeps the connection open so that the refusal can arrive. The refused node closes it, or else a timer does. */
   #refuse(reason: string): void {
     const refusal: Ending = { reason, type: "refused" };
     this.#state = "refused";
@@ -314,7 +314,7 @@ export class PeerConnection implements PeerSocketEvents {
     this.#cancelCheck = null;
     const unsentBytes = this.#socket?.unsentBytes ?? 0;
     const takenBytes = this.#sentBytes - unsentBytes;
-    // The system's buffer was full, so it accepts more only if the other end has received something.
+    // The kernel's send buffer was full, so any progress proves that the peer is receiving.
     const moved = this.#lastCheck.unsentBytes > 0 && takenBytes > this.#lastCheck.takenBytes;
     this.#lastCheck = { unsentBytes, takenBytes };
     const heard = this.#hasReceived;

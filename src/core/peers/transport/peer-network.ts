@@ -13,28 +13,28 @@ import { type ConnectionEvents, type ConnectionPorts, PeerConnection } from "./p
 import type { EntryPayload } from "./raft-link.ts";
 import { RaftLinks } from "./raft-links.ts";
 
-/** Limit for dialling a link. Raft repeats its message before a slower dial could help. */
+/** Dial timeout for a Raft link. Raft would resend its message before a slower dial could help. */
 const linkDialMsMax = 3000;
-/** Shorter than the pauses between TCP's retransmissions. */
+/** Shorter than TCP's retransmission backoff. */
 const linkSilenceMs = 5000;
 const callSilenceMs = 10_000;
 /** A heartbeat that could not be delivered within this time is not worth sending. */
 const heartbeatMsMax = 1000;
 
-/** Handler of what the network receives and notices. */
+/** Callbacks for incoming messages, calls and peer failures. */
 export interface NetworkEvents {
   /** Receives a Raft message. `batch` has the entries of an AppendEntries, else it is null. The receiver owns it. */
   raft(message: Message, batch: EntryPayload | null): void;
-  /** Answers a call. If the promise rejects, the caller gets `unanswered`: the outcome is unknown. */
+  /** Serves a call. If the promise rejects, the caller gets `unanswered`, which means that the outcome is unknown. */
   called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>>;
-  /** A connection to this member's address was refused, so its process has ended. */
+  /** A connection to this member's address was refused, so its process has probably died. */
   memberStopped(id: NodeId): void;
   log(text: string): void;
 }
 
 export interface NetworkOptions {
   readonly id: NodeId;
-  /** `Identity.nonce`. Undefined until the data folder is open. */
+  /** `Identity.nonce`. Undefined until the data directory is open. */
   readonly folder: string | undefined;
   /** Advertised address, `host:port`. */
   readonly address: string;
@@ -59,7 +59,7 @@ const stopping = { type: "unsent", reason: "the node is stopping" } as const;
 /** The connections to other nodes as the rest of a node uses them. */
 export type Network = Pick<PeerNetwork, keyof PeerNetwork>;
 
-/** Connects this node with the others: links for Raft's messages, and calls. */
+/** This node's connections to its peers: one-way links for Raft messages, and separate connections for calls (RPCs). */
 export class PeerNetwork {
   readonly #ports: Pick<RuntimePorts, "peers" | "clock" | "timers">;
   readonly #options: NetworkOptions;
@@ -80,7 +80,7 @@ export class PeerNetwork {
     this.#events = events;
     this.#tls = options.tls;
     this.#self = {
-      // The data folder is opened after the port, and may give the node another name than the command line.
+      // Getters, because the data directory is opened after the port and may override the ID from the command line.
       get id() {
         return options.id;
       },
@@ -136,14 +136,14 @@ export class PeerNetwork {
     return { ...this.#counters, inbound, links, callClients };
   }
 
-  /** Returns the address of a node with a link to or from this one. Null: there is none. */
+  /** Returns the address of a node with a link to or from this one, or null. */
   addressOf(id: NodeId): string | null {
     return this.#links.addressOf(id) ?? null;
   }
 
   /**
-   * The last node that took this one for a member of its cluster. Members keep dialling members that do not answer. So
-   * a node that has lost its disk learns of its cluster, whatever its `-join` addresses are.
+   * The last peer that treated this node as a member of its cluster. Members keep dialling unresponsive members, so a node that has lost
+   * its disk learns of its cluster this way, whatever its `-join` addresses are.
    */
   get claim(): MembershipClaim | null {
     return this.#inbound.claim;
@@ -154,7 +154,7 @@ export class PeerNetwork {
     if (!this.#isClosed) this.#links.dialMembers();
   }
 
-  /** Sets the receivers of Raft's messages. Links to other nodes end. */
+  /** Sets the recipients of Raft messages, and closes the links to former members. */
   setMembers(members: readonly NodeAddress[]): void {
     this.#inbound.setMembers(this.#links.setMembers(members));
   }
@@ -164,14 +164,14 @@ export class PeerNetwork {
     return this.#links.memberAddress(id);
   }
 
-  /** Sends Raft's messages for a member to another address, until the members have a new address for it. */
+  /** Redirects a member's Raft messages to another address, until its address in the configuration changes. */
   memberMoved(id: NodeId, address: string): void {
     this.#links.memberMoved(id, address);
   }
 
   /**
-   * Sends a Raft message without waiting. Drops it if there is no link and none can be made soon, or if too much is
-   * unsent: Raft repeats it. Nodes that are not members get it at the address from their hello.
+   * Sends a Raft message, best effort. It is dropped if no link can be opened soon or too much is unsent, since Raft retries. Non-members
+   * are reached at the address from their hello.
    */
   send(message: Message, batch: EntryPayload | null): void {
     if (this.#isClosed) this.#counters.dropped++;
@@ -179,8 +179,8 @@ export class PeerNetwork {
   }
 
   /**
-   * Sends a heartbeat by a connection of its own, past everything that waits on the link. Drops it without a link: the
-   * other node is not there then. An older node refuses it.
+   * Sends a heartbeat out of band, as a call, so that it bypasses whatever is queued on the link. It is dropped if there is no open link,
+   * since the peer is unreachable then. Older nodes reject the call.
    */
   sendAhead(message: AppendEntries): void {
     const to = this.#links.connectedNode(message.to);
@@ -190,7 +190,7 @@ export class PeerNetwork {
     void this.call(to.address, "heartbeat", args, { timeoutMs: heartbeatMsMax });
   }
 
-  /** Calls another node, once. */
+  /** Calls a peer, without retrying. */
   call<N extends CallName>(
     address: string,
     name: N,
@@ -203,7 +203,7 @@ export class PeerNetwork {
     return this.#callClientFor(address).call(name, args, proven);
   }
 
-  /** Sends statements without a promise, because there are many. `settle` may be called at once. */
+  /** Like `call` for statements, which are frequent enough to avoid a promise. May call `settle` synchronously. */
   statements(
     address: string,
     args: CallArguments["statements"],
@@ -237,7 +237,7 @@ export class PeerNetwork {
     return this.#dial(to.address, handshake, { timeoutMs, silenceMs: linkSilenceMs }, events);
   }
 
-  /** Returns this node's cluster. Before this node is in one, returns the cluster of the node that is taking it in. */
+  /** Returns this node's cluster ID or, while it has none, the ID given by the peer that is adding it to a cluster. */
   #clusterWith(isIt: (node: NodeAddress) => boolean): string | null {
     return this.#self.clusterId() ?? this.#inbound.clusterOf(isIt);
   }

@@ -7,7 +7,7 @@ import type { ConnectionEvents, Ending, PeerConnection } from "./peer-connection
 
 const backoffMsMin = 50;
 const backoffMsMax = 1000;
-/** A connection that was open for less time counts as a failed one. */
+/** A connection that closes sooner than this does not reset the backoff. */
 const steadyMs = 1000;
 const probesMax = 5;
 const probeMs = 10;
@@ -20,7 +20,7 @@ const unsentBytesMax = 16 * 1024 * 1024;
 /** A link to a node that is not a member closes after this idle time. */
 const nonMemberIdleMs = 30_000;
 
-/** Entries of an AppendEntries, as they are sent. The message itself has the rest of `EntryBatch`. */
+/** The entries of an AppendEntries in wire format. The message itself carries the rest of `EntryBatch`. */
 export interface EntryPayload {
   readonly bytes: Uint8Array<ArrayBuffer>;
   readonly images: readonly ImageEntry[];
@@ -29,10 +29,10 @@ export interface EntryPayload {
 export interface LinkPorts {
   readonly clock: Clock;
   readonly timers: Timers;
-  /** Returns an error if the address is invalid. */
+  /** Returns an error message if the address is invalid. */
   dial(to: NodeAddress, events: ConnectionEvents): PeerConnection | string;
   dropped(): void;
-  /** A connection to the node's address was refused. `wasThere`: it is the first refusal since one was open. */
+  /** A connection to the node's address was refused. `wasThere` is true for the first refusal after an open connection. */
   gone(id: NodeId, wasThere: boolean): void;
   log(text: string): void;
   /** The link is no longer needed. */
@@ -47,7 +47,7 @@ interface Waiting {
 
 const bytesOf = (batch: EntryPayload | null): number => batch?.bytes.length ?? 0;
 
-/** Sends Raft's messages to one other node. Dials when there is something to send, and drops what cannot be sent. */
+/** Sends Raft messages to one peer. Dials on demand with exponential backoff, and drops what it can't send. */
 export class RaftLink implements ConnectionEvents {
   readonly to: NodeAddress;
   readonly #ports: LinkPorts;
@@ -56,7 +56,7 @@ export class RaftLink implements ConnectionEvents {
   #waiting: Waiting[] = [];
   #waitingBytes = 0;
   #backoffMs = backoffMsMin;
-  /** Remaining dials that find out whether the other process has ended. */
+  /** Remaining quick redials that test whether the peer's process has died. */
   #probesLeft = 0;
   #cancelRetry: (() => void) | null = null;
   #cancelIdle: () => void = () => {};
@@ -141,14 +141,14 @@ export class RaftLink implements ConnectionEvents {
       this.#ports.gone(this.to.id, this.#wasThere);
       this.#wasThere = false;
     }
-    // Other reasons than a lost connection are likely to last.
+    // Failures other than a lost connection are likely to persist.
     if (type !== "lost") this.#backoffMs = backoffMsMax;
     if (this.#loggedReason !== reason) {
       const { id, address } = this.to;
       this.#ports.log(`${wasOpen ? "lost" : "can't reach"} node ${id} at ${address}: ${reason}`);
       this.#loggedReason = reason;
     }
-    // Finds out at once whether the process has ended, or only the connection.
+    // Redial quickly, to tell a dead process from a broken connection.
     if (wasOpen && type === "lost" && nowMs - this.#probedAtMs >= steadyMs) {
       this.#probesLeft = probesMax;
       this.#probedAtMs = nowMs;
@@ -157,7 +157,7 @@ export class RaftLink implements ConnectionEvents {
     else this.#retry();
   }
 
-  /** Dials again soon. A process that is ending may still accept connections for a moment. */
+  /** Redials shortly. It takes several tries, because a dying process may accept connections for a moment. */
   #probe(): void {
     this.#probesLeft--;
     this.#cancelRetry = this.#ports.timers.after(probeMs, () => {

@@ -9,20 +9,20 @@ import { type EntryPayload, RaftLink } from "./raft-link.ts";
 export interface RaftLinksPorts {
   readonly clock: Clock;
   readonly timers: Timers;
-  /** Returns an error if the address is invalid. */
+  /** Returns an error message if the address is invalid. */
   dial(to: NodeAddress, events: ConnectionEvents): PeerConnection | string;
-  /** Returns the address that a node gave when it made a link to this one. */
+  /** Returns the address that a peer gave when it opened a link to this node. */
   addressOf(id: NodeId): NodeAddress | undefined;
-  /** A message was not sent. */
+  /** A message was dropped. */
   dropped(): void;
   /** A connection to this member's address was refused. */
   gone(id: NodeId): void;
   log(text: string): void;
 }
 
-/** A member at another address than the configuration has. */
+/** A member whose actual address differs from the configured one. */
 interface MovedMember {
-  /** Its address in the configuration. After a change there, this entry is outdated. */
+  /** The configured address. If that changes, this override no longer applies. */
   readonly from: string;
   readonly to: string;
 }
@@ -35,13 +35,13 @@ const isAnswerToLeader = (type: Message["type"]): boolean =>
 export class RaftLinks {
   readonly #ports: RaftLinksPorts;
   readonly #self: LocalNode;
-  /** The members but this node, by ID, as the configuration has them. */
+  /** The other members as configured, by ID. */
   readonly #configured = new Map<NodeId, NodeAddress>();
   /** The same members at their present addresses. */
   readonly #members = new Map<NodeId, NodeAddress>();
   readonly #moved = new Map<NodeId, MovedMember>();
   readonly #links = new Map<NodeId, RaftLink>();
-  /** Links for answers to nodes that differ from their entry in the configuration: see `#linkToAsker`. */
+  /** Links for responses to nodes that don't match their entry in the configuration. See `#linkToAsker`. */
   readonly #askers = new Map<NodeId, RaftLink>();
 
   constructor(ports: RaftLinksPorts, self: LocalNode) {
@@ -53,7 +53,7 @@ export class RaftLinks {
     return this.#links.size;
   }
 
-  /** Returns the address at which a member answers, else the one that the node gave. Undefined: neither is known. */
+  /** Returns the address of the open link to a node, or else the address that the node gave, if any. */
   addressOf(id: NodeId): string | undefined {
     const link = this.#links.get(id);
     return link?.isOpen === true ? link.to.address : this.#ports.addressOf(id)?.address;
@@ -64,7 +64,7 @@ export class RaftLinks {
     for (const id of this.#members.keys()) this.#linkTo(id)?.dial();
   }
 
-  /** Replaces the members, and ends links to other nodes. Returns the members but this node, by ID. */
+  /** Replaces the members, and closes the links to former ones. Returns the other members by ID. */
   setMembers(members: readonly NodeAddress[]): ReadonlyMap<NodeId, NodeAddress> {
     this.#configured.clear();
     for (const member of members) if (member.id !== this.#self.id) this.#configured.set(member.id, member);
@@ -82,7 +82,7 @@ export class RaftLinks {
     return link?.isOpen === true ? link.to : undefined;
   }
 
-  /** Sends to a member at another address, until the configuration has a new one. */
+  /** Redirects a member's messages to another address, until its configured address changes. */
   memberMoved(id: NodeId, address: string): void {
     const member = this.#configured.get(id);
     if (member === undefined) return;
@@ -100,7 +100,7 @@ export class RaftLinks {
       const member = this.#members.get(id);
       const { address, folder } = link.to;
       const isSame = member?.address === address && member.folder === folder;
-      // A node that became a member gets a new link: the old one would end when it is idle.
+      // A node that has become a member gets a new link, because links to non-members close when idle.
       if (member === undefined ? link.isMember : !isSame || !link.isMember) this.#unlink(id);
     }
     return this.#members;
@@ -113,7 +113,7 @@ export class RaftLinks {
     else link.send(message, batch);
   }
 
-  /** A node has given its address. A link to another address of that node ends, unless it is a member's. */
+  /** A peer has announced its address. Closes any link to its previous address, unless the peer is a member. */
   heardFrom(node: NodeAddress): void {
     const link = this.#links.get(node.id);
     const isSame = link?.to.address === node.address && !isOtherFolder(link.to, node);
@@ -136,16 +136,16 @@ export class RaftLinks {
   }
 
   /**
-   * Returns a link for an answer to a member that differs from its entry in the log: the member has lost its disk, or leads
-   * and has moved. Without answers such a node could not lead. A leader may also give an address at which nobody can
-   * reach it. It then gets its answers at the address in the configuration.
+   * Returns a link for responding to a member that doesn't match its configuration entry, because it has lost its disk or is a leader that
+   * has moved. Without responses such a node could not lead. The configured address is preferred while it is reachable, because a leader
+   * may also advertise an address that nobody can reach.
    */
   #linkToAsker({ type, to }: Message): RaftLink | null {
     const member = this.#members.get(to);
     const asker = this.#ports.addressOf(to);
     if (member === undefined || asker === undefined) return null;
     const isReplaced = isOtherFolder(member, asker) && isAnswer(type);
-    // A vote goes to the member's own address only: a copy of its data folder must not win an election.
+    // Votes go only to the configured address, so that a copy of a member's data directory can't win an election.
     const hasMoved = asker.address !== member.address && isAnswerToLeader(type) && !this.#isReached(to);
     if (!isReplaced && !hasMoved) return null;
     const link = this.#askers.get(to);
@@ -159,7 +159,7 @@ export class RaftLinks {
     return made;
   }
 
-  /** Returns whether there is a connection to the member's own address. Otherwise begins to make one. */
+  /** Returns whether the link to the member's own address is open, and starts dialling if it is not. */
   #isReached(id: NodeId): boolean {
     const link = this.#linkTo(id);
     link?.dial();
@@ -176,7 +176,7 @@ export class RaftLinks {
         const member = this.#members.get(gone);
         if (member === undefined) return;
         const given = this.#ports.addressOf(gone) ?? member;
-        // A node that has given another address may be there.
+        // A node that has announced another address may still be alive there.
         if (wasThere || given.address === member.address) this.#ports.gone(gone);
       },
       log: (text: string) => this.#ports.log(text),
