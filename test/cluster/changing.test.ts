@@ -98,7 +98,7 @@ describe("read replicas", () => {
 describe("leadership", () => {
   const shared = sharedCluster(threeNodes, patient);
 
-  test("moving leadership: to whoever is fit, or to a node by name, asked of any node", async () => {
+  test("transferring leadership: to whoever is fit, or to a node by name, asked of any node", async () => {
     const { cluster } = shared;
     await write(await cluster.leader(), table, insert);
     const before = await cluster.leader();
@@ -153,7 +153,7 @@ describe("leadership", () => {
 });
 
 describe("shrinking a cluster", () => {
-  test("removing a node for good, asked of the leader or of a follower", async () => {
+  test("removing a node, asked of the leader or of a follower", async () => {
     const cluster = await startCluster([...threeNodes, "bun"], rather);
     const leader = await cluster.leader();
     await write(leader, table, insert);
@@ -230,7 +230,7 @@ describe("shrinking a cluster", () => {
     await expectMembers(leader, ["n1", "n2", "n3"]);
   });
 
-  test("taking in a node that lost its disk: it doesn't vote before it has joined anew", async () => {
+  test("replacing a lost disk: it doesn't vote before it has joined anew", async () => {
     const cluster = await startCluster(threeNodes, rather);
     const leader = await cluster.leader();
     await write(leader, table, insert);
@@ -278,7 +278,7 @@ describe("shrinking a cluster", () => {
     for (const node of nodes) expect((await node.view())?.leader).toBe("");
   });
 
-  test("letting a node leave as it stops: -raft-cluster-remove-shutdown, down to one", async () => {
+  test("leaving the cluster on shutdown: -raft-cluster-remove-shutdown, down to one", async () => {
     const cluster = await startCluster(threeNodes, [...patient, "-raft-cluster-remove-shutdown"]);
     await write(await cluster.leader(), table, insert);
     const follower = await cluster.follower();
@@ -296,7 +296,7 @@ describe("shrinking a cluster", () => {
     expect(await numberOf(last, count)).toBe(2);
   });
 
-  test("letting the leader remove nodes that are gone: -raft-reap-node-timeout", async () => {
+  test("removing unreachable nodes automatically: -raft-reap-node-timeout", async () => {
     const flags = [...patient, "-raft-reap-node-timeout", "4s", "-raft-reap-read-only-node-timeout", "4s"];
     const cluster = await startCluster(threeNodes, flags);
     const leader = await cluster.leader();
@@ -320,7 +320,7 @@ describe("shrinking a cluster", () => {
 });
 
 describe("advertised addresses", () => {
-  test("telling other addresses than those listened at: others find the node by them", async () => {
+  test("advertised addresses: others find the node by them", async () => {
     const cluster = await startCluster(["bun"], patient);
     const first = cluster.node(1);
     await write(first, table, insert);

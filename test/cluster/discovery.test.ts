@@ -67,7 +67,7 @@ async function startConsul(): Promise<string> {
 
 const hasEtcd = spawnSync("etcd", ["--version"]).status === 0;
 
-describe("nodes that find each other by themselves, through a registered leader", () => {
+describe("automatic node discovery, through a registered leader", () => {
   const registries = [
     ["etcd-kv", async () => ({ endpoints: [await startEtcd()] })],
     ["consul-kv", async () => ({ address: await startConsul(), token: "$DISCO_TOKEN" })],

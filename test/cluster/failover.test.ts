@@ -24,7 +24,7 @@ describe("when the leader goes, under load on the others", () => {
     return found;
   }
 
-  test("the leader dies: writes go on before any timeout", { tags: "gate" }, async () => {
+  test("leader failure: writes go on before any timeout", { tags: "gate" }, async () => {
     const { cluster } = shared;
     const found = await gaps("kill");
     // The best run counts, because another job on the machine may take the processor for a second.
@@ -37,7 +37,7 @@ describe("when the leader goes, under load on the others", () => {
     expect(rows).toBeLessThanOrEqual(written + failed);
   });
 
-  test("the leader stops: no write through other nodes fails, and hardly any waits", async () => {
+  test("graceful leader shutdown: no write through other nodes fails, and hardly any waits", async () => {
     const found = await gaps("stop");
     expect(found.flatMap(({ failures }) => failures)).toEqual([]);
     // Below 100 ms on an idle machine.

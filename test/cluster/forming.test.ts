@@ -21,7 +21,7 @@ const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
 
 describe("forming a cluster", () => {
-  test("three commands: one founds it, two join, any node answers", { tags: "gate" }, async () => {
+  test("joining nodes one by one: one founds it, two join, any node answers", { tags: "gate" }, async () => {
     const cluster = await startCluster();
     const { nodes } = cluster;
     await write(cluster.node(1), table);
@@ -30,7 +30,7 @@ describe("forming a cluster", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("nodes that start at once: -bootstrap-expect with the same list on each", async () => {
+  test("bootstrapping all nodes at once: -bootstrap-expect with the same list on each", async () => {
     const cluster = await idleCluster([...threeNodes, "bun"]);
     const founders = cluster.nodes.slice(0, 3);
     const flags = ["-bootstrap-expect", "3", "-join", founders.map(({ raftAddress }) => raftAddress).join(",")];

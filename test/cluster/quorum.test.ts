@@ -104,7 +104,7 @@ describe("losing nodes", () => {
 });
 
 describe("getting a quorum back with raft/peers.json", () => {
-  test("one of three is left", async () => {
+  test("recovering from one surviving node", async () => {
     const cluster = await startCluster(threeNodes, rather);
     const leader = await cluster.leader();
     await fill(leader);
@@ -135,7 +135,7 @@ describe("getting a quorum back with raft/peers.json", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("two of three are left, at new addresses", async () => {
+  test("recovering from two surviving nodes, at new addresses", async () => {
     const cluster = await startCluster(threeNodes, rather);
     const leader = await cluster.leader();
     await fill(leader);

@@ -42,7 +42,7 @@ function shownBy({ ports }: MemberProcess): Promise<string> {
 }
 
 describe.each(runtimesFor("deno"))("TLS between nodes on %s", (runtime) => {
-  test("securing the nodes' connections: both sides are verified, certificates are renewed without a pause", {
+  test("TLS between nodes: both sides are verified, certificates are renewed without a pause", {
     tags: "gate",
   }, async () => {
     const folder = mkdtempSync(join(tmpdir(), "quolite-tls-"));

@@ -10,7 +10,7 @@ test("docs/flags.md is what the table of options says", () => {
 
 test("docs/compatibility.md says of each flag that is refused what to use instead, and of no other", () => {
   const page = readFileSync(join(import.meta.dirname, "../../docs/compatibility.md"), "utf8");
-  const rows = page.slice(page.indexOf("### Flags that are refused")).match(/^\| `-.*?\|/gm) ?? [];
+  const rows = page.slice(page.indexOf("### Unsupported flags")).match(/^\| `-.*?\|/gm) ?? [];
   const listed = rows.flatMap((row) => [...row.matchAll(/`-([a-z-]+)`/g)].map(([, name]) => name));
   expect(listed.sort()).toEqual(optionNames.filter((name) => optionTable[name].missing !== undefined));
 });

@@ -26,7 +26,7 @@ async function varsOf(url: string): Promise<Readonly<Record<string, number>>> {
 }
 
 test.each(runtimesFor("deno"))(
-  "back up at intervals: a changed database, into a folder, on %s",
+  "scheduled backups: a changed database, into a folder, on %s",
   { tags: "gate" },
   async (runtime) => {
     const { file, folder } = folderPlan();
@@ -51,7 +51,7 @@ test.each(runtimesFor("deno"))(
   },
 );
 
-test("back up by hand: the file is a whole database, and another node takes it", async () => {
+test("manual backups: the file is a whole database, and another node takes it", async () => {
   const { url } = await startNode("bun");
   await post(url, "/db/execute", ["CREATE TABLE t (a)", "INSERT INTO t VALUES (7)"]);
   const backup = await (await fetch(`${url}/db/backup`)).arrayBuffer();

@@ -40,19 +40,23 @@ async function refusedStart(folder: string, flags: readonly string[]): Promise<s
   return server.said;
 }
 
-test.each(runtimesFor("node"))("begin with a backup: a new node on %s", { tags: "gate" }, async (runtime) => {
-  const folder = join(workspace(), "data");
-  const flags = restoring({ db: gzipSync(backup) });
-  const server = await startNode(runtime, folder, flags);
-  expect(await countOf(server.url)).toContain(allRows);
-  const vars = await (await fetch(`${server.url}/debug/vars`)).json();
-  expect(vars).toMatchObject({ downloader: { num_downloads_ok: 1 }, store: { num_auto_restores: 1 } });
-  await post(server.url, "/db/execute", ["DELETE FROM t WHERE a > 7"]);
-  await server.end("SIGKILL");
-  const again = await startNode(runtime, folder, flags);
-  expect(await countOf(again.url)).toContain('"values":[[7]]');
-  expect(again.said).toContain("this node has data already: skipped");
-});
+test.each(runtimesFor("node"))(
+  "restoring a backup into a new cluster: a new node on %s",
+  { tags: "gate" },
+  async (runtime) => {
+    const folder = join(workspace(), "data");
+    const flags = restoring({ db: gzipSync(backup) });
+    const server = await startNode(runtime, folder, flags);
+    expect(await countOf(server.url)).toContain(allRows);
+    const vars = await (await fetch(`${server.url}/debug/vars`)).json();
+    expect(vars).toMatchObject({ downloader: { num_downloads_ok: 1 }, store: { num_auto_restores: 1 } });
+    await post(server.url, "/db/execute", ["DELETE FROM t WHERE a > 7"]);
+    await server.end("SIGKILL");
+    const again = await startNode(runtime, folder, flags);
+    expect(await countOf(again.url)).toContain('"values":[[7]]');
+    expect(again.said).toContain("this node has data already: skipped");
+  },
+);
 
 test("the newest timestamped backup is taken if there is no other, or with timestamp", async () => {
   const older = fileOf("CREATE TABLE old (a)");
@@ -140,7 +144,7 @@ test("no client writes before the backup is there", async () => {
   expect(await countOf(server.url)).toContain(allRows);
 });
 
-test("after the loss of all nodes: the only one dies under load, and a new one has its last backup", async () => {
+test("disaster recovery: the only one dies under load, and a new one has its last backup", async () => {
   const home = workspace();
   const [dir, data, plan] = [join(home, "backups"), join(home, "data"), join(home, "backup.json")];
   writeFileSync(plan, JSON.stringify({ type: "file", interval: "500ms", sub: { dir, name: "db" } }));
@@ -172,7 +176,7 @@ test("after the loss of all nodes: the only one dies under load, and a new one h
   expect(await post(restored.url, "/db/query", ["SELECT max(a) + 1 = count(*) FROM t"])).toContain('"values":[[1]]');
 });
 
-test("after the loss of all nodes: they start with the old flags, -join too, and -auto-restore", async () => {
+test("disaster recovery: they start with the old flags, -join too, and -auto-restore", async () => {
   const home = workspace();
   const plan = join(home, "backup.json");
   const text = JSON.stringify({ type: "file", interval: "200ms", sub: { dir: home, name: "db" } });

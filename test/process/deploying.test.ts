@@ -11,7 +11,7 @@ import { commandsOf, PageShell } from "./page-shell.ts";
 const root = join(import.meta.dirname, "../..");
 const read = (path: string): string => readFileSync(join(root, path), "utf8");
 
-test("one file", { tags: "gate" }, async () => {
+test("single executable", { tags: "gate" }, async () => {
   const { blocks, port } = await commandsOf("docs/deploying.md");
   const [compile, start = ""] = blocks[0]?.trim().split("\n") ?? [];
   expect(compile).toBe("npm run compile");
@@ -20,7 +20,7 @@ test("one file", { tags: "gate" }, async () => {
   await expect.poll(() => fetch(`http://127.0.0.1:${port(4001)}/readyz`).then(({ status }) => status)).toBe(200);
 });
 
-test("as a service", async () => {
+test("systemd service", async () => {
   const [, line = ""] = /^ExecStart=(.*)$/m.exec(read("deploy/quolite.service")) ?? [];
   const folder = join(workspace(), "data");
   const raft = await freePort();
@@ -58,7 +58,7 @@ describe.runIf(canUnshare)("without a container engine", () => {
     return stdout + stderr;
   }
 
-  test("a container", () => {
+  test("container image", () => {
     expect(run("single")).toBe("a single container has started and stopped\n");
   });
 

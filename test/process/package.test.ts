@@ -23,7 +23,7 @@ function say(home: string, command: string, args: readonly string[], input = "")
   return said.stdout + said.stderr;
 }
 
-test("with npm: the commands are a node and a shell, no other package comes along, and the end of npx ends the node", {
+test("npm package: the commands are a node and a shell, no other package comes along, and the end of npx ends the node", {
   tags: "gate",
 }, async () => {
   const home = installedOnce(packageFolder);
@@ -47,7 +47,7 @@ test("with npm: the commands are a node and a shell, no other package comes alon
 });
 
 // npm runs `prepare` in a clone, and packs the clone.
-test("with npm, from a git repository: the same commands", () => {
+test("npm package, from a git repository: the same commands", () => {
   const clone = workspace();
   mkdirSync(join(clone, "dist"));
   cpSync(packageFolder, join(clone, "dist/npm"), { recursive: true });

@@ -28,7 +28,7 @@ function asBackup(database: Buffer): Buffer {
 const statusOf = async (url: string) => (await fetch(`${url}/status?key=replication`)).json();
 
 test.each(runtimesFor("bun"))(
-  "ship every commit: every change is in the folder soon, on %s",
+  "continuous backups: every change is in the folder soon, on %s",
   { tags: "gate" },
   async (runtime) => {
     const folder = join(workspace(), "replica");

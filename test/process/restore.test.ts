@@ -19,7 +19,7 @@ const [newest = "", newestState] = states.at(-1) ?? [];
 const sha256 = (path: string): string => createHash("sha256").update(readFileSync(path)).digest("hex");
 
 test.each(runtimesFor("node"))(
-  "restore a replica into a file: the same as litestream restore writes, on %s",
+  "restoring a replica into a file: the same as litestream restore writes, on %s",
   { tags: "gate" },
   (runtime) => {
     const output = join(workspace(), "out.db");
@@ -78,7 +78,7 @@ test("quolite restore leaves no file behind if the replica is damaged or missing
   expect(readdirSync(home)).toEqual(["replica"]);
 });
 
-test("begin with a replica: a new node has the state, and keeps its data later", async () => {
+test("restoring a replica into a new cluster: a new node has the state, and keeps its data later", async () => {
   const folder = join(workspace(), "data");
   const [, second] = states;
   const flags = ["-restore-from", url, "-restore-at", second?.[0] ?? ""];
