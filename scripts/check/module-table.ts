@@ -13,6 +13,7 @@ export interface Module {
 /** Allowed imports of each module. Add a new module here first, with as few imports as possible. */
 export const table: Readonly<Record<string, Module>> = {
   base: { modules: [], packages: ["xxhash-wasm"] },
+  "base/schema": { modules: ["base"], packages: ["zod"] },
   "base/streams": { modules: ["base"] },
   ports: { modules: ["base"] },
   config: { modules: ["base", "ports"] },
@@ -28,7 +29,11 @@ export const table: Readonly<Record<string, Module>> = {
       "@opentelemetry/sdk-metrics",
     ],
   },
-  auth: { modules: ["base", "config"], types: ["ports"], packages: ["@noble/hashes", "bcryptjs"] },
+  auth: {
+    modules: ["base", "base/schema", "config"],
+    types: ["ports"],
+    packages: ["@noble/hashes", "bcryptjs", "jose", "zod"],
+  },
   "sql/wasm": { modules: ["base"] },
   "sql/sqlite": { modules: ["base", "sql/wasm", "sql/words"], types: ["ports"] },
   loader: {
@@ -236,7 +241,11 @@ export const table: Readonly<Record<string, Module>> = {
     ],
     types: ["config", "metrics", "sql/extensions", "storage/pages", "storage/files", "peers/transport"],
   },
-  "cluster/discovery": { modules: ["base", "ports", "config", "auth"], types: ["consensus/node", "service"] },
+  "cluster/discovery": {
+    modules: ["base", "base/schema", "ports", "config", "auth"],
+    types: ["consensus/node", "service"],
+    packages: ["zod"],
+  },
   "cluster/membership": {
     modules: [
       "base",
@@ -269,10 +278,10 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["service", "backup/objects", "backup/scheduled"],
   },
   "backup/scheduled": {
-    modules: ["base", "base/streams", "ports", "backup/objects"],
+    modules: ["base", "base/schema", "base/streams", "ports", "backup/objects"],
     types: ["metrics", "service"],
   },
-  cdc: { modules: ["base", "ports", "sql/results", "storage/rows"], types: ["service"] },
+  cdc: { modules: ["base", "base/schema", "ports", "sql/results", "storage/rows"], types: ["service"] },
   "api/http": {
     modules: ["base", "base/streams", "ports", "metrics", "sql/results"],
     types: ["auth", "service"],

@@ -4,7 +4,7 @@ import { protobufToJson } from "../../src/core/api/hrana/protobuf-decoder.ts";
 import { jsonToProtobuf } from "../../src/core/api/hrana/protobuf-encoder.ts";
 import { pipelineRequest } from "../../src/core/api/hrana/protobuf-schema.ts";
 import { Targets } from "../../src/core/api/http/target.ts";
-import { parseCredentials } from "../../src/core/auth/mod.ts";
+import { parseCredentials } from "../../src/core/auth/credentials-file.ts";
 import { createHasher, joinBytes, logIndex, segmentId, term } from "../../src/core/base/mod.ts";
 import { parseCommandLine } from "../../src/core/config/mod.ts";
 import { optionNames } from "../../src/core/config/option-table.ts";

@@ -1,4 +1,6 @@
-import { databaseNameFault, done, failed, type Outcome, parseJson } from "../base/mod.ts";
+import * as z from "zod/mini";
+import { databaseNameFault, done, failed, isJsonObject, type Outcome, parseJson } from "../base/mod.ts";
+import { expected, parseObject, string } from "../base/schema/mod.ts";
 import { isPermission, type Permissions, permissionsOf } from "./permission.ts";
 
 /** One entry of the credentials file. */
@@ -17,7 +19,12 @@ export interface CredentialsFile {
   readonly warnings: readonly string[];
 }
 
-const keys = ["username", "password", "perms", "db"];
+const userFields = {
+  username: string,
+  password: string,
+  perms: z._default(z.array(z.string(expected("list of strings")), expected("list of strings")), []),
+  db: z.optional(z.string(expected("string"))),
+};
 
 /** Each step doubles the time of a check. It is 0.1 s with a cost of 10, and some seconds with this cost. */
 const bcryptCostMax = 15;
@@ -56,20 +63,13 @@ function firstValue(text: string): string {
 }
 
 function parseUser(entry: unknown): Outcome<User> {
-  if (typeof entry !== "object" || entry === null || Array.isArray(entry)) return failed("is no object");
-  const members = new Map(Object.entries(entry).map(([name, value]) => [name.toLowerCase(), value ?? undefined]));
-  const name: unknown = members.get("username") ?? "";
-  const password: unknown = members.get("password") ?? "";
-  const permissions: unknown = members.get("perms") ?? [];
-  if (typeof name !== "string") return failed('"username" is no string');
-  if (typeof password !== "string") return failed('"password" is no string');
-  if (!isTextList(permissions)) return failed('"perms" is no list of strings');
+  const parsed = isJsonObject(entry) ? parseObject(userFields, entry) : failed("is no object");
+  if (!parsed.ok) return parsed;
+  const { username: name, password, perms: permissions, db: database } = parsed.value;
   const secret = parseSecret(password);
   if (!secret.ok) return secret;
   const user = { name, secret: secret.value, permissions: permissionsOf(permissions) };
-  const database: unknown = members.get("db");
   if (database === undefined) return done(user);
-  if (typeof database !== "string") return failed('"db" is no string');
   if (name === "*") return failed('"*" stands for all users, so it can\'t have a "db"');
   const fault = databaseNameFault(database);
   return fault === null ? done({ ...user, database }) : failed(`"db": ${fault}`);
@@ -77,16 +77,13 @@ function parseUser(entry: unknown): Outcome<User> {
 
 /** Returns what has no effect in a user's entry. */
 function oddities(entry: object, { permissions }: User): readonly string[] {
-  const unknownKeys = Object.keys(entry).filter((key) => !keys.includes(key.toLowerCase()));
+  const unknownKeys = Object.keys(entry).filter((key) => !Object.hasOwn(userFields, key.toLowerCase()));
   const unknown = [...permissions].filter((name) => !isPermission(name));
   return [
     ...unknownKeys.map((key) => `unknown key ${JSON.stringify(key)} has no effect`),
     ...unknown.map((name) => `unknown permission ${JSON.stringify(name)} has no effect`),
   ];
 }
-
-const isTextList = (value: unknown): value is readonly string[] =>
-  Array.isArray(value) && value.every((one) => typeof one === "string");
 
 function parseSecret(text: string): Outcome<User["secret"]> {
   const cost = text.match(/^\$2[a-z]?\$(\d\d)\$/)?.[1];

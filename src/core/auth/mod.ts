@@ -10,7 +10,7 @@ export {
   type FindUser,
   type RequestOrigin,
 } from "./credential-store.ts";
-export { type CredentialsFile, parseCredentials, type User } from "./credentials-file.ts";
+export type { User } from "./credentials-file.ts";
 export { openCredentials } from "./node-credentials.ts";
 export { PasswordChecks } from "./password-checks.ts";
 export { type CheckPassword, type PasswordChecked, startPasswordWorker } from "./password-worker.ts";

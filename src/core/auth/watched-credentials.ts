@@ -20,7 +20,7 @@ export interface NodeCredentials {
   onChange(changed: () => void): void;
 }
 
-export type CredentialPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "workers" | "verifyEd25519"> & {
+export type CredentialPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "workers"> & {
   readonly files: ReadFiles;
 };
 
@@ -80,7 +80,7 @@ export function watchCredentials(
 }
 
 function readSources(
-  { files, clock, verifyEd25519 }: CredentialPorts,
+  { files, clock }: CredentialPorts,
   { authFile, authTokenKeyFile, authAudience }: WatchedConfig,
 ): Outcome<Sources> {
   const text = readNamedFile(files, authFile);
@@ -92,6 +92,6 @@ function readSources(
   if (authTokenKeyFile === null) return done({ users, tokens: null, warnings });
   const read = readTokenKeys(files, authTokenKeyFile);
   if (!read.ok) return read;
-  const tokens = new WebTokens(read.value.keys, authAudience, verifyEd25519, clock);
+  const tokens = new WebTokens(read.value.keys, authAudience, clock);
   return done({ users, tokens, warnings: [...warnings, ...read.value.warnings] });
 }

@@ -1,7 +1,8 @@
+import type { JWK } from "jose";
 import { done, failed, isJsonObject, type JsonObject, type Outcome, parseJson } from "../base/mod.ts";
 import { type ReadFiles, readNamedFile } from "../config/mod.ts";
-import type { Clock, VerifyEd25519 } from "../ports/mod.ts";
-import { bytesOf, byteText, textOfBytes } from "./basic-header.ts";
+import type { Clock } from "../ports/mod.ts";
+import { byteText, textOfBytes } from "./basic-header.ts";
 import { type Claims, readClaims, restrictsDatabases } from "./token-claims.ts";
 
 /**
@@ -20,9 +21,9 @@ const keyHead = "\x30\x2a\x30\x05\x06\x03\x2b\x65\x70\x03\x21\x00";
 const keyBytes = keyHead.length + 32;
 const pemKey = /-----BEGIN PUBLIC KEY-----([\sa-z0-9+/=]+)-----END PUBLIC KEY-----/gi;
 
+/** The contents of the `-auth-jwt-key` file. */
 export interface TokenKeys {
-  /** In DER. */
-  readonly keys: readonly Uint8Array<ArrayBuffer>[];
+  readonly keys: readonly JWK[];
   readonly warnings: readonly string[];
 }
 
@@ -33,11 +34,16 @@ export function readTokenKeys(files: ReadFiles, path: string): Outcome<TokenKeys
   const found = text.value.includes("-----BEGIN")
     ? [...text.value.matchAll(pemKey)].map(([, base64 = ""]) => decodeBase64(base64) ?? "")
     : [keyHead + (decodeBase64Url(text.value) ?? "")];
-  const keys = found.filter((key) => key.length === keyBytes && key.startsWith(keyHead)).map(bytesOf);
+  const keys = found.filter((key) => key.length === keyBytes && key.startsWith(keyHead)).map(toJwk);
   if (keys.length === 0)
     return failed(`${path} has no public key of Ed25519 in PEM: make one with openssl pkey -pubout`);
   const warning = `${path}: only ${keys.length} of ${found.length} public keys are Ed25519 keys, and the others are ignored`;
   return done({ keys, warnings: keys.length < found.length ? [warning] : [] });
+}
+
+function toJwk(der: string): JWK {
+  const x = btoa(der.slice(keyHead.length)).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+  return { kty: "OKP", crv: "Ed25519", x };
 }
 
 /** Returns the token in an `Authorization` header. Null: there is none. */
@@ -46,7 +52,7 @@ export const webTokenOf = (header: string | null): string | null =>
 
 /** Returns whether a token, valid or not, names its databases, or is made for one of these users (`byteText`). */
 export function claimsBinding(token: string, bound: ReadonlySet<string>): boolean {
-  const claims = decodeObject(token.split(".")[1] ?? "") ?? {};
+  const claims = payloadOf(token) ?? {};
   return restrictsDatabases(claims) || (typeof claims["sub"] === "string" && bound.has(byteText(claims["sub"])));
 }
 
@@ -54,14 +60,12 @@ export function claimsBinding(token: string, bound: ReadonlySet<string>): boolea
 export class WebTokens {
   readonly #keys: TokenKeys["keys"];
   readonly #audience: string | null;
-  readonly #verify: VerifyEd25519;
   readonly #clock: Clock;
   readonly #valid = new Map<string, Claims>();
 
-  constructor(keys: TokenKeys["keys"], audience: string | null, verify: VerifyEd25519, clock: Clock) {
+  constructor(keys: TokenKeys["keys"], audience: string | null, clock: Clock) {
     this.#keys = keys;
     this.#audience = audience;
-    this.#verify = verify;
     this.#clock = clock;
   }
 
@@ -72,15 +76,8 @@ export class WebTokens {
   }
 
   async #checkNew(token: string): Promise<Claims | TokenFault> {
-    const end = token.lastIndexOf(".");
-    const [head = "", body = ""] = token.split(".");
-    const header = decodeObject(head);
-    const payload = decodeObject(body);
-    const signature = decodeBase64Url(token.slice(end + 1));
-    // `crit` names extensions without which the token must not be read.
-    if (header?.["alg"] !== "EdDSA" || header["crit"] !== undefined || payload === null || signature === null)
-      return "invalid";
-    if (!(await this.#isSigned(bytesOf(byteText(token.slice(0, end))), bytesOf(signature)))) return "invalid";
+    const payload = payloadOf(token);
+    if (payload === null || !(await this.#isSigned(token))) return "invalid";
     const claims = readClaims(payload, this.#audience);
     if (typeof claims === "string") return claims;
     const [oldest] = this.#valid.keys();
@@ -89,8 +86,14 @@ export class WebTokens {
     return this.#atThisTime(claims);
   }
 
-  async #isSigned(content: Uint8Array<ArrayBuffer>, signature: Uint8Array<ArrayBuffer>): Promise<boolean> {
-    for (const key of this.#keys) if (await this.#verify(key, signature, content)) return true;
+  /** Only the signature is left to jose, because `jwtVerify` would reject the `exp: null` that libSQL writes. */
+  async #isSigned(token: string): Promise<boolean> {
+    const { compactVerify } = await import("jose/jws/compact/verify");
+    for (const key of this.#keys) {
+      const verified = await compactVerify(token, key, { algorithms: ["EdDSA"] }).catch(() => null);
+      // `crit` lists extensions that the verifier must understand, and quolite supports none.
+      if (verified !== null) return verified.protectedHeader.crit === undefined;
+    }
     return false;
   }
 
@@ -101,8 +104,8 @@ export class WebTokens {
   }
 }
 
-function decodeObject(base64: string): JsonObject | null {
-  const bytes = decodeBase64Url(base64);
+function payloadOf(token: string): JsonObject | null {
+  const bytes = decodeBase64Url(token.split(".")[1] ?? "");
   const json = parseJson(bytes === null ? "" : textOfBytes(bytes));
   return json.ok && isJsonObject(json.value) ? json.value : null;
 }

@@ -38,7 +38,6 @@ export { friendlySize } from "./friendly-size.ts";
 export { freeBytes, garbage } from "./garbage.ts";
 export { formatGoDuration, goDuration, goTime, parseGoDuration } from "./go-time.ts";
 export { IdMap } from "./id-map.ts";
-export { MemberReader, type Members, membersOf, parseMembers } from "./json-members.ts";
 export { nearest } from "./nearest.ts";
 export { isJsonObject, type JsonObject, parseJson } from "./parse-json.ts";
 export { Prng } from "./prng.ts";

@@ -1,13 +1,5 @@
-import {
-  done,
-  failed,
-  MemberReader,
-  type Members,
-  membersOf,
-  messageOf,
-  type Outcome,
-  parseMembers,
-} from "../base/mod.ts";
+import { done, failed, isJsonObject, type JsonObject, messageOf, type Outcome } from "../base/mod.ts";
+import { anyValue, durationMs, flag, integer, parseConfig, parseObject, string } from "../base/schema/mod.ts";
 import type { ClientTls } from "../ports/mod.ts";
 
 /** The settings of `-cdc-config`, with the names and defaults of rqlite's file (docs/changes.md). */
@@ -58,14 +50,29 @@ export interface PlanSources {
   ignored(member: string): void;
 }
 
-const defaults = {
-  batchCommits: 10,
-  batchDelayMs: 200,
-  savePositionMs: 1_000,
-  timeoutMs: 5_000,
-  pauseMsMin: 1_000,
-  pauseMsMax: 30_000,
-} as const;
+const planFields = {
+  endpoint: string,
+  tls: anyValue,
+  service_id: string,
+  row_ids_only: flag,
+  table_filter: string,
+  max_batch_size: integer,
+  max_batch_delay: durationMs,
+  high_watermark_interval: durationMs,
+  transmit_timeout: durationMs,
+  transmit_max_retries: integer,
+  transmit_retry_policy: anyValue,
+  transmit_min_backoff: durationMs,
+  transmit_max_backoff: durationMs,
+};
+const tlsFields = {
+  cert_file: string,
+  key_file: string,
+  ca_cert_file: string,
+  insecure_skip_verify: flag,
+  server_name: string,
+};
+
 const retryPolicies: ReadonlyMap<unknown, boolean> = new Map<unknown, boolean>([
   ["linear", false],
   ["linearretrypolicy", false],
@@ -76,41 +83,43 @@ const retryPolicies: ReadonlyMap<unknown, boolean> = new Map<unknown, boolean>([
 /** Parses the flag's value: `stdout`, a URL, a JSON object, or the name of a file with one. */
 export function parseWebhookPlan(value: string, sources: PlanSources): Outcome<WebhookPlan> {
   const isEndpoint = value === "stdout" || /^https?:\/\//.test(value);
-  if (isEndpoint) return planOf(new Map([["endpoint", value]]), sources);
+  if (isEndpoint) return planOf({ endpoint: value }, sources);
   const text = value.trimStart().startsWith("{") ? done(value) : sources.read(value);
   if (!text.ok) return text;
-  const members = parseMembers(text.value, null);
-  return members.ok ? planOf(members.value, sources) : members;
+  const file = parseConfig(text.value);
+  return file.ok ? planOf(file.value, sources) : file;
 }
 
-function planOf(members: Members, sources: PlanSources): Outcome<WebhookPlan> {
-  const reader = new MemberReader(members);
-  const positive = (value: number, initial: number): number => (value > 0 ? value : initial);
-  const durationMs = (name: string, initialMs: number): number => positive(reader.durationMs(name, 0), initialMs);
-  const tables = tablesOf(reader.text("table_filter"));
+/** Zero and negative values select the default. */
+const positiveOr = (value: number | undefined, fallback: number): number =>
+  value !== undefined && value > 0 ? value : fallback;
+
+function planOf(file: JsonObject, sources: PlanSources): Outcome<WebhookPlan> {
+  const parsed = parseObject(planFields, file, sources.ignored);
+  if (!parsed.ok) return parsed;
+  const fields = parsed.value;
+  const tables = tablesOf(fields.table_filter);
   if (!tables.ok) return tables;
-  const isExponential = isExponentialPolicy(reader.value("transmit_retry_policy"));
+  const isExponential = isExponentialPolicy(fields.transmit_retry_policy);
   if (!isExponential.ok) return isExponential;
-  const endpoint = endpointOf(reader.text("endpoint"), reader.value("tls"), sources);
+  const endpoint = endpointOf(fields.endpoint, fields.tls, sources);
   if (!endpoint.ok) return endpoint;
-  const plan: WebhookPlan = {
+  return done({
     endpoint: endpoint.value,
-    serviceId: reader.text("service_id"),
-    rowIdsOnly: reader.flag("row_ids_only"),
+    serviceId: fields.service_id,
+    rowIdsOnly: fields.row_ids_only,
     tables: tables.value,
-    batchCommitsMax: positive(reader.integer("max_batch_size"), defaults.batchCommits),
-    batchDelayMs: durationMs("max_batch_delay", defaults.batchDelayMs),
-    savePositionMs: durationMs("high_watermark_interval", defaults.savePositionMs),
+    batchCommitsMax: positiveOr(fields.max_batch_size, 10),
+    batchDelayMs: positiveOr(fields.max_batch_delay, 200),
+    savePositionMs: positiveOr(fields.high_watermark_interval, 1_000),
     retries: {
-      timeoutMs: durationMs("transmit_timeout", defaults.timeoutMs),
-      attemptsMax: positive(reader.integer("transmit_max_retries"), Number.POSITIVE_INFINITY),
+      timeoutMs: positiveOr(fields.transmit_timeout, 5_000),
+      attemptsMax: positiveOr(fields.transmit_max_retries, Number.POSITIVE_INFINITY),
       isExponential: isExponential.value,
-      pauseMsMin: durationMs("transmit_min_backoff", defaults.pauseMsMin),
-      pauseMsMax: durationMs("transmit_max_backoff", defaults.pauseMsMax),
+      pauseMsMin: positiveOr(fields.transmit_min_backoff, 1_000),
+      pauseMsMax: positiveOr(fields.transmit_max_backoff, 30_000),
     },
-  };
-  for (const name of reader.unknownNames) sources.ignored(name);
-  return reader.fault === null ? done(plan) : failed(reader.fault);
+  });
 }
 
 /** Go's syntax differs little. It begins with its flags. */
@@ -163,25 +172,18 @@ const schemeOf = (text: string): string => /^([a-z][a-z0-9+.-]*):/i.exec(text)?.
 
 function tlsOf(value: unknown, sources: PlanSources): Outcome<ClientTls | null> {
   if (value === undefined) return done(null);
-  const members = membersOf(value);
-  if (members === null) return failed(`"tls" is no object`);
-  const reader = new MemberReader(members);
-  let fault: string | null = null;
-  const pem = (name: string): string | null => {
-    const path = reader.text(name);
-    const text = path === "" ? null : sources.read(path);
-    if (text?.ok === false) fault ??= `tls: ${text.error}`;
-    return text?.ok === true ? text.value : null;
-  };
-  const tls = {
-    cert: pem("cert_file"),
-    key: pem("key_file"),
-    authorities: pem("ca_cert_file"),
-    trustsAnyServer: reader.flag("insecure_skip_verify"),
-    serverName: reader.text("server_name") || null,
-  };
-  for (const name of reader.unknownNames) sources.ignored(`tls.${name}`);
-  if ((tls.cert === null) !== (tls.key === null)) fault ??= `tls: "cert_file" and "key_file" need each other`;
-  fault ??= reader.fault === null ? null : `tls: ${reader.fault}`;
-  return fault === null ? done(tls) : failed(fault);
+  if (!isJsonObject(value)) return failed(`"tls" is no object`);
+  const parsed = parseObject(tlsFields, value, (key) => sources.ignored(`tls.${key}`));
+  if (!parsed.ok) return failed(`tls: ${parsed.error}`);
+  const fields = parsed.value;
+  const pems: (string | null)[] = [];
+  for (const path of [fields.cert_file, fields.key_file, fields.ca_cert_file]) {
+    const pem = path === "" ? done(null) : sources.read(path);
+    if (!pem.ok) return failed(`tls: ${pem.error}`);
+    pems.push(pem.value);
+  }
+  const [cert = null, key = null, authorities = null] = pems;
+  if ((cert === null) !== (key === null)) return failed(`tls: "cert_file" and "key_file" need each other`);
+  const serverName = fields.server_name || null;
+  return done({ cert, key, authorities, trustsAnyServer: fields.insecure_skip_verify, serverName });
 }

@@ -61,7 +61,7 @@ export class ChangesWebhook {
   /** Reads the configuration. The node must not run after an error. */
   async load({ webhook }: Config): Promise<Outcome<null>> {
     if (webhook === null) return done(null);
-    const { parseWebhookPlan } = await import("../cdc/mod.ts");
+    const { parseWebhookPlan } = await (await import("../cdc/mod.ts")).loadWebhookPlan();
     const { files } = this.#ports;
     const plan = parseWebhookPlan(webhook, {
       read: (path) => readNamedFile(files, path),

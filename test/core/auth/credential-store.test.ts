@@ -1,11 +1,11 @@
 import bcrypt from "bcryptjs";
 import { describe, expect, test } from "vitest";
+import { parseCredentials } from "../../../src/core/auth/credentials-file.ts";
 import {
   CredentialStore,
   type Decision,
   PasswordChecks,
   type Permission,
-  parseCredentials,
   startPasswordWorker,
 } from "../../../src/core/auth/mod.ts";
 import type { Workers } from "../../../src/core/ports/mod.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { parseCredentials, type User } from "../../../src/core/auth/mod.ts";
+import { parseCredentials, type User } from "../../../src/core/auth/credentials-file.ts";
 
 const hash = `$2b$10$${"a".repeat(53)}`;
 

@@ -2,7 +2,6 @@ import { createPublicKey, generateKeyPairSync } from "node:crypto";
 import { expect, test } from "vitest";
 import { type NodeCredentials, openCredentials, type Permission } from "../../../src/core/auth/mod.ts";
 import type { Outcome } from "../../../src/core/base/mod.ts";
-import { createVerifyEd25519 } from "../../../src/runtime/shared/mod.ts";
 import { Loopback } from "../peers/transport/loopback.ts";
 import { FewFiles } from "./few-files.ts";
 import { TokenIssuer } from "./token-issuer.ts";
@@ -30,7 +29,6 @@ function open(
     timers: world.timers,
     entropy: { fill: () => undefined },
     workers: { start: () => ({ post: () => undefined, terminate: () => undefined }) },
-    verifyEd25519: createVerifyEd25519(() => crypto.subtle),
   };
   const config = { authFile, authTokenKeyFile: key === null ? null : "key", authAudience, joinAs: null };
   return openCredentials(ports, config, { log: (_, line) => void logged.push(line) }, () => usesDatabases);
@@ -74,6 +72,8 @@ test.each([
   ["no signature", issuer.header({ sub: "ada" }).replace(/[\w-]+$/, "")],
   ["no signature at all", issuer.header({ sub: "ada" }, { alg: "none" })],
   ["an unknown extension", issuer.header({ sub: "ada" }, { alg: "EdDSA", crit: ["x"] })],
+  ["an extension that only jose knows", issuer.header({ sub: "ada" }, { alg: "EdDSA", crit: ["b64"], b64: true })],
+  ["another name of the algorithm", issuer.header({ sub: "ada" }, { alg: "Ed25519" })],
   ["an empty name", issuer.header({ sub: "" })],
   ["an unknown kind of access", issuer.header({ a: "admin" })],
   ["a time that is none", issuer.header({ exp: "never" })],

@@ -72,6 +72,7 @@ bcrypt-pbkdf                                BSD-3-Clause  Copyright 1997 Niels P
 bcryptjs                                    BSD-3-Clause  Copyright (c) 2012 Nevins Bartolomeo
 fflate                                      MIT           Copyright (c) 2023 Arjun Barrett
 hono                                        MIT           Copyright (c) 2021 - present, Yusuke Wada and Hono contributors
+jose                                        MIT           Copyright (c) 2018 Filip Skokan
 lodash.camelcase                            MIT           Copyright jQuery Foundation and other contributors
 long                                        Apache-2.0
 msgpackr                                    MIT           Copyright (c) 2020 Kris Zyp
@@ -86,4 +87,5 @@ tweetnacl                                   Unlicense
 w3c-keyname                                 MIT           Copyright (C) 2016 by Marijn Haverbeke
 ws                                          MIT           Copyright (c) 2011 Einar Otto Stangvik
 xxhash-wasm                                 MIT           Copyright © 2017 Michael Jungo
+zod                                         MIT           Copyright (c) 2025 Colin McDonnell
 `;

@@ -1,4 +1,5 @@
-import { done, failed, MemberReader, type Members, membersOf, type Outcome } from "../../base/mod.ts";
+import { done, failed, isJsonObject, type Outcome } from "../../base/mod.ts";
+import { flag, type Parsed, parseObject, type Shape, string } from "../../base/schema/mod.ts";
 import {
   FileStore,
   type ObjectStore,
@@ -25,47 +26,43 @@ export interface BackupPlace {
   readonly id: IdPlace;
 }
 
-/** Parses the members `type` and `sub`, and opens the store. Sends nothing. */
-export function openPlace(members: Members, sources: StoreSources): Outcome<BackupPlace> {
-  const type = members.get("type");
-  const open = typeof type === "string" ? openers.get(type) : undefined;
-  if (open === undefined) return failed("unsupported storage type");
-  const sub = membersOf(members.get("sub"));
-  if (sub === null) return failed(`"sub" is missing or no object`);
-  const reader = new MemberReader(sub);
-  const place = open(reader, sources);
-  return reader.fault === null ? place : failed(`sub: ${reader.fault}`);
+const s3Fields = {
+  path: string,
+  access_key_id: string,
+  secret_access_key: string,
+  bucket: string,
+  endpoint: string,
+  region: string,
+  force_path_style: flag,
+};
+const gcsFields = { name: string, bucket: string, endpoint: string, credentials_path: string };
+const fileFields = { dir: string, name: string };
+
+/** Opens the store that the fields `type` and `sub` describe, without sending a request. */
+export function openPlace(type: unknown, sub: unknown, sources: StoreSources): Outcome<BackupPlace> {
+  function open<Fields extends Shape>(fields: Fields, opener: Opener<Fields>): Outcome<BackupPlace> {
+    if (!isJsonObject(sub)) return failed(`"sub" is missing or no object`);
+    const parsed = parseObject(fields, sub);
+    return parsed.ok ? opener(parsed.value, sources) : failed(`sub: ${parsed.error}`);
+  }
+  if (type === "s3") return open(s3Fields, openS3Object);
+  if (type === "gcs") return open(gcsFields, openGcsObject);
+  return type === "file" ? open(fileFields, openFolder) : failed("unsupported storage type");
 }
 
-type Opener = (sub: MemberReader, sources: StoreSources) => Outcome<BackupPlace>;
+type Opener<Fields extends Shape> = (sub: Parsed<Fields>, sources: StoreSources) => Outcome<BackupPlace>;
 
-const openers: ReadonlyMap<string, Opener> = new Map<string, Opener>([
-  ["s3", openS3Object],
-  ["gcs", openGcsObject],
-  ["file", openFolder],
-]);
-
-function openS3Object(sub: MemberReader, sources: StoreSources): Outcome<BackupPlace> {
-  const key = sub.text("path");
-  const [accessKeyId, secretAccessKey] = [sub.text("access_key_id"), sub.text("secret_access_key")];
-  const settings = {
-    bucket: sub.text("bucket"),
-    endpoint: sub.text("endpoint"),
-    region: sub.text("region"),
-    forcePathStyle: sub.flag("force_path_style"),
-    keys: accessKeyId === "" || secretAccessKey === "" ? null : { accessKeyId, secretAccessKey, sessionToken: null },
-  };
-  return placeIn(openS3(settings, sources), "path", key, "x-rqlite-auto-backup-id");
+function openS3Object(sub: Parsed<typeof s3Fields>, sources: StoreSources): Outcome<BackupPlace> {
+  const { bucket, endpoint, region, access_key_id: accessKeyId, secret_access_key: secretAccessKey } = sub;
+  const keys =
+    accessKeyId === "" || secretAccessKey === "" ? null : { accessKeyId, secretAccessKey, sessionToken: null };
+  const opened = openS3({ bucket, endpoint, region, forcePathStyle: sub.force_path_style, keys }, sources);
+  return placeIn(opened, "path", sub.path, "x-rqlite-auto-backup-id");
 }
 
-function openGcsObject(sub: MemberReader, sources: StoreSources): Outcome<BackupPlace> {
-  const key = sub.text("name");
-  const settings = {
-    bucket: sub.text("bucket"),
-    endpoint: sub.text("endpoint"),
-    keyFile: sub.text("credentials_path"),
-  };
-  return placeIn(openGcs(settings, sources), "name", key, "rqlite-auto-backup-id");
+function openGcsObject(sub: Parsed<typeof gcsFields>, sources: StoreSources): Outcome<BackupPlace> {
+  const opened = openGcs({ bucket: sub.bucket, endpoint: sub.endpoint, keyFile: sub.credentials_path }, sources);
+  return placeIn(opened, "name", sub.name, "rqlite-auto-backup-id");
 }
 
 /** `member`: name of the key's setting. `idName`: name of the backup's ID in the metadata. */
@@ -77,8 +74,8 @@ function placeIn(opened: Outcome<OpenedBucket>, member: string, key: string, idN
   return done({ store, key, name: `${name}/${key}`, id: { type: "metadata", name: idName } });
 }
 
-function openFolder(sub: MemberReader, { ports, folders }: StoreSources): Outcome<BackupPlace> {
-  const [folder, key] = [sub.text("dir"), sub.text("name")];
+function openFolder(sub: Parsed<typeof fileFields>, { ports, folders }: StoreSources): Outcome<BackupPlace> {
+  const { dir: folder, name: key } = sub;
   if (!folder.startsWith("/")) return failed(`directory path must be absolute: ${folder}`);
   if (key === "" || key.includes("..") || /[/\\]/.test(key))
     return failed(`invalid file parameter: ${key} (must be a simple filename without path separators)`);

@@ -1,4 +1,14 @@
-import { done, failed, MemberReader, type Members, messageOf, type Outcome, parseMembers } from "../../base/mod.ts";
+import { done, expandEnv, failed, messageOf, type Outcome } from "../../base/mod.ts";
+import {
+  anyValue,
+  count,
+  durationMs,
+  flag,
+  type Parsed,
+  parseConfig,
+  parseObject,
+  type Shape,
+} from "../../base/schema/mod.ts";
 import type { StoreSources } from "../objects/mod.ts";
 import { type BackupPlace, openPlace } from "./place.ts";
 
@@ -24,27 +34,24 @@ export interface RestorePlan {
   readonly continuesOnFailure: boolean;
 }
 
+const commonFields = { version: count, type: anyValue, sub: anyValue };
+const backupFields = { interval: durationMs, vacuum: flag, no_compress: flag, timestamp: flag, keep: count };
+const restoreFields = { timeout: durationMs, timestamp: flag, continue_on_failure: flag };
+
 const probeFile = ".touch";
 const defaultTimeoutMs = 30_000;
 
 /** Parses the file, and tests whether a folder can be written to. */
 export async function parseBackupPlan(text: string, sources: StoreSources): Promise<Outcome<BackupPlan>> {
-  const plan = parsePlan(text, sources, (reader, place) => {
-    const plan = {
-      place,
-      intervalMs: reader.durationMs("interval", 0),
-      vacuums: reader.flag("vacuum"),
-      compresses: !reader.flag("no_compress"),
-      isTimestamped: reader.flag("timestamp"),
-      keep: reader.count("keep"),
-    };
-    if (reader.fault !== null) return failed(reader.fault);
-    if (plan.intervalMs <= 0) return failed("invalid interval");
-    if (plan.keep > 0 && !plan.isTimestamped) return failed(`"keep" needs "timestamp": true`);
-    return done(plan);
-  });
-  if (!plan.ok || plan.value.place.id.type !== "file") return plan;
-  const { store, id } = plan.value.place;
+  const file = parsePlan(text, backupFields, sources);
+  if (!file.ok) return file;
+  const { place, fields } = file.value;
+  const { interval: intervalMs = 0, vacuum: vacuums, timestamp: isTimestamped, keep } = fields;
+  if (intervalMs <= 0) return failed("invalid interval");
+  if (keep > 0 && !isTimestamped) return failed(`"keep" needs "timestamp": true`);
+  const plan = done({ place, intervalMs, vacuums, compresses: !fields.no_compress, isTimestamped, keep });
+  const { store, id } = place;
+  if (id.type !== "file") return plan;
   const { signal } = new AbortController();
   try {
     await store.put(probeFile, new Uint8Array(0), {}, signal);
@@ -57,25 +64,27 @@ export async function parseBackupPlan(text: string, sources: StoreSources): Prom
 
 /** Parses the file. Sends nothing. */
 export function parseRestorePlan(text: string, sources: StoreSources): Outcome<RestorePlan> {
-  return parsePlan(text, sources, (reader, place) => {
-    const timeoutMs = reader.durationMs("timeout", defaultTimeoutMs);
-    const isTimestamped = reader.flag("timestamp");
-    const continuesOnFailure = reader.flag("continue_on_failure");
-    if (reader.fault !== null) return failed(reader.fault);
-    return timeoutMs <= 0 ? failed("invalid interval") : done({ place, isTimestamped, timeoutMs, continuesOnFailure });
-  });
+  const file = parsePlan(text, restoreFields, sources);
+  if (!file.ok) return file;
+  const { place, fields } = file.value;
+  const { timeout: timeoutMs = defaultTimeoutMs, timestamp: isTimestamped } = fields;
+  if (timeoutMs <= 0) return failed("invalid interval");
+  return done({ place, isTimestamped, timeoutMs, continuesOnFailure: fields.continue_on_failure });
 }
 
-/** Parses what both files have in common. `read` parses the rest. */
-function parsePlan<T>(
+/** Parses the fields that both kinds of file have, and those in `shape`. */
+function parsePlan<Fields extends Shape>(
   text: string,
+  shape: Fields,
   sources: StoreSources,
-  read: (reader: MemberReader, place: BackupPlace) => Outcome<T>,
-): Outcome<T> {
-  const members: Outcome<Members> = parseMembers(text, sources.env);
-  if (!members.ok) return members;
-  const reader = new MemberReader(members.value);
-  if (reader.count("version") > 1) return failed("invalid version");
-  const place = openPlace(members.value, sources);
-  return place.ok ? read(reader, place.value) : place;
+): Outcome<{ place: BackupPlace; fields: Parsed<Fields> }> {
+  const file = parseConfig(expandEnv(text, sources.env));
+  if (!file.ok) return file;
+  const common = parseObject(commonFields, file.value);
+  if (!common.ok) return common;
+  if (common.value.version > 1) return failed("invalid version");
+  const place = openPlace(common.value.type, common.value.sub, sources);
+  if (!place.ok) return place;
+  const fields = parseObject(shape, file.value);
+  return fields.ok ? done({ place: place.value, fields: fields.value }) : fields;
 }

@@ -1,4 +1,4 @@
-import { membersOf, parseJson } from "../../base/mod.ts";
+import { isJsonObject, parseJson } from "../../base/mod.ts";
 import type { ObjectBody } from "../objects/mod.ts";
 import type { BackupPlace } from "./place.ts";
 
@@ -34,9 +34,8 @@ export class StoredBackups {
     }
     const body = await store.get(idFile, null, signal);
     const parsed = parseJson(body === null ? "" : await new Response(body).text());
-    const members = parsed.ok ? membersOf(parsed.value) : null;
-    if (members?.get("checksum") !== checksumText) return false;
-    const name = String(members?.get("name"));
+    if (!parsed.ok || !isJsonObject(parsed.value) || parsed.value["checksum"] !== checksumText) return false;
+    const name = String(parsed.value["name"]);
     return (await store.head(name.slice(name.lastIndexOf("/") + 1), signal)) !== null;
   }
 

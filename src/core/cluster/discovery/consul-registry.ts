@@ -1,5 +1,6 @@
 import { basicHeader } from "../../auth/mod.ts";
-import { done, failed, type MemberReader, type Outcome } from "../../base/mod.ts";
+import { done, failed, type Outcome } from "../../base/mod.ts";
+import { flag, object, type Parsed, string } from "../../base/schema/mod.ts";
 import { readNamedFile } from "../../config/mod.ts";
 import { type ClientTls, FileError, type HttpClientRequest } from "../../ports/mod.ts";
 import type { SettingsPorts, SettingsReader } from "./disco-settings.ts";
@@ -12,6 +13,30 @@ import {
   type RegistryPorts,
 } from "./leader-registry.ts";
 
+const consulFields = {
+  address: string,
+  scheme: string,
+  token_file: string,
+  token: string,
+  basic_auth: object,
+  datacenter: string,
+  namespace: string,
+  partition: string,
+  tls_config: object,
+};
+const loginFields = { username: string, password: string };
+const tlsFields = {
+  cert_pem: string,
+  cert_file: string,
+  key_pem: string,
+  key_file: string,
+  ca_pem: string,
+  ca_file: string,
+  ca_path: string,
+  insecure_skip_verify: flag,
+  address: string,
+};
+
 interface ConsulSettings {
   /** Without a slash at the end. */
   readonly url: string;
@@ -22,24 +47,31 @@ interface ConsulSettings {
 }
 
 /** Reads the settings of the mode `consul-kv`. Missing ones come from the variables of Consul's own tools. */
-export function readConsulSettings(reader: SettingsReader, ports: SettingsPorts): Outcome<ConsulSettings> {
+export function readConsulSettings(read: SettingsReader, ports: SettingsPorts): Outcome<ConsulSettings> {
+  const parsed = read(consulFields);
+  if (!parsed.ok) return parsed;
+  const fields = parsed.value;
+  const basicAuth = read(loginFields, "basic_auth", fields.basic_auth);
+  if (!basicAuth.ok) return basicAuth;
+  const tlsConfig = read(tlsFields, "tls_config", fields.tls_config);
+  if (!tlsConfig.ok) return tlsConfig;
   const { process: system } = ports;
   const env = (name: string): string => system.env(`CONSUL_${name}`) ?? "";
-  if (reader.text("address").startsWith("http")) return failed("address should not contain HTTP or HTTPS");
-  const address = reader.text("address") || env("HTTP_ADDR") || "127.0.0.1:8500";
-  const scheme = reader.text("scheme") === "https" || /^(?:1|t|true)$/i.test(env("HTTP_SSL")) ? "https" : "http";
+  if (fields.address.startsWith("http")) return failed("address should not contain HTTP or HTTPS");
+  const address = fields.address || env("HTTP_ADDR") || "127.0.0.1:8500";
+  const scheme = fields.scheme === "https" || /^(?:1|t|true)$/i.test(env("HTTP_SSL")) ? "https" : "http";
   const url = (address.includes("://") ? address : `${scheme}://${address}`).replace(/\/+$/, "");
-  const tokenFile = reader.text("token_file") || env("HTTP_TOKEN_FILE");
-  const given = reader.text("token") || env("HTTP_TOKEN");
+  const tokenFile = fields.token_file || env("HTTP_TOKEN_FILE");
+  const given = fields.token || env("HTTP_TOKEN");
   const token = given !== "" || tokenFile === "" ? done(given) : readNamedFile(ports.files, tokenFile);
   if (!token.ok) return token;
-  const login = loginOf(reader.object("basic_auth"), env("HTTP_AUTH"));
+  const login = loginOf(basicAuth.value, env("HTTP_AUTH"));
   const parameters = [
-    ["dc", reader.text("datacenter")],
-    ["ns", reader.text("namespace") || env("NAMESPACE")],
-    ["partition", reader.text("partition") || env("PARTITION")],
+    ["dc", fields.datacenter],
+    ["ns", fields.namespace || env("NAMESPACE")],
+    ["partition", fields.partition || env("PARTITION")],
   ] as const;
-  const tls = readTls(reader.object("tls_config"), env, ports);
+  const tls = readTls(tlsConfig.value, env, ports);
   const isSecure = /^https:/i.test(url);
   if (isSecure && !tls.ok) return tls;
   return done({
@@ -57,17 +89,20 @@ export function readConsulSettings(reader: SettingsReader, ports: SettingsPorts)
 }
 
 /** Returns the value of `Authorization`, or null. `variable`: `USER:PASSWORD`. */
-function loginOf(reader: MemberReader, variable: string): string | null {
-  const [username, password] = [reader.text("username"), reader.text("password")];
+function loginOf({ username, password }: Parsed<typeof loginFields>, variable: string): string | null {
   if (username !== "" || password !== "") return basicHeader(username, password);
   const [user = "", ...rest] = variable.split(":");
   return variable === "" ? null : basicHeader(user, rest.join(":"));
 }
 
 /** Texts are in files, or in base64 in the settings. */
-function readTls(reader: MemberReader, env: (name: string) => string, ports: SettingsPorts): Outcome<ClientTls> {
-  const pem = (name: string, variable: string): Outcome<string | null> => {
-    const [encoded, path] = [reader.text(`${name}_pem`), reader.text(`${name}_file`) || env(variable)];
+function readTls(
+  fields: Parsed<typeof tlsFields>,
+  env: (name: string) => string,
+  ports: SettingsPorts,
+): Outcome<ClientTls> {
+  const pem = (name: "cert" | "key" | "ca", variable: string): Outcome<string | null> => {
+    const [encoded, path] = [fields[`${name}_pem`], fields[`${name}_file`] || env(variable)];
     if (encoded === "") return path === "" ? done(null) : readNamedFile(ports.files, path);
     try {
       return done(atob(encoded));
@@ -76,10 +111,10 @@ function readTls(reader: MemberReader, env: (name: string) => string, ports: Set
     }
   };
   const [cert, key, named] = [pem("cert", "CLIENT_CERT"), pem("key", "CLIENT_KEY"), pem("ca", "CACERT")];
-  const folder = reader.text("ca_path") || env("CAPATH");
+  const folder = fields.ca_path || env("CAPATH");
   const authorities = named.ok && named.value === null && folder !== "" ? readFolder(folder, ports) : named;
-  const trustsAnyServer = reader.flag("insecure_skip_verify") || /^(?:0|f|false)$/i.test(env("HTTP_SSL_VERIFY"));
-  const serverName = reader.text("address") || env("TLS_SERVER_NAME") || null;
+  const trustsAnyServer = fields.insecure_skip_verify || /^(?:0|f|false)$/i.test(env("HTTP_SSL_VERIFY"));
+  const serverName = fields.address || env("TLS_SERVER_NAME") || null;
   if (!cert.ok) return cert;
   if (!key.ok) return key;
   if (!authorities.ok) return authorities;

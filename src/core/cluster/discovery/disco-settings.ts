@@ -1,4 +1,5 @@
-import { expandEnv, failed, MemberReader, membersOf, type Outcome, parseMembers } from "../../base/mod.ts";
+import { expandEnv, failed, type JsonObject, type Outcome } from "../../base/mod.ts";
+import { type Parsed, parseConfig, parseObject, type Shape } from "../../base/schema/mod.ts";
 import { type DiscoveryConfig, readNamedFile } from "../../config/mod.ts";
 import type { Files, Logger, Process } from "../../ports/mod.ts";
 
@@ -9,46 +10,33 @@ export interface SettingsPorts {
   readonly log: Logger;
 }
 
-/** Reads the members of `-disco-config`, and of the objects in it. */
-export class SettingsReader extends MemberReader {
-  /** Readers of the inner objects, by name. */
-  readonly inner = new Map<string, MemberReader>();
+/** Validates the top level of `-disco-config`, or the nested object that the other two arguments give. */
+export type SettingsReader = <Fields extends Shape>(
+  shape: Fields,
+  key?: string,
+  nested?: JsonObject,
+) => Outcome<Parsed<Fields>>;
 
-  /** Returns a reader without members if the object is missing. */
-  object(name: string): MemberReader {
-    const members = membersOf(this.value(name) ?? {});
-    if (members === null) this.fault ??= `"${name}" is no object`;
-    const reader = new MemberReader(members ?? new Map());
-    this.inner.set(name, reader);
-    return reader;
-  }
-}
-
-/**
- * Reads the JSON object of `-disco-config`, which is given or in the named file, and puts variables of the environment into
- * it. Keys count in any case, as in Go. Those that `read` does not ask for are logged.
- */
+/** Reads `-disco-config`, which is a JSON object or the name of a file with one. Expands environment variables and logs unknown keys. */
 export function readDiscoSettings<T>(
   { settings }: DiscoveryConfig,
   { files, process: system, log }: SettingsPorts,
-  read: (reader: SettingsReader) => Outcome<T>,
+  interpret: (read: SettingsReader) => Outcome<T>,
 ): Outcome<T> {
   const refuse = (reason: string): Outcome<T> => failed(`clustering failure: error reading disco config: ${reason}`);
   const env = (name: string): string | undefined => system.env(name);
   const file = readNamedFile(files, settings);
   const text = file.ok ? file.value : settings || "{}";
   if (!file.ok && !/^\s*[{[]/.test(expandEnv(text, env))) return refuse(file.error);
-  const members = parseMembers(text, env);
-  if (!members.ok) return refuse(members.error);
-  const reader = new SettingsReader(members.value);
-  const result = read(reader);
-  for (const [name, { fault, unknownNames }] of [["", reader] as const, ...reader.inner]) {
-    if (fault !== null) return refuse(fault);
-    for (const unknown of result.ok ? unknownNames : [])
-      log.log(
-        "disco",
-        `member ${JSON.stringify(name === "" ? unknown : `${name}.${unknown}`)} of -disco-config is ignored`,
-      );
-  }
-  return result.ok ? result : refuse(result.error);
+  const config = parseConfig(expandEnv(text, env));
+  if (!config.ok) return refuse(config.error);
+  const unknownKeys: string[] = [];
+  const result = interpret((shape, key, nested = {}) =>
+    key === undefined
+      ? parseObject(shape, config.value, (unknown) => unknownKeys.push(unknown))
+      : parseObject(shape, nested, (unknown) => unknownKeys.push(`${key}.${unknown}`)),
+  );
+  if (!result.ok) return refuse(result.error);
+  for (const key of unknownKeys) log.log("disco", `member ${JSON.stringify(key)} of -disco-config is ignored`);
+  return result;
 }

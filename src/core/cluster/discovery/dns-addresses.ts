@@ -1,32 +1,34 @@
-import { done, failed, goTime, type MemberReader, messageOf, type Outcome } from "../../base/mod.ts";
+import * as z from "zod/mini";
+import { done, goTime, messageOf, type Outcome } from "../../base/mod.ts";
 import { type Config, isUnspecifiedIp, parseAddress, systemText } from "../../config/mod.ts";
 import type { DnsService } from "../../ports/mod.ts";
 import type { PlainObject } from "../../service/mod.ts";
 import type { DiscoveryPorts, JoinAddresses } from "./address-source.ts";
+import type { SettingsReader } from "./disco-settings.ts";
 
 /** The records to look up. */
 type DnsSettings =
   | { readonly mode: "dns"; readonly name: string; readonly port: number }
   | { readonly mode: "dns-srv"; readonly name: string; readonly service: string };
 
-const defaultName = "rqlite";
+const nameField = (error: string): z.ZodMiniType<string> =>
+  z._default(z.string(error).check(z.minLength(1, error)), "rqlite");
+const portError = "port must be a number from 1 to 65535";
+const portField = z.int(portError).check(z.gte(1, portError), z.lte(65_535, portError));
 
 /** Reads the settings of the modes `dns` and `dns-srv` from `-disco-config`, with rqlite's names. */
 export function readDnsSettings(
-  reader: MemberReader,
+  read: SettingsReader,
   mode: DnsSettings["mode"],
   { raftAddress }: Pick<Config, "raftAddress">,
 ): Outcome<DnsSettings> {
-  const name = reader.value("name") ?? defaultName;
-  if (typeof name !== "string" || name === "") return failed("name must be a host name");
+  const name = nameField("name must be a host name");
   if (mode === "dns-srv") {
-    const service = reader.value("service") ?? defaultName;
-    const isService = typeof service === "string" && service !== "";
-    return isService ? done({ mode, name, service }) : failed("service must be the name of a service");
+    const parsed = read({ name, service: nameField("service must be the name of a service") });
+    return parsed.ok ? done({ mode, ...parsed.value }) : parsed;
   }
-  const port = reader.value("port") ?? raftAddress.port ?? 0;
-  const isPort = typeof port === "number" && Number.isInteger(port) && port > 0 && port <= 65_535;
-  return isPort ? done({ mode, name, port }) : failed("port must be a number from 1 to 65535");
+  const parsed = read({ name, port: z.prefault(portField, raftAddress.port ?? 0) });
+  return parsed.ok ? done({ mode, ...parsed.value }) : parsed;
 }
 
 /**

@@ -1,4 +1,7 @@
-import { done, failed, type MemberReader, type Outcome } from "../../base/mod.ts";
+import * as z from "zod/mini";
+import { done, type Outcome } from "../../base/mod.ts";
+import { string } from "../../base/schema/mod.ts";
+import type { SettingsReader } from "./disco-settings.ts";
 import {
   askStore,
   isRecord,
@@ -9,6 +12,10 @@ import {
   toBase64,
 } from "./leader-registry.ts";
 
+const endpointsError = "endpoints must be a list of addresses";
+const endpointsField = z.array(z.string(endpointsError), endpointsError).check(z.minLength(1, endpointsError));
+const etcdFields = { endpoints: z._default(endpointsField, ["localhost:2379"]), username: string, password: string };
+
 interface EtcdSettings {
   /** URLs without a slash at the end. */
   readonly endpoints: readonly string[];
@@ -17,12 +24,11 @@ interface EtcdSettings {
 }
 
 /** Reads the settings of the mode `etcd-kv`. Others of etcd's Go client have no effect. */
-export function readEtcdSettings(reader: MemberReader): Outcome<EtcdSettings> {
-  const endpoints = reader.value("endpoints") ?? ["localhost:2379"];
-  if (!Array.isArray(endpoints) || endpoints.length === 0 || endpoints.some((url) => typeof url !== "string"))
-    return failed("endpoints must be a list of addresses");
-  const urls = endpoints.map((url: string) => (url.includes("://") ? url : `http://${url}`).replace(/\/+$/, ""));
-  return done({ endpoints: urls, username: reader.text("username"), password: reader.text("password") });
+export function readEtcdSettings(read: SettingsReader): Outcome<EtcdSettings> {
+  const parsed = read(etcdFields);
+  if (!parsed.ok) return parsed;
+  const urls = parsed.value.endpoints.map((url) => (url.includes("://") ? url : `http://${url}`).replace(/\/+$/, ""));
+  return done({ ...parsed.value, endpoints: urls });
 }
 
 /** A key in etcd, over its JSON API (etcd 3.4 and newer). */

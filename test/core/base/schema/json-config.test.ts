@@ -1,0 +1,25 @@
+import { expect, test } from "vitest";
+import { count, durationMs, flag, integer, object, parseObject, string } from "../../../../src/core/base/schema/mod.ts";
+
+const shape = { interval: durationMs, ns: durationMs, flag, name: string, count, integer, tls: object };
+
+test("keys are case-insensitive, null is missing, and unknown keys are reported", () => {
+  const unknown: string[] = [];
+  const given = { Interval: "1.5s", NS: 2e9, flag: true, name: null, Other: 1, constructor: 1, empty: null };
+  expect(parseObject(shape, given, (key) => unknown.push(key))).toEqual({
+    ok: true,
+    value: { interval: 1500, ns: 2000, flag: true, name: "", count: 0, integer: 0 },
+  });
+  expect(unknown).toEqual(["other", "constructor"]);
+});
+
+test.each([
+  [{ Name: 5, count: -1 }, '"name" is no string'],
+  [{ flag: "true" }, '"flag" is no boolean'],
+  [{ count: -1 }, '"count" is no whole number'],
+  [{ count: 1.5 }, '"count" is no whole number'],
+  [{ integer: 2 ** 53 }, '"integer" is no integer'],
+  [{ tls: [] }, '"tls" is no object'],
+  [{ interval: "5" }, 'time: missing unit in duration "5"'],
+  [{ interval: true }, "invalid duration"],
+])("%j fails with its first error", (given, error) => expect(parseObject(shape, given)).toEqual({ ok: false, error }));
