@@ -3,15 +3,15 @@ import { FileError, type FileHandle, type Files } from "../../ports/mod.ts";
 import { repairAdvice } from "../log/mod.ts";
 import { pageHash } from "../pages/mod.ts";
 
-/** Returns the name of the file with the hashes of a base file's pages: `pageHash` of each, 8 bytes, little-endian. */
+/** Returns the name of the file that holds a base file's page hashes: one `pageHash` per page, 8 bytes, little-endian. */
 export const sumsNameOf = (base: string): string => base.replace(/\.sqlite$/, ".sums");
 
 const sumBytes = 8;
 /** Number of hashes that are read at once. */
 const blockSums = 512;
-/** Limit for the blocks that a reader caches, of 4 KiB each. */
+/** Maximum number of 4 KiB blocks of hashes that a reader caches. */
 const blocksMax = 1024;
-/** Bytes that are read at once to hash a whole file. */
+/** Read size when hashing a whole file. */
 const scanBytes = 1024 * 1024;
 
 const littleEndian = (hashes: BigUint64Array<ArrayBuffer>): Uint8Array<ArrayBuffer> => {
@@ -21,9 +21,7 @@ const littleEndian = (hashes: BigUint64Array<ArrayBuffer>): Uint8Array<ArrayBuff
   return bytes;
 };
 
-/**
- * Writes the hashes of a base file that is not in use yet. They are on disk on return, but the file's name may not be.
- */
+/** Writes and syncs the hashes of a base file that is not in use yet. Does not sync the directory. */
 export function writeSums(files: Files, folder: string, base: string, hashes: BigUint64Array<ArrayBuffer>): void {
   const handle = files.open(`${folder}/${sumsNameOf(base)}`, "create");
   handle.truncate(0);
@@ -61,10 +59,7 @@ export function hashPages(
 
 export const checksumOf = (hashes: BigUint64Array): bigint => hashes.reduce((checksum, hash) => checksum ^ hash, 0n);
 
-/**
- * Returns the rolling checksum of the stored hashes. Returns null if their file is missing or has another number of
- * pages.
- */
+/** Returns the rolling checksum of the stored hashes, or null if their file is missing or has a different page count. */
 export function sumsChecksum(files: Files, folder: string, base: string, pageCount: number): bigint | null {
   const path = `${folder}/${sumsNameOf(base)}`;
   if (!files.exists(path)) return null;
@@ -73,7 +68,7 @@ export function sumsChecksum(files: Files, folder: string, base: string, pageCou
   const isWhole = handle.sizeBytes() === bytes.length && handle.readAt(bytes, 0) === bytes.length;
   handle.close();
   if (!isWhole) return null;
-  // Halves of 32 bits are twice as fast as one bigint.
+  // XORing two 32-bit halves is twice as fast as using bigints.
   const view = new DataView(bytes.buffer);
   let low = 0;
   let high = 0;
@@ -94,7 +89,7 @@ export function ensureSums(files: Files, folder: string, hasher: Hasher, base: s
   writeSums(files, folder, base, hashPages(files, folder, hasher, { base, pageSize, pageCount }));
 }
 
-/** Writer for the hashes of the pages that a checkpoint copies. */
+/** Updates the hash file for the pages that a checkpoint copies. */
 export class SumsWriter {
   readonly #handle: FileHandle;
   readonly #hasher: Hasher;
@@ -116,7 +111,7 @@ export class SumsWriter {
     this.#handle.writeAt(littleEndian(hashes), (first - 1) * sumBytes);
   }
 
-  /** Shortens the file to `pageCount` hashes and syncs it. */
+  /** Truncates the file to `pageCount` hashes and syncs it. */
   finish(pageCount: number): void {
     if (this.#handle.sizeBytes() > pageCount * sumBytes) this.#handle.truncate(pageCount * sumBytes);
     this.#handle.dataSync();
@@ -127,7 +122,7 @@ export class SumsWriter {
   }
 }
 
-/** A base file, opened by one thread. */
+/** One thread's read-only handle on a base file (the database at a checkpoint, or an image) and its page hashes. */
 export class BaseFile {
   readonly #name: string;
   readonly #hasher: Hasher;
@@ -143,21 +138,21 @@ export class BaseFile {
     this.#sums = files.open(`${folder}/${sumsNameOf(name)}`, "read");
   }
 
-  /** Reads as many bytes as there are, and returns their number. Verify them before use. */
+  /** Reads raw bytes and returns how many were read. Call `verify` on each page before using it. */
   readAt(into: Uint8Array, position: number): number {
     return this.#pages.readAt(into, position);
   }
 
   /**
-   * Throws FileError if the page differs from what was written. Use it only for pages of which the log has no newer
-   * version in the snapshot: a checkpoint may be changing the others.
+   * Throws FileError if the page does not match its stored hash. Only valid for pages that the snapshot does not take
+   * from the log, because a checkpoint may be overwriting the others.
    */
   verify(pgno: number, page: Uint8Array): void {
     if (pageHash(this.#hasher, pgno, page) === this.#sumOf(pgno)) return;
     throw new FileError("EIO", `page ${pgno} of ${this.#name} is not what was written there. ${repairAdvice}`);
   }
 
-  /** Drops cached hashes, because another checkpoint has changed the file. */
+  /** Drops the cached hashes. Call it after a checkpoint has changed the file. */
   clearCache(): void {
     this.#blocks.clear();
   }

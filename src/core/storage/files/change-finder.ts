@@ -3,7 +3,7 @@ import { type PageHashes, pageHash } from "../pages/mod.ts";
 import type { PendingPages } from "./pending-pages.ts";
 import type { WriterStore } from "./writer-store.ts";
 
-/** Changes of a transaction: the pages that differ from before, with their hashes. */
+/** The pages that a transaction has really changed, with their new hashes. */
 export interface Changes {
   /** Ascending. */
   readonly pgnos: Uint32Array<ArrayBuffer>;
@@ -13,7 +13,7 @@ export interface Changes {
   readonly checksum: bigint;
 }
 
-/** Pages of another node's entry, with their hashes. */
+/** The pages of a replicated entry, with their hashes. */
 export type NewPages = Pick<Changes, "pgnos" | "hashes">;
 
 /** Finds the pages that a transaction has changed. Modifies only the cache of page hashes. Throws FileError. */
@@ -25,7 +25,7 @@ export class ChangeFinder {
   #bytes = new Uint8Array(0);
   #bytesBefore = new Uint8Array(0);
 
-  /** `before` has the known hashes of pages before the transaction. */
+  /** `before` caches the hashes that pages had before the transaction. */
   constructor(hasher: Hasher, store: WriterStore, pending: PendingPages, before: PageHashes) {
     this.#hasher = hasher;
     this.#store = store;
@@ -55,7 +55,7 @@ export class ChangeFinder {
       hashes[count++] = hash;
     }
     after ^= this.#hashTruncated(pageCount);
-    // A view would need memory outside of the JavaScript heap, and few transactions leave a page as it was.
+    // Copy instead of `subarray`, which would move the array off the JavaScript heap. Few transactions write an unchanged page.
     const isAll = count === pgnos.length;
     return {
       pgnos: isAll ? pgnos : pgnos.slice(0, count),
@@ -66,8 +66,8 @@ export class ChangeFinder {
   }
 
   /**
-   * Returns the checksum after another node's transaction whose pages have these hashes. Caches the hashes, so the
-   * entry must be appended next. Throws AssertionError if the database grows by pages that are missing.
+   * Returns the rolling checksum after a replicated transaction with these page hashes. Caches the hashes, so the entry
+   * must be appended next. Throws AssertionError if the entry lacks a page by which the database grows.
    */
   checksumAfter(checksum: bigint, parts: readonly NewPages[], pageCount: number): bigint {
     const { pageSize, pagesBefore } = this.#store;
@@ -96,7 +96,7 @@ export class ChangeFinder {
     this.#bytesBefore = new Uint8Array(pageSize);
   }
 
-  /** Returns the combined hash of the pages that are removed when `pageCount` remain. */
+  /** Returns the XOR of the hashes of the pages that truncation to `pageCount` removes. */
   #hashTruncated(pageCount: number): bigint {
     const { pagesBefore } = this.#store;
     let after = 0n;
@@ -113,7 +113,7 @@ export class ChangeFinder {
     return hash;
   }
 
-  /** Equal hashes are not sufficient: a client that controls a page's bytes could produce them. */
+  /** Compares the bytes, because a client that controls a page's content could craft a hash collision. */
   #isUnchanged(pgno: number, bytes: Uint8Array): boolean {
     this.#store.readBefore(pgno, this.#bytesBefore);
     return equalBytes(bytes, this.#bytesBefore);

@@ -8,7 +8,7 @@ import { SlotFile } from "./slot-file.ts";
 /** Page size of a database without pages. */
 const emptyPageSize = 4096;
 
-/** Record before the first checkpoint: an empty database, and a log from its first entry on. */
+/** The record before the first checkpoint: an empty database, and a log that starts at its first entry. */
 const initialRecord: CheckpointRecord = {
   index: logIndex(0),
   term: term(0),
@@ -34,7 +34,7 @@ export class RecordFile {
     this.#record = record;
   }
 
-  /** The error is the reason why the record is unusable. Throws FileError. */
+  /** The error says why the record is unusable. Throws FileError. */
   static open(files: Files, folder: string, hasher: Hasher): Outcome<RecordFile> {
     const slots = SlotFile.open(files, folder, checkpointFile, SlotKind.checkpoint, hasher);
     if (!slots.ok) return slots;
@@ -49,7 +49,7 @@ export class RecordFile {
     return this.#record;
   }
 
-  /** The record is on disk on return. */
+  /** Saves the record durably. */
   save(record: CheckpointRecord): void {
     this.#slots.save(encodeCheckpointRecord(record));
     this.#record = record;
@@ -61,9 +61,8 @@ export class RecordFile {
 }
 
 /**
- * Records that an image has replaced the database, and that the log begins after it. On disk on return. The record has
- * a file of its own, because the background thread may be writing the checkpoint's record for the old database. Throws
- * FileError.
+ * Durably records that an image has replaced the database and that the log starts after it. This record has its own
+ * file, because the background thread may be writing the old database's checkpoint record. Throws FileError.
  */
 export function saveSnapshot(files: Files, folder: string, hasher: Hasher, record: CheckpointRecord): void {
   const slots = SlotFile.open(files, folder, snapshotFile, SlotKind.snapshot, hasher);
@@ -72,10 +71,7 @@ export function saveSnapshot(files: Files, folder: string, hasher: Hasher, recor
   slots.value.close();
 }
 
-/**
- * Applies an image that was installed after the last checkpoint. Called when a node starts. The error is the reason why
- * its record is unusable.
- */
+/** At startup, adopts a snapshot that was installed after the last checkpoint. The error says why its record is unusable. */
 export function adoptSnapshot(files: Files, folder: string, hasher: Hasher, file: RecordFile): Outcome<null> {
   if (!files.exists(`${folder}/${snapshotFile}`)) return done(null);
   const slots = SlotFile.open(files, folder, snapshotFile, SlotKind.snapshot, hasher);
@@ -92,8 +88,8 @@ export function adoptSnapshot(files: Files, folder: string, hasher: Hasher, file
 }
 
 /**
- * Removes the settings from the record of an installed snapshot, once a later record has taken its place. Older nodes
- * read that record, too, and could not start. Called when a node stops. Throws FileError.
+ * At shutdown, removes the settings from an installed snapshot's record once a checkpoint has superseded it. Older
+ * releases read that record too, and could not start with settings in it. Throws FileError.
  */
 export function dropSnapshotSettings(files: Files, folder: string, hasher: Hasher): void {
   if (!files.exists(`${folder}/${snapshotFile}`)) return;
@@ -113,8 +109,8 @@ export function dropSnapshotSettings(files: Files, folder: string, hasher: Hashe
 }
 
 /**
- * Renames the image of the last checkpoint to `db.sqlite`, and updates the record. Call it only while no thread reads,
- * because threads open base files by name. Continues an earlier attempt that was interrupted. Throws FileError.
+ * Renames the last checkpoint's image to `db.sqlite` and updates the record, resuming an interrupted attempt if
+ * necessary. No thread may be reading, because threads open base files by name. Throws FileError.
  */
 export function renameBase(files: Files, folder: string, file: RecordFile): void {
   const { record } = file;

@@ -8,18 +8,15 @@ import { withReserve } from "./reserve.ts";
 import type { CheckpointOrder } from "./shapes.ts";
 import { SyncingWriter } from "./syncing-writer.ts";
 
-/** Bytes that are combined to one write. */
+/** Consecutive pages are coalesced into writes of up to this size. */
 const batchBytes = 1024 * 1024;
 
 /**
- * Brings the base file to the order's index: copies pages, adjusts the file's length, syncs it and records the
- * checkpoint. Runs on the background thread, one checkpoint at a time. Returns the base file's size in bytes. After a
- * crash, the next start completes or repeats it. Throws FileError. The checkpoint may then be ordered again, unless a
- * write or sync has failed: that is final.
- *
- * First the target is recorded, because from then on only snapshots from there on are complete. Whole pages are copied
- * without a check: each was verified when this process wrote it or recovered it. At the end, the hashes of all pages
- * must match the rolling checksum.
+ * Runs a checkpoint on the background thread, one at a time: copies pages from the log into the base file, sets its length, syncs
+ * it, and saves the checkpoint record. Returns the file's size in bytes. After a crash, the next start completes or redoes it.
+ * Throws FileError; the checkpoint may then be retried, unless a write or sync failed, which is fatal. The target index is saved
+ * first, because once copying starts, earlier snapshots are no longer intact. Whole pages are copied unverified, because this
+ * process verified each when it wrote or recovered it. At the end, the page hashes must match the rolling checksum.
  */
 export function runCheckpoint(files: Files, folder: string, hasher: Hasher, order: CheckpointOrder): number {
   return withReserve(files, folder, () => copyToBase(files, folder, hasher, order));
@@ -77,8 +74,8 @@ function copyPages(files: Files, folder: string, hasher: Hasher, order: Checkpoi
 }
 
 /**
- * Reads the page whose rows of the order begin at `from`. Reads whole pages after it, too, while they are consecutive in
- * the base file and in the log, and fit into `into`. Returns how many rows and bytes that were.
+ * Reads the page whose rows in the plan start at `from`, plus any following whole pages that are consecutive in both
+ * the base file and the log and fit into `into`. Returns the number of rows consumed and bytes read.
  */
 function readRun(
   { pgnos, segments, positions, pageSize }: CheckpointOrder,

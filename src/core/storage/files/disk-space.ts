@@ -6,11 +6,11 @@ import type { PageVersions } from "./page-versions.ts";
 import { isReserveSpent } from "./reserve.ts";
 import type { Spares } from "./spare-segments.ts";
 
-/** With fewer segments than this beyond the kept room, each new segment of the log asks for a checkpoint, which frees older ones. */
+/** When free space is within this many segments of the reserved minimum, each new segment requests a checkpoint to free older ones. */
 const scarceSegments = 8;
 const noGrowth = "the disk is full: the database can't grow, but rows can be deleted and replaced";
 
-/** The parts of the data folder that decide about room. */
+/** The parts of `Storage` that consume disk space. */
 export interface SpaceUsers {
   readonly writer: { readonly segment: SegmentId; readonly roomBytes: number };
   readonly spares: Pick<Spares, "readyBytes" | "trim">;
@@ -19,16 +19,16 @@ export interface SpaceUsers {
 }
 
 /**
- * Decides which transactions the disk has room for. The database stops growing while there is still room for the next
- * checkpoint and some log. So rows can always be deleted, and others can take their place.
+ * Decides whether the disk has enough free space for a transaction. The database stops growing while there is still
+ * space for the next checkpoint and some log, so that rows can always be deleted and replaced.
  */
 export class DiskSpaceGuard {
   readonly #options: Pick<StorageOptions, "files" | "folder" | "segmentBytes" | "wantCheckpoint">;
   readonly #users: SpaceUsers;
-  /** The segment that asked for the last early checkpoint. */
+  /** The segment in which the last early checkpoint was requested. */
   #askedIn: SegmentId | null = null;
   #isTight = false;
-  /** Why the last refused transaction had no room. Null: there is room again, or none was refused. */
+  /** Why the last transaction was rejected for lack of space. Null if none was, or if there is free space again. */
   fullReason: string | null = null;
   /** On a leader: the largest database that the disks of a majority of the voters can hold. */
   majorityBytesMax = Number.POSITIVE_INFINITY;
@@ -41,12 +41,12 @@ export class DiskSpaceGuard {
     this.#users = users;
   }
 
-  /** True if each transaction has to be checked. Otherwise some may go unchecked until the segment is full. */
+  /** True if space is so short that every transaction must be checked. Otherwise checks may be skipped until the segment is full. */
   get isTight(): boolean {
     return this.#isTight || this.#exceedsMajority || !this.checkLog().ok;
   }
 
-  /** Checks the room for the pending pages. The error says why there is none. */
+  /** Checks that the pending pages fit on the disk. The error says why they don't. */
   checkPending(): Outcome<null> {
     const { writer, spares, appender } = this.#users;
     const { isTouched, pageCount, pagesBefore } = appender.writerStore;
@@ -54,13 +54,13 @@ export class DiskSpaceGuard {
     const log = this.checkLog();
     if (!log.ok) return log;
     const logBytes = appender.pendingBytes - writer.roomBytes;
-    // Growth is checked even if the segment has room for it, because the segments of the followers may not.
+    // Check growth even if the entry fits into this node's segment, because it may not fit into the followers'.
     const isGrowing = pageCount > pagesBefore;
     if (logBytes <= 0 && !isGrowing && !this.#isTight) return done(null);
     return this.#check(Math.max(0, logBytes - spares.readyBytes), isGrowing);
   }
 
-  /** The error says why nothing may be appended to the log. */
+  /** Checks that the log can take any more entries at all. The error says why not. */
   checkLog(): Outcome<null> {
     const { files, folder, segmentBytes } = this.#options;
     const isFull = isReserveSpent(files, folder) && files.space(folder).freeBytes < segmentBytes;
@@ -68,8 +68,8 @@ export class DiskSpaceGuard {
   }
 
   /**
-   * Returns whether the database may grow again, and clears `fullReason` then. It takes a segment's worth of room, because a refused
-   * transaction always leaves a little.
+   * Whether the database may grow again; if so, clears `fullReason`. Requires a whole segment of free space, because a
+   * rejected transaction always leaves a little.
    */
   hasRoom(): boolean {
     if (!this.checkLog().ok || !this.#check(this.#options.segmentBytes, true).ok) return false;
@@ -77,7 +77,7 @@ export class DiskSpaceGuard {
     return true;
   }
 
-  /** `newSegmentBytes`: size of the segments that have to be made. */
+  /** `newSegmentBytes` is the size of the segments that would have to be created. */
   #check(newSegmentBytes: number, isGrowing: boolean): Outcome<null> {
     const { files, folder, segmentBytes } = this.#options;
     const { freeBytes, totalBytes } = files.space(folder);

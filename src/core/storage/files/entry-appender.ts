@@ -36,13 +36,13 @@ import type { TransactionChanges } from "./transaction-changes.ts";
 import { TransactionWriter } from "./transaction-writer.ts";
 import { WriterStore } from "./writer-store.ts";
 
-/** Row changes of new entries, for readers on this node. */
+/** Collects the captured row changes of new entries, for consumers on this node. */
 class NewRows {
   #entries: EntryRows[] = [];
 
   /** Adds the `lengthBytes` bytes of an entry's changes, which `copy` writes to its argument. */
   add(index: LogIndex, timeMs: number, lengthBytes: number, copy: (into: Uint8Array) => void): void {
-    // The first byte tells only that changes are recorded.
+    // The first byte only says that change capture is on.
     if (lengthBytes <= 1) return;
     if (lengthBytes > pieceBytesMax) {
       this.#entries.push({ index, timeMs, changes: "large" });
@@ -53,7 +53,7 @@ class NewRows {
     this.#entries.push({ index, timeMs, changes });
   }
 
-  /** Adds an entry whose changes are spread over several. */
+  /** Adds a transaction whose row changes span several entries. */
   addLarge(index: LogIndex, timeMs: number): void {
     this.#entries.push({ index, timeMs, changes: "large" });
   }
@@ -71,19 +71,19 @@ class NewRows {
   }
 }
 
-/** Results of appending another node's entries. */
+/** The result of appending replicated entries. */
 export interface AppendedEntries {
   readonly frames: readonly EntryFrames[];
-  /** Responses in the entries that have any. */
+  /** The stored replies of those entries that have any. */
   readonly answers: readonly EntryAnswers[];
 }
 
-/** The disk is full. The caller may try again. */
+/** The disk is full. The caller may retry later. */
 export interface NoSpace {
   readonly fullDisk: string;
 }
 
-/** Why the changes of an open transaction are not pending. "changed": something that it has read. */
+/** Why a session's changes were rejected. "changed" is a conflict: a page that the session has read has changed since. */
 export type TransactionRefusal = "changed" | "disk full";
 
 const tooManyPages =
@@ -98,12 +98,12 @@ type AppenderOptions = Pick<
 };
 
 /**
- * The log's end for a thread that appends entries: the writer's pages, and the database's state after each entry.
- * Throws FileError, which is final.
+ * Turns pending pages and replicated entries into log entries, and keeps the page index and rolling checksum up to
+ * date. Used by whichever thread may append to the log. Throws FileError, which is fatal.
  */
 export class EntryAppender {
   readonly writerStore: WriterStore;
-  /** Changes of rows that the next entry will have. */
+  /** The captured row changes for the next entry. */
   readonly pendingRows: PendingRows;
   readonly newRows = new NewRows();
   readonly #files: Files;
@@ -114,7 +114,7 @@ export class EntryAppender {
   readonly #changes: ChangeFinder;
   readonly #differences: DifferenceWriter;
   readonly #transactions: TransactionWriter;
-  /** Hashes of pages at the latest entry. A page that was truncated gets a new hash when it is added again. */
+  /** Cached page hashes as of the latest entry. A truncated page gets a new hash when it is added again. */
   readonly #hashes = new PageHashes();
   /** Term of the hard state. No entry may have a higher one. */
   currentTerm: Term;
@@ -199,14 +199,14 @@ export class EntryAppender {
     }
     others?.close();
     if (!isWritten) return "disk full";
-    // Other transactions may have changed the size if this one has not.
+    // If this transaction has not written page 1, keep the current size, which other transactions may have changed.
     if (pgnos.includes(1)) store.truncate(pageCount);
     if (isOn && rows instanceof Uint8Array) this.pendingRows.replace(rows);
     if (isOn && typeof rows === "string") this.pendingRows.fail(rows);
     return null;
   }
 
-  /** Returns whether everything that a transaction has read is as it was. */
+  /** Conflict check: whether every page that the transaction has read is still unchanged. */
   #isCurrent({ since, read, pgnos }: TransactionChanges): boolean {
     const { index } = this.#versions;
     const { newest } = index;
@@ -321,7 +321,7 @@ export class EntryAppender {
     this.writerStore.restart();
   }
 
-  /** Continues after an image has replaced the database. */
+  /** Resets the appender after an image has replaced the database. */
   restart(entryFrames: EntryFrames): void {
     this.forgetHashes();
     this.#add(entryFrames);
@@ -342,7 +342,7 @@ export class EntryAppender {
     this.writerStore.restart();
   }
 
-  /** Appends another node's entry. Returns null if it doesn't change what readers see. */
+  /** Appends a replicated entry. Returns null if it doesn't change what readers see. */
   #appendIncoming(entry: VerifiedEntry, body: Uint8Array): EntryFrames | null {
     this.#assertTerm(entry.header.term);
     if (entry.kind === EntryKind.pages) this.#verifyChecksum(entry.header.index, entry.pages);
@@ -352,7 +352,7 @@ export class EntryAppender {
     return entryFrames;
   }
 
-  /** Restores an entry that was received as changes. The entry before it must be the log's last one. */
+  /** Rebuilds the whole pages of an entry that arrived as deltas. The preceding entry must be the last one in the log. */
   #restore(changes: WireChanges): RestoredEntry {
     const store = this.writerStore;
     const { pageSize } = changes.pages;

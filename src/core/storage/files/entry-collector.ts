@@ -14,10 +14,10 @@ import {
 } from "../log/mod.ts";
 import type { EntryBatch, ImageEntry } from "./shapes.ts";
 
-/** Size limit for copies of a group's entries. The rest is read from the log when followers need it. */
+/** Maximum size of the copies kept per group. Further entries are read back from the log when followers need them. */
 const bytesMax = 8 * 1024 * 1024;
 
-/** Copies of new entries, in the format for other nodes. */
+/** Collects copies of new entries in the wire format, so that they can be replicated without reading the log. */
 export class EntryCollector {
   readonly #hasher: Hasher;
   readonly #previous: PreviousWords;
@@ -37,7 +37,7 @@ export class EntryCollector {
     this.#bytesMax = most;
   }
 
-  /** Adds the next entry. `entry` has all its bytes in the log. `size` is as in `EntrySize`. */
+  /** Adds the next entry. `entry` is its complete bytes as stored in the log. For `size`, see `EntrySize`. */
   add(header: EntryHeader, entry: Uint8Array, size: number): void {
     this.#first ??= header.index;
     this.#lastTerm = header.term;
@@ -94,13 +94,13 @@ export class EntryCollector {
   }
 }
 
-/** Returns whether nodes of all releases take the entry as changes. No other entry may have differences in the log. */
+/** Whether all releases accept this entry as deltas on the wire. Only such entries may be stored with deltas in the log. */
 export const canSendAsChanges = (
   { kind, bodyBytes }: Pick<EntryHeader, "kind" | "bodyBytes">,
   body: Uint8Array,
 ): boolean => kind === EntryKind.pages && bodyBytes <= changedBodyBytesMax && partCountOf(body) === 0;
 
-/** Decodes the body of an image entry that was verified or made here. */
+/** Decodes the body of an image entry that this node has verified or created. */
 export function imageEntryOf(index: LogIndex, body: Uint8Array): ImageEntry {
   const image = decodeImageBody(body);
   assert(image.ok, "an image entry says what its image is");

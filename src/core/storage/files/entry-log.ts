@@ -30,9 +30,9 @@ import { clearAfterEnd, markEnd } from "./recovery.ts";
 import type { EntryBatch } from "./shapes.ts";
 import { SlotFile } from "./slot-file.ts";
 
-/** Entries of one kind, of which the newest counts: those with the cluster's members, or with its settings. */
+/** Tracks the log's membership entries or its settings entries. At any index, the newest one applies. */
 class NewestEntries<T extends { readonly index: LogIndex }> {
-  /** Ascending. The first is in force at the log's start, if there is one. */
+  /** Ascending. Includes the entry in effect at the start of the log, if there is one. */
   #entries: readonly T[];
 
   /** `first` is in force at the log's start. */
@@ -69,22 +69,22 @@ class NewestEntries<T extends { readonly index: LogIndex }> {
     this.#entries = this.#entries.filter((entry) => entry.index < index);
   }
 
-  /** Handles a log that now begins after `index`. */
+  /** Called when the log is compacted through `index`. Keeps the entry in effect there. */
   dropThrough(index: LogIndex): void {
     const first = this.at(index);
     this.#entries = this.#entries.filter((entry) => entry === first || entry.index > index);
   }
 
-  /** Handles a new log. `first` is in force at its start. */
+  /** Called when the log is replaced. `first` is in effect at the start of the new one. */
   restart(first: T | null): void {
     this.#entries = first === null ? [] : [first];
   }
 }
 
-/** Bytes that are overwritten at once. */
+/** Chunk size for erasing. */
 const zeroedBytes = 256 * 1024;
 
-/** State at the beginning of a log that earlier entries have defined. */
+/** The state that compacted entries have established at the start of the log. */
 type StartOfLog = Pick<CheckpointRecord, "membership" | "settings">;
 
 /** An entry in the log, with the position of its first whole page. */
@@ -93,13 +93,13 @@ interface SealedPages extends Pick<StoredBody, "places"> {
   readonly pagesAt: number;
 }
 
-/** The log's entries: their table, and the files that store them. Throws FileError. */
+/** The Raft log on disk: the table of entries and the segment files that store them. Throws FileError. */
 export class EntryLog {
   readonly #options: LogWriterOptions;
   readonly #reader: LogReader;
   readonly writer: LogWriter;
   readonly table: EntryTable;
-  /** Creates the frames of other nodes' entries. */
+  /** Builds the frames of replicated entries. */
   readonly frameIndexer: FrameIndexer;
   readonly memberships: NewestEntries<MembershipEntry>;
   readonly settings: NewestEntries<SettingsEntry>;
@@ -125,17 +125,17 @@ export class EntryLog {
     return this.#flushedIndex;
   }
 
-  /** Returns what a checkpoint or snapshot at `index` needs of the entries up to there, besides the database. */
+  /** Returns the membership and settings that a checkpoint or snapshot at `index` must carry. */
   startAfter(index: LogIndex): StartOfLog {
     const settings = this.settings.at(index);
     return {
       membership: this.memberships.at(index),
-      // Older nodes can read a checkpoint without settings.
+      // Leave out settings that have all been reset, so that older releases can read the checkpoint.
       settings: settings !== null && hasSettings(settings) ? settings : null,
     };
   }
 
-  /** Reserves room for consecutive entries with bodies of these sizes. The error means that the disk is full. */
+  /** Reserves log space for consecutive entries with bodies of these sizes. The error means that the disk is full. */
   reserve(bodyBytes: readonly number[]): Outcome<null> {
     return this.writer.reserve(bodyBytes.map((bytes) => this.writer.entryBytes(bytes)));
   }
@@ -147,12 +147,12 @@ export class EntryLog {
 
   /** Completes an entry of this node. `checksum` is the database's checksum after it. */
   seal(entry: SealedEntry, checksum: bigint): LogPoint {
-    // This entry ends an unfinished transaction of another node.
+    // This entry abandons any incomplete multi-part transaction of an earlier leader.
     if (entry.kind !== EntryKind.part) this.frameIndexer.clear();
     return this.#seal(entry, checksum);
   }
 
-  /** The same for an entry that may have pages. `body` is the result of `begin`. It may be shortened by differences. */
+  /** Like `seal`, for an entry that may contain pages. `body` comes from `begin`, and may be shortened by delta encoding. */
   sealPages(entry: SealedEntry, body: Uint8Array, checksum: bigint, differences: DifferenceWriter): SealedPages {
     if (entry.kind !== EntryKind.part) this.frameIndexer.clear();
     return this.#sealPages(entry, body, checksum, differences);
@@ -166,10 +166,7 @@ export class EntryLog {
     return { point, pagesAt: bodyAt + sealed.checkedBytes, places: stored?.places ?? null };
   }
 
-  /**
-   * Appends another node's entry, for which room is reserved. Returns its frames, or null if it doesn't change what
-   * readers see.
-   */
+  /** Appends a replicated entry into reserved space. Returns its frames, or null if it doesn't change what readers see. */
   appendIncoming(entry: VerifiedEntry, body: Uint8Array, differences: DifferenceWriter): EntryFrames | null {
     const { kind, term, checkedBytes } = entry.header;
     const { collector } = this.writer;
@@ -192,7 +189,7 @@ export class EntryLog {
     return entryFrames.value;
   }
 
-  /** Starts to keep copies of this node's own entries for `takeShared`, or ends it if the argument is null. */
+  /** Starts keeping copies of this node's own entries for `takeShared`, or stops if `past` is null. */
   shareEntries(past: PreviousPages | null): void {
     this.writer.collector = past && new EntryCollector(this.#options.hasher, past);
   }
@@ -217,10 +214,7 @@ export class EntryLog {
     return point;
   }
 
-  /**
-   * The last entry, if another thread can continue after it: all entries are on disk, and no transaction is incomplete.
-   * Otherwise null.
-   */
+  /** The last entry, if another thread can continue from it: everything is synced and no transaction is incomplete. Else null. */
   get leasablePoint(): LogPoint | null {
     const { last } = this;
     const { segment, position } = this.writer;
@@ -252,8 +246,8 @@ export class EntryLog {
   }
 
   /**
-   * Removes the entries from `index` on, which must be in the table. Once the decision is on disk, recovery completes
-   * the truncation after a crash. Nothing is appended before it is complete.
+   * Removes the entries from `index` on, which must be in the table. The intent is saved first, so that recovery can
+   * complete the truncation after a crash. Nothing is appended until it is complete.
    */
   truncateFrom(index: LogIndex): void {
     this.flush();
@@ -291,8 +285,8 @@ export class EntryLog {
   }
 
   /**
-   * Overwrites everything in the log's segments but their headers and its entries: earlier entries before its start, and behind the
-   * end of each segment what the file held before it was reused.
+   * Zeroes everything in the log's segments except their headers and live entries: compacted entries before the log's
+   * start, and whatever a recycled file still holds after its last entry.
    */
   eraseAroundEntries(): void {
     this.flush();
@@ -334,7 +328,7 @@ export class EntryLog {
     return bytes;
   }
 
-  /** Restores the parts of a transaction at the log's end. The rest of the transaction may follow. */
+  /** Re-reads the parts of an incomplete transaction at the end of the log, because its remaining parts may still arrive. */
   #reopenParts(): void {
     this.frameIndexer.clear();
     const { lastIndex } = this.table;
@@ -345,7 +339,7 @@ export class EntryLog {
   }
 }
 
-/** Writes only where there are no zeros yet, because the log waits meanwhile. */
+/** Zeroes a range. Skips chunks that are already zero, because the log is blocked meanwhile. */
 function zero(handle: FileHandle, from: number, to: number): void {
   const [zeros, found] = [new Uint8Array(zeroedBytes), new Uint8Array(zeroedBytes)];
   for (let at = from; at < to; at += zeroedBytes) {

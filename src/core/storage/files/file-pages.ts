@@ -2,10 +2,7 @@ import { assert } from "../../base/mod.ts";
 import { FileError, type FileHandle, type Files } from "../../ports/mod.ts";
 import type { PageSource } from "../pages/mod.ts";
 
-/**
- * Opens a file for reading, or returns null if it doesn't exist. Another thread may remove the file at any time, so a
- * check before would not help.
- */
+/** Opens a file for reading, or returns null if it doesn't exist. Checking first would race with other threads deleting it. */
 export function openUnlessGone(files: Files, path: string): FileHandle | null {
   try {
     return files.open(path, "read");
@@ -15,7 +12,7 @@ export function openUnlessGone(files: Files, path: string): FileHandle | null {
   }
 }
 
-/** Pages of a database file that doesn't change. */
+/** Reads the pages of an immutable database file. */
 export class FilePages implements PageSource {
   readonly pageSize: number;
   readonly pageCount: number;

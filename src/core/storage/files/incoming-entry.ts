@@ -14,16 +14,15 @@ import {
 import { pageHash } from "../pages/mod.ts";
 import type { CheckedImage } from "./shapes.ts";
 
-/** An entry of another node: complete, or as changes to this node's pages. */
+/** A replicated entry: either complete, or as deltas against this node's pages. */
 export type IncomingEntry = { readonly bodyBytes: number } & (
   | { readonly type: "whole"; readonly entry: VerifiedEntry; readonly body: Uint8Array }
   | { readonly type: "changes"; readonly changes: WireChanges }
 );
 
 /**
- * Verifies the entries from `from` on in the bytes that another node has sent. Entries that came as changes are
- * verified when they are restored. `images` has a file of this node for every image entry. The error is the reason why
- * the bytes are unusable.
+ * Decodes and verifies the replicated entries from `from` on. Entries sent as deltas are verified later, when their
+ * pages are rebuilt. `images` must have a local file for every image entry. The error says why the bytes are unusable.
  */
 export function readIncoming(
   bytes: Uint8Array,
@@ -68,8 +67,8 @@ function skipBefore(bytes: Uint8Array, from: LogIndex, hasher: Hasher): number {
 }
 
 /**
- * Converts an entry to this node's log. An image entry names a file of the node that made it, so it gets the name of
- * this node's file with the same pages.
+ * Adapts an entry to this node's log. An image entry names a file on the node that created it, so the name is replaced
+ * with that of the local file with the same pages.
  */
 function asOwn(
   entry: VerifiedEntry | WireChanges,

@@ -4,13 +4,13 @@ import { applyRecord, recordBytesMax, repairAdvice, wordsOf } from "../log/mod.t
 import { differenceMark, isDifference, pageHash } from "../pages/mod.ts";
 import { segmentPath } from "./paths.ts";
 
-/** Place of a page's version in the log. */
+/** The location of a page version in the log. */
 export interface VersionPlace {
   readonly segment: SegmentId;
   readonly position: number;
 }
 
-/** The log's end in memory, which the file may lack. See `LogWriter.readBuffered`. */
+/** The in-memory tail of the log, which may not be in the file yet. See `LogWriter.readBuffered`. */
 export interface LogBuffer {
   readBuffered(segment: SegmentId, position: number, into: Uint8Array): number;
 }
@@ -21,7 +21,7 @@ export class LogPages {
   readonly #folder: string;
   readonly #hasher: Hasher;
   readonly #open = new Map<number, FileHandle>();
-  /** Buffers that are aligned to words. */
+  /** Word-aligned scratch buffers. */
   #page = new Uint8Array(0);
   #pageWords = wordsOf(this.#page);
   #record = new Uint8Array(0);
@@ -40,8 +40,8 @@ export class LogPages {
   }
 
   /**
-   * Restores a page from its chain (`PageIndex.chainOf`). A checkpoint may have changed any of its bytes in the base
-   * file, but only bytes that the chain replaces. So the result is verified, and not the base.
+   * Rebuilds a page from its chain of deltas (`PageIndex.chainOf`). A concurrent checkpoint may be changing the page in the
+   * base file, but only in bytes that the chain overwrites anyway. So the result is verified instead of the base page.
    */
   restore(
     pgno: number,

@@ -26,7 +26,7 @@ interface OpenSegment {
   readonly handle: FileHandle;
 }
 
-/** Entries in the format for other nodes, and the images among them. */
+/** Entries in the wire format, and the images that they refer to. */
 interface FoundEntries {
   readonly entries: Uint8Array[];
   readonly images: ImageEntry[];
@@ -35,7 +35,7 @@ interface FoundEntries {
 /** Returns the bytes that an entry takes in its segment. */
 const storedBytes = (table: EntryTable, index: LogIndex): number => table.at(index).position - table.beginOf(index);
 
-/** Reader of entries on disk, by their position in the table. Damaged entries break an invariant. Throws FileError. */
+/** Reads entries back from the segment files. A corrupt entry fails an assertion. Throws FileError. */
 export class LogReader {
   readonly #files: Files;
   readonly #folder: string;
@@ -47,10 +47,7 @@ export class LogReader {
     this.#hasher = hasher;
   }
 
-  /**
-   * Returns the entries from `from` to `last` in the format for other nodes: as many as `bytesMax` allows, but at least
-   * one if there is one.
-   */
+  /** Returns the entries from `from` to `last` in the wire format: as many as fit into `bytesMax`, but at least one if any exists. */
   read(table: EntryTable, from: LogIndex, last: LogIndex, bytesMax: number): EntryBatch {
     const sizes: number[] = [];
     let length = 0;
@@ -108,8 +105,8 @@ export class LogReader {
   }
 
   /**
-   * Returns an entry with differences as changes. The other node has their bases, even if a checkpoint has overwritten
-   * them here. The entry is verified first, because the other node would take damage for a fault of its own pages.
+   * Converts an entry stored with deltas to wire deltas. The follower has the base pages even if a checkpoint has overwritten
+   * them here. The entry is verified first, because the follower would mistake corruption here for corruption of its own pages.
    */
   #asChanges(open: OpenSegment, index: number, stored: Uint8Array): Uint8Array {
     const entry = this.#verify(open, index, stored);
@@ -120,7 +117,7 @@ export class LogReader {
     return into.subarray(0, encodeWireChanges(into, 0, header, body, pages.pageSize, this.#hasher));
   }
 
-  /** Reads consecutive entries of one segment, and converts them for other nodes. */
+  /** Reads consecutive entries of one segment, and converts them to the wire format. */
   #readRun(
     open: OpenSegment,
     begin: number,

@@ -28,7 +28,7 @@ import type { SegmentSource } from "./spare-segments.ts";
 
 /** Minimum size of the buffer. It grows for larger entries. */
 const bufferBytes = 256 * 1024;
-/** Bytes after which the log is synced before a group ends. A larger entry is synced alone. */
+/** The log is synced in the middle of a group once this many bytes are unsynced. A larger entry is synced on its own. */
 const unsyncedBytesMax = 4 * 1024 * 1024;
 
 /** Objects and options for writing the log. */
@@ -45,17 +45,16 @@ export interface SealedEntry {
   readonly kind: EntryKind;
   readonly term: Term;
   readonly bodyBytes: number;
-  /** Length of the body's part that its checksum covers. */
+  /** Length of the prefix of the body that the body checksum covers. */
   readonly checkedBytes: number;
-  /** Size of the body before it was shortened by differences. See `EntrySize.entryBytes`. */
+  /** Size of the body before delta encoding. See `EntrySize.entryBytes`. */
   readonly wholeBytes?: number;
 }
 
 /**
- * Writer at the log's end. Entries are collected in a buffer. A flush writes the rest of it; a full
- * buffer is written earlier. The buffer always has everything that is not synced, and on a full disk all of that is
- * written again. A full segment is synced before the next one begins, so the existence of a segment proves
- * that all before it are complete.
+ * Appends entries to the log's segments through a buffer, which is written out when it is full or flushed. The buffer
+ * keeps everything unsynced, so that all of it can be rewritten if the disk was full. A full segment is synced before
+ * the next one starts, so the existence of a segment proves that all earlier ones are complete.
  */
 export class LogWriter {
   readonly #options: LogWriterOptions;
@@ -69,10 +68,7 @@ export class LogWriter {
   #bufferStart = 0;
   #buffer = new Uint8Array(0);
   #used = 0;
-  /**
-   * Length of the buffer's part that is also in the file. It stays in the buffer as long as possible, because pages
-   * that change often are read from there.
-   */
+  /** How much of the buffer is already in the file. It stays buffered as long as possible, because hot pages are read from there. */
   #written = 0;
   /** Everything before this position is synced. */
   #groupStart = 0;
@@ -99,12 +95,12 @@ export class LogWriter {
     return this.#segment;
   }
 
-  /** True if the disk was full. The next entries may find no room either. */
+  /** True once the log has had to use the disk-full reserve. Further entries may not fit either. */
   get hasTakenReserve(): boolean {
     return this.#hasTakenReserve;
   }
 
-  /** Room for entries in the current segment. */
+  /** Free bytes in the current segment. */
   get roomBytes(): number {
     return Math.max(0, this.#capacity - this.position);
   }
@@ -114,7 +110,7 @@ export class LogWriter {
     return this.#bufferStart + this.#used;
   }
 
-  /** Reserves room for consecutive entries of these sizes (`entryBytes`). The error means that the disk is full. */
+  /** Reserves space for consecutive entries of these sizes (`entryBytes`). The error means that the disk is full. */
   reserve(sizes: readonly number[]): Outcome<null> {
     let room = this.roomBytes;
     let rolls = 0;
@@ -135,7 +131,7 @@ export class LogWriter {
     return aligned(entryHeaderBytes + bodyBytes);
   }
 
-  /** Begins an entry, for which room is reserved. Returns its body, which the caller fills before `seal`. */
+  /** Starts an entry in reserved space. Returns the buffer for its body, which the caller fills before calling `seal`. */
   begin(bodyBytes: number): Uint8Array<ArrayBuffer> {
     const entryBytes = this.entryBytes(bodyBytes);
     if (this.position + entryBytes > this.#capacity) this.#roll();
@@ -171,7 +167,7 @@ export class LogWriter {
     return this.#lastChecksum;
   }
 
-  /** Reads log bytes from the buffer, up to the log's end. Returns their number, or 0 if only the file has them. */
+  /** Reads log bytes from the buffer, up to the log's end. Returns how many, or 0 if they are only in the file. */
   readBuffered(segment: SegmentId, position: number, into: Uint8Array): number {
     if (segment !== this.#segment || position < this.#bufferStart) return 0;
     const at = position - this.#bufferStart;
@@ -181,7 +177,7 @@ export class LogWriter {
     return bytes.length;
   }
 
-  /** Continues at another end, like the constructor. Everything must be flushed. Throws FileError. */
+  /** Repositions the writer at another end of the log. Everything must have been flushed. Throws FileError. */
   restart(end: LogEnd, last: LogPoint): void {
     assert(this.#written === this.#used, "a log is cut when it is flushed");
     this.close();
@@ -197,7 +193,7 @@ export class LogWriter {
     return segmentId(this.#newestSegment + 1);
   }
 
-  /** Writes and syncs the appended entries. Returns their size, as in `EntrySize`. Throws FileError, which is final. */
+  /** Writes and syncs the appended entries. Returns their size, as in `EntrySize`. Throws FileError, which is fatal. */
   flush(): number {
     this.#writeOut();
     this.#sync();
@@ -252,9 +248,9 @@ export class LogWriter {
   }
 
   /**
-   * Writes and syncs everything since the last sync once more, with the room of the reserve or else of spares. Other nodes
-   * may have these entries already, so they can't be taken back. A failed sync may have dropped any of these bytes, so
-   * none of them counts as written. Throws `error` if the disk is not full, or nothing more can be given up.
+   * After a disk-full error, frees the reserve or a spare segment, then rewrites and syncs everything since the last
+   * sync. Followers may already have these entries, so they can't be withdrawn, and a failed sync may have dropped any
+   * of the bytes. Rethrows `error` if it is another error, or if there is nothing left to free.
    */
   #writeAgain(handle: FileHandle, error: unknown): void {
     const { files, folder } = this.#options;
@@ -269,7 +265,7 @@ export class LogWriter {
     noteReserveSpent(files, folder);
   }
 
-  /** Makes room for an entry in the buffer, which keeps what is not synced. */
+  /** Makes space for an entry in the buffer, dropping only what is already synced. */
   #makeRoom(entryBytes: number): void {
     this.#writeOut();
     if (this.position + entryBytes - this.#groupStart > unsyncedBytesMax) this.#sync();
@@ -304,7 +300,7 @@ export class LogWriter {
       files.syncFolder(logFolder(folder));
       return files.open(path, "write");
     };
-    // Some file systems need room for a new name.
+    // Some file systems need free space even to rename a file.
     this.#handle = withReserve(files, folder, begin);
     this.#capacity = spare.sizeBytes;
     const salt = new BigUint64Array(1);

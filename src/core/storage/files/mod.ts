@@ -1,4 +1,4 @@
-/** storage/files: the data folder: log segments, checkpoints, snapshots. */
+/** storage/files: the data directory: log segments, checkpoints, snapshots. */
 export { checksumOf, removeBase, sumsNameOf, writeSums } from "./base-sums.ts";
 export { runCheckpoint } from "./checkpoint.ts";
 export { RecordFile } from "./checkpoint-file.ts";

@@ -18,7 +18,7 @@ import { SlotFile } from "./slot-file.ts";
 
 export interface StorageOptions {
   readonly files: Files;
-  /** The data folder. Created if it is missing. */
+  /** The data directory. Created if it is missing. */
   readonly folder: string;
   readonly hasher: Hasher;
   /** Provides the leader's time for entries. */
@@ -27,21 +27,19 @@ export interface StorageOptions {
   readonly entropy: Entropy;
   /** Size of a log segment. 16 MiB except in tests. */
   readonly segmentBytes: number;
-  /** Size limit for entries that stay in the log although a checkpoint contains them. */
+  /** Maximum bytes of entries retained in the log after a checkpoint. */
   readonly keptBytesMax: number;
-  /** Limit for pages of an open transaction in memory. The rest is in a file. */
+  /** Memory limit for a transaction's dirty pages. The excess spills to a file. */
   readonly transactionBytes: number;
-  /** Default: a transaction may have any number of pages. */
+  /** If absent, a transaction may change any number of pages. */
   readonly memory?: { readonly sizes: { readonly transactionPagesMax: number } };
-  /**
-   * Requests a zero-filled file (`makeSpare`). Pass the file to `addSpare` when it is ready. Any method may call this.
-   */
+  /** Requests a preallocated segment (`makeSpare`), to be passed to `addSpare` when ready. Any method of `Storage` may call this. */
   readonly wantSpare: (path: string, sizeBytes: number) => void;
   /** Requests a checkpoint soon, because the disk is nearly full. */
   readonly wantCheckpoint: () => void;
 }
 
-/** Content of an opened data folder. */
+/** The recovered state of a data directory. */
 export interface OpenedFolder {
   readonly record: CheckpointRecord;
   readonly log: RecoveredLog;
@@ -51,9 +49,7 @@ export interface OpenedFolder {
 
 type FolderOptions = Pick<StorageOptions, "files" | "folder" | "hasher" | "segmentBytes">;
 
-/**
- * Opens or creates the data folder and recovers its log. The error says why the node must not start, and what to do.
- */
+/** Opens or creates the data directory and recovers its log. The error says why the node must not start, and what to do. */
 export function openFolder(options: FolderOptions): Outcome<OpenedFolder> {
   return withReserve(options.files, options.folder, () => recoverFolder(options), giveUpRoom);
 }
@@ -78,7 +74,7 @@ function recoverFolder(options: FolderOptions): Outcome<OpenedFolder> {
   if (!files.exists(`${folder}/${databaseFile}`)) files.open(`${folder}/${databaseFile}`, "create").close();
   const sound = repairSums(files, folder, hasher, record);
   if (!sound.ok) return failed(`${folder}: ${sound.error}`);
-  // Images of old versions have no hashes.
+  // Images written by older releases have no hash file.
   for (const { image, pageSize } of log.value.frames)
     if (image !== null) ensureSums(files, folder, hasher, image, pageSize);
   files.syncFolder(folder);
@@ -86,9 +82,8 @@ function recoverFolder(options: FolderOptions): Outcome<OpenedFolder> {
 }
 
 /**
- * Checks the database against its checksum, and restores the file of page hashes if it doesn't fit. During a checkpoint
- * this check is impossible, but then the changed pages are read from the log. The error means that the database is
- * damaged.
+ * Verifies the database against its checksum, and rebuilds the hash file if that doesn't match. After an interrupted checkpoint
+ * this is impossible, but the affected pages are then read from the log. The error means that the database is corrupt.
  */
 function repairSums(files: Files, folder: string, hasher: Hasher, record: CheckpointRecord): Outcome<null> {
   const { index, target, pageSize, pageCount, checksum } = record;

@@ -3,14 +3,14 @@ import type { WritablePageStore } from "../../sql/sqlite/mod.ts";
 import type { DatabaseShape } from "../pages/mod.ts";
 import type { PendingPages } from "./pending-pages.ts";
 
-/** Pages that a transaction has written, over those before it. */
+/** A copy-on-write overlay: the pages that a transaction has written, on top of the database as it was before. */
 export abstract class OverlaidPages implements WritablePageStore {
   protected readonly pending: PendingPages;
   #pageSize = 0;
   #pageCount = 0;
   /** Number of pages before the transaction. */
   #pagesBefore = 0;
-  /** Number of these pages that the transaction has never truncated. A truncated page that is added again is blank. */
+  /** How many of those pages the transaction has never truncated away. A truncated page that is added again is blank. */
   #pagesKept = 0;
   #isTouched = false;
 
@@ -29,7 +29,7 @@ export abstract class OverlaidPages implements WritablePageStore {
     return this.#pageCount;
   }
 
-  /** Approximate memory for the numbers of the written pages. */
+  /** Approximate memory used to track the written pages' numbers. */
   protected get writtenListBytes(): number {
     return (24 * this.pending.bytesWritten) / this.pending.pageSize;
   }
@@ -53,7 +53,7 @@ export abstract class OverlaidPages implements WritablePageStore {
 
   writePage(pgno: number, bytes: Uint8Array): boolean {
     this.#isTouched = true;
-    // A rollback must be able to write, and it never enlarges the database.
+    // The limit only applies to growth, because a rollback must be able to write, and never grows the database.
     if (pgno > this.#pagesBefore && this.pending.isOverLimit && !this.pending.has(pgno)) return false;
     try {
       this.pending.write(pgno, bytes);
@@ -73,14 +73,14 @@ export abstract class OverlaidPages implements WritablePageStore {
     this.#pageCount = pageCount;
   }
 
-  /** Puts blank pages where the transaction made the database grow and wrote nothing: an entry holds all it grows by. */
+  /** Writes blank pages where the database grew without a write, because an entry must contain every page that it adds. */
   fillGaps(): void {
     for (let pgno = this.#pagesKept + 1; pgno <= this.#pageCount; pgno++) {
       if (!this.pending.has(pgno)) this.pending.write(pgno, new Uint8Array(this.#pageSize));
     }
   }
 
-  /** Begins a transaction on a database of this shape. Forgets the one before. */
+  /** Starts a transaction on a database of this shape, discarding the previous one's pages. */
   protected begin({ pageSize, pageCount }: Pick<DatabaseShape, "pageSize" | "pageCount">): void {
     this.#pageSize = pageSize;
     this.#pageCount = pageCount;

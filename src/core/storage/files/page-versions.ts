@@ -4,7 +4,7 @@ import { type BaseShape, isDifference, manyVersions, PageIndex } from "../pages/
 import { BaseFile } from "./base-sums.ts";
 import { type LogBuffer, LogPages } from "./log-pages.ts";
 
-/** All page versions as one thread sees them: its own page index, and its open files. */
+/** One thread's access to all page versions: its own page index, and its open segment and base files. */
 export class PageVersions {
   readonly index: PageIndex;
   readonly #files: Files;
@@ -22,15 +22,12 @@ export class PageVersions {
     this.index = new PageIndex(base);
   }
 
-  /**
-   * Number of times that versions were dropped or truncated. Afterwards, pages may come from the base file instead of
-   * the log.
-   */
+  /** Counts how often versions were dropped or truncated. After each time, a page may be in the base file instead of the log. */
   get drops(): number {
     return this.#drops;
   }
 
-  /** Reads the page at a location of the index. `base` is that of the snapshot. Throws FileError. */
+  /** Reads the page version at `location` (see `PageIndex.find`). `base` is the snapshot's base file. Throws FileError. */
   readVersion(
     pgno: number,
     location: number,
@@ -60,14 +57,14 @@ export class PageVersions {
   }
 
   /**
-   * Drops the versions up to `through`, which the base file now contains, and closes unused files. Returns the base
-   * files that were replaced by then. No snapshot uses them.
+   * Drops the versions up to `through`, which the base file now contains, and closes unused files. Returns the names of
+   * the superseded base files, which no snapshot uses any more.
    */
   dropThrough(through: LogIndex): readonly string[] {
     const { pageSize, pageCount, base } = this.index.shape(through);
     const { versionCount } = this.index;
     const bases = this.index.dropThrough({ index: through, file: base.file, pageSize, pageCount });
-    // An idle thread would keep the old index for good.
+    // An idle thread would never collect the old index by itself.
     if (versionCount >= 4 * manyVersions) garbage.collect("all");
     this.#closeBases(bases);
     for (const file of this.#bases.values()) file.clearCache();

@@ -6,17 +6,17 @@ export const checkpointFile = "checkpoint";
 export const hardStateFile = "hard-state";
 /** Records a truncation of the log in progress. */
 export const truncationFile = "truncation";
-/** Records an image that has replaced the database, until the checkpoint's record does. */
+/** Records an installed snapshot, until a checkpoint record supersedes it. */
 export const snapshotFile = "snapshot";
 /** Another node's database while it is being fetched. */
 export const fetchFile = "fetch.tmp";
-/** Room on the disk that is given up when there is no other. */
+/** Placeholder that reserves disk space. It is deleted to free that space when the disk is full. */
 export const reserveFile = "reserve";
-/** Empty file that replaces the reserve once the log has used its room. */
+/** Marker file: the log has used up the reserve. */
 export const spentReserveFile = "reserve-spent";
-/** Pages of a transaction that is too big for memory. Useless after a restart. */
+/** Spill file for the pages of a transaction that is too big for memory. Not needed after a restart. */
 export const pendingFile = "pending.tmp";
-/** The same for the main thread. */
+/** The inline writer's spill file. */
 export const inlinePendingFile = "pending-quick.tmp";
 
 export const logFolder = (folder: string): string => `${folder}/log`;
@@ -24,24 +24,24 @@ export const logFolder = (folder: string): string => `${folder}/log`;
 export const segmentPath = (folder: string, id: SegmentId): string =>
   `${logFolder(folder)}/${String(id).padStart(16, "0")}.log`;
 
-/** Returns the segment IDs among the names of a folder's files, ascending. */
+/** Extracts the segment IDs from a directory listing, ascending. */
 export const segmentIdsOf = (names: readonly string[]): SegmentId[] =>
   names.filter((name) => /^\d{16}\.log$/.test(name)).map((name) => segmentId(Number(name.slice(0, 16))));
 
 export const sparePath = (folder: string, number: number): string => `${logFolder(folder)}/spare-${number}`;
 
-/** Returns the numbers of the spare segments among the names of a folder's files. */
+/** Extracts the numbers of the spare segments from a directory listing. */
 export const spareNumbersOf = (names: readonly string[]): number[] =>
   names.filter((name) => /^spare-\d+$/.test(name)).map((name) => Number(name.slice("spare-".length)));
 
-/** Folder of the row changes (`RowArchive`). Missing or empty while none are recorded. */
+/** Directory of the archived row changes (`RowArchive`). Missing or empty while change capture is off. */
 export const changesFolder = (folder: string): string => `${folder}/changes`;
 
 /** `first`: all changes from this entry on are in this file or in later ones. */
 export const rowFilePath = (folder: string, first: LogIndex): string =>
   `${changesFolder(folder)}/${first.toString(16).padStart(16, "0")}.rows`;
 
-/** Returns the entries with which files of row changes begin, ascending, from the sorted names of a folder's files. */
+/** Extracts the first log index of each archive file from a sorted directory listing. */
 export const rowFilesOf = (names: readonly string[]): LogIndex[] =>
   names
     .filter((name) => /^[\da-f]{16}\.rows$/.test(name))

@@ -4,18 +4,18 @@ import { absent, PageMap } from "../pages/mod.ts";
 import type { TransactionChanges } from "./transaction-changes.ts";
 
 const chunkBytes = 64 * 1024;
-/** Number of chunks that stay allocated between transactions: all that a small node may have. */
+/** Number of chunks that stay allocated between transactions. This equals a small node's whole allowance. */
 const chunksKept = 64;
 
 /** Further limits for pending pages. */
 export interface PendingLimits {
-  /** Pays for the pages in memory. When it is refused, the rest goes to the file. */
+  /** Is charged for the pages in memory. Once it can't grow, further pages spill to the file. */
   readonly reservation?: Reservation;
   /** See `MemorySizes`. */
   readonly transactionPagesMax?: number;
 }
 
-/** Pages that the open transaction has written: in memory up to a limit, then in a scratch file. */
+/** The dirty pages of an open transaction: in memory up to a limit, then in a spill file. */
 export class PendingPages {
   readonly #files: Files;
   readonly #path: string;
@@ -25,11 +25,11 @@ export class PendingPages {
   readonly #slots = new PageMap();
   #chunks: Uint8Array<ArrayBuffer>[] = [];
   #slotCount = 0;
-  /** Number of pages that are, or will be, in memory. */
+  /** Slots below this number are in memory, and the others in the file. */
   #memorySlots: number;
   readonly #limits: PendingLimits;
 
-  /** `memoryMax`: limit for pages in memory. `path` is the scratch file. A file of an earlier process is removed. Throws FileError. */
+  /** Pages beyond `memoryMax` bytes spill to the file `path`. Deletes a leftover file of that name. Throws FileError. */
   constructor(files: Files, path: string, pageSize: number, memoryMax: number, limits: PendingLimits = {}) {
     this.#files = files;
     this.#path = path;
@@ -63,7 +63,7 @@ export class PendingPages {
     return this.#slots.get(pgno) !== absent;
   }
 
-  /** Throws FileError. The page is not pending then, unless it was before. */
+  /** Throws FileError, in which case a page that was not pending before is still not pending. */
   write(pgno: number, bytes: Uint8Array): void {
     assert(bytes.length === this.#pageSize, "a page has the size of all");
     const known = this.#slots.get(pgno);
@@ -87,7 +87,7 @@ export class PendingPages {
     return buffer;
   }
 
-  /** Returns where each page is: the numbers in order, 0 for those that were removed; the first pages; the file. */
+  /** Exports the pages: their numbers in slot order (0 if truncated), the contents of those in memory, and the spill file. */
   layout(): Pick<TransactionChanges, "pgnos" | "pages" | "file"> {
     const pgnos = new Uint32Array(this.#slotCount);
     for (const pgno of this.pgnos()) pgnos[this.#slots.get(pgno)] = pgno;

@@ -4,20 +4,20 @@ import { type ChangedTable, RowEncoder } from "../rows/mod.ts";
 
 /** Memory that stays allocated between transactions. */
 const keptBytes = 256 * 1024;
-/** Length of optional changes after which the others are left out. Recording them takes five times as long as making them. */
+/** Optional capture stops after this many bytes, because recording changes takes five times as long as making them. */
 const optionalBytesMax = 64 * 1024;
-/** Length of changes that needs no reservation. */
+/** Changes up to this size are not charged to the reservation. */
 const unreservedBytes = 16 * 1024;
 
-/** Limits for the rows of an open transaction. */
+/** Limits on the captured row changes of a session. */
 export interface SessionRowLimits {
-  /** Pays for the rows in memory. When it is refused, they go to the file. */
+  /** Is charged for the changes in memory. Once it can't grow, they spill to the file. */
   readonly reservation?: Reservation;
-  /** Limit for `handOver`, which has all rows in memory. */
+  /** Size limit for `handOver`, which loads all changes into memory. */
   readonly handedBytesMax?: number;
 }
 
-/** A length to which changes may be taken back. */
+/** A position that the recorded changes can be rolled back to. */
 interface Mark {
   readonly bytes: number;
   /** Number of tables described before it. */
@@ -28,19 +28,22 @@ interface Mark {
 
 const nothing: Mark = { bytes: 0, tables: 0, database: null };
 
-/** The lengths to which one connection may take changes back. */
+/** The rollback positions of one connection. */
 interface Marks {
-  /** States at the transaction's savepoints, by SQLite's numbers. */
+  /** The position at each savepoint, indexed by SQLite's savepoint number. */
   readonly savepoints: Mark[];
   committed: Mark;
 }
 
-/** A connection that reports changes. The transactions of a `nested` one, to named databases, lie within those of the `first`. */
+/**
+ * Which connection reports a change: `first` is the default database's, `nested` the one for named databases, whose
+ * transactions are nested.
+ */
 export type RowSource = "first" | "nested";
 
 /**
- * Changes of rows since the last entry, as bytes of `storage/rows`: in memory up to a limit, then in a scratch file.
- * Takes back those that SQLite undoes.
+ * The row changes captured since the last entry, encoded as in `storage/rows`: in memory up to a limit, then in a spill
+ * file. Discards changes when SQLite rolls them back.
  */
 export class PendingRows {
   readonly #files: Files;
@@ -56,7 +59,7 @@ export class PendingRows {
   #isOn = false;
   #isOptional = false;
   #isCut = false;
-  /** Described tables. Records refer to them by their place. */
+  /** The tables described so far. Records refer to them by their index in this array. */
   readonly #tables: ChangedTable[] = [];
   #database: string | null = null;
   readonly #first: Marks = { savepoints: [], committed: nothing };
@@ -69,17 +72,17 @@ export class PendingRows {
     this.#memoryBytesMax = memoryBytesMax;
   }
 
-  /** True while changes have to be recorded. Then there is at least one byte for each entry. */
+  /** True while change capture is on. Every entry then has at least one byte of row changes. */
   get isOn(): boolean {
     return this.#isOn;
   }
 
-  /** True if some optional changes were left out. */
+  /** True if optional capture has hit its limit, so that changes are missing. */
   get isCut(): boolean {
     return this.#isCut;
   }
 
-  /** Turns the recording on or off. Not allowed while anything is pending. `isOptional`: nobody needs the changes so far. */
+  /** Turns change capture on or off; nothing may be pending. `isOptional` means that nobody needs the changes yet. */
   capture(isOn: boolean, isOptional = false): void {
     this.#isOptional = isOptional;
     if (isOn === this.#isOn) return;
@@ -92,7 +95,7 @@ export class PendingRows {
     return this.#fileBytes + this.encoder.length;
   }
 
-  /** Why the changes are incomplete, and the transaction can't become an entry; else null. */
+  /** Why the changes are incomplete, which prevents the transaction from being logged. Null if they are complete. */
   get fault(): string | null {
     return this.#fault;
   }
@@ -118,7 +121,7 @@ export class PendingRows {
     else if (this.encoder.length > this.#memoryBytesMax || !this.#isPaidFor()) this.#moveToFile();
   }
 
-  /** The encoder's buffer doubles when it grows. */
+  /** Reserves twice the length, because the encoder's buffer doubles when it grows. */
   #isPaidFor(): boolean {
     return this.#limits.reservation?.covers(2 * (this.encoder.length - unreservedBytes)) !== false;
   }
@@ -129,7 +132,7 @@ export class PendingRows {
     reservation?.resize(0);
   }
 
-  /** Names the database of the next changes, if it is another one. Null: the first one. */
+  /** Sets the database of the following changes, and records it if it differs. Null is the default database. */
   enter(database: string | null): void {
     if (database !== this.#database) this.encoder.database(database);
     this.#database = database;
@@ -150,7 +153,7 @@ export class PendingRows {
     if (number >= 0) savepoints[number] = this.#mark();
   }
 
-  /** No savepoint is older than the last commit of the nested connection. */
+  /** An unknown savepoint falls back to the nested connection's last commit, because no savepoint is older than that. */
   rollbackTo(number: number, source: RowSource = "first"): void {
     this.#cut(this.#marksOf(source).savepoints[number] ?? this.#nested.committed);
   }
@@ -172,7 +175,7 @@ export class PendingRows {
     this.#isCut = false;
   }
 
-  /** Returns the changes of an open transaction for the engine, or the reason why they are incomplete. Null: they were not recorded. */
+  /** Returns a session's changes for the engine, or a message saying why they are incomplete. Null if they were not captured. */
   handOver(): Uint8Array | string | null {
     if (this.#isCut) return null;
     if (!this.#isOn || this.#fault !== null) return this.#fault;
@@ -193,7 +196,7 @@ export class PendingRows {
     this.commit();
   }
 
-  /** Drops everything, because it is in an entry or was undone. */
+  /** Drops all changes, after they have been logged or rolled back. */
   clear(): void {
     if (this.bytes > 1 || this.#fault !== null || this.#isCut) this.#restart();
   }
@@ -247,7 +250,7 @@ export class PendingRows {
   #scratch(): FileHandle {
     if (this.#file !== null) return this.#file;
     this.#file = this.#files.open(this.#path, "create");
-    // The process may end at any time. The system frees the space then.
+    // Unlink it immediately, so that the OS frees the space whenever the process exits.
     this.#files.remove(this.#path);
     return this.#file;
   }

@@ -1,14 +1,14 @@
 import { SnapshotPages } from "./snapshot-pages.ts";
 
-/** Records which pages SQLite reads, without page 1. SQLite drops its page cache after `begin`, so no read is hidden. */
+/** Records which pages SQLite reads, except page 1. `begin` makes SQLite drop its page cache, so that every read is seen. */
 export class RecordedPages extends SnapshotPages {
   #recorded = new Set<number>();
   #lastStamp = 0;
 
-  /** Starts the record of the next read. */
+  /** Starts a new recording. */
   begin(): void {
     this.#recorded = new Set();
-    // Unlike stamps of other snapshots, this one never repeats in a row.
+    // A new stamp makes SQLite assume that the file has changed, even on the same snapshot.
     this.#lastStamp = (this.#lastStamp + 1) >>> 0;
   }
 

@@ -20,7 +20,7 @@ import { pageHash } from "../pages/mod.ts";
 import { databaseFile, logFolder, segmentIdsOf, segmentPath, truncationFile } from "./paths.ts";
 import { SlotFile } from "./slot-file.ts";
 
-/** Reader of segments, one after another, into the same buffer. */
+/** Reads whole segments, one at a time, into a reused buffer. */
 class SegmentReader {
   readonly #files: Files;
   readonly #folder: string;
@@ -100,7 +100,7 @@ function recoverEntries(
     );
   const trusted = checkFolder(files, folder, record, log);
   if (!trusted.ok) return trusted;
-  // A killed process may have removed segments that would come back after a loss of power.
+  // A killed process may have deleted segments without syncing the directory, and they could reappear after a power loss.
   files.syncFolder(logFolder(folder));
   const { end, entries } = log;
   const tail = end.position === 0 ? new Uint8Array(0) : reader.read(end.segment).subarray(end.position);
@@ -108,7 +108,7 @@ function recoverEntries(
   return done(log);
 }
 
-/** Checks that the files which record and log refer to exist, and that none is newer than the log. */
+/** Checks that the files that the checkpoint record and the log refer to exist, and that none is ahead of the log. */
 function checkFolder(files: Files, folder: string, record: CheckpointRecord, log: RecoveredLog): Outcome<null> {
   const { lastIndex } = log.entries;
   if (lastIndex < record.target) {
@@ -141,12 +141,9 @@ function sizeOf(files: Files, path: string): number | null {
 }
 
 /**
- * Clears everything after the log's end. Removes later segments, the last one first, each before the next. If this is
- * interrupted, the rest still looks like an unfinished write. Then overwrites whatever looks like an entry after the
- * end, and marks the end.
- *
- * `last` is the end of the last entry, which may be in the segment before. `tail` has the bytes after the end in its
- * segment. Throws FileError.
+ * Clears everything after the log's end. Deletes later segments, last first and syncing each deletion, so that an interruption
+ * still looks like a torn write. Then overwrites anything after the end that looks like an entry, and writes the end mark. `last`
+ * is the end of the last entry, which may be in the previous segment. `tail` is the rest of the segment. Throws FileError.
  */
 export function clearAfterEnd(
   files: Files,
@@ -175,10 +172,7 @@ export function clearAfterEnd(
   handle.close();
 }
 
-/**
- * Writes the end mark if the segment has room for it. Otherwise the segment is full, and the next one has the same
- * effect.
- */
+/** Writes the end mark if it fits. Otherwise the segment is full, and the next segment serves the same purpose. */
 export function markEnd(handle: FileHandle, hasher: Hasher, { segment, position }: LogEnd): void {
   const start = new Uint8Array(segmentHeaderBytes);
   handle.readAt(start, 0);

@@ -3,14 +3,14 @@ import { logFolder, reserveFile, spareNumbersOf, sparePath, spentReserveFile } f
 import { SyncingWriter } from "./syncing-writer.ts";
 
 const blockBytes = 1024 * 1024;
-/** Smallest share of the wanted size that is worth a reserve. */
+/** No reserve is created if less than this fraction of the requested size is available. */
 const sizeShareMin = 1 / 16;
 /** The reserve takes at most this share of the disk. */
 const diskShareMax = 1 / 16;
 
 /**
- * Does work that must not fail on a full disk. As long as there is no room, gives up some (`giveUpReserve` by default) and
- * does the work again, so the work must write everything anew. Throws FileError.
+ * Runs work that must not fail on a full disk. After each disk-full error, frees space with `giveUp` and retries, so
+ * `work` must redo all its writes. Throws FileError.
  */
 export function withReserve<T>(files: Files, folder: string, work: () => T, giveUp = giveUpReserve): T {
   for (;;) {
@@ -22,10 +22,7 @@ export function withReserve<T>(files: Files, folder: string, work: () => T, give
   }
 }
 
-/**
- * Deletes the reserve. A full disk allows that, while it may not even allow to rename a file. Returns false if there is
- * none. Throws FileError.
- */
+/** Deletes the reserve file, which works on a full disk even where renaming does not. False if there is none. Throws FileError. */
 export function giveUpReserve(files: Files, folder: string): boolean {
   const path = `${folder}/${reserveFile}`;
   if (!files.exists(path)) return false;
@@ -46,8 +43,8 @@ export function giveUpRoom(files: Files, folder: string): boolean {
 }
 
 /**
- * Notes that the log has taken the reserve's room. This happens only where overwriting takes new room (btrfs, ZFS).
- * Entries in prepared segments may find no room there, so no more are accepted until there is a reserve again.
+ * Records that the log has used up the reserve. This only happens on copy-on-write file systems (btrfs, ZFS), where
+ * even preallocated segments need new space. No more entries are accepted until there is a new reserve.
  */
 export function noteReserveSpent(files: Files, folder: string): void {
   try {
@@ -57,12 +54,12 @@ export function noteReserveSpent(files: Files, folder: string): void {
   }
 }
 
-/** Returns whether the log has taken the reserve, and there is no new one. */
+/** Whether the log has used up the reserve, and no new one has been created. */
 export const isReserveSpent = (files: Files, folder: string): boolean => files.exists(`${folder}/${spentReserveFile}`);
 
 /**
- * Makes a reserve of up to `sizeBytes` if there is none and the disk has room for it. Only the background thread calls
- * this. Throws FileError unless the disk is full.
+ * Creates a reserve of up to `sizeBytes` if there is none and there is enough free space. Only the background thread
+ * calls this. Ignores a full disk, and throws any other FileError.
  */
 export function makeReserve(files: Files, folder: string, sizeBytes: number): void {
   const path = `${folder}/${reserveFile}`;
@@ -73,7 +70,7 @@ export function makeReserve(files: Files, folder: string, sizeBytes: number): vo
     return;
   }
   const { freeBytes, totalBytes } = files.space(folder);
-  // Half of the room stays free for what is written meanwhile.
+  // Leave half of the free space for concurrent writes.
   const ownBytes = Math.floor(Math.min(sizeBytes, totalBytes * diskShareMax, freeBytes / 2));
   if (ownBytes < sizeBytes * sizeShareMin) return;
   try {
@@ -93,7 +90,7 @@ export function makeReserve(files: Files, folder: string, sizeBytes: number): vo
   }
 }
 
-/** Returns bytes that a file system can't compress. Zeros may take no room at all. */
+/** Returns incompressible bytes, because zeros may take no space at all on some file systems. */
 function noiseOf(sizeBytes: number): Uint8Array<ArrayBuffer> {
   const words = new Uint32Array(Math.ceil(sizeBytes / 4));
   let word = 1;

@@ -10,13 +10,13 @@ export interface ImageShape {
   readonly checksum: bigint;
 }
 
-/** A database file in the data folder that was checked, or fetched from another node, and synced. */
+/** An image: a complete, synced database file in the data directory, verified after an upload or fetched from another node. */
 export interface CheckedImage extends ImageShape {
-  /** Name in the data folder. */
+  /** File name in the data directory. */
   readonly file: string;
 }
 
-/** The database after an entry, as offered to another node that lacks the log before it (Raft, §7). */
+/** Describes the database at a log index, as a Raft snapshot for a node that lacks the earlier log (Raft §7). */
 export interface SnapshotShape extends ImageShape {
   readonly index: LogIndex;
   readonly term: Term;
@@ -26,27 +26,27 @@ export interface SnapshotShape extends ImageShape {
   readonly settings: SettingsEntry | null;
 }
 
-/** Content of another node's image entry. The file must be here before the entry is appended. */
+/** The content of an image entry. A follower must have the image file before it appends the entry. */
 export interface ImageEntry extends CheckedImage {
   readonly index: LogIndex;
 }
 
-/** Entries in the format for other nodes, which store them by `append-entries`. */
+/** Entries in the wire format, which followers store with `append-entries`. */
 export interface EntryBatch {
   readonly first: LogIndex;
   /** Size of each entry with whole pages. */
   readonly sizes: Uint32Array<ArrayBuffer>;
-  /** Size of each entry in `bytes`. It differs if the entry is sent as changes. */
+  /** Size of each entry in `bytes`. It differs from `sizes` if the entry is sent as deltas. */
   readonly carriedSizes: Uint32Array<ArrayBuffer>;
   /** Term of the last entry; null if there is none. */
   readonly lastTerm: Term | null;
   /** Content of the image entries. Their files are on this node. */
   readonly images: readonly ImageEntry[];
-  /** The entries, one after another. May lack some at the end. */
+  /** The entries, concatenated. The last ones may be missing if they exceeded the size limit. */
   readonly bytes: Uint8Array<ArrayBuffer>;
 }
 
-/** Description of the log for Raft, which doesn't store entries. */
+/** The log metadata that Raft needs, since it does not hold the entries themselves. */
 export interface LogDescription {
   /** The entry before the first one, which is the checkpoint's. */
   readonly start: { readonly index: LogIndex; readonly term: Term };
@@ -56,11 +56,11 @@ export interface LogDescription {
   readonly entryBytes: Float64Array<ArrayBuffer>;
   /** Membership entries, ascending: the one in force at `start`, if any, then later ones. */
   readonly memberships: readonly MembershipEntry[];
-  /** Settings entries in the same way. */
+  /** Settings entries, by the same rule as `memberships`. */
   readonly settings: readonly SettingsEntry[];
 }
 
-/** Order for a checkpoint, with everything that the background thread needs. */
+/** A checkpoint plan: everything that the background thread needs to run a checkpoint. */
 export interface CheckpointOrder extends CheckpointPages {
   readonly index: LogIndex;
   readonly term: Term;
@@ -78,6 +78,6 @@ export interface CheckpointOrder extends CheckpointPages {
   readonly entryChecksum: bigint;
   /** The last membership entry up to `index`, which the log is about to drop; null if there is none. */
   readonly membership: MembershipEntry | null;
-  /** The settings at `index` in the same way. */
+  /** The settings in effect at `index`; null if there are none. */
   readonly settings: SettingsEntry | null;
 }

@@ -13,8 +13,8 @@ import {
 const blankFile = new Uint8Array(slotFileBytes);
 
 /**
- * A small value in a file of its own. Two slots are written in turn, so either the old or the new value survives a
- * crash. Two copies of each also protect the latest value from damage.
+ * Stores a small value atomically in its own file. Two slots are written alternately, so either the old or the new
+ * value survives a crash. Each slot is stored twice, which also protects the latest value from corruption.
  */
 export class SlotFile {
   readonly #handle: FileHandle;
@@ -30,9 +30,9 @@ export class SlotFile {
   }
 
   /**
-   * Opens or creates the file `name`. On return its value is on disk, even if the process that saved it was killed
-   * before it could sync, or found the disk full. There is also room for all later values, so a full disk doesn't prevent a node from voting.
-   * The error is the reason why the value is unusable. Throws FileError.
+   * Opens or creates the file `name`, and makes its value durable, even if the process that saved it was killed before
+   * syncing or hit a full disk. Preallocates both slots, so that a full disk doesn't prevent a node from voting. The
+   * error says why the value is unusable. Throws FileError.
    */
   static open(files: Files, folder: string, name: string, kind: SlotKind, hasher: Hasher): Outcome<SlotFile> {
     const path = `${folder}/${name}`;
@@ -48,7 +48,7 @@ export class SlotFile {
     const file = new SlotFile(handle, kind, hasher, slot.value);
     const { value } = slot;
     if (value !== null) file.#write(value);
-    // Files of old versions may have a hole where the next value belongs.
+    // Files written by older releases may have a hole where the next slot belongs.
     if (value !== null && (!value.hasBothCopies || bytes.length < slotFileBytes)) file.save(value.payload);
     // Remove the remains of a first save that was interrupted.
     const isLitter = value === null && !equalBytes(bytes, blankFile.subarray(0, bytes.length));
@@ -62,7 +62,7 @@ export class SlotFile {
     return this.#slot?.payload ?? null;
   }
 
-  /** The value is on disk on return. */
+  /** Saves the value durably. */
   save(payload: Uint8Array<ArrayBuffer>): void {
     assert(payload.length <= slotPayloadBytesMax, "a slot's payload fits into it");
     const slot = { sequence: (this.#slot?.sequence ?? -1) + 1, payload };
@@ -76,7 +76,7 @@ export class SlotFile {
     this.#handle.dataSync();
   }
 
-  /** Writes zeros up to the file's full length, because a hole has no room reserved on the disk. */
+  /** Writes zeros up to the file's full length, because a hole in a sparse file reserves no disk space. */
   #blankFrom(position: number): void {
     if (position >= slotFileBytes) return;
     this.#handle.writeAt(blankFile.subarray(position), position);

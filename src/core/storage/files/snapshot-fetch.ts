@@ -7,13 +7,12 @@ import { fetchFile } from "./paths.ts";
 import type { CheckedImage, ImageShape } from "./shapes.ts";
 import { SyncingWriter } from "./syncing-writer.ts";
 
-/** Limit for requests without a response. */
+/** Maximum page requests in flight. */
 const requestsMax = 16;
 
 /**
- * Transfer of another node's database into a file that outlives an interruption. What exists of the file, or else this
- * node's own database, serves as an older version, so only pages that differ are sent. Existing pages are hashed as
- * they are copied, and the rolling checksum verifies the result. Throws FileError.
+ * A resumable download of another node's database. The partial file, or else this node's own database, serves as the starting
+ * point, so that only pages with different hashes are sent. The rolling checksum verifies the result. Throws FileError.
  */
 export class SnapshotFetch {
   readonly shape: ImageShape;
@@ -56,12 +55,12 @@ export class SnapshotFetch {
     return fresh;
   }
 
-  /** True if all pages are here. */
+  /** True once all pages have arrived. */
   get isWhole(): boolean {
     return this.#requests.size === 0 && this.#nextPgno > this.shape.pageCount;
   }
 
-  /** Adds a response. Ignores duplicates. The error means that the response is unusable, and the request stays open. */
+  /** Stores a received chunk, ignoring duplicates. On an error the chunk is unusable, and its request stays open. */
   take(bytes: Uint8Array<ArrayBuffer>): Outcome<null> {
     const decoded = decodePageChunk(bytes, this.#hasher);
     if (!decoded.ok) return decoded;
@@ -76,10 +75,7 @@ export class SnapshotFetch {
     return done(null);
   }
 
-  /**
-   * Completes the transfer. Returns the synced image, renamed. The error means that its checksum is wrong; the file is
-   * deleted then.
-   */
+  /** Syncs and renames the completed file, and returns the image. On a checksum mismatch, deletes it and returns an error. */
   finish(names: { next(taken: readonly string[]): string }): Outcome<CheckedImage> {
     assert(this.isWhole, "a transfer ends with its last page");
     const { pageSize, pageCount, checksum } = this.shape;
@@ -146,7 +142,7 @@ export class SnapshotFetch {
     return place === pgnos.length ? null : "pages out of order";
   }
 
-  /** Writes consecutive pages at once. */
+  /** Writes a chunk's pages, coalescing consecutive ones into one write. */
   #write({ pageSize, pgnos, pages }: PageChunk): void {
     for (let from = 0; from < pgnos.length; ) {
       let until = from + 1;

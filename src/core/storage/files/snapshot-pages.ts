@@ -4,7 +4,7 @@ import type { DatabaseShape } from "../pages/mod.ts";
 import type { BaseFile } from "./base-sums.ts";
 import type { PageVersions } from "./page-versions.ts";
 
-/** Number of pages of the base file that are read at once during sequential access. */
+/** Read-ahead in the base file during sequential access, in pages. */
 const prefetchPages = 16;
 
 /** A pinned snapshot. */
@@ -18,8 +18,8 @@ interface Pin {
 }
 
 /**
- * Pages of one reading connection: a snapshot at one log index. The thread's connections share its `PageVersions`.
- * `target` sets the index of the next `pin`; a current pin keeps its own.
+ * The page store of a read-only connection: a snapshot at one log index. A thread's connections share its
+ * `PageVersions`. `target` sets the index for the next `pin`, and does not affect the current one.
  */
 export class SnapshotPages implements SnapshotStore {
   readonly #versions: PageVersions;

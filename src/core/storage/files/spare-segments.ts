@@ -4,7 +4,7 @@ import { logFolder, spareNumbersOf, sparePath } from "./paths.ts";
 import { SyncingWriter } from "./syncing-writer.ts";
 
 const fillBytes = 1024 * 1024;
-/** Size of a segment that is created while a group waits for it. */
+/** Size of a segment that has to be created synchronously, while a write group waits. */
 const urgentBytes = 1024 * 1024;
 /** Number of spares that should exist or be requested. */
 const sparesMin = 2;
@@ -12,8 +12,8 @@ const sparesMin = 2;
 const sparesMax = 4;
 
 /**
- * Creates and syncs a file of zeros. Overwriting and syncing parts of it later is cheap then. Throws FileError (ENOSPC,
- * …) after removing the file.
+ * Preallocates a zero-filled, synced file, so that later writes and syncs in it are cheap. Throws FileError (ENOSPC, …)
+ * after removing the file.
  */
 export function makeSpare(files: Files, path: string, sizeBytes: number): void {
   const handle = files.open(path, "create");
@@ -50,8 +50,8 @@ export interface SparesOptions {
 }
 
 /**
- * Files that are ready to become segments. They are requested in advance or come from free segments. If none is ready,
- * one is created at once.
+ * The pool of preallocated files that can become log segments. They are requested in advance or recycled from old
+ * segments. If none is ready, one is created synchronously.
  */
 export class Spares {
   readonly #options: SparesOptions;
@@ -59,7 +59,7 @@ export class Spares {
   readonly #requested = new Set<string>();
   #lastNumber = 0;
 
-  /** Takes over complete spares of an earlier run and removes the rest. Throws FileError. */
+  /** Adopts the complete spares of an earlier process, and deletes the rest. Throws FileError. */
   constructor(options: SparesOptions) {
     this.#options = options;
     for (const number of spareNumbersOf(options.files.list(logFolder(options.folder)))) {
@@ -83,14 +83,14 @@ export class Spares {
     this.#add(path);
   }
 
-  /** Handles a spare that can't be created. A new one is requested when one is taken. */
+  /** Called when a requested spare could not be created. It is requested again when the next spare is taken. */
   requestFailed(path: string): void {
     this.#requested.delete(path);
   }
 
   /**
-   * Makes sure that spare number `nth` (from 0) has at least `bytesMin` bytes, and returns its size. Creates a missing
-   * one at once, in full size if `much` is true. The error means that the disk is full; nothing has changed.
+   * Ensures that spare number `nth` (from 0) has at least `bytesMin` bytes, and returns its size. Creates a missing one
+   * synchronously, at full segment size if `much` is true. The error means that the disk is full; nothing has changed.
    */
   ensure(nth: number, bytesMin: number, much: boolean): Outcome<number> {
     const { files, segmentBytes } = this.#options;
@@ -121,7 +121,7 @@ export class Spares {
     return surplus.length > 0;
   }
 
-  /** Replaces all spares by new ones, because those that were segments still have their entries. Throws FileError. */
+  /** Replaces all spares with new files, because recycled segments still contain their old entries. Throws FileError. */
   renew(): void {
     const { files, folder } = this.#options;
     for (const { path } of this.#ready.splice(0)) files.remove(path);
@@ -133,7 +133,7 @@ export class Spares {
   take(): Spare {
     const spare = present(this.#ready.shift(), "the spare that a segment needs was made sure of");
     const { files } = this.#options;
-    // An earlier part of the same transaction may have needed its room.
+    // An earlier part of the same transaction may have deleted it to free space.
     if (!files.exists(spare.path)) makeSpare(files, spare.path, spare.sizeBytes);
     return spare;
   }

@@ -64,7 +64,7 @@ class PastSegments {
     this.#release();
   }
 
-  /** True if no reader needs anything before the log's start. */
+  /** True if no reader still needs a segment from before the log's start. */
   get isEmpty(): boolean {
     return this.#checkpoints.length === 0;
   }
@@ -91,8 +91,8 @@ class PastSegments {
 }
 
 /**
- * The data folder for the engine's thread: log, hard state, checkpoint, page index, and the writer's pages. Every
- * method may throw FileError. Unless stated otherwise this is final, and the node stops.
+ * The engine thread's interface to the data directory: log, hard state, checkpoint, page index, and the writer's pages.
+ * Every method may throw FileError. Unless stated otherwise this is fatal, and the node stops.
  */
 export class Storage {
   readonly #options: StorageOptions;
@@ -103,19 +103,19 @@ export class Storage {
   readonly #appender: EntryAppender;
   #checkpointIndex: LogIndex;
   #readableFrom: LogIndex;
-  /** The settings entry that decides whether row changes are recorded. */
+  /** The settings entry that currently determines whether change capture is on. */
   #followed: SettingsEntry | null = null;
   readonly #past: PastSegments;
 
-  /** Room on the disk for this node's transactions. */
+  /** Checks free disk space for this node's transactions. */
   readonly room: DiskSpaceGuard;
-  /** Page versions with all appended entries. */
+  /** The page versions of all appended entries. */
   readonly versions: PageVersions;
   /** The database's rolling checksum at the checkpoint that recovery found. */
   readonly baseChecksum: bigint;
   /** Frames of the entries that recovery found after the checkpoint. */
   readonly frames: readonly EntryFrames[];
-  /** Responses in those entries. */
+  /** The stored replies in those entries. */
   readonly answers: readonly EntryAnswers[];
   /** Description of what recovery removed from the log's end, or null. */
   readonly cut: string | null;
@@ -150,7 +150,7 @@ export class Storage {
     this.#spares.ask();
   }
 
-  /** Opens or creates the folder and recovers its log. The error says why the node must not start, and what to do. */
+  /** Opens or creates the data directory and recovers its log. The error says why the node must not start, and what to do. */
   static open(options: StorageOptions): Outcome<Storage> {
     const opened = openFolder(options);
     return opened.ok ? done(new Storage(options, opened.value)) : opened;
@@ -160,7 +160,7 @@ export class Storage {
     return this.#hardState;
   }
 
-  /** The hard state is on disk on return. */
+  /** Saves the hard state durably. */
   saveHardState(term: Term, votedFor: string | null): void {
     const state = { term, votedFor };
     this.#withRoom(() => this.#hardStateSlots.save(encodeHardState(state)));
@@ -173,7 +173,7 @@ export class Storage {
     return this.#appender.writerStore;
   }
 
-  /** Changes of rows that the next entry will have. */
+  /** The captured row changes for the next entry. */
   get pendingRows(): PendingRows {
     return this.#appender.pendingRows;
   }
@@ -196,10 +196,7 @@ export class Storage {
     return this.#log.table.start.index;
   }
 
-  /**
-   * Lowest index of a readable snapshot. A checkpoint up to here was ordered, so everything up to here is committed.
-   * Not below the base.
-   */
+  /** The oldest readable snapshot, never below the base. A checkpoint to this index was planned, so it is committed. */
   get readableFrom(): LogIndex {
     return this.#readableFrom;
   }
@@ -215,12 +212,10 @@ export class Storage {
   }
 
   /**
-   * Appends the pending pages as one entry, or in parts if they are large. Durable after `flush`. `answers` has
-   * responses to store in the entry (`encodeAnswers`). `term` must not be above the hard state's. Returns null if
-   * nothing has changed.
-   *
-   * The error means that the disk is full, or that the row changes are incomplete. Nothing was appended, and all pages
-   * are still pending. Discard them, reopen the writer (its cache is ahead), and answer the group with the reason.
+   * Appends the pending pages as one entry, or as several parts if they are large. Durable after `flush`. `answers` has the
+   * replies to store in the entry (`encodeAnswers`). `term` must not exceed the hard state's. Returns null if nothing
+   * changed. An error means that the disk is full or the row changes are incomplete, and that all pages are still pending.
+   * The caller must discard them, reopen the writer (whose cache has them), and fail the group with that error.
    */
   appendPending(term: Term, answers: Uint8Array = noAnswers): Outcome<EntryFrames | null> {
     const room = this.room.checkPending();
@@ -230,16 +225,16 @@ export class Storage {
   }
 
   /**
-   * Makes the changes of an open transaction pending. No other pages may be, and the writer must not use what it has in
-   * memory any more. After a refusal some may be pending: discard them.
+   * Validates a session's changes and makes them the pending pages. Nothing else may be pending, and the writer's cache
+   * becomes stale. After a rejection some pages may be pending, and must be discarded.
    */
   takeTransaction(changes: Uint8Array): TransactionRefusal | null {
     const transaction = decodeChanges(changes);
-    // A snapshot loses its pin when its thread ends. Then a checkpoint may already change the file below it.
+    // A snapshot loses its pin if its thread ends, and a checkpoint may then have overwritten it.
     return transaction.since < this.#readableFrom ? "changed" : this.#appender.takeTransaction(transaction);
   }
 
-  /** Drops the pending pages. After a COMMIT, reopen the writer's connection, because its cache is ahead. */
+  /** Drops the pending pages. If SQLite has committed them, reopen the writer's connection, because its cache still has them. */
   discardPending(): void {
     this.#appender.discardPending();
   }
@@ -249,7 +244,7 @@ export class Storage {
     return this.#insist(() => this.#appender.appendNoop(term));
   }
 
-  /** Appends a small entry that Raft can't do without. It may take the reserve's room. */
+  /** Appends a small entry that Raft can't do without, freeing the disk-full reserve if necessary. */
   #insist(append: () => Outcome<LogIndex>): Outcome<LogIndex> {
     const { files, folder } = this.#options;
     const appended = append();
@@ -274,7 +269,7 @@ export class Storage {
     return appended;
   }
 
-  /** Records row changes from now on if the newest settings say so, committed or not. No pages may be pending. */
+  /** Turns change capture on or off according to the newest settings, committed or not. No pages may be pending. */
   #followSettings(): void {
     const { newest } = this.#log.settings;
     if (newest === this.#followed) return;
@@ -283,22 +278,18 @@ export class Storage {
   }
 
   /**
-   * Appends an entry that replaces the database by the image. No pages may be pending. Reopen the writer afterwards,
-   * because pages, their number and their size have changed. The error means that the disk is full; nothing was
-   * appended.
+   * Appends an entry that replaces the database with the image. No pages may be pending. Reopen the writer afterwards,
+   * because even the page size may have changed. The error means that the disk is full; nothing was appended.
    */
   appendImage(term: Term, image: CheckedImage): Outcome<EntryFrames> {
     return this.#appender.appendImage(term, image);
   }
 
   /**
-   * Appends entries of another node from `from` on (`EntryBatch.bytes`), and skips earlier ones. Durable after `flush`.
-   * No pages may be pending. Reopen the writer before its next use. `images` has a file of this node for every image
-   * entry.
-   *
-   * Each transaction is verified: its pages, and those that they replace here, must lead to its rolling checksum.
-   * Otherwise the databases differ, and this throws. The error means that the bytes are unusable or the disk is full;
-   * nothing was appended.
+   * Appends replicated entries (`EntryBatch.bytes`) from `from` on, skipping earlier ones. Durable after `flush`. No
+   * pages may be pending, and the writer must be reopened before its next use. `images` must have a local file for
+   * every image entry. Throws if a transaction's pages don't produce its rolling checksum here, because the databases
+   * have then diverged. An error means that the bytes are unusable or the disk is full; nothing was appended.
    */
   appendEntries(
     bytes: Uint8Array,
@@ -312,7 +303,7 @@ export class Storage {
     return appended;
   }
 
-  /** Starts or ends keeping copies of this node's own entries for `takeShared`. */
+  /** Starts or stops keeping copies of this node's own entries for `takeShared`. */
   shareEntries(isOn: boolean): void {
     this.#appender.shareEntries(isOn);
   }
@@ -327,7 +318,7 @@ export class Storage {
     return this.#appender.newRows.take();
   }
 
-  /** Returns a lease for another thread that appends to the log, or null if that is impossible now. */
+  /** Grants the write lease to another thread, or returns null if that is not possible now. */
   grantLease(counters: ChangeCounters | null): WriteLease | null {
     if (this.room.isTight) return null;
     const last = this.#log.leasablePoint;
@@ -337,16 +328,13 @@ export class Storage {
     return last && { last, currentTerm: this.#hardState.term, isShared, isCapturing, keepsDifferences, counters };
   }
 
-  /** Ends the lease and adds what that thread has written. The writer must forget the pages that it has in memory. */
+  /** Ends the lease and indexes what the other thread has written. The writer's page cache must be invalidated. */
   endLease({ entries, pages }: LeasedEntries): void {
     this.#log.addLeased(entries);
     this.#appender.addLeased(pages);
   }
 
-  /**
-   * Returns this node's own entries since the last call, in the format for other nodes. Returns null if there are none,
-   * or if none are kept.
-   */
+  /** Returns this node's own entries since the last call, in the wire format. Null if there are none or `isShared` is false. */
   takeShared(): EntryBatch | null {
     return this.#log.takeShared();
   }
@@ -367,9 +355,9 @@ export class Storage {
   }
 
   /**
-   * Returns entries from `from` to `through` that are on disk, in the format for other nodes: as many as `bytesMax`
-   * allows, but at least one if there is one. "compacted": the log begins later, or a checkpoint has begun to change
-   * the image of entry `from`. The other node needs a snapshot then.
+   * Returns the synced entries from `from` to `through` in the wire format: as many as fit into `bytesMax`, but at
+   * least one if any exists. Returns "compacted" if the log starts later, or if `from` is an image that a checkpoint
+   * has started to modify. The follower then needs a snapshot.
    */
   readEntries(from: LogIndex, through: LogIndex, bytesMax: number): EntryBatch | "compacted" {
     const image = this.versions.index.nextImage(from);
@@ -387,9 +375,8 @@ export class Storage {
   }
 
   /**
-   * Replaces the database by the image, and begins a new log after `snapshot.index`. Durable on return. A crash leaves
-   * either the old or the new state. No pages may be pending, and the image must be synced in the folder. Pinned
-   * snapshots stay readable until `recycle`. Reopen the writer afterwards.
+   * Atomically and durably replaces the database with the image, and starts a new log after `snapshot.index`. No pages may be
+   * pending, and the image must already be synced. Pinned snapshots stay readable until `recycle`. Reopen the writer afterwards.
    */
   installSnapshot(snapshot: Omit<SnapshotShape, keyof ImageShape>, image: CheckedImage): EntryFrames {
     const { index, term, membership, settings } = snapshot;
@@ -423,7 +410,7 @@ export class Storage {
     return this.#log.settings.from(index);
   }
 
-  /** Describes the log for Raft's start. */
+  /** Returns the log metadata with which Raft starts. */
   describeLog(): LogDescription {
     const { table, memberships, settings } = this.#log;
     const { index, term } = table.start;
@@ -442,8 +429,8 @@ export class Storage {
   }
 
   /**
-   * Returns the order for a checkpoint up to `upTo`, which must be committed and not above the lowest pin. Returns null
-   * if the base file is already there, or if `upTo` is below `readableFrom`.
+   * Plans a checkpoint up to `upTo`, which must be committed and not above the oldest pinned snapshot. Returns null if
+   * the base file is already at that index, or if `upTo` is below `readableFrom`.
    */
   planCheckpoint(upTo: LogIndex): CheckpointOrder | null {
     const { base: newest } = this.versions.index;
@@ -458,11 +445,11 @@ export class Storage {
     return { ...this.#log.table.at(index), ...shape, ...this.versions.index.plan(index) };
   }
 
-  /** Records that `runCheckpoint` is complete. Entries after `keepAfter` stay in the log, within the limit. */
+  /** Records that `runCheckpoint` has completed. Entries after `keepAfter` stay in the log, up to `keptBytesMax`. */
   checkpointed(through: LogIndex, keepAfter = through): void {
     const image = this.#lastImage(through);
     this.#removeBases(this.versions.dropThrough(through));
-    // A snapshot was installed during this checkpoint. The log is a new one, and the old one goes with it.
+    // A snapshot was installed during this checkpoint and has replaced the log, so there is nothing to compact.
     if (through < this.checkpointIndex) return;
     this.#checkpointIndex = through;
     // An image that has become the base can't be fetched as an image any more.
@@ -505,10 +492,7 @@ export class Storage {
     this.#spares.requestFailed(path);
   }
 
-  /**
-   * Closes everything. The base file is `db.sqlite` on return, even if it was loaded or fetched. No other thread may
-   * read any more.
-   */
+  /** Closes everything, and renames the base file to `db.sqlite` if it was an image. No other thread may still be reading. */
   close(): void {
     this.#log.close();
     this.versions.close();
@@ -527,12 +511,12 @@ export class Storage {
     recordFile.value.close();
   }
 
-  /** Does work that may be repeated, if need be with the room of the reserve or of spares. */
+  /** Runs idempotent work, freeing the reserve or spare segments and retrying if the disk is full. */
   #withRoom(work: () => void): void {
     withReserve(this.#options.files, this.#options.folder, work, giveUpRoom);
   }
 
-  /** Removes files of entries that are gone, or that no snapshot uses any more. */
+  /** Deletes base files whose entries were truncated, or that no snapshot uses any more. */
   #removeBases(names: readonly string[]): void {
     for (const file of names) removeBase(this.#options.files, this.#options.folder, file);
   }

@@ -1,8 +1,8 @@
 import type { FileHandle } from "../../ports/mod.ts";
 
 /**
- * Writer of large amounts of data, which syncs in between. Without it, a sync of any other file on the disk, above all
- * the log's, would wait for all of this data. The last sync is up to the caller. Throws FileError.
+ * Writes large amounts of data and syncs periodically. Otherwise a sync of another file on the same disk, above all the
+ * log, would have to wait for all of it. The caller must do the final sync. Throws FileError.
  */
 export class SyncingWriter {
   readonly #handle: FileHandle;

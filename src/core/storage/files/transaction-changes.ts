@@ -1,23 +1,23 @@
 import { joinBytes, type LogIndex } from "../../base/mod.ts";
 
-/** Changes of an open transaction at its COMMIT, for the thread that writes the log. */
+/** A session's read and write sets at its COMMIT, for the thread that writes the log. */
 export interface TransactionChanges {
   /** Index of the snapshot on which it ran. */
   readonly since: LogIndex;
-  /** Pages of the snapshot that it has read, without page 1. "all": too many. */
+  /** The snapshot's pages that it has read, except page 1. "all" if there were too many to track. */
   readonly read: Uint32Array | "all";
   readonly pageCount: number;
-  /** Numbers of the changed pages, in the order of their contents. 0: the content is of no use. */
+  /** Numbers of the changed pages, in the order of their contents. 0 marks a slot to skip. */
   readonly pgnos: Uint32Array;
   /** Contents of the first pages. */
   readonly pages: Uint8Array;
-  /** Path of a file with the others. Null: there are none. */
+  /** Path of the spill file with the remaining pages, or null if there are none. */
   readonly file: string | null;
-  /** Changed rows, or the reason why they are incomplete. Null: they were not recorded. */
+  /** Captured row changes, or a message saying why they are incomplete. Null if they were not captured. */
   readonly rows: Uint8Array | string | null;
 }
 
-/** The parts without bytes, and the lengths of the others. */
+/** The JSON header of the encoding: the scalar fields, and the lengths of the arrays. */
 interface Head extends Pick<TransactionChanges, "since" | "pageCount" | "file"> {
   readonly read: number | "all";
   readonly pgnos: number;
@@ -50,7 +50,7 @@ export function encodeChanges(changes: TransactionChanges): Uint8Array<ArrayBuff
   ]);
 }
 
-/** Decodes what `encodeChanges` has made. `pages` and `rows` are views. */
+/** The inverse of `encodeChanges`. `pages` and `rows` are views of `bytes`. */
 export function decodeChanges(bytes: Uint8Array): TransactionChanges {
   let at = 0;
   const take = (length: number): Uint8Array => {

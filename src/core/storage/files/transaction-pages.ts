@@ -9,14 +9,14 @@ import { SnapshotPages } from "./snapshot-pages.ts";
 import { encodeChanges } from "./transaction-changes.ts";
 
 /**
- * Distance of two stamps. SQLite adds 1 when it writes. If it arrived at the stamp of another snapshot, it would keep a
- * page cache that does not belong there.
+ * Spacing of stamps, which SQLite sees as the file change counter and increments on a write. If it reached another
+ * snapshot's stamp, SQLite would keep a stale page cache.
  */
 export const stampStep = 16;
-/** Most pages that are recorded. A transaction that reads more conflicts with every change. */
+/** Maximum size of the read set. A transaction that reads more pages conflicts with every change. */
 const readMax = 262_144;
 
-/** Pages of an open transaction. Records which pages of the snapshot it reads. */
+/** A session's view of the default database. Records which pages of its snapshot it reads, to detect conflicts. */
 export class TransactionPages extends OverlaidPages implements TransactionStore {
   readonly #versions: PageVersions;
   readonly #snapshot: SnapshotPages;
@@ -26,7 +26,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
   #firstPage: Uint8Array | null = null;
   /** Index of the last pin. */
   #since: LogIndex;
-  /** True once the changes since the last pin were returned. */
+  /** True once `takeChanges` has returned the changes since the last pin. */
   #isTaken = false;
 
   /** `rows` records the changed rows if it is on. */
@@ -45,7 +45,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     this.#snapshot.target(at);
   }
 
-  /** Returns whether another database may have been loaded between the last pin and this index. */
+  /** Whether a load may have replaced the database between the last pin and `at`. */
   isReplacedAt(at: LogIndex): boolean {
     const { index } = this.#versions;
     // A checkpoint removes the record of earlier loads.
@@ -54,7 +54,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     return image !== null && image <= at;
   }
 
-  /** Approximate memory for the numbers of the pages that it has read and written. */
+  /** Approximate memory used by the read and write sets. */
   get listBytes(): number {
     return 32 * this.#read.size + this.writtenListBytes;
   }
@@ -63,7 +63,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     return Math.imul(this.#snapshot.stamp, stampStep) >>> 0;
   }
 
-  /** Forgets what an earlier transaction has written. */
+  /** Starts a transaction, discarding what the previous one has written. */
   pin(): void {
     this.#snapshot.pin();
     this.#since = this.#snapshot.pinned ?? this.#since;
@@ -83,8 +83,8 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
   }
 
   /**
-   * Moves a transaction that has written nothing to a newer snapshot. Returns false if a page that it has read is another
-   * one there: SQLite still has it in its cache.
+   * Moves a transaction that has not written yet to a newer snapshot. Returns false if a page that it has read has
+   * changed, because SQLite still has the old version in its cache.
    */
   advance(to: LogIndex): boolean {
     const { pinned } = this.#snapshot;
@@ -101,7 +101,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     return true;
   }
 
-  /** Returns whether all that it has read is the same in a newer snapshot, except for the size of the file and its free pages. */
+  /** Whether everything read so far is unchanged in a newer snapshot, except for the size and freelist fields of page 1. */
   hasOnlyNewSizesAt(to: LogIndex): boolean {
     const { pinned } = this.#snapshot;
     if (pinned === null || this.#firstPage === null || this.#read.size > readMax) return false;
@@ -114,7 +114,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     return hasOnlyNewSizes(this.#firstPage, firstPage);
   }
 
-  /** Forgets what was read. SQLite must have an empty cache, and no transaction. */
+  /** Clears the read set. SQLite must have an empty cache and no open transaction. */
   forgetReads(): void {
     this.#read.clear();
   }
@@ -136,7 +136,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     this.#rows.close();
   }
 
-  /** SQLite writes page 1 in each transaction. */
+  /** SQLite writes page 1 in every transaction, even if its content stays the same. */
   #isFirstPageSame(): boolean {
     if (this.#firstPage === null || !this.pending.has(1)) return false;
     return equalBytes(this.pending.view(1, new Uint8Array(this.pageSize)), this.#firstPage);

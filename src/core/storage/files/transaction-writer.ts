@@ -22,7 +22,7 @@ import type { PendingRows } from "./pending-rows.ts";
 const entryBytesMax = 4 * 1024 * 1024;
 const entryBytesLeast = 1024 * 1024;
 
-/** Content of one entry of a transaction: numbers of pages, and of bytes of row changes. */
+/** How many pages and bytes of row changes go into one entry of a transaction. */
 interface Part {
   readonly pageCount: number;
   readonly rowBytes: number;
@@ -35,7 +35,7 @@ export class TransactionWriter {
   readonly #pending: PendingPages;
   readonly #rows: PendingRows;
   readonly #differences: DifferenceWriter;
-  /** Pages and segments of the last entry. */
+  /** The page numbers and segments of the previous entry, kept for reuse. */
   #pgnos = new Uint32Array(0);
   #segments = new Uint32Array(0);
 
@@ -63,7 +63,7 @@ export class TransactionWriter {
     if (this.#rows.fault !== null) return failed(this.#rows.fault);
     const whole = { pageCount: pgnos.length, rowBytes: this.#rows.bytes };
     const { segmentBytes, transactionBytes } = this.#options;
-    // The buffers of the log and of replication grow to the size of an entry, so a small node makes smaller ones.
+    // The log's and replication's buffers grow to the size of an entry, so a small node writes smaller entries.
     const affordableBytes = Math.max(entryBytesLeast, Math.floor(transactionBytes / 4));
     const parts = partsOf(whole, pageSize, Math.min(entryBytesMax, affordableBytes, segmentBytes), answers.length);
     const answersOf = (part: number): Uint8Array => (part === parts.length - 1 ? answers : noAnswers);
@@ -110,7 +110,7 @@ export class TransactionWriter {
     }
     const { index } = last;
     const { checksum } = changes;
-    // The node keeps the frames of every entry. Consecutive entries often share these arrays.
+    // The node keeps every entry's frames in memory, so share these arrays between consecutive entries if they are equal.
     this.#pgnos = equalWords(this.#pgnos, pgnos) ? this.#pgnos : pgnos;
     this.#segments = equalWords(this.#segments, segments) ? this.#segments : segments;
     return done({

@@ -1,15 +1,15 @@
 import type { FileHandle, Files } from "../../ports/mod.ts";
 import { SyncingWriter } from "./syncing-writer.ts";
 
-/** Bytes between two syncs. The sender waits for them; up to this size they take no longer than a single sync. */
+/** Bytes between syncs, which the sender has to wait for. At this interval they take no longer in total than a single sync. */
 const syncEveryBytes = 4 * 1024 * 1024;
 
-/** Length of the beginning that tells the database's size. */
+/** Size of the SQLite header, which declares the database's size. */
 const headerBytes = 100;
 
 /**
- * A database file that is received in chunks. Bytes after the database's end are counted, but not stored: a few
- * compressed bytes could expand to any number. Throws FileError.
+ * A database file that is received in chunks. Bytes past the declared size are counted but not stored, because a small
+ * compressed body could expand without bound. Throws FileError.
  */
 export class Upload {
   readonly path: string;
@@ -22,7 +22,7 @@ export class Upload {
   #sizeBytesMax: number | null = null;
   #receivedBytes = 0;
 
-  /** `declaredBytes` returns the size that a header tells, or infinity. */
+  /** `declaredBytes` returns the database size that a header declares, or Infinity. */
   constructor(files: Files, path: string, declaredBytes: (header: Uint8Array) => number) {
     this.path = path;
     this.#files = files;

@@ -4,9 +4,9 @@ import type { EntryColumns, LogPoint } from "../log/mod.ts";
 import type { IndexedEntries } from "../pages/mod.ts";
 
 /**
- * Exclusive right of the main thread to append to the log, granted by the engine thread. Appending a short entry takes
- * less time than waking another thread. The engine appends nothing by itself. With its next job it first receives what
- * the main thread has written, so neither thread ever waits for the other.
+ * The main thread's exclusive right to append to the log, granted by the engine thread. Appending a short entry takes
+ * less time than waking another thread. The engine only appends in response to messages, and the main thread sends it
+ * the leased entries before any such message, so neither thread ever waits for the other.
  */
 export interface WriteLease {
   /** The last entry. Everything up to it is synced. */
@@ -15,15 +15,15 @@ export interface WriteLease {
   readonly currentTerm: Term;
   /** True if copies of entries are kept for other nodes. */
   readonly isShared: boolean;
-  /** True if entries have the changes of rows. */
+  /** True if change capture is on. */
   readonly isCapturing: boolean;
-  /** True if entries may have differences of pages. */
+  /** True if entries may store page deltas. */
   readonly keepsDifferences: boolean;
   /** Counters of the writer's connection; null if it has none. */
   readonly counters: ChangeCounters | null;
 }
 
-/** Everything that was written under the lease. It is on disk. */
+/** Everything that was written under the lease. All of it is synced. */
 export interface LeasedEntries {
   readonly entries: EntryColumns;
   readonly pages: IndexedEntries;
