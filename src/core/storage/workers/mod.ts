@@ -1,2 +1,2 @@
-/** storage/workers: starts the program of each thread. */
+/** storage/workers: starts the worker of each thread. */
 export { loadInlineReader, loadInlineWriter, prepareWorker, runWorker } from "./run-worker.ts";

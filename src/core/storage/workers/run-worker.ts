@@ -33,16 +33,16 @@ import { sqliteLoaders, type WorkerPorts } from "./sqlite-loaders.ts";
 type FromWorker = FromEngine | FromReader | FromBackground | PasswordChecked | FileReply | ModuleDescription;
 type StorageRole = Exclude<WorkerRole, "serving">;
 type Post = (message: FromWorker, transfer?: readonly ArrayBuffer[]) => void;
-/** Handles one message. An error or a rejection ends the thread's work. */
+/** Handles one message. If it throws or rejects, the thread handles no further messages. */
 type Receive = (message: never) => unknown;
 
-/** Threads without state. The node replaces them and goes on. */
+/** Threads without durable state, which the node can simply replace when they fail. */
 const replaceable: readonly WorkerRole[] = ["reader", "passwords", "files", "modules", "scripts"];
 
 /**
- * The whole program of a worker thread. An unexpected error is reported once as `failed`, and the thread does nothing
- * more: it must not write after a failed write. Only replaceable threads, such as a reader with a broken SQLite, end: by
- * default because `end` throws.
+ * The entry point of a worker thread. An unexpected error is reported once as `failed`, and the thread then ignores all
+ * messages, because it must not write after a failed write. Replaceable threads, such as a reader whose SQLite has
+ * crashed, call `end` instead, which by default throws and so ends the thread.
  */
 export function runWorker(scope: WorkerScope, ports: WorkerPorts, end: (error: unknown) => void = raise): void {
   let hasFailed = false;
@@ -78,16 +78,16 @@ function raise(error: unknown): never {
   throw error;
 }
 
-/** Loads the engine's modules in advance, in a thread that was started before it has any work. */
+/** Preloads the engine's modules in a thread that was started before it has any work. */
 export function prepareWorker(): void {
   const sqlite = import("../../sql/sqlite/mod.ts");
-  // The same error is reported when the modules are used.
+  // A failure is ignored here, because it is reported when the modules are used.
   Promise.all([sqlite, importEngineWorker()]).catch(() => undefined);
 }
 
 const importScriptWorker = async () => (await import("../../sql/extensions/mod.ts")).importScriptWorker();
 
-/** Functions that start a thread. Each loads only its own program. The main thread loads none. */
+/** The start function of each role. Each imports only its own worker's code, and the main thread imports none of it. */
 const programs: Record<StorageRole, (scope: WorkerScope, ports: WorkerPorts, post: Post) => Promise<Outcome<Receive>>> =
   {
     engine: startEngine,
@@ -103,7 +103,7 @@ const programs: Record<StorageRole, (scope: WorkerScope, ports: WorkerPorts, pos
     scripts: async ({ data }) => (await importScriptWorker()).runScripts(data as ScriptThreadData),
   };
 
-/** Functions of users run in a thread that can be ended: one of their own, or a reader. */
+/** User-defined functions must run in a thread that can be terminated: a dedicated one, or a reader. */
 function scriptPlace({ isThread, post }: WorkerScope, shared: SharedCalls | null = null): ScriptPlace {
   if (!isThread) return "here";
   const send = (message: FromReader | StartScripts): void => post(message);
@@ -117,7 +117,7 @@ async function startEngine(scope: WorkerScope, ports: WorkerPorts, post: Post): 
   const data = scope.data as EngineData;
   const loadSqlite = sqliteLoaders(data, ports, scriptPlace(scope)).writer;
   const loading = loadSqlite();
-  // Awaited below.
+  // Avoids an unhandled rejection until the promise is awaited below.
   loading.catch(() => undefined);
   const [hasher, { EngineWorker, openStorage }] = await Promise.all([createHasher(), importEngineWorker()]);
   const parts = { ...ports, ...data, hasher, loadSqlite, post };
@@ -147,7 +147,7 @@ async function startBackground(scope: WorkerScope, ports: WorkerPorts, post: Pos
 const inlineLoader = (data: SqliteData, ports: WorkerPorts): (() => Promise<Sqlite>) =>
   sqliteLoaders(data, ports, "nowhere").inline;
 
-/** Loads the reader for short reads on the main thread. The returned function starts it with the current database file. */
+/** Loads the inline reader for short reads. The returned function starts it on the current database file. */
 export async function loadInlineReader(
   data: InlineReaderOptions & SqliteData,
   ports: WorkerPorts,
@@ -157,7 +157,7 @@ export async function loadInlineReader(
   return (base) => new InlineReader(sqlite, { ...ports, ...data, hasher }, base);
 }
 
-/** Loads the writer for short writes on the main thread. `post` gets the messages that the engine would send. */
+/** Loads the inline writer into the main thread. `post` receives the messages that the engine thread would otherwise send. */
 export async function loadInlineWriter(
   data: InlineWriterOptions & SqliteData,
   ports: WorkerPorts,

@@ -10,7 +10,7 @@ import type { Extensions, ScriptPlace } from "../../sql/extensions/mod.ts";
 import type { ScratchDisk, Sqlite, SqlitePorts } from "../../sql/sqlite/mod.ts";
 import { MeasuredMemory, openNameless, type SqliteData, ThreadMemory } from "../work/mod.ts";
 
-/** Returns a function that opens SQLite's temporary files in the data folder, without names. It returns null if the disk is full. */
+/** Returns an opener for SQLite's temporary files, which are unlinked files in the data directory. It returns null on a full disk. */
 const scratchDisks = (ports: { readonly files: Files; readonly entropy: Entropy }, folder: string) => () =>
   unlessDiskFull(
     () => scratchDiskOf(openNameless(ports, folder)),
@@ -20,7 +20,7 @@ const scratchDisks = (ports: { readonly files: Files; readonly entropy: Entropy 
 const scratchDiskOf = (handle: FileHandle): ScratchDisk => ({
   readAt: (into, position) => handle.readAt(into, position),
   writeAt(from, position) {
-    // Without a closure, which would be garbage for each page.
+    // Does not use `unlessDiskFull`, which would allocate a closure for every page.
     try {
       handle.writeAt(from, position);
       return true;
@@ -33,7 +33,7 @@ const scratchDiskOf = (handle: FileHandle): ScratchDisk => ({
   close: () => handle.close(),
 });
 
-/** The ports of the worker threads' programs. */
+/** The runtime ports that workers need. */
 export type WorkerPorts = Pick<RuntimePorts, "files" | "clock" | "entropy">;
 
 type ExtensionPorts = Pick<SqlitePorts, "functions" | "loadExtensions">;
@@ -41,7 +41,7 @@ type OwnPorts = Pick<SqlitePorts, "graceMs" | "survivesAborts" | "softHeapBytes"
 
 const mebibyte = 1024 * 1024;
 
-/** Returns the ports through which SQLite gets the extensions. Only compiled ones need the loader. */
+/** Returns the ports that give SQLite its extensions. The loader is only imported if there are compiled (WASM) ones. */
 export async function extensionPorts(extensions: Extensions, place: ScriptPlace): Promise<ExtensionPorts> {
   const { addedFunctions } = await import("../../sql/extensions/mod.ts");
   const functions = await addedFunctions(extensions, place);
@@ -59,7 +59,7 @@ export function sqliteLoaders(
 ) {
   const { sizes } = memory;
   let extended: Promise<ExtensionPorts> | null = null;
-  /** `freeBytes`: memory that an instance may use without a share of the common limit. */
+  /** `freeBytes` is the memory that an instance may use without being charged to the shared limit. */
   const loader =
     (freeBytes: number, scratchBytesMax: number, own: OwnPorts = {}) =>
     async (): Promise<Sqlite> => {
@@ -79,7 +79,7 @@ export function sqliteLoaders(
   return {
     /** A transaction may be as large as the disk allows, also for VACUUM. */
     writer: loader(sizes.writerFreeBytes, Number.POSITIVE_INFINITY),
-    /** The open transactions and long answers of many clients share a reader's instance. */
+    /** Many clients' sessions and streams share a reader's instance, so it must survive an aborted statement. */
     reader: loader(sizes.readerFreeBytes, 1024 * mebibyte, {
       survivesAborts: true,
       softHeapBytes: sizes.readerSoftHeapBytes,
