@@ -1,8 +1,6 @@
 import type { LogIndex, Term } from "../../base/mod.ts";
 
-/**
- * Index of an entry's pages: where each lies in the log, and the database after the entry. Can be sent between threads.
- */
+/** Where each page of an entry is in the log, and the database's shape after the entry. Can be sent between threads. */
 export interface EntryFrames {
   readonly index: LogIndex;
   readonly term: Term;
@@ -11,10 +9,7 @@ export interface EntryFrames {
   readonly pageCount: number;
   /** The database's rolling checksum after this entry. */
   readonly checksum: bigint;
-  /**
-   * Unix time in ms of the leader that made the entry. Null if the entry replaces the whole database: such entries have
-   * no time.
-   */
+  /** The leader's Unix time in ms when it created the entry. Null for an image entry, which has no timestamp. */
   readonly leaderTimeMs: number | null;
   /** Page numbers in the entry, ascending, without duplicates. */
   readonly pgnos: Uint32Array;
@@ -22,23 +17,20 @@ export interface EntryFrames {
   readonly segments: Uint32Array;
   /** Byte position of each page in its segment, below 2^32. See `isDifference`. */
   readonly positions: Float64Array;
-  /**
-   * File in the data folder by which the entry replaces the whole database; `pgnos` is empty then. Null for other
-   * entries.
-   */
+  /** For an image entry, the file in the data directory that replaces the whole database; `pgnos` is then empty. Otherwise null. */
   readonly image: string | null;
 }
 
-/** Added to the position of a difference. Everything in the log begins at a multiple of 4. */
+/** Flag bit in the position of a page delta. The bit is free, because everything in the log is 4-byte aligned. */
 export const differenceMark = 1;
 
-/** Returns whether the log has only a difference from the page's version before. */
+/** Whether the log stores only a delta against the page's previous version at this position. */
 export const isDifference = (position: number): boolean => (position & differenceMark) !== 0;
 
 /** A database file that contains all entries up to `index`. Later page versions are in the log. */
 export interface BaseShape {
   readonly index: LogIndex;
-  /** Name in the data folder. */
+  /** File name in the data directory. */
   readonly file: string;
   readonly pageSize: number;
   readonly pageCount: number;

@@ -1,13 +1,13 @@
 import { done, failed, freeBytes, type Hasher, type Outcome } from "../../base/mod.ts";
 import { pageHash } from "./page-hashes.ts";
 
-/** Size limit for the pages of one chunk. A chunk travels in one frame and must not delay other messages. */
+/** Maximum size of one chunk's pages. A chunk is sent as one network frame, and must not delay other messages for long. */
 const chunkBytesMax = 240 * 1024;
 
 /** Returns the number of pages in a chunk. At the database's end there may be fewer. */
 export const pagesPerChunk = (pageSize: number): number => Math.max(1, Math.floor(chunkBytesMax / pageSize));
 
-/** Pages that can be read many at a time. */
+/** A source from which consecutive pages can be read in bulk. */
 export interface PageSource {
   readonly pageSize: number;
   readonly pageCount: number;
@@ -21,23 +21,23 @@ export interface PageSource {
  */
 export interface PageRequest {
   readonly first: number;
-  /** `pageHash` of the requester's own pages from `first` on, of any version. May be shorter than the chunk. */
+  /** `pageHash` of whatever version of the pages from `first` on the requester has. May be shorter than the chunk. */
   readonly hashes: BigUint64Array<ArrayBuffer>;
 }
 
-/** Pages of a snapshot by their numbers, from 1 on. */
+/** Requests pages of a snapshot by their 1-based numbers. */
 export interface PageList {
   readonly pgnos: Uint32Array;
 }
 
-/** Answer to a `PageRequest`: the hashes of all its pages, and the pages whose hashes differ. */
+/** The reply to a `PageRequest`: the hashes of all requested pages, and the content of those that the requester lacks. */
 export interface PageChunk {
   readonly pageSize: number;
   readonly first: number;
   readonly hashes: BigUint64Array<ArrayBuffer>;
   /** Numbers of the pages in `pages`, ascending. */
   readonly pgnos: Uint32Array<ArrayBuffer>;
-  /** The pages' bytes, one after another. */
+  /** The pages' bytes, concatenated. */
   readonly pages: Uint8Array;
 }
 
@@ -47,7 +47,7 @@ const at = { magic: 0, version: 4, pageSize: 8, first: 12, count: 16, sent: 20, 
 const hashBytes = 8;
 const pgnoBytes = 4;
 
-/** Answers a request from the pages of one snapshot. The chunk is empty if the request begins after the last page. */
+/** Builds the reply to a request from one snapshot's pages. The chunk is empty if the request starts after the last page. */
 export function encodePageChunk(source: PageSource, request: PageRequest, hasher: Hasher): Uint8Array<ArrayBuffer> {
   const { pageSize, pageCount } = source;
   const { first } = request;

@@ -6,8 +6,8 @@ export const pageHash = (hasher: Hasher, pgno: number, bytes: Uint8Array): bigin
 const blockPages = 4096;
 
 /**
- * Hashes of the latest version of pages. With a known hash, a change needn't read the old page to update the rolling
- * checksum. Filled when pages are read or written.
+ * Caches the hash of each page's latest version, so that updating the rolling checksum need not read the old page.
+ * Filled as pages are read or written.
  */
 export class PageHashes {
   /** One block per 4096 pages, created when needed. 0 means unknown. */

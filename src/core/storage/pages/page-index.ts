@@ -29,7 +29,7 @@ export interface CheckpointPages {
   readonly positions: Float64Array<ArrayBuffer>;
 }
 
-/** Entries that have changed pages, in columns. None of them has an image. */
+/** Entries that have changed pages, in columnar form. Never includes image entries. */
 export interface IndexedEntries {
   readonly indexes: Float64Array<ArrayBuffer>;
   /** Number of pages after each entry. */
@@ -47,10 +47,9 @@ interface EntryShape {
 }
 
 /**
- * Position in the log of each page version, and which version a snapshot sees.
- *
- * Entries must be added in ascending order. An entry that enlarges the database must contain all new pages. Otherwise a
- * page that was truncated and added again would show its old version.
+ * Maps a page number and a snapshot to the page version in the log, like SQLite's wal-index. Entries must be added in
+ * ascending order. An entry that grows the database must contain all new pages, because otherwise a page that was
+ * truncated and added again would show its old version.
  */
 export class PageIndex {
   /** Base files by ascending index: the checkpoint's, then one for each later image entry. */
@@ -88,7 +87,7 @@ export class PageIndex {
     }
     this.#entries.push({ index, pageCount });
     if (pgnos.length >= manyVersions) {
-      // Growing step by step would leave as much garbage as the index needs, on top of that of the transaction.
+      // Growing incrementally would leave as much garbage as the index itself needs, on top of the transaction's garbage.
       garbage.collect("all");
       this.#versions.reserve(pgnos.length);
       this.#newestOf.reserve(pgnos.length);
@@ -99,7 +98,7 @@ export class PageIndex {
     }
   }
 
-  /** Returns the entries after `index`, without which this index would be as it was then. */
+  /** Exports the entries after `index`, for `addAll` in another thread. */
   entriesAfter(index: LogIndex): IndexedEntries {
     assert(this.nextImage(logIndex(index + 1)) === null, "images are not in columns");
     const first = partitionPoint(0, this.#entries.length, (place) => (this.#entries[place]?.index ?? 0) <= index);
@@ -130,17 +129,14 @@ export class PageIndex {
     return { pageSize: base.pageSize, pageCount, base };
   }
 
-  /**
-   * Returns the index of the last entry up to `at` that changed the database, or the base's. Snapshots with equal
-   * results have equal pages.
-   */
+  /** Returns the index of the last change up to `at`, or the base's index. Snapshots with the same result are identical. */
   lastChangeAt(at: LogIndex): LogIndex {
     return this.#entryAt(at)?.index ?? this.base.index;
   }
 
   /**
-   * Returns a location for `segmentOf` and `positionOf`, valid until the next change of this index. Returns -1 if the
-   * page is in the snapshot's base file. Ignores the snapshot's page count: a page beyond it returns its last version.
+   * Finds the version of a page that the snapshot `at` sees. Returns a location for `segmentOf` and `positionOf`, valid until this
+   * index changes, or -1 if the page is in the base file. Does not check the page count: a truncated page yields its last version.
    */
   find(pgno: number, at: LogIndex): number {
     const newest = this.#newestOf.get(pgno);
@@ -151,8 +147,8 @@ export class PageIndex {
   }
 
   /**
-   * Returns the locations from which a version is restored, the oldest first. All but the first are differences. If the
-   * first is one, too, it refers to the base file.
+   * Returns the locations needed to rebuild a version, oldest first. All but the first are deltas. If the first is a
+   * delta too, it applies to the page in the base file.
    */
   chainOf(location: number): number[] {
     const versions = this.#versions;
@@ -165,13 +161,13 @@ export class PageIndex {
     return chain.reverse();
   }
 
-  /** Returns whether both of the two latest entries have changed the page at this location. */
+  /** Whether the previous version of this page is from the second-latest entry, which suggests that every entry changes it. */
   isHot(location: number): boolean {
     const older = this.#versions.older(location);
     return older !== none && this.#versions.index(older) === this.#entries.at(-2)?.index;
   }
 
-  /** Returns whether all these pages are the same in two snapshots, of which `to` is not the older one. */
+  /** Whether all these pages are unchanged between two snapshots. `to` must not be older than `from`. */
   isSame(pgnos: Iterable<number>, from: LogIndex, to: LogIndex): boolean {
     if (this.lastChangeAt(from) === this.lastChangeAt(to)) return true;
     const image = this.nextImage(logIndex(from + 1));
@@ -211,7 +207,7 @@ export class PageIndex {
     for (const pgno of this.#newestOf.keys()) {
       const location = pgno <= pageCount ? this.find(pgno, upTo) : -1;
       if (location === -1) continue;
-      // A list for each whole page would leave megabytes of garbage.
+      // Avoid `chainOf` for whole pages, because an array per page would leave megabytes of garbage.
       if (!isDifference(versions.position(location))) found[count++] = location;
       else for (const version of this.chainOf(location)) found[count++] = version;
     }

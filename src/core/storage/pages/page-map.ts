@@ -1,7 +1,7 @@
 /** Result of `get` for a page without a value. */
 export const absent = -1;
 
-/** The smallest map has 2 to the power of this many slots. */
+/** Log2 of the minimum number of slots. */
 const slotBits = 6;
 
 const bitsFor = (keys: number): number => Math.max(slotBits, Math.ceil(Math.log2(Math.max(1, keys) * 2 + 1)));
@@ -80,7 +80,7 @@ export class PageMap {
     }
   }
 
-  /** Makes room for `count` more keys. */
+  /** Reserves capacity for `count` more keys. */
   reserve(count: number): void {
     const bits = bitsFor(this.#size + count);
     if (2 ** bits <= this.#keys.length) return;

@@ -3,7 +3,7 @@ import { partitionPoint, widen } from "../../base/mod.ts";
 /** End of a chain. */
 export const none = -1;
 
-/** Consecutive page versions in columns. Their log indexes ascend. */
+/** Consecutive page versions in columnar form, ascending by log index. */
 export interface VersionColumns {
   readonly indexes: Float64Array<ArrayBuffer>;
   readonly pgnos: Uint32Array<ArrayBuffer>;
@@ -73,7 +73,7 @@ export class VersionChains {
     this.#length--;
   }
 
-  /** Returns the newest version at index `at` or before, from `version` on in its chain, or `none`. */
+  /** Follows the chain from `version` to the newest version at or before the log index `at`. Returns `none` if there is none. */
   upTo(version: number, at: number): number {
     const indexes = this.#indexes;
     let found = version;
@@ -116,7 +116,7 @@ export class VersionChains {
     return this.#depthOf(version) - this.#depthOf(this.#jumpOf(version));
   }
 
-  /** Makes room for `count` more versions. */
+  /** Reserves capacity for `count` more versions. */
   reserve(count: number): void {
     if (this.#length + count <= this.#indexes.length) return;
     const capacity = this.#length + count + Math.max(1024, Math.floor(this.#length / 2));
