@@ -2,8 +2,8 @@
 export type BatchFaults = ReadonlyMap<string, readonly number[]>;
 
 /**
- * Marks the last requests of a batch that has used up its database's time limit. The queue sends them again. SQL can't raise this
- * error, because SQLite's messages end at a NUL.
+ * Marks the requests of a batch that did not start because its database's time limit was used up. The queue resends
+ * them. SQL can't forge this error, because SQLite's messages end at a NUL.
  */
 export const notBegun = "\0not begun";
 
@@ -18,7 +18,7 @@ const omittedMessage = "this request has failed; its error was not kept";
 /** Length of the brackets around a message and its positions. */
 const bracketsBytes = "[,[]],".length;
 
-/** Joins the bodies to a batch. A request with an empty body runs nothing: its client waits for the other requests. */
+/** Joins the bodies of queued writes into a batch. An empty body runs nothing: its client only waits for the other requests. */
 export function joinBatch(bodies: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   let length = 0;
   for (const body of bodies) length += lengthBytes + body.length;

@@ -2,15 +2,14 @@ import type { HranaError } from "../results/mod.ts";
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import type { Parameter } from "./parsed-body.ts";
 
-/** Returns the statement error for a parameter list that is too short. */
+/** Returns rqlite's error for a statement with too few parameters. */
 export const notEnough = (wanted: number, got: number): string =>
   `not enough args to execute query: want ${wanted} got ${got}`;
 
 /**
- * Binds the parameters for one statement of a text, which begin at `start` in the list. Named parameters bind by name,
- * also from the rest of the list, and those from the rest win. All others bind by position. Parameters without a value
- * are NULL. Returns an error if a name fits no parameter while a parameter has no value. Probably one of the two is
- * misspelt. `isOnly`: no other statement of the text can have the names.
+ * Binds the parameters of one statement in a SQL string, starting at `start` in the list. Named parameters bind by name, also
+ * from the rest of the list, which takes precedence. All others bind by position, and unbound parameters are NULL. If this is the
+ * only statement (`isOnly`), an unknown name together with an unbound parameter is probably a typo, and returns an error.
  */
 export function bindParameters(
   statement: SqlStatement,
@@ -46,7 +45,7 @@ export function bindParameters(
 
 const isNamed = ({ name }: Parameter): boolean => name !== null;
 
-/** Returns the indexes of each name, without its prefix character. */
+/** Maps each parameter name, without its prefix character, to its indexes. */
 function namedIndexes(statement: SqlStatement): ReadonlyMap<string, readonly number[]> {
   const indexes = new Map<string, number[]>();
   for (let index = 1; index <= statement.parameterCount; index++) {
@@ -83,8 +82,8 @@ function bindOne(statement: SqlStatement, index: number, parameter: Parameter | 
 const invalid = (message: string): HranaError => ({ code: "ARGS_INVALID", message });
 
 /**
- * Binds the values of a client, which are either all positional or all named. Each must fit a parameter, and each
- * parameter needs one, except in EXPLAIN.
+ * Binds a Hrana statement's values, which must be all positional or all named. Each value must match a parameter, and
+ * each parameter needs a value, except in EXPLAIN.
  */
 export function bindHrana(statement: SqlStatement, values: readonly Parameter[]): HranaError | null {
   const { parameterCount: count, explain } = statement;
@@ -106,7 +105,7 @@ function bindByName(statement: SqlStatement, values: readonly Parameter[]): Hran
   statement.clearBindings();
   for (let index = 1; index <= statement.parameterCount; index++) {
     const name = statement.parameterName(index);
-    // A value's name may leave out the prefix character. The whole name has priority.
+    // A value's name may omit the prefix character. An exact match takes precedence.
     const given = name === null || byName.has(name) ? name : name.slice(1);
     const value = byName.get(given);
     if (given === null || value === undefined) {
@@ -121,10 +120,10 @@ function bindByName(statement: SqlStatement, values: readonly Parameter[]): Hran
 }
 
 const encoder = new TextEncoder();
-/** Holds a short text until SQLite has copied it. `encode` alone would take longer than the copy. */
+/** Scratch buffer for a short string until SQLite has copied it. The allocation in `encode` would take longer than the copy. */
 const shortText = new Uint8Array(1024);
 
-/** Binds the values of a program in order, or those of one object by name. Returns false if they don't fit. */
+/** Binds an application's values by position, or the properties of a single object by name. Returns false if they don't match. */
 export function bindValues(statement: SqlStatement, values: readonly unknown[]): boolean {
   const { parameterCount: count } = statement;
   const [first] = values;
@@ -135,7 +134,7 @@ export function bindValues(statement: SqlStatement, values: readonly unknown[]):
   return true;
 }
 
-/** A key may leave out the prefix character. The whole name has priority. */
+/** A key may omit the prefix character. An exact match takes precedence. */
 function bindNamed(statement: SqlStatement, values: Readonly<Record<string, unknown>>): boolean {
   const used = new Set<string>();
   for (let index = 1; index <= statement.parameterCount; index++) {

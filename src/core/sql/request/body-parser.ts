@@ -10,7 +10,7 @@ import { readParameters } from "./parameter-reader.ts";
 import type { BatchPart } from "./parsed-body.ts";
 import { type Parameter, type ParsedBody, type ParsedStatement, type Statements, upToNul } from "./parsed-body.ts";
 
-/** Returns the statement error of the first name that doesn't begin with a letter, or null. */
+/** Returns the error for the first parameter name that doesn't start with a letter, or null. */
 function nameFault(parameters: readonly Parameter[]): string | null {
   for (const { name } of parameters) {
     if (name !== null && !/^\p{L}/u.test(name)) return `name ${quoted(name)} does not begin with a letter`;
@@ -42,13 +42,13 @@ function quoted(text: string): string {
 
 const noParameters: readonly Parameter[] = [];
 
-/** Returns the answer to a body that `parseBody` has refused. */
+/** Returns the reply to a body that `parseBody` has rejected. */
 export const refusedBody = (message: string) =>
   ({ type: "text", status: message === noMemory ? 503 : 400, message }) as const;
 
 /**
- * Parses a request's body. The error is the first problem in reading order (`refusedBody`). Texts and blobs may be views of
- * `body`. `sharers` is the number of bodies that stay parsed at the same time.
+ * Parses a request's body. The error is the first problem in reading order (see `refusedBody`). Strings and blobs may be views of
+ * `body`. `sharers` is the number of bodies that are held in parsed form at the same time and share the memory limit.
  */
 export function parseBody(
   format: BodyFormat,
@@ -109,7 +109,7 @@ function parseJson(json: BodyReader): Outcome<ParsedBody> {
   }
 }
 
-/** Reads a text, or a list of a text and its parameters. Errors in the list's JSON take precedence over errors in its meaning. */
+/** Reads a SQL string, or an array of a SQL string and its parameters. JSON syntax errors take precedence over other errors. */
 function readStatement(json: BodyReader): ParsedStatement {
   if (json.kind() === "string") return statement(utf8Of(json.readString()), noParameters);
   if (json.peek() !== openList) refuseValue(json);
@@ -120,7 +120,7 @@ function readStatement(json: BodyReader): ParsedStatement {
   return refuseValue(json);
 }
 
-/** Refuses JSON that is not allowed here. An opening brace alone counts as JSON. */
+/** Rejects an unexpected value, after checking its syntax. For an object, the opening brace alone counts as valid JSON. */
 function refuseValue(json: BodyReader): never {
   if (json.peek() !== openObject) json.skipValue();
   refuse("invalid request");

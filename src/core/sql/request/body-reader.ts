@@ -2,45 +2,45 @@ import { collectAfter } from "../results/mod.ts";
 import { closeList, JsonScanner } from "./json-scanner.ts";
 import type { Items } from "./parsed-body.ts";
 
-/** A thread's memory for the parsed form of requests. */
+/** A thread's memory limit for parsed requests. */
 export interface ParseMemory {
   /** See `StatementLimits`. */
   readonly parseBytesMax?: number | undefined;
 }
 
-/** Memory for parsed requests on the smallest node. It suffices for the 32,766 parameters that SQLite allows. */
+/** The limit on the smallest node. It is enough for the 32,766 parameters that SQLite allows. */
 const parseBytesLeast = 16 * 1024 * 1024;
-/** Memory that a parsed statement, parameter or condition takes at most, with the garbage of a second reading. */
+/** Upper estimate of the memory of one part (a parsed statement, parameter or condition), including garbage from reparsing. */
 const partBytes = 400;
-/** Most of those that stay parsed. More would keep the garbage collector busy for longer than a second reading takes. */
+/** Maximum parts kept in parsed form. More would cost more garbage collection time than parsing them again. */
 const keptPartsMax = 64 * 1024;
-/** Weight of a list that is read again. Its reader may hold a copy of a stream's stored texts. */
+/** How many parts a list counts as if it is reparsed on demand. Its reader may hold a copy of the stream's stored SQL. */
 const unkeptListParts = 32;
 
-/** The error of a body that is valid as far as it was read. */
+/** The error for a body that is valid so far, but too large to parse. */
 export const noMemory = "not enough memory for the values of this request: send fewer at a time";
 
-/** Thrown for JSON that is no request. The message is for the client. */
+/** Thrown for valid JSON that is not a valid request. The message is for the client. */
 export class InvalidBodyError extends Error {}
 
-/** Ends the parsing of a body with this error. */
+/** Aborts parsing with this error. */
 export function refuse(message: string): never {
   throw new InvalidBodyError(message);
 }
 
 type ReadItem<T> = (json: BodyReader, place: number) => T;
 
-/** Reader of a body's JSON, for rqlite's requests and libSQL's. It bounds the memory of what is parsed. */
+/** Reads the JSON body of an rqlite or libSQL request, and bounds the memory of the parsed form. */
 export class BodyReader extends JsonScanner {
   readonly #memory: ParseMemory;
   readonly #partsMax: number;
   readonly #keptMax: number;
   #itemCount = 0;
-  /** Parts that stay parsed, and those of the current statement. */
+  /** The number of parts kept in parsed form, and the number in the current statement. */
   #keptParts = 0;
   #ownParts = 0;
 
-  /** `sharers` is the number of bodies that stay parsed at the same time. */
+  /** `sharers` is the number of bodies that are held in parsed form at the same time. */
   constructor(bytes: Uint8Array, memory: ParseMemory, sharers = 1) {
     super(bytes);
     this.#memory = memory;
@@ -55,8 +55,8 @@ export class BodyReader extends JsonScanner {
   }
 
   /**
-   * Reads a whole list of statements, steps or requests. If it promises too many, it keeps none. Each iteration then reads them
-   * again, with a function from `anew`.
+   * Reads a whole list of statements, steps or requests. If it is projected to have too many parts, keeps none of them:
+   * each iteration then parses the list again, with a fresh reader from `anew`.
    */
   readList<T>(read: ReadItem<T>, anew = (): ReadItem<T> => read): Items<T> {
     const { bytes, at: start } = this;
@@ -65,7 +65,7 @@ export class BodyReader extends JsonScanner {
     let length = 0;
     for (let more = this.enter(closeList); more; more = this.next(closeList)) {
       const item = this.#readItem(read, length++);
-      // Once many items have survived, V8 puts all further ones where only a full collection frees them.
+      // Decide early: once many items have survived, V8 allocates further ones in the old generation, which only a full GC frees.
       if (this.#keptParts > this.#keptMax * Math.min(1, this.at / bytes.length + 1 / 64)) kept = null;
       if (kept === null) this.#keptParts = keptBefore + unkeptListParts;
       else kept.push(item);

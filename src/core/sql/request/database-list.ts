@@ -2,25 +2,25 @@ import { type DatabaseIdentity, databaseIdentity } from "../../base/mod.ts";
 import type { DatabaseLimits } from "./database-order.ts";
 
 /**
- * Bits of `sqlite_pages.id` for the page's number. The others have the database's. That never changes: 28 bits hold 1 TiB of
- * 4 KiB pages, and leave numbers for 34 billion databases. SQL computes the ID, because a `number` ends at 33 million of them.
+ * The low bits of `sqlite_pages.id` hold the page number, and the rest the database ID. This is a fixed format: 28 bits cover 1
+ * TiB of 4 KiB pages, and leave 34 billion database IDs. SQL computes the ID, because a `number` would only cover 33 million.
  */
 export const pgnoBits = 28;
 
-/** A named database in their list. */
+/** One entry in the catalog of named databases. */
 export interface ListedDatabase {
   readonly name: string;
-  /** Size of the SQLite file that it would be. */
+  /** Size that it would have as a standalone SQLite file. */
   readonly bytes: number;
   readonly limits: DatabaseLimits;
 }
 
-/** A part of the list. Its texts are empty, or have passed `databaseNameFault`. */
+/** A range of the catalog. Its strings must be empty or have passed `databaseNameFault`, because they are pasted into SQL. */
 export type ListRange =
   | { readonly name: string }
   | { readonly prefix: string; readonly after: string; readonly limit: number };
 
-/** Returns the query on the first database for a part of the list, in the order of names. */
+/** Returns the query on the default database that lists a range of the catalog, ordered by name. */
 export function listQuery(range: ListRange): string {
   // Page size and page count are in the file header, which begins 4 bytes into the row of page 1.
   const all = `SELECT name, iif(json_valid(settings), settings, NULL),
@@ -33,16 +33,16 @@ export function listQuery(range: ListRange): string {
   return `${all} WHERE name ${start} AND name < '${prefix}~' ORDER BY name LIMIT ${limit}`;
 }
 
-/** Returns whether the query's error means an empty list: the first named database creates the tables. */
+/** Whether the query's error just means that there are no named databases. The tables are created with the first one. */
 export const isListMissing = (error: string): boolean => error.startsWith("no such table: sqlite_");
 
-/** Reads a row of that query. */
+/** Decodes a row of `listQuery`. */
 export function listedDatabase([name, settings, pageSize, pageCount]: readonly unknown[]): ListedDatabase {
   const [size = 0, count = 0] = [pageSize, pageCount].map((hex) => Number.parseInt(`0${hex}`, 16));
   const { identity: _, ...limits } = JSON.parse(String(settings)) ?? {};
   return { name: String(name), bytes: (size === 1 ? 65_536 : size) * count, limits };
 }
 
-/** Reads the database's identity from such a row. */
+/** Decodes the database's identity from a row of `listQuery`. */
 export const listedIdentity = ([, settings]: readonly unknown[]): DatabaseIdentity =>
   databaseIdentity(JSON.parse(String(settings))?.identity);

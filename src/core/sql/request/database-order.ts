@@ -1,54 +1,54 @@
-/** Limits of a named database. An absent one does not apply. */
+/** Quotas of a named database. An absent one means unlimited. */
 export interface DatabaseLimits {
   /** Size beyond which a write fails with SQLITE_FULL. */
   readonly bytesMax?: number;
   /** Time limit for the SQL of one request. */
   readonly timeoutMs?: number;
-  /** Part of the writer's time, above 0 and up to 1, that it gets while other databases have writes. */
+  /** The fraction of the writer's time, in (0, 1], that it gets while other databases have writes waiting. */
   readonly writerShare?: number;
 }
 
-/** Changes of limits. Null removes a limit, and an absent one stays. */
+/** Changes to the limits. Null removes a limit, and an absent one is unchanged. */
 export type LimitChanges = { readonly [Name in keyof DatabaseLimits]?: number | null };
 
 /**
- * A change of the list of named databases: the body of a write in the format `databases`, as JSON. Its answer is a
- * `DatabaseOrderReply`, or a text with the status 404 or 409.
+ * A command that changes the catalog of named databases: the JSON body of a write in the format `databases`. The reply
+ * is a `DatabaseOrderReply`, or plain text with the status 404 or 409.
  */
 export type DatabaseOrder =
-  /** A copy shares the pages of `from`, and begins with its limits. */
+  /** With `from`, creates a copy-on-write copy that shares that database's pages and inherits its limits. */
   | { readonly type: "create"; readonly name: string; readonly from?: string; readonly limits?: LimitChanges }
   | { readonly type: "change"; readonly name: string; readonly newName?: string; readonly limits?: LimitChanges }
   | { readonly type: "drop"; readonly name: string }
-  /** Asks for an erasure that also looks at what earlier releases and later writes of copies have left. */
+  /** Requests an erasure that also covers data left behind by earlier releases and by later writes to copies. */
   | { readonly type: "erase" }
-  /** Frees or joins a piece of the pages that drops and copies have left. */
+  /** One step of garbage collection: frees or merges some of the pages that drops and copies have left. */
   | {
       readonly type: "sweep";
       /** Keys of the loads in progress. The pages of all other unfinished loads are freed. */
       readonly loads?: readonly number[];
-      /** Leaves out all work that may need room on the disk, also in the answer. */
+      /** Skips all work that may need disk space, and leaves it out of the reply's `needsSweep`. */
       readonly onlyFrees?: boolean;
       /** True if all nodes were told to erase after the last sweep. */
       readonly isAnnounced?: boolean;
     };
 
 export interface DatabaseOrderReply {
-  /** True while another `sweep` has work to do. */
+  /** True if another `sweep` would have work to do. */
   readonly needsSweep: boolean;
   /** Present once the dropped databases' own pages are overwritten. With `needsSweep`, pages that they shared may follow. */
   readonly needsErasure?: true;
   /** Present if a client waits for the erasure. */
   readonly isUrgent?: true;
-  /** The name that the order has taken from a database. */
+  /** The name that this command has freed, by a drop or a rename. */
   readonly vacated?: string;
 }
 
-/** Returns the refusal of a request for an unknown database. */
+/** Returns the error reply for an unknown database. */
 export const noSuchDatabase = (name: string) =>
   ({ type: "text", status: 404, message: `no such database: ${name}` }) as const;
 
-/** Returns the refusal of a load that exceeds a database's limit. */
+/** Returns the error reply for a load that exceeds the database's size quota. */
 export const fileTooLarge = (name: string, bytesMax: number) =>
   ({
     type: "text",

@@ -1,6 +1,6 @@
 import { readStatement } from "../words/mod.ts";
 
-/** Top-level error of a request with such a PRAGMA. It begins like rqlite's. */
+/** Top-level error of a request with a disallowed PRAGMA. It starts with rqlite's message. */
 export const disallowedPragma = "disallowed pragma: wal_checkpoint and query_only can't be used";
 
 /**
@@ -8,7 +8,7 @@ export const disallowedPragma = "disallowed pragma: wal_checkpoint and query_onl
  * recognises comments, quoted names, leading semicolons and `(1)` instead of `= 1`.
  */
 export function isDisallowedPragma(sql: Uint8Array): boolean {
-  // Every statement of a bulk request comes here, and most begin with another letter than P.
+  // Fast path: every statement of a bulk request gets here, and most start with a letter other than P.
   const first = (sql[0] ?? 0) | 0x20;
   if (first >= 0x61 && first <= 0x7a && first !== 0x70) return false;
   const words = readStatement(sql);

@@ -32,18 +32,18 @@ import {
 import { StoredTexts } from "./stored-text.ts";
 
 const conditionDepthMax = 100;
-/** Each request has a result, so their number bounds the length of the shortest answer. */
+/** Each request produces a result, so this bounds the size of even the smallest possible response. */
 const requestsMax = 2_000_000;
 
-/** The place of a step or of one of its conditions. */
+/** The context in which a step or one of its conditions is parsed. */
 interface Place {
   readonly texts: StoredTexts;
   readonly step: number;
-  /** Number of conditions around it. */
+  /** Nesting depth of the condition. */
   readonly depth: number;
 }
 
-/** The requests of a body, with the number of their SQL texts. */
+/** The requests of a body, and how many SQL strings they run. */
 interface Requests extends Pick<HranaBody, "isClosed" | "texts"> {
   readonly list: Iterable<HranaRequest>;
   readonly count: number;
@@ -86,8 +86,8 @@ const statementMembers = objectOf("stmt", [
 ]);
 
 /**
- * Parses the body of a pipeline or a cursor. The error is for `refusedBody`. `known` is the state of an open transaction; null:
- * the baton has the state. `sharers`: see `parseBody`.
+ * Parses the body of a pipeline or a cursor. The error is for `refusedBody`. `known` is the stream's state if a session
+ * holds it, or null if the baton carries it. For `sharers`, see `parseBody`.
  */
 export function parseHrana(
   form: HranaBody["form"],
@@ -103,7 +103,7 @@ export function parseHrana(
     if (json.peek() >= 0) throw new NotJson();
     const [baton, requests, stmt, batch] = members ?? refuse("the body must be an object");
     const stream = known ?? (isMissing(baton) ? newStream : streamOf(asText(baton, "baton")));
-    // The baton may follow the requests that need its texts.
+    // In the JSON, the baton may come after requests that use its stored SQL, so parse again.
     if (known === null && stream.texts.size > 0) return parseHrana(form, bytes, stream, memory, sharers);
     const { list, count, isClosed, texts } =
       form === "pipeline"
@@ -122,7 +122,7 @@ function streamOf(baton: string): HranaStream {
   return stream.ok ? stream.value : refuse(stream.error);
 }
 
-/** Returns the request of a body that is no pipeline. */
+/** Returns the single request of a body that is not a pipeline. */
 function onlyRequest(form: HranaBody["form"], stmt: Stmt, batch: Batch, { texts }: HranaStream): Requests {
   if (form === "single" && isMissing(stmt ?? batch)) refuse("stmt or batch is missing");
   const only = form === "single" && !isMissing(stmt) ? executeOf(stmt) : batchOf(batch);
@@ -148,13 +148,13 @@ function readPipeline(json: BodyReader, before: StoredTexts): Requests {
   return { list, count, isClosed, texts: texts.byId };
 }
 
-/** Returns the number of SQL texts that a request runs. */
+/** Returns the number of SQL strings that a request runs. */
 function countOf(request: HranaRequest): number {
   if (request.type === "batch") return request.steps.length;
   return request.type === "execute" || request.type === "sequence" ? 1 : 0;
 }
 
-/** The SQL texts of requests. */
+/** Iterates over the SQL of a list of requests. */
 class StatementsOf implements Statements {
   readonly length: number;
   readonly #requests: Iterable<HranaRequest>;
@@ -212,7 +212,7 @@ function readBatch(json: BodyReader, texts: StoredTexts): Items<HranaStep> {
 }
 
 function readSteps(json: BodyReader, stored: StoredTexts): Items<HranaStep> {
-  // The steps may be read again after later requests.
+  // Copy the stored SQL, because the steps may be reparsed after later requests have changed it.
   const texts = stored.copy();
   return atList(json, "steps").readList((reader, step) => readStep(reader, { texts, step, depth: 0 }));
 }
@@ -250,7 +250,7 @@ function readStatement(json: BodyReader, texts: StoredTexts): HranaStatement {
   return { sql: sqlOf(sql, id, texts), parameters, nameFault: null, wantsRows: wantsRows !== false };
 }
 
-/** Returns an SQL text, or the one that is stored under its number. */
+/** Returns a statement's SQL, either given inline or stored under `sql_id`. */
 function sqlOf(sql: Scalar, id: Scalar, texts: StoredTexts): Uint8Array {
   if (isMissing(sql) === isMissing(id)) refuse("a statement needs either sql or sql_id");
   if (isMissing(id)) return upToNul(utf8Of(asString(sql, "sql")));

@@ -2,21 +2,21 @@ import { type DatabaseIdentity, databaseIdentity, done, failed, type Outcome } f
 import type { HranaError } from "../results/mod.ts";
 import type { ChangeCounters, ConnectionSettings, SqlConnection } from "../sqlite/mod.ts";
 
-/** State of a connection that a client's stream keeps between two requests. */
+/** The connection state that a Hrana stream keeps between requests. */
 export interface ConnectionState {
   readonly counters: ChangeCounters;
   readonly totalChanges: number;
   readonly settings: ConnectionSettings;
-  /** The named database in which the stream has run. Absent: it is new, or its database has no identity. */
+  /** The named database in which the stream has run. Absent if the stream is new, or its database has no identity. */
   readonly identity?: DatabaseIdentity;
 }
 
 /**
- * State of a client's stream between two requests. The baton carries all of it, so that every node can continue the
- * stream, and no node has to remember it.
+ * The state of a Hrana stream between requests. The baton carries all of it, so that any node can continue the stream,
+ * and no node has to store it.
  */
 export interface HranaStream extends ConnectionState {
-  /** SQL texts that the client has stored under numbers of its choice. */
+  /** SQL that the client has stored with `store_sql`, by its ID. */
   readonly texts: ReadonlyMap<number, string>;
 }
 
@@ -34,23 +34,23 @@ export const stateOf = (connection: SqlConnection): ConnectionState => ({
   ...(connection.settings.identity !== 0 && { identity: connection.settings.identity }),
 });
 
-/** Restores the counters. It leaves out the settings, because other requests may share the connection. */
+/** Restores the counters but not the settings, because other requests may share the connection. */
 export function restoreCounters(connection: SqlConnection, { counters, totalChanges }: ConnectionState): void {
   connection.restoreCounters(counters);
   connection.totalChanges = totalChanges;
 }
 
 const textsMax = 150;
-/** Limit for all stored texts together. For streams over HTTP they travel in the baton. */
+/** Limit on the total length of the stored SQL, which travels in the baton for streams over HTTP. */
 export const textsLengthMax = 256 * 1024;
-/** Clients can forge batons. In a real one, JSON escapes make the stored texts six times as long at most. */
+/** Clients can forge batons. In a genuine one, JSON escapes make the stored SQL at most six times as long. */
 const batonLengthMax = 7 * textsLengthMax;
 const pattern = /^0\.(-?\d{1,19})\.(\d{1,15})\.(\d{1,15})(?:\.(\[.+))?$/s;
 
-/** Returns the baton for a stream: version, counters, and a list of its settings and stored texts if there are any. */
+/** Returns the baton for a stream: a version, the counters, and a list of its settings and stored SQL if there are any. */
 export function encodeBaton({ counters, totalChanges, settings, identity, texts }: HranaStream): string {
   const baton = `0.${counters.lastInsertRowid}.${counters.changes}.${totalChanges}`;
-  // Earlier releases take the identity for a setting that they don't know, and ignore it.
+  // Earlier releases treat the identity as an unknown setting, and ignore it.
   const kept = [
     ...Object.entries(identity === undefined ? settings : { ...settings, identity: `${identity}` }),
     ...texts,
@@ -70,11 +70,11 @@ export const lostStream = (baton: string): string =>
     ? "the stream's temporary tables are lost: the leader has changed"
     : "transaction rolled back: the leader has changed";
 
-/** Returns whether a connection has temporary tables, views or triggers. */
+/** Whether a connection has temporary tables, views or triggers. */
 export const hasTemporaryObjects = (connection: SqlConnection): boolean =>
   connection.firstColumn("SELECT 1 FROM sqlite_temp_schema LIMIT 1").length > 0;
 
-/** Returns the stream of a baton, or an error for a text that is none. */
+/** Decodes a stream's state from its baton, or returns an error for an invalid baton. */
 export function decodeBaton(baton: string): Outcome<HranaStream> {
   if (hasOpenTransaction(baton) || isResting(baton)) return failed(lostStream(baton));
   const [, lastInsertRowid, changes, totalChanges, kept] = pattern.exec(baton) ?? [];
@@ -104,7 +104,7 @@ function listOf(json: string | undefined): readonly unknown[] {
   }
 }
 
-/** Stores an SQL text under a number of the client's choice, and replaces an earlier text with that number. Returns the error, or null. */
+/** Stores SQL under an ID chosen by the client, replacing any earlier SQL with that ID. Returns the error, or null. */
 export function storeText<Id>(texts: Map<Id, string>, id: Id, sql: string): HranaError | null {
   texts.delete(id);
   if (texts.size >= textsMax)

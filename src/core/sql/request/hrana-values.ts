@@ -26,7 +26,7 @@ const namedMembers = objectOf("a named argument", [
 
 const decodeEscapedBase64 = (bytes: Uint8Array): number => decodeBase64(bytes.subarray(0, decodeEscapes(bytes)));
 
-/** Reads a positional parameter. A text or a BLOB stays a view of the body. */
+/** Reads a positional parameter. TEXT and BLOB values stay views of the body. */
 export function readValue(json: BodyReader): Parameter {
   json.countPart();
   const [type, value, base64] = valueMembers(json, null);

@@ -3,13 +3,13 @@ import { type BodyReader, InvalidBodyError, refuse } from "./body-reader.ts";
 import { closeList, closeObject, type JsonScanner, openList, openObject } from "./json-scanner.ts";
 import { type JsonString, textOf, utf8Of } from "./json-text.ts";
 
-/** A function that reads the next value. `context` has what it needs from outside of that value. */
+/** Reads the next JSON value. `context` has whatever it needs from outside of that value. */
 export type Read<T, Context = unknown> = (json: BodyReader, context: Context) => T;
 
-/** The name of a member, and the reader of its value unless that is null. */
+/** A member's name, and the reader for its value, which is not called for a JSON null. */
 type Member<T, Context> = readonly [name: string, read: Read<T, Context>];
 
-/** The values of members. Undefined: the object does not have it. */
+/** The members' values, in order. Undefined if the object lacks that member. */
 type Found<Members> = {
   readonly [Place in keyof Members]?: Members[Place] extends Member<infer T, never> ? T | null : never;
 };
@@ -22,8 +22,8 @@ export type Scalar = JsonString | number | boolean | typeof nested | null | unde
 const int32Max = 2 ** 31;
 
 /**
- * Returns a reader of objects, which returns the values of these members in their order. With a record of them, parsing would take a
- * third longer. `what` is for the error.
+ * Returns a reader of objects, which returns the values of these members as a tuple, because with a record parsing
+ * would take a third longer. `what` names the object in error messages.
  */
 export function objectOf<Context, const Members extends readonly Member<unknown, never>[]>(
   what: string,
@@ -54,11 +54,11 @@ export const partsOf =
     return parts;
   };
 
-/** Returns the reader if a list comes next. */
+/** Returns `json` if an array comes next, and otherwise rejects the body. */
 export const atList = (json: BodyReader, what: string): BodyReader =>
   json.peek() === openList ? json : refuse(`${what} must be a list`);
 
-/** Returns a reader for a member that may turn out not to matter. Its fault refuses the body only if the result is called. */
+/** Wraps a reader for a member that may turn out to be irrelevant. An error in it is only thrown when the result is called. */
 export const deferred =
   <T, Context>(read: Read<T, Context>): Read<() => T, Context> =>
   (json, context) => {
@@ -74,7 +74,7 @@ export const deferred =
     }
   };
 
-/** Returns a reader of one of the words, or else of any scalar. */
+/** Returns a reader that matches one of these strings without allocating, and otherwise reads any scalar. */
 export const wordOf =
   <const Word extends string>(...words: readonly Word[]): Read<Word | Scalar> =>
   (json) => {
@@ -84,7 +84,7 @@ export const wordOf =
     return word ?? scalar(json);
   };
 
-/** Reads any value, but skips what is in a list or an object. */
+/** Reads any value, but skips the content of an array or an object. */
 export function scalar(json: JsonScanner): Scalar {
   const kind = json.kind();
   if (kind === "string") return json.readString();
@@ -109,6 +109,6 @@ export function asInt32(value: Scalar, what: string): number {
   return fits ? value : refuse(`${what} must be an integer of 32 bits`);
 }
 
-/** Returns a value for an error message. */
+/** Formats a value for an error message. */
 export const shown = (value: Scalar): string =>
   value === nested ? "a list or an object" : JSON.stringify(isString(value) ? asText(value, "") : value);

@@ -6,16 +6,16 @@ export type JsonKind = "string" | "number" | "true" | "false" | "null" | "array"
 
 export const [openList, closeList, openObject, closeObject] = [0x5b, 0x5d, 0x7b, 0x7d];
 const [quote, backslash, comma, colon] = [0x22, 0x5c, 0x2c, 0x3a];
-/** Limit of nesting, the same as in rqlite. */
+/** Maximum nesting depth, the same as in rqlite. */
 const depthMax = 10_000;
-/** 1 for the bytes that stand for themselves in a string. */
+/** 1 for the bytes that need no escape or UTF-8 handling in a string. */
 const isPlain = Uint8Array.from({ length: 256 }, (_, byte) =>
   Number(byte >= 0x20 && byte < 0x80 && byte !== quote && byte !== backslash),
 );
-/** Number of plain bytes in a row from which on a string is read by words. */
+/** After this many plain bytes in a row, a string is scanned four bytes at a time. */
 const shortRunBytes = 64;
 
-/** Thrown for a text that is not JSON in UTF-8. */
+/** Thrown for input that is not valid JSON in UTF-8. */
 export class NotJson extends Error {
   /** Position of the byte that is not UTF-8, or -1. */
   readonly wrongByte: number;
@@ -26,7 +26,7 @@ export class NotJson extends Error {
   }
 }
 
-/** Reader of JSON that copies nothing. Its methods skip white space before a token, and throw `NotJson`. */
+/** A zero-copy JSON scanner. Its methods skip white space before a token, and throw `NotJson`. */
 export class JsonScanner {
   readonly bytes: Uint8Array;
   /** Position of the next byte. */
@@ -40,7 +40,7 @@ export class JsonScanner {
     this.at = markLength(bytes);
   }
 
-  /** Returns the next byte that is not white space, without reading it. Returns -1 at the end. */
+  /** Returns the next byte that is not white space, without consuming it. Returns -1 at the end. */
   peek(): number {
     let byte = this.bytes[this.at] ?? -1;
     while (byte <= 0x20 && (byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09))
@@ -59,13 +59,13 @@ export class JsonScanner {
     return first === 0x6e ? "null" : "number";
   }
 
-  /** Reads the opening bracket that `peek` or `kind` has found. Returns whether an item follows, or else reads `close`. */
+  /** Consumes the opening bracket that `peek` or `kind` found. Returns true if an item follows, or else consumes `close`. */
   enter(close: number): boolean {
     this.at++;
     return !this.#take(close);
   }
 
-  /** Reads the comma behind an item and returns true, or reads the bracket `close`. */
+  /** After an item, consumes a comma and returns true, or consumes the bracket `close` and returns false. */
   next(close: number): boolean {
     if (this.#take(comma)) return true;
     if (this.#take(close)) return false;
@@ -79,7 +79,7 @@ export class JsonScanner {
     return { bytes: this.bytes.subarray(start, this.at - 1), isEscaped };
   }
 
-  /** Reads a string. Returns its place among the words, which are ASCII, or -1. */
+  /** Reads a string, and returns its index in `words`, which must be ASCII, or -1. */
   readWord(words: readonly string[]): number {
     const { bytes } = this;
     const start = this.peek() === quote ? this.at + 1 : bytes.length;
@@ -93,7 +93,7 @@ export class JsonScanner {
     return other.isEscaped ? words.indexOf(textOf(utf8Of(other))) : -1;
   }
 
-  /** Reads the colon behind a member's name. */
+  /** Consumes the colon after a member's name. */
   readColon(): void {
     if (!this.#take(colon)) throw new NotJson();
   }
@@ -117,7 +117,7 @@ export class JsonScanner {
     return textOf(this.bytes.subarray(start, this.at));
   }
 
-  /** Reads a value of any kind. Works without recursion, so deep nesting can't overflow the stack. */
+  /** Skips a value of any kind. Not recursive, so that deep nesting can't overflow the stack. */
   skipValue(): void {
     /** Closing byte of each open bracket. */
     const closing: number[] = [];
@@ -175,7 +175,7 @@ export class JsonScanner {
     }
   }
 
-  /** Skips plain bytes, four at a time. That takes a third of the time for a long text. */
+  /** Skips plain bytes four at a time, which is three times as fast for a long string. */
   #skipPlainWords(from: number): number {
     const { bytes } = this;
     this.#words ??= new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -204,7 +204,7 @@ export class JsonScanner {
   }
 }
 
-/** Returns the position behind one digit or more. */
+/** Returns the position after a run of at least one digit. */
 function digitsEnd(bytes: Uint8Array, from: number): number {
   let at = from;
   while ((bytes[at] ?? 0) >= 0x30 && (bytes[at] ?? 0) <= 0x39) at++;

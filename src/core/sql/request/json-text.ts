@@ -1,7 +1,7 @@
-/** Strings of JSON, and the numbers and BLOBs that clients write in them. */
+/** Decodes JSON strings, and the numbers and BLOBs that clients put in them. */
 import { putCodePoint } from "../results/mod.ts";
 
-/** A string as it stands between its quotes: a view of the body. */
+/** The raw bytes between a string's quotes, as a view of the body. */
 export interface JsonString {
   readonly bytes: Uint8Array;
   readonly isEscaped: boolean;
@@ -14,7 +14,7 @@ const safeDigitsMax = 15;
 /** For a longer run of bytes without an escape, `indexOf` and `copyWithin` are faster than a loop. */
 const shortRunBytes = 128;
 
-/** Returns a table with the place of each byte among the characters, or -1. */
+/** Returns a lookup table from each byte to its index in `characters`, or -1. */
 const placesIn = (characters: string): Int8Array =>
   Int8Array.from({ length: 256 }, (_, byte) => characters.indexOf(String.fromCharCode(byte)));
 
@@ -26,7 +26,7 @@ const padding = 0x3d;
 
 export const textOf = (utf8: Uint8Array): string => decoder.decode(utf8);
 
-/** Returns a string's text in UTF-8. That is a copy only if it has escapes. */
+/** Returns a string's content in UTF-8. Only copies it if it has escapes. */
 export function utf8Of({ bytes, isEscaped }: JsonString): Uint8Array {
   if (!isEscaped) return bytes;
   const copy = new Uint8Array(bytes);
@@ -40,7 +40,7 @@ export function escapeLength(bytes: Uint8Array, at: number): 0 | 2 | 6 {
   return shortEscapes[letter] === 0 ? 0 : 2;
 }
 
-/** Replaces valid escapes by their characters, which are never longer. Returns the new length. Lone surrogates become U+FFFD. */
+/** Decodes valid escapes in place, which never makes the string longer. Returns the new length. Lone surrogates become U+FFFD. */
 export function decodeEscapes(bytes: Uint8Array): number {
   let length = 0;
   for (let at = 0, end = bytes.length; at < end; ) {
@@ -68,7 +68,7 @@ export function decodeEscapes(bytes: Uint8Array): number {
   return length;
 }
 
-/** Returns whether `atob` would take the text. It may have white space, and may lack its padding. */
+/** Whether `atob` would accept these bytes: white space is allowed, and padding is optional. */
 export function isBase64(bytes: Uint8Array): boolean {
   let digits = 0;
   while (fourDigits(bytes, digits) >= 0) digits += 4;
@@ -82,7 +82,7 @@ export function isBase64(bytes: Uint8Array): boolean {
   return digits % 4 !== 1 && (pads === 0 || pads === (-digits & 3));
 }
 
-/** Replaces valid base64 by its bytes. Returns their number. */
+/** Decodes valid base64 in place. Returns the decoded length. */
 export function decodeBase64(bytes: Uint8Array): number {
   let at = 0;
   let length = 0;
@@ -105,7 +105,7 @@ export function decodeBase64(bytes: Uint8Array): number {
 
 const digitAt = (bytes: Uint8Array, at: number): number => base64Digits[bytes[at] ?? 0] ?? -1;
 
-/** Returns the 24 bits of four digits of base64. The number is negative if one of them is none. */
+/** Returns the 24 bits of four base64 digits, or a negative number if one of them is not a digit. */
 const fourDigits = (bytes: Uint8Array, at: number): number =>
   at + 4 > bytes.length
     ? -1
@@ -114,7 +114,7 @@ const fourDigits = (bytes: Uint8Array, at: number): number =>
       (digitAt(bytes, at + 2) << 6) |
       digitAt(bytes, at + 3);
 
-/** Returns the number of `count` hex digits, or -1. */
+/** Parses `count` hex digits. Returns -1 if one is invalid. */
 export function hexNumber(bytes: Uint8Array, from: number, count: number): number {
   let number = 0;
   for (let at = from; at < from + count; at++) {
@@ -128,8 +128,8 @@ export function hexNumber(bytes: Uint8Array, from: number, count: number): numbe
 }
 
 /**
- * Returns the number of up to 15 digits between two positions, without creating a text. Returns null for anything else. One
- * division of two exact numbers rounds as `Number` does.
+ * Parses a number of up to 15 digits without creating a string, or returns null for anything else. A single division of
+ * two exact numbers rounds the same way as `Number`.
  */
 export function shortNumber(bytes: Uint8Array, start: number, end: number, mayHavePoint: boolean): number | null {
   const first = bytes[start] === 0x2d ? start + 1 : start;
@@ -148,7 +148,7 @@ export function shortNumber(bytes: Uint8Array, start: number, end: number, mayHa
   return first === start ? value : -value;
 }
 
-/** Returns the integer of 64 bits that a text spells, or null. */
+/** Parses a 64-bit integer, or returns null. */
 export function largeInteger(text: string): bigint | null {
   const integer = /^-?\d{1,19}$/.test(text) ? BigInt(text) : null;
   return integer !== null && BigInt.asIntN(64, integer) === integer ? integer : null;

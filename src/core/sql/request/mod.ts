@@ -1,4 +1,4 @@
-/** sql/request: from a request's body to its outline, its statements and their values. */
+/** sql/request: from a request's body to its summary, its statements and their values. */
 
 export {
   type BatchFaults,

@@ -21,7 +21,7 @@ const typeNames: Readonly<Record<Exclude<JsonKind, "number">, string>> = {
 };
 const unsupported = (what: string): Fault => `unsupported type ${what}`;
 
-/** Reads the rest of a statement's list after its SQL. At its end, refuses the first invalid parameter. */
+/** Reads the rest of a statement's array after its SQL. Only at its end does it reject the first invalid parameter. */
 export function readParameters(json: BodyReader): readonly Parameter[] {
   const parameters: Parameter[] = [];
   let fault: Fault | null = null;
@@ -36,7 +36,7 @@ export function readParameters(json: BodyReader): readonly Parameter[] {
   return fault === null ? parameters : refuse(fault);
 }
 
-/** Reads an object's members. Of several with the same name, the last counts. An empty name means a positional parameter. */
+/** Reads an object's members. For duplicate names the last one wins. An empty name means a positional parameter. */
 function readMembers(json: BodyReader): Iterable<Parameter | Fault> {
   const members = new Map<string, Parameter | Fault>();
   for (let more = json.enter(closeObject); more; more = json.next(closeObject)) {
@@ -97,7 +97,7 @@ function readBytes(json: BodyReader, name: string | null): Parameter | Fault {
   return fault ?? { name, class: StorageClass.blob, value };
 }
 
-/** Returns false for nearly all texts with escapes, so that only their beginning is copied. */
+/** Rules out most escaped strings by decoding only their beginning, so that they need not be copied whole. */
 function mayBeHex({ bytes, isEscaped }: JsonString): boolean {
   if (!isEscaped) return true;
   // These bytes hold the first eight characters, however they are escaped.
@@ -105,10 +105,7 @@ function mayBeHex({ bytes, isEscaped }: JsonString): boolean {
   return ((head.find((byte) => !isSpace(byte)) ?? 0x78) | 0x20) === 0x78;
 }
 
-/**
- * Returns the bytes of a text that is `x'…'` with an even number of hex digits, ignoring white space around it. Returns
- * null for any other text.
- */
+/** Decodes a string of the form `x'…'` with an even number of hex digits, ignoring surrounding white space. Otherwise null. */
 function hexLiteral(text: Uint8Array): Uint8Array | null {
   let start = 0;
   let end = text.length;

@@ -29,11 +29,11 @@ export const limitRules: {
   writerShare: { name: "writer_share", range: "a number above 0, up to 1", fits: (value) => value > 0 && value <= 1 },
 };
 
-/** Returns limits under their names in the HTTP API. */
+/** Converts limits to their names in the HTTP API. */
 export const limitsOverHttp = (limits: LimitChanges): JsonObject =>
   Object.fromEntries(Object.entries(limitRules).map(([key, { name }]) => [name, limits[key as keyof LimitChanges]]));
 
-/** The members of each order besides `type`. */
+/** The members of each command besides `type`. */
 const membersByType = new Map<unknown, readonly string[]>([
   ["create", ["name", "from", "limits"]],
   ["change", ["name", "newName", "limits"]],
@@ -41,12 +41,12 @@ const membersByType = new Map<unknown, readonly string[]>([
   ["erase", []],
 ]);
 
-/** An order of a client for one database. */
+/** A client's command for one database. */
 export type ClientOrder = Extract<DatabaseOrder, { name: string }>;
-/** Only the leader itself gives a `sweep`. */
+/** Only the leader itself issues a `sweep`. */
 type ParsedOrder = Exclude<DatabaseOrder, { type: "sweep" }>;
 
-/** Parses and checks an order. The error is the body of a 400. */
+/** Parses and validates a command. The error is the body of a 400 response. */
 export function parseOrder(body: Uint8Array): Outcome<ParsedOrder> {
   const parsed = parseJson(new TextDecoder().decode(body));
   const fault = parsed.ok && isJsonObject(parsed.value) ? orderFault(parsed.value) : unknownOrder;

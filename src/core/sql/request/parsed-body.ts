@@ -2,14 +2,14 @@ import type { HranaError, HranaFormat } from "../results/mod.ts";
 import type { Decode, StorageClass } from "../sqlite/mod.ts";
 import type { HranaStream } from "./hrana-stream.ts";
 
-/** A value to bind, with its storage class. Texts are UTF-8. Bytes may be a view of the request's body. */
+/** A value to bind, with its storage class. TEXT is UTF-8. Bytes may be a view of the request's body. */
 type ParameterValue =
   | { readonly class: typeof StorageClass.integer; readonly value: number | bigint }
   | { readonly class: typeof StorageClass.real; readonly value: number }
   | {
       readonly class: typeof StorageClass.text | typeof StorageClass.blob;
       readonly value: Uint8Array;
-      /** Set if `value` still has the escapes or the base64 of the body. */
+      /** Set if `value` is still escaped or base64-encoded as in the body. */
       readonly decode?: Decode | undefined;
     }
   | { readonly class: typeof StorageClass.null; readonly value: null };
@@ -18,15 +18,15 @@ type ParameterValue =
 export type Parameter = ParameterValue & { readonly name: string | null };
 
 export interface ParsedStatement {
-  /** UTF-8 up to the text's first U+0000. An empty text is skipped and has no entry in the response. */
+  /** UTF-8, up to the first U+0000. Empty SQL is skipped and gets no entry in the response. */
   readonly sql: Uint8Array;
-  /** Empty also if the request has no list: rqlite doesn't distinguish the two. */
+  /** Also empty if the request has no parameter list, because rqlite doesn't distinguish the two cases. */
   readonly parameters: readonly Parameter[];
   /** The statement error for a parameter name that doesn't begin with a letter, or null. */
   readonly nameFault: string | null;
 }
 
-/** Items of a list. Those of a long body are read from its bytes again for each iteration. */
+/** The items of a JSON array. For a large body they are parsed again on each iteration. */
 export interface Items<T> extends Iterable<T> {
   readonly length: number;
 }
@@ -39,7 +39,7 @@ export interface ParsedBody {
   readonly disallowedPragma: boolean;
   /** The requests of a batch, with their statements. */
   readonly parts?: readonly BatchPart[];
-  /** Time limit of each of those. After that time the batch also begins no further one (`notBegun`). */
+  /** Time limit of each request in `parts`. Once that much time has passed, the batch also starts no further one (`notBegun`). */
   readonly partMsMax?: number;
   /** The requests of a libSQL client, with the same statements. */
   readonly hrana?: HranaBody;
@@ -48,10 +48,10 @@ export interface ParsedBody {
 /** Returns whether the body's statements enforce foreign keys; null: as the node is configured. libSQL always does. */
 export const foreignKeysOf = ({ hrana }: ParsedBody): true | null => (hrana === undefined ? null : true);
 
-/** Replaces a text that begins with U+0000. Unlike an empty text, a blank one has an entry in rqlite's response. */
+/** Stands in for SQL that starts with U+0000. Unlike an empty string, a blank one gets an entry in rqlite's response. */
 const blank = new Uint8Array([0x20]);
 
-/** Returns a text up to its first U+0000, where SQLite stops reading. */
+/** Cuts SQL off at its first U+0000, where SQLite stops reading. */
 export function upToNul(text: Uint8Array): Uint8Array {
   const end = text.indexOf(0);
   if (end < 0) return text;
@@ -83,26 +83,26 @@ export interface HranaStep {
   readonly statement: HranaStatement;
 }
 
-/** A request on a stream. The parser has replaced numbers of stored texts by the texts. */
+/** A request on a stream. The parser has already replaced each `sql_id` with the stored SQL. */
 export type HranaRequest =
   | { readonly type: "execute"; readonly statement: HranaStatement }
   | { readonly type: "batch"; readonly steps: Items<HranaStep> }
   | { readonly type: "sequence" | "describe"; readonly sql: Uint8Array }
   | { readonly type: "get_autocommit" | "close" | "close_sql" }
-  /** The error of a text that is not stored, or null. */
+  /** The error if the SQL could not be stored, or null. */
   | { readonly type: "store_sql"; readonly error: HranaError | null };
 
 /** Requests of one libSQL client, which run in order on its stream. */
 export interface HranaBody {
   readonly form: HranaFormat;
-  /** Those of a long body, and their steps, are parsed again for each iteration. */
+  /** For a large body, the requests and their steps are parsed again on each iteration. */
   readonly requests: Iterable<HranaRequest>;
-  /** The SQL texts of all requests that run any. */
+  /** The SQL of all requests that run any. */
   readonly statements: Statements;
   /** True if the last request closes the stream. */
   readonly isClosed: boolean;
   /** The stream's state before the requests. */
   readonly stream: HranaStream;
-  /** Texts that stay stored after the requests. */
+  /** The stored SQL after the requests. */
   readonly texts: HranaStream["texts"];
 }

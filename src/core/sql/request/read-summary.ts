@@ -5,23 +5,23 @@ import { closeList, closeObject, openList, openObject } from "./json-scanner.ts"
 import { utf8Of } from "./json-text.ts";
 import { plainWrite, type RequestSummary, SummaryBuilder } from "./summary.ts";
 
-/** The main thread reads no more of a body. The worst text of this length takes about 1 ms. */
+/** The main thread scans at most this much of a body, which takes about 1 ms in the worst case. */
 const readBytesMax = 64 * 1024;
-/** Length of a long body's end, or of a baton's beginning, that is searched. */
+/** How much of a large body's end, or of a baton's beginning, is searched. */
 const batonBytesMax = 512;
 const statefulBaton = String.raw`[12]\.[0-9a-f]{32}\.\d{1,15}\.\d{1,15}`;
 const wholeBaton = new RegExp(`^${statefulBaton}$`);
-/** No text in a body looks like these, because its quotes are escaped. */
+/** These can't match inside a JSON string, where the quotes would be escaped. */
 const lastBaton = new RegExp(String.raw`"baton"\s*:\s*"(${statefulBaton})"`);
 const lastVerb = /"(?:sql|type)"\s*:\s*"(?:commit|end|rollback|close)\b/i;
 
 const [quote, backslash, colon] = [0x22, 0x5c, 0x3a];
-/** Depth of a pipeline's requests in its JSON. A text that is their own member is no single statement. */
+/** JSON nesting depth of a pipeline's requests. An `sql` member at this depth is not a single statement to execute. */
 const requestDepth = 3;
 const decoder = new TextDecoder();
 const unknownText: StatementWords = { type: "other" };
 
-/** Returns the outline of a body. It does not check the JSON: the thread that runs the body does. */
+/** Summarizes a body for routing. Does not validate the JSON; the thread that runs the body does that. */
 export function summaryOf(format: BodyFormat, body: Uint8Array<ArrayBuffer>): RequestSummary {
   const isPartial = body.length >= readBytesMax;
   const head = isPartial ? body.subarray(0, readBytesMax) : body;
@@ -53,14 +53,14 @@ export function summaryOf(format: BodyFormat, body: Uint8Array<ArrayBuffer>): Re
       const end = decoder.decode(body.subarray(-batonBytesMax));
       // libSQL's clients begin their bodies with the baton, and others may end with it.
       summary.baton ??= lastBaton.exec(end)?.[1] ?? null;
-      // A long batch is cheaper without a session, and a long first request of a transaction would run twice.
+      // If it ends a transaction, assume none stays open: a large batch is cheaper without a session, and would otherwise run twice.
       if (lastVerb.test(end)) summary.add({ type: "rollback", end: 0 });
       return summary.take(true);
     }
   }
 }
 
-/** Collects the statements in rqlite's JSON up to the first write. It has texts, or lists that begin with a text. */
+/** Collects the statements in rqlite's JSON up to the first write. Each is a string, or an array that starts with one. */
 function walkStatements(json: Uint8Array): SummaryBuilder {
   const summary = new SummaryBuilder();
   let depth = 0;
@@ -89,7 +89,7 @@ function walkRequests(json: Uint8Array): SummaryBuilder {
   let depth = 0;
   /** The member whose value comes next. */
   let member: (typeof members)[number] | null = null;
-  /** The type and the text of the current request, which may come in any order. */
+  /** The current request's type and SQL, which may come in either order. */
   let type: (typeof requestTypes)[number] | null = null;
   let [textStart, textEnd] = [0, 0];
   for (let at = 0; at < json.length; at++) {
@@ -121,7 +121,7 @@ function walkRequests(json: Uint8Array): SummaryBuilder {
   return summary;
 }
 
-/** A baton without a state on the leader lists the stream's settings first. */
+/** A stateless baton lists the stream's settings first, so its beginning is enough to find `busy_timeout`. */
 function readBaton(json: Uint8Array, start: number, end: number, summary: SummaryBuilder): void {
   const baton = decoder.decode(json.subarray(start + 1, Math.min(end, start + batonBytesMax)));
   summary.hasBaton = true;
@@ -129,7 +129,7 @@ function readBaton(json: Uint8Array, start: number, end: number, summary: Summar
   else summary.hasTimeout ||= baton.includes("busy_timeout");
 }
 
-/** Returns the name that stands between the two quotes, or null. */
+/** Returns the name that matches the string between the two quotes, or null. */
 function oneOf<Name extends string>(names: readonly Name[], json: Uint8Array, start: number, end: number): Name | null {
   for (const name of names) {
     if (name.length !== end - start - 1) continue;
@@ -140,7 +140,7 @@ function oneOf<Name extends string>(names: readonly Name[], json: Uint8Array, st
   return null;
 }
 
-/** Returns the position of the first byte behind `at` that is no white space. */
+/** Returns the position of the first byte after `at` that is not white space. */
 function nextToken(json: Uint8Array, at: number): number {
   let next = at + 1;
   while (next < json.length && (json[next] ?? 0) <= 0x20) next++;
@@ -149,7 +149,7 @@ function nextToken(json: Uint8Array, at: number): number {
 
 const isFollowedByColon = (json: Uint8Array, at: number): boolean => json[nextToken(json, at)] === colon;
 
-/** Returns whether the value is null whose name ends at `at`. */
+/** Whether the member whose name ends at `at` has the value null. */
 const isNull = (json: Uint8Array, at: number): boolean => json[nextToken(json, nextToken(json, at))] === 0x6e;
 
 /** Returns the position of the quote that ends the string at `start`, or the length of the JSON. */
@@ -181,13 +181,13 @@ function closingBracket(json: Uint8Array, start: number): number {
   return json.length;
 }
 
-/** Returns the text between the two quotes. An escape that is cut off or invalid becomes any character. */
+/** Decodes the string between the two quotes. A truncated or invalid escape yields an arbitrary character. */
 function textAt(json: Uint8Array, start: number, end: number): Uint8Array {
   const raw = json.subarray(start + 1, end);
   return utf8Of({ bytes: raw, isEscaped: raw.includes(backslash) });
 }
 
-/** Reads the statement between the two quotes. Most begin with their verb, and then their escapes don't matter. */
+/** Classifies the statement between the two quotes. Most start with their verb, and then need not be unescaped. */
 function wordsAt(json: Uint8Array, start: number, end: number): StatementWords {
   const first = (json[start + 1] ?? 0) | 0x20;
   // The first letters of SELECT, INSERT, UPDATE and DELETE.

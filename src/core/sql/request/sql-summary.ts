@@ -1,11 +1,11 @@
-/** Lengths of the text that is read, and of the outline. */
+/** How much of the SQL is read, and the maximum length of the summary. */
 const readBytesMax = 4096;
 const shownMax = 240;
 
 const blank = /\s+|--[^\n]*|\/\*[\s\S]*?(?:\*\/|$)/;
 /**
- * Tokens of values. Double quotes hold a value if no column has that name. The last pattern is a parameter such as
- * `$a(b)`, in which a quote starts no string.
+ * Tokens for literal values. Double quotes hold a value if no column has that name. The last pattern is a parameter
+ * such as `$a(b)`, in which a quote does not start a string.
  */
 const value = [
   /x?'(?:[^']|'')*(?:'|$)|"(?:[^"]|"")*(?:"|$)/,
@@ -24,10 +24,7 @@ const tokens = new RegExp(
   "gi",
 );
 
-/**
- * Returns the beginning of an SQL text (UTF-8) so that people recognise it: on one line, without comments, and with `?`
- * instead of values.
- */
+/** Summarizes SQL (UTF-8) for people: its beginning on one line, without comments, and with `?` in place of values. */
 export function sqlSummary(sql: Uint8Array): string {
   const text = new TextDecoder().decode(sql.subarray(0, readBytesMax));
   const summary = text

@@ -4,10 +4,10 @@ import { upToNul } from "./parsed-body.ts";
 
 const encoder = new TextEncoder();
 
-/** The stored texts at one place of a body. */
+/** A stream's stored SQL (`store_sql`) at one point in a body. */
 export class StoredTexts {
   readonly byId: Map<number, string>;
-  /** UTF-8 of the texts in use, which all copies share. A short body can use long ones very often. */
+  /** UTF-8 cache shared by all copies, because a small body can refer to long stored SQL many times. */
   readonly #encoded: Map<string, Uint8Array>;
 
   constructor(texts: ReadonlyMap<number, string>, encoded = new Map<string, Uint8Array>()) {
@@ -29,7 +29,7 @@ export class StoredTexts {
     this.byId.delete(id);
   }
 
-  /** Returns null if no text has this number. */
+  /** Returns null if no SQL is stored under this ID. */
   sql(id: number): Uint8Array | null {
     const text = this.byId.get(id);
     if (text === undefined) return null;

@@ -7,7 +7,7 @@ import {
   type TransactionMode,
 } from "../words/mod.ts";
 
-/** A guess at a request by the words of its SQL texts. Values have no part in it. A wrong guess costs only time. */
+/** A guess at what a request does, from the keywords of its SQL alone. Used for routing, where a wrong guess only costs time. */
 export interface RequestSummary {
   /** True if a statement surely writes. Otherwise a reader tries the request first. */
   readonly writes: boolean;
@@ -17,11 +17,11 @@ export interface RequestSummary {
   readonly leavesOpen: TransactionMode | null;
   /** True if it creates temporary tables, views or triggers. These last as long as its stream. */
   readonly isTemporary: boolean;
-  /** The way in which it may commit something: by a write outside of transactions, or by a COMMIT or RELEASE. */
+  /** How it may commit: implicitly by a write in autocommit mode, or explicitly by COMMIT or RELEASE. */
   readonly commits: "never" | "implicitly" | "explicitly";
   /** True if its transaction certainly writes and has no `busy_timeout` of its own. The node then takes the lock first. */
   readonly needsLock: boolean;
-  /** True if the body is too long to be read to its end. Its rest may commit anything. */
+  /** True if the body is too large to scan completely. The unscanned rest may commit anything. */
   readonly isPartial: boolean;
   /** The PRAGMAs with an argument. For rqlite's requests the list ends at the first write. */
   readonly pragmas: readonly { readonly name: string; readonly isOn: boolean }[];
@@ -34,11 +34,11 @@ export interface RequestSummary {
   readonly tableChange: TableChange | null;
   /** True if a CREATE, ALTER or DROP was seen. */
   readonly changesSchema: boolean;
-  /** True if it has no other statements, and no stream keeps its settings. */
+  /** True if it has only PRAGMAs, and no stream outlives it to keep their settings. */
   readonly isOnlyPragmas: boolean;
 }
 
-/** The outline of a request whose words have no bearing on its way. */
+/** The summary of a request whose SQL has no effect on routing. */
 const unread: RequestSummary = {
   writes: false,
   baton: null,
@@ -60,7 +60,7 @@ const pragmasMax = 32;
 /** PRAGMAs that change the database itself. */
 const writingPragmas: ReadonlySet<string> = new Set(["application_id", "incremental_vacuum", "user_version"]);
 
-/** Collects the statements of a request, in their order. */
+/** Builds a `RequestSummary` from a request's statements, in order. */
 export class SummaryBuilder {
   baton: string | null = null;
   /** True if the client has set a `busy_timeout`. Only its session knows the value. */
@@ -82,12 +82,12 @@ export class SummaryBuilder {
   /** Name of the savepoint that has begun the transaction. */
   #outermost: string | null = null;
 
-  /** Adds all statements of a text. */
+  /** Adds every statement of a SQL script. */
   addScript(sql: Uint8Array): void {
     for (let from = 0; from < sql.length; from = statementEnd(sql, from)) this.add(readStatement(sql, from));
   }
 
-  /** Adds a text that the client stores. It is unknown when the text runs. */
+  /** Adds SQL that the client stores with `store_sql`. It is unknown when that will run. */
   addStored(words: StatementWords): void {
     const { type } = words;
     if (type === "write") this.#tableChange = words.table ?? this.#tableChange;
@@ -159,7 +159,7 @@ export class SummaryBuilder {
     this.#outermost = null;
   }
 
-  /** Returns the outline of a request without a stream. Nothing of it stays open. */
+  /** Returns the summary of a request without a stream, which can't leave anything open. */
   takeClosed(isPartial: boolean): RequestSummary {
     this.isClosed = true;
     const summary = this.take(isPartial);

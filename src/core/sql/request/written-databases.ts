@@ -1,18 +1,18 @@
 import type { DatabaseChoice } from "../results/mod.ts";
 
-/** The main thread reads no more of a body. */
+/** The main thread scans at most this much of a body. */
 const readBytesMax = 64 * 1024;
-/** Length of the text that is read from an ATTACH on. */
+/** How many bytes are examined after the start of an ATTACH. */
 const attachBytesMax = 128;
 const namesMax = 16;
 const keyword = [..."attach"].map((letter) => letter.charCodeAt(0));
-/** JSON may have escaped the blanks and quotes. */
+/** White space and quotes may be JSON-escaped. */
 const attachPattern = /^attach(?:\s|\\[nrt])+(?:database(?:\s|\\[nrt])+)?(?:'|\\?")?([\w-]{1,64})/i;
 const decoder = new TextDecoder();
 
 /**
- * Guesses the named databases to which a request may write: its own, and those that its text attaches. A database that is
- * missed costs only the COMMIT of a transaction there.
+ * Guesses which named databases a request may write to: its own, and those that its SQL attaches. Missing one only
+ * risks failing the COMMIT of an open transaction in that database.
  */
 export function writtenDatabases({ database, isConfined }: DatabaseChoice, body: Uint8Array): readonly string[] {
   if (database === undefined) return [];
