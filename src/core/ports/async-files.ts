@@ -13,7 +13,7 @@ export interface FileCall {
 /** Carries out a call, here or in another thread. Resolves to the method's result, and for `open` to the file's number. */
 export type RunFileCall = (call: FileCall) => Promise<unknown>;
 
-/** `Files` for disks that may be slow to answer, such as those of other machines. Calls reject with `FileError`. */
+/** Asynchronous `Files`, for disks that may be slow to respond, such as network mounts. Calls reject with `FileError`. */
 export class AsyncFiles {
   readonly run: RunFileCall;
 
@@ -47,7 +47,7 @@ export class AsyncFile {
     return this.#run({ file: this.#file, name, args }) as Promise<ReturnType<FileHandle[Name]>>;
   }
 
-  /** Reads at most `lengthMax` bytes. Fewer: the file ends there. */
+  /** Reads up to `lengthMax` bytes, and fewer only at the end of the file. */
   readAt(lengthMax: number, position: number): Promise<Uint8Array<ArrayBuffer>> {
     return this.#run({ file: this.#file, name: "readAt", args: [lengthMax, position] }) as Promise<
       Uint8Array<ArrayBuffer>

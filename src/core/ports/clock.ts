@@ -11,8 +11,8 @@ export interface Timers {
   /** Calls `run` once. Returns a function that cancels it. A timer in the `background` does not keep the process running. */
   after(delayMs: number, run: () => void, background?: "background"): () => void;
   /**
-   * Calls `run` after the events that have already arrived, before the event loop waits for more. So requests that
-   * arrive together can be handled together.
+   * Calls `run` after the I/O events that have already arrived, before the event loop blocks again. This lets requests that arrive together
+   * be handled together.
    */
   soon(run: () => void): void;
 }
@@ -56,8 +56,8 @@ export async function withTimeLimit<T>(
 }
 
 /**
- * Settles like `work`, but rejects with the signal's reason once it is aborted. `Promise.race` with a promise that lives long would
- * keep the result of each race for as long.
+ * Settles like `work`, but rejects with the signal's reason on abort. `Promise.race` with a long-lived promise would leak each race's
+ * result.
  */
 export function unlessAborted<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {

@@ -1,6 +1,6 @@
-/** Lookups of names. Both functions reject if there is no answer. */
+/** DNS lookups. Both methods reject if the lookup fails. */
 export interface Dns {
-  /** Returns the IP addresses of a host, also from the system's own list of hosts. */
+  /** Returns the IP addresses of a host, including those from the hosts file. */
   addresses(host: string): Promise<readonly string[]>;
   /** Returns the targets of SRV records, in any order. */
   services(name: string): Promise<readonly DnsService[]>;

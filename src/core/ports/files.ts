@@ -1,9 +1,8 @@
 import { ConfigurationError, joinBytes } from "../base/mod.ts";
 
 /**
- * An open file. All calls are synchronous and throw `FileError`. After a failed `writeAt` or `dataSync` nobody knows
- * what the disk has of anything written since the last sync. On a full disk all of it may be written again. After any
- * other error the node stops.
+ * An open file. All calls are synchronous and throw `FileError`. After a failed `writeAt` or `dataSync`, the state on disk of everything
+ * written since the last sync is unknown. If the disk was full, all of it may be written again. Any other error stops the node.
  */
 export interface FileHandle {
   /** Reads bytes at `position` and returns their number. It is below `into.length` only at the end of the file. */
@@ -24,7 +23,7 @@ export interface DiskSpace {
   readonly totalBytes: number;
 }
 
-/** All but `read` also write. The last two create a missing file; `create-private` only for the node's own user. */
+/** All modes but `read` also allow writing. The last two create a missing file, `create-private` with owner-only permissions. */
 export type OpenMode = "read" | "write" | "create" | "create-private";
 
 export interface Files {
@@ -34,18 +33,18 @@ export interface Files {
   modifiedMs(path: string): number;
   /** Sets the time of the last change, to the millisecond. */
   setModified(path: string, timeMs: number): void;
-  /** Returns the sorted names of the files in a folder. Empty if the folder is missing. */
+  /** Returns the sorted names of the files in a directory, or none if it is missing. */
   list(folder: string): readonly string[];
   /** Removes a file if it exists. */
   remove(path: string): void;
   rename(from: string, to: string): void;
-  /** Gives a file a second name. False: that name is taken. */
+  /** Creates a hard link. Returns false if `to` exists. */
   link(from: string, to: string): boolean;
-  /** Creates a folder and its parents if they are missing. They survive a power loss. */
+  /** Durably creates a directory and any missing parents. */
   makeFolder(path: string): void;
-  /** Returns the size of an existing folder's file system. */
+  /** Returns the size of an existing directory's file system. */
   space(folder: string): DiskSpace;
-  /** Syncs the folder itself, so that created, renamed and removed names survive a power loss. */
+  /** Syncs the directory itself, so that creations, renames and removals survive a power loss. */
   syncFolder(path: string): void;
 }
 
@@ -59,7 +58,7 @@ export class FileError extends Error {
   }
 }
 
-/** Returns the text to log if a thread has failed: the message if it says all, or the stack of another error. */
+/** Returns what to log when a thread fails: the message of a file or configuration error, otherwise the stack. */
 export function failureText(error: unknown): string {
   if (error instanceof FileError) {
     // Most runtimes put the code into the message.
@@ -107,7 +106,7 @@ export function readText(files: Pick<Files, "exists" | "open">, path: string): s
   }
 }
 
-/** Recognises UTF-16, which tools of Windows write, by its mark or by two characters of ASCII at the beginning. */
+/** Detects UTF-16, which Windows tools write, by its byte order mark or by two leading ASCII characters. */
 function encodingOf([first, second, third, fourth]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0 && fourth === 0)) return "utf-16le";
   if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && third === 0)) return "utf-16be";
@@ -115,8 +114,8 @@ function encodingOf([first, second, third, fourth]: Uint8Array): "utf-8" | "utf-
 }
 
 /**
- * Replaces a file, or creates it, so that a reader finds the old text or the new one. "synced": also after a power loss; the
- * text is on the disk on return. Throws FileError.
+ * Atomically replaces or creates a file. With "synced", the replacement is also atomic across a power loss, and durable on return. Throws
+ * FileError.
  */
 export function replaceText(files: Files, path: string, text: string, durability: "synced" | "unsynced"): void {
   const isSynced = durability === "synced";

@@ -7,18 +7,15 @@ import type { ClientTls } from "./peers.ts";
  */
 export interface HttpClient {
   /**
-   * Resolves once the response's head has arrived. Rejects with `HttpClientError`. `signal` ends the request and the
-   * response's body, and closes their connection.
+   * Resolves once the response headers have arrived. Rejects with `HttpClientError`. `signal` aborts the request and the response body, and
+   * closes their connection.
    */
   request(request: HttpClientRequest, signal: AbortSignal): Promise<HttpClientResponse>;
 }
 
 export interface HttpClientRequest {
   readonly method: string;
-  /**
-   * `http:` or `https:`, without user, password and fragment. Path and query are sent letter by letter, so they must be
-   * percent-encoded.
-   */
+  /** `http:` or `https:`, without user, password or fragment. Path and query are sent verbatim, so they must be percent-encoded. */
   readonly url: string;
   /**
    * Sent as given. `Connection` is added, and `Host` and `Content-Length` if they are missing. With `Expect:
@@ -44,7 +41,7 @@ export interface StreamedBody {
 
 export interface HttpClientResponse {
   readonly status: number;
-  /** The words after the status, such as `Not Found`; may be empty. */
+  /** The reason phrase, such as `Not Found`; may be empty. */
   readonly statusText: string;
   /** By names in lower case. Values of a repeated header are joined by `, `. */
   readonly headers: ReadonlyMap<string, string>;
@@ -74,7 +71,7 @@ export type HttpClientFault =
   | "aborted"
   /** The connection ended before the response did. */
   | "reset"
-  /** The server's answer is not HTTP/1.1, or its head is over 16 KiB. */
+  /** The response is not HTTP/1.1, or its headers exceed 16 KiB. */
   | "protocol"
   /** The request's own body broke off, or doesn't have `sizeBytes`. */
   | "request-body"

@@ -4,8 +4,8 @@ import type { ServerTls } from "./peers.ts";
 /** The connection of a request. */
 export interface ConnectionInfo {
   /**
-   * Returns whether the client has closed it. Cheap, so that long requests can poll it. `evenHalf`: a closed sending side is
-   * enough, although the client may still wait for its answer.
+   * Returns whether the client has closed the connection. Cheap enough for long requests to poll. With `evenHalf`, a half-closed connection
+   * counts too, although that client may still be waiting for its response.
    */
   isClosed(evenHalf?: boolean): boolean;
   readonly remoteAddress: string;
@@ -23,25 +23,25 @@ export interface HttpRequest {
   arrayBuffer(): Promise<ArrayBuffer>;
 }
 
-/** The parts of a `Response`. Answers with equal headers should share one frozen object, since adapters cache by it. */
+/** The parts of a `Response`. Responses with equal headers should share one frozen object, since adapters cache by identity. */
 export interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array> | null;
 }
 
-/** Returns the same as an object of the web's API. */
+/** Converts to a standard `Response`. */
 export const responseOf = ({ status, headers, body }: HttpResponse): Response =>
   new Response(body, { status, headers });
 
 /** An app that a server serves. Hono apps have this `fetch`. */
 export interface HttpApp {
   readonly fetch: (request: Request, connection: ConnectionInfo) => Response | Promise<Response>;
-  /** Answers frequent requests without making a `Request` and a `Response`. Returns null if `fetch` has to answer. */
+  /** Serves frequent requests without constructing a `Request` and a `Response`. Returns null to fall back to `fetch`. */
   readonly fastPath: (request: HttpRequest, connection: ConnectionInfo) => HttpResponse | Promise<HttpResponse> | null;
 }
 
-/** Answers a request for which the runtime has already created a `Request`. */
+/** Serves a request for which the runtime has already created a `Request`. */
 export function answerRequest(
   app: HttpApp,
   request: Request & HttpRequest,
@@ -52,12 +52,12 @@ export function answerRequest(
   return answer === null ? app.fetch(request, connection) : andThen(answer, toResponse);
 }
 
-/** Cells of servers in several threads that listen on one port, which only Linux allows. Each server writes those at its `place`. */
+/** Shared counters of servers in several threads that listen on one port (Linux only). Each server writes those at index `place`. */
 export interface PortSharing {
   readonly place: number;
   /** Numbers of open connections. `connectionsMax` is for all together. */
   readonly connections: Int32Array<SharedArrayBuffer>;
-  /** Numbers of those that have a request. */
+  /** Numbers of connections with a request in flight. */
   readonly busyConnections: Int32Array<SharedArrayBuffer>;
   /** Numbers of the steps of `close` that are done. The servers take each step together. */
   readonly closingSteps: Int32Array<SharedArrayBuffer>;
@@ -69,13 +69,13 @@ export interface ClientLimits {
   readonly headerBytesMax: number;
   /** Most open connections at a time. */
   readonly connectionsMax: number;
-  /** Longest time for a request's head. It starts with the connection, or with the first byte of a later request. */
+  /** Timeout for a request's headers, counted from the connection's start or from the first byte of a later request. */
   readonly headMsMax: number;
   /** Time after which a connection without a request is closed; 0: never. */
   readonly idleMsMax: number;
-  /** Answers that wait for their clients. Beyond it, clients that are not reading are disconnected at once. Default: no limit. */
+  /** Limit on buffered response bytes. Beyond it, clients that are not reading are disconnected immediately. Default: no limit. */
   readonly unsentBytesMax?: number;
-  /** While it has no room for those answers, clients that have read nothing for a second are disconnected, too. */
+  /** While this has no memory for buffered responses, clients that have read nothing for a second are disconnected too. */
   readonly processMemory?: ProcessMemory;
   /** Absent: the server has the port for itself. */
   readonly sharing?: PortSharing | undefined;
@@ -96,11 +96,11 @@ export interface HttpsOptions {
   refused(remoteAddress: string, reason: string): void;
 }
 
-/** Times for the end of a server. */
+/** Timeouts for connection draining. */
 export interface ClosingTimes {
-  /** Longest time in which new connections are still accepted, if clients are busy. */
+  /** How long new connections are still accepted, if clients are busy. */
   readonly noticeMs: number;
-  /** Longest time for everything. */
+  /** Timeout for the whole shutdown. */
   readonly graceMs: number;
 }
 
@@ -112,8 +112,8 @@ export interface HttpServer {
    */
   renewTls(tls: ServerTls): void;
   /**
-   * Lets clients leave: the next answer on each connection closes it. Then stops accepting connections, waits for requests in
-   * progress, and closes the others. Busy clients lose no request. WebSockets are asked to leave.
+   * Drains connections: the next response on each one closes it. Then stops accepting, waits for requests in flight, and closes the rest,
+   * so that busy clients lose no request. WebSockets are asked to close.
    */
   close(times: ClosingTimes): Promise<void>;
 }
@@ -156,7 +156,7 @@ const listenErrors: Readonly<Record<string, string>> = {
   ENOTFOUND: "no such host",
 };
 
-/** A text, or the bytes of a binary message. */
+/** A text message, or the bytes of a binary one. */
 export type WebSocketMessage = string | Uint8Array<ArrayBuffer>;
 
 /** A client's WebSocket, as the app sees it. */
@@ -166,7 +166,7 @@ export interface WebSocketPeer {
   readonly remoteAddress: string;
   /** Empty: none. */
   readonly subprotocol: string;
-  /** Size of the messages that the client has not taken yet. */
+  /** Bytes buffered for the client. */
   readonly unsentBytes: number;
   /** `isText` with bytes: they are the UTF-8 of a text message. */
   send(message: WebSocketMessage, isText?: boolean): void;

@@ -1,4 +1,4 @@
-/** TLS settings for accepted connections. Texts are PEM. */
+/** TLS settings for accepted connections. Certificates and keys are PEM. */
 export interface ServerTls {
   readonly cert: string;
   readonly key: string;
@@ -10,7 +10,7 @@ export interface ServerTls {
   readonly commonName: string | null;
 }
 
-/** TLS settings for connections to servers. Texts are PEM. */
+/** TLS settings for outgoing connections. Certificates and keys are PEM. */
 export interface ClientTls {
   /** The certificate that a server may ask for, and its key; null: none. */
   readonly cert: string | null;
@@ -37,7 +37,7 @@ export interface PeerSocket {
   readonly unsentBytes: number;
   /** Sends bytes, which belong to the socket from then on. Does nothing after the connection has ended. */
   send(bytes: Uint8Array<ArrayBuffer>): void;
-  /** Stops receiving, except for bytes that are already on their way; false: continues. */
+  /** Pauses or resumes receiving. Bytes already in transit may still be delivered. */
   pause(on: boolean): void;
   /** Closes the connection at once. Unsent bytes may be lost. `closed` follows, unless it was already called. */
   close(): void;
@@ -50,8 +50,8 @@ export interface PeerSocketEvents {
   /** `unsentBytes` is 0 again. */
   drained(): void;
   /**
-   * Called once. `reason` null: the other side has closed the connection, or `close` was called. `isRefused`: the
-   * dialled machine has refused the connection.
+   * Called once. `reason` is null if the other side closed the connection or `close` was called. `isRefused` means that the dial failed
+   * with "connection refused".
    */
   closed(reason: string | null, isRefused?: boolean): void;
 }

@@ -16,7 +16,7 @@ export interface NetworkInterface {
 const programs = ["quolite", "rqlited", "rqlite", "rqbench"] as const;
 export type Program = (typeof programs)[number];
 
-/** Error of `lockFolder` if a node uses the folder. */
+/** The error that `lockFolder` returns if another node holds the lock. */
 export const folderInUse = "already in use";
 
 /** This process, its machine and its runtime. */
@@ -37,40 +37,40 @@ export interface Process {
   readonly runtime: string;
   readonly cpus: number;
   /**
-   * Whether clients may take the last file that the process may open. A thread that starts then would end the process, so all
-   * start before clients come.
+   * Whether starting a thread crashes the process once clients have exhausted its file descriptors. If so, all threads start before clients
+   * are served.
    */
   readonly mayLackFiles?: true;
   /** Memory of the machine. A container may have less (`memoryLimit`). */
   readonly machineMemoryBytes: number;
-  /** Memory that this runtime takes for itself, beyond what the smallest one does. */
+  /** Baseline memory of this runtime, in excess of the leanest runtime's. */
   readonly runtimeBytes: number;
   env(name: string): string | undefined;
   /** Makes a path absolute. */
   resolvePath(path: string): string;
   /**
-   * Locks an existing folder against other users, in this process and in others. Returns a function that unlocks it. The end
-   * of the process unlocks it, too.
+   * Locks an existing directory against other nodes, in this process and in others. Returns a function that unlocks it. The lock is also
+   * released when the process exits.
    */
   lockFolder(folder: string): Outcome<() => void>;
   /**
-   * Locks a name against all processes that share this one's network. Resolves to a function that unlocks it, or to null if it is
-   * taken. Only Linux has such locks. Where there are none, every name is free.
+   * Locks a name against all processes in this network namespace. Resolves to a function that unlocks it, or to null if it is taken. Only
+   * Linux has such locks; elsewhere every name is free.
    */
   lockName(name: string): Promise<(() => void) | null>;
   /**
-   * Writes synchronously, so nothing is lost if the process ends right after. Waits for a slow reader. Returns false if there is
-   * none any more.
+   * Writes to stdout synchronously, so that nothing is lost if the process exits right afterwards. Blocks on a slow reader, and returns
+   * false if the reader is gone.
    */
   writeOut(text: string): boolean;
-  /** Does the same for the log, and drops text that nobody reads. */
+  /** Does the same for stderr, and drops the text if the reader is gone. */
   writeError(text: string): void;
-  /** Whether a person sees what `writeError` writes. */
+  /** Whether stderr is a terminal. */
   hasErrorTerminal(): boolean;
   /** Sets the receiver of the signals that request a clean stop. It may be called several times. */
   onSignal(receive: (signal: "SIGINT" | "SIGTERM") => void): void;
   memory(): { readonly residentBytes: number; readonly heapUsedBytes: number; readonly heapTotalBytes: number };
-  /** Returns the processor time that all threads have used since the start. */
+  /** Returns the CPU time that all threads have used since startup. */
   cpuMs(): number;
   /** Resolves to the certificate authorities that the runtime and the system trust, as PEM. */
   authorities(): Promise<string>;

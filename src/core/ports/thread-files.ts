@@ -4,7 +4,7 @@ import type { Timers } from "./clock.ts";
 import { FileError, type Files } from "./files.ts";
 import type { WorkerHandle, Workers } from "./workers.ts";
 
-/** The thread's answer to a call. Answers come in the order of the calls. */
+/** The thread's reply to a call. Replies come in the order of the calls. */
 export type FileReply =
   | { readonly type: "done"; readonly result: unknown }
   /** `code`: of a `FileError`, or null. */
@@ -13,7 +13,7 @@ export type FileReply =
 /** Time without calls after which the thread ends. */
 const idleMs = 10_000;
 
-/** Returns the program of the thread for slow disks. `post` sends the answers. */
+/** Returns the message handler of the worker for slow disks. `post` sends the replies. */
 export function startFilesWorker(files: Files, post: (answer: FileReply) => void): (call: FileCall) => void {
   const run = fileCalls(files);
   return (call) => {
@@ -31,7 +31,7 @@ interface PendingCall {
   reject(error: Error): void;
 }
 
-/** Uses files in a thread of its own. So a disk that does not answer holds up nothing else. */
+/** Runs file operations in a dedicated thread, so that a hung disk blocks nothing else. */
 export class ThreadFiles {
   readonly files: AsyncFiles = new AsyncFiles((call) => this.#call(call));
   readonly #workers: Workers;

@@ -1,4 +1,4 @@
-// The slices of the web's classes that ports use. The rooms of `tsconfig.web.json` are compiled with the whole classes.
+// The subset of the web classes that ports use. The modules in `tsconfig.web.json` are compiled against the full classes.
 declare class Request {
   private readonly opaque: never;
 }

@@ -1,4 +1,4 @@
-/** The program that a thread runs. `storage/workers` starts it, and `server/serving` its own. */
+/** The worker that a thread runs. `storage/workers` starts it, except that `server/serving` starts its own. */
 export type WorkerRole = "engine" | "reader" | "background" | "passwords" | "files" | "modules" | "scripts" | "serving";
 
 export interface WorkerHandle {
@@ -22,14 +22,14 @@ export interface Workers {
 export interface WorkerScope {
   readonly role: WorkerRole;
   readonly data: unknown;
-  /** False if the program shares its thread, so that it must not wait for another one. */
+  /** False if the worker shares its thread, in which case it must not block waiting for another worker. */
   readonly isThread: boolean;
   post(message: unknown, transfer?: readonly ArrayBuffer[]): void;
   /** Sets the receiver. It also gets all earlier messages, in order. */
   onMessage(receive: (message: unknown) => void): void;
 }
 
-/** A thread's program. `prepare` loads code for `run` in advance. */
+/** A worker's entry point. `prepare` preloads the code for `run`. */
 export interface WorkerMain {
   prepare(): void;
   run(scope: WorkerScope): void;

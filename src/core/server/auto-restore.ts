@@ -12,7 +12,7 @@ const retryMs = 5_000;
 
 type RestoreConfig = Pick<Config, "autoRestoreFile" | "restoreFrom" | "dataFolder">;
 
-/** The database with which a new node begins, by `-auto-restore` or `-restore-from`. Its code is loaded only with them. */
+/** Restores a new node's initial database from `-auto-restore` or `-restore-from`. The code is loaded only with those flags. */
 export class AutoRestore {
   readonly #ports: RuntimePorts;
   readonly #log: Logger;
@@ -27,17 +27,17 @@ export class AutoRestore {
     this.#metrics = metrics;
   }
 
-  /** Whether the database is not there yet. What clients write before would be lost. */
+  /** True until the restore has finished. Anything that clients wrote before then would be lost. */
   get isInProgress(): boolean {
     return this.#source !== null;
   }
 
-  /** The name of the copy with which the cluster has begun. Null: it had begun before this process, or without one. */
+  /** Name of the backup that the cluster was started from, or null if this process restored none. */
   get restoredFrom(): string | null {
     return this.#restoredFrom;
   }
 
-  /** Finds out what to restore. The node must not run after an error. */
+  /** Finds out what to restore. An error is fatal. */
   async load({ autoRestoreFile, restoreFrom, dataFolder }: RestoreConfig): Promise<Outcome<null>> {
     if (autoRestoreFile !== null) {
       const source = await this.#readFile(autoRestoreFile);
@@ -96,7 +96,7 @@ function restoredNode(
   local: LocalOperations,
   { timers, log, signal }: { readonly timers: Timers; readonly log: Logger; readonly signal: AbortSignal },
 ): RestoredNode {
-  /** A member may be away for a moment. The cluster must not begin empty for that. */
+  /** Retries while a member is unreachable, because a brief outage must not make the cluster start empty. */
   const allowDatabases = async (): Promise<void> => {
     while (!signal.aborted && host.cluster.role === "leader") {
       const refusal = await local.databases?.use();

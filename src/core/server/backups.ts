@@ -24,7 +24,7 @@ class AutoBackup {
     this.#counters = counters;
   }
 
-  /** Reads the configuration file. The node must not run after an error. */
+  /** Reads the configuration file. An error is fatal. */
   async load(path: string): Promise<Outcome<null>> {
     const text = readNamedFile(this.#ports.files, path);
     if (!text.ok) return failed(`failed to read auto-backup file: ${text.error}`);
@@ -45,7 +45,7 @@ class AutoBackup {
     this.#scheduled.start();
   }
 
-  /** Resolves once an upload that the stop has interrupted is cleared away. */
+  /** Resolves once an upload interrupted by the shutdown has been cleaned up. */
   async ended(): Promise<void> {
     await this.#scheduled?.ended();
   }
@@ -56,7 +56,7 @@ class AutoBackup {
   }
 }
 
-/** Backups by `-auto-backup` and `-replicate`, and the copy with which the cluster begins. */
+/** Scheduled backups (`-auto-backup`), log shipping (`-replicate`), and the initial restore. */
 export class Backups {
   readonly #scheduled: AutoBackup;
   readonly #shipping: Shipping;
@@ -68,7 +68,7 @@ export class Backups {
     this.#restore = new AutoRestore(ports, log, metrics);
   }
 
-  /** Checks the configuration. The node must not run after an error. */
+  /** Validates the configuration. An error is fatal. */
   async load(config: Config): Promise<Outcome<null>> {
     const { autoBackupFile } = config;
     const shipping = await this.#shipping.load(config);
@@ -78,17 +78,17 @@ export class Backups {
     return this.#restore.load(config);
   }
 
-  /** Whether the database that the cluster begins with is not loaded yet. What clients write before would be lost. */
+  /** True until the initial restore has finished. Anything that clients wrote before then would be lost. */
   get isRestoring(): boolean {
     return this.#restore.isInProgress;
   }
 
-  /** Downloads the backup for a new node. The node must not run after an error. */
+  /** Downloads the backup for a new node. An error is fatal. */
   prepare(host: NodeHost, local: LocalOperations, signal: AbortSignal): Promise<Outcome<null>> {
     return this.#restore.prepare(host, local, signal);
   }
 
-  /** Loads the backup if this node is the first leader, and starts backups. The node is in its cluster. */
+  /** Loads the backup if this node is the first leader, then starts backups. Call once the node has joined its cluster. */
   async start(host: NodeHost, local: LocalOperations, service: Service, signal: AbortSignal): Promise<void> {
     await this.#restore.finish();
     if (signal.aborted) return;
@@ -97,12 +97,12 @@ export class Backups {
     await this.#scheduled.start({ service, snapshots: host.snapshots, isLeader }, signal);
   }
 
-  /** Ships the last changes. Call it when no client can write any more. */
+  /** Ships the last changes. Call once no client can write any more. */
   finishShipping(): Promise<void> {
     return this.#shipping.finish();
   }
 
-  /** Resolves once an upload that the stop has interrupted is cleared away. */
+  /** Resolves once an upload interrupted by the shutdown has been cleaned up. */
   ended(): Promise<void> {
     return this.#scheduled.ended();
   }

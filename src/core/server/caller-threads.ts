@@ -9,12 +9,10 @@ import {
 import { runWorker } from "../storage/workers/mod.ts";
 import { OwnedFiles } from "./owned-files.ts";
 
-/** Programs that need no SQLite. They exist to keep the caller's thread free. */
+/** Workers that need no SQLite. They still get real threads, since their purpose is to keep the caller's thread free. */
 const elsewhere: ReadonlySet<WorkerRole> = new Set<WorkerRole>(["passwords", "files", "modules"]);
 
-/**
- * Runs the storage's programs on the caller's thread, so that a node opens at once. Long statements then hold up the caller.
- */
+/** Runs the storage workers on the caller's thread, so that a node opens instantly. In return, long statements block the caller. */
 export class CallerThreads implements Workers {
   readonly #ports: RuntimePorts;
 
@@ -28,23 +26,23 @@ export class CallerThreads implements Workers {
   }
 }
 
-/** One program. Its messages are copied and moved as between threads. */
+/** One emulated thread. Its messages are cloned and transferred just as between real threads. */
 class CallerThread implements WorkerHandle {
   readonly #files: OwnedFiles;
   readonly #events: WorkerEvents;
   readonly #early: unknown[] = [];
-  /** Calls a function later. */
+  /** Schedules a function asynchronously. */
   readonly #later: (run: () => void) => void;
-  /** Null until the program has started. */
+  /** Null until the worker has started. */
   #receive: ((message: unknown) => void) | null = null;
   #hasEnded = false;
 
-  /** Starts the program with `data` itself: it has SQLite's module, which not every runtime can copy, and is only read. */
+  /** Passes `data` without cloning: it is read-only, and contains SQLite's module, which not every runtime can clone. */
   constructor(ports: RuntimePorts, role: WorkerRole, data: unknown, events: WorkerEvents) {
     const { clock, entropy, timers } = ports;
     this.#files = new OwnedFiles(ports.files);
     this.#events = events;
-    // The work of the background program has no haste, so the caller has its turn first.
+    // Background work has low priority, so yield to the caller first.
     this.#later = role === "background" ? (run) => timers.soon(run) : queueMicrotask;
     const scope = {
       role,

@@ -9,8 +9,8 @@ import type { PlainObject, SettingsService } from "../service/mod.ts";
 import type { NodeServices } from "./node-services.ts";
 
 /**
- * Watches for a webhook that gets nothing, because this node leads and has no `-cdc-config`. Logs that, and removes the
- * webhook's position after `idleMsMax`: all nodes keep the changes behind it.
+ * Detects a webhook that gets nothing because this node leads and has no `-cdc-config`. Logs a warning, and after `idleMsMax` removes the
+ * webhook's position, which otherwise makes all nodes retain the changes after it.
  */
 export function watchAbandonedWebhook(
   cluster: Pick<ClusterState, "role" | "term" | "watch">,
@@ -36,9 +36,9 @@ export function watchAbandonedWebhook(
   check();
 }
 
-/** Time for the last answer of the receiver when the node stops. */
+/** How long a shutdown waits for the receiver's last response. */
 const finishMsMax = 2_000;
-/** Time for the first entry from which on changes are recorded. */
+/** How long startup waits for row capture to begin. */
 const beginMsMax = 10_000;
 const beginPauseMs = 10;
 
@@ -58,7 +58,7 @@ export class ChangesWebhook {
     this.#registry = registry;
   }
 
-  /** Reads the configuration. The node must not run after an error. */
+  /** Reads the configuration. An error is fatal. */
   async load({ webhook }: Config): Promise<Outcome<null>> {
     if (webhook === null) return done(null);
     const { parseWebhookPlan } = await (await import("../cdc/mod.ts")).loadWebhookPlan();
@@ -74,12 +74,12 @@ export class ChangesWebhook {
     return done(null);
   }
 
-  /** Whether what is written now will never be sent, because changes are not recorded yet. */
+  /** True until row capture has begun. Writes made before then would never be sent. */
   get isBeginning(): boolean {
     return this.#plan !== null && this.#webhook?.isBeginning !== false;
   }
 
-  /** Sends changes while this node leads. The node is in its cluster. Resolves once changes are recorded, if that is possible. */
+  /** Sends changes whenever this node leads. Call once it is in its cluster. Resolves when capture has begun, or after a timeout. */
   async start({ host, local, settings, renewMs, webhookIdleMsMax, closing }: NodeServices): Promise<void> {
     const { clock, timers, httpClient, process: system } = this.#ports;
     if (this.#plan === null) {
@@ -119,7 +119,7 @@ export class ChangesWebhook {
     );
   }
 
-  /** Waits for the receiver's last answer, and saves the position if this node leads. */
+  /** Waits for the receiver's last response, and saves the position if this node leads. */
   async finish(): Promise<void> {
     await this.#webhook?.finish(finishMsMax);
   }

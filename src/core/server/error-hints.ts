@@ -1,7 +1,7 @@
 import { messageOf } from "../base/mod.ts";
 import { type FileError, folderInUse } from "../ports/mod.ts";
 
-/** Returns why an address can't be used, and what to do. `flag` chooses another one. */
+/** Returns the listen error with a hint on how to fix it. `flag` is the flag that sets the address. */
 export function listenFault(error: unknown, flag: string): string {
   const reason = messageOf(error);
   if (reason.endsWith("address already in use"))
@@ -19,12 +19,12 @@ const folderHints: Readonly<Record<string, string>> = {
   ENOTDIR: "name a folder, not a file",
 };
 
-/** Returns why a data folder can't be used, and what to do. */
+/** Returns the data directory's error with a hint on how to fix it. */
 export function folderFault(error: FileError): string {
   const hint = folderHints[error.code];
   return hint === undefined ? error.message : `${error.message}; ${hint}`;
 }
 
-/** Returns why a data folder can't be locked, and what to do. */
+/** Returns the locking error with a hint on how to fix it. */
 export const lockFault = (reason: string): string =>
   reason === folderInUse ? `${reason}; each node needs a folder of its own` : reason;

@@ -38,18 +38,18 @@ import {
 } from "./serving/mod.ts";
 
 const limitsFile = "/proc/self/limits";
-/** Descriptors kept for the node's own files. */
+/** File descriptors reserved for the node's own files. */
 const ownFilesMax = 100;
-/** Share of the descriptors kept for other nodes and short peaks. */
+/** Fraction of the file descriptors reserved for peers and brief peaks. */
 const reservedShare = 1 / 8;
 
-/** Returns the number of client connections that the system's limit for open files allows. Infinity: no limit is known. */
+/** Returns the number of client connections that the limit on open files allows, or infinity if no limit is known. */
 function connectionsMax(files: Files): number {
   const openFilesMax = Number(/^Max open files +(\d+)/m.exec(limitsText(files))?.[1] ?? Number.POSITIVE_INFINITY);
   return Math.max(1, Math.floor(openFilesMax * (1 - reservedShare)) - ownFilesMax);
 }
 
-/** Returns an empty text if there is no such file, or it may not be read, as by Deno without all permissions. */
+/** Returns an empty string if the file is missing or unreadable, as on Deno without full permissions. */
 function limitsText(files: Files): string {
   try {
     return readText(files, limitsFile) ?? "";
@@ -64,10 +64,10 @@ function requestLine({ remoteAddress, method, path, status, elapsedMs }: Answere
   return `${remoteAddress} ${method} ${shown} ${status} ${goDuration(Math.round(elapsedMs * 1000) / 1000)}`;
 }
 
-/** Request bodies in memory at a time, in bodies of the largest size. Small nodes have room for one. */
+/** Memory budget for request bodies, as a multiple of the maximum body size. Small nodes get one. */
 const bodiesMax = 4;
 
-/** Memory below which clients could get a node killed. */
+/** Below this much memory, client load could get the process killed for lack of memory. */
 const smallNodeBytes = 512 * 1024 * 1024;
 
 export interface HttpApiOptions {
@@ -86,9 +86,9 @@ export interface HttpApiOptions {
 /** An open port for clients. */
 export interface ClientListener {
   readonly server: HttpServer;
-  /** Null: the main thread serves the clients. */
+  /** Null if the main thread serves the clients. */
   readonly threads: Pick<ServingThreads, "count" | "sendMemberUrls"> | null;
-  /** `127.0.0.1:4001` */
+  /** For example `127.0.0.1:4001`. */
   readonly boundAddress: string;
 }
 
@@ -150,7 +150,7 @@ function httpConfig(options: HttpApiOptions): HttpConfig {
     answered: config.httpLog ? (about) => log.log("http", requestLine(about)) : null,
     notice: (text) => log.log("http", text),
     failed: (error) => options.failed(error),
-    // For servers of the user's own program, which pass requests without their connections.
+    // For an application's own HTTP server, which passes requests without their connections.
     getConnInfo: () => ({ remote: { address: "this process" } }),
   };
 }
@@ -173,7 +173,7 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
     };
     const started = config.httpThreads === 0 ? null : await serveInThreads(options, app, settings, https);
     const threads = started?.ok === true ? started.value : null;
-    // The main thread reports a port that is in use, and wrong certificates.
+    // If the threads failed, the main thread tries, and reports a port in use or invalid certificates.
     const server = threads ?? (await serveOnMain(options, app, settings, https));
     if (started?.ok === false)
       options.log.log("http", `-http-threads has no effect, and the main thread serves the clients: ${started.error}`);
@@ -196,7 +196,7 @@ function serveOnMain(
   const guard = memoryGuardFor(ports, config, config.processBytesMax < smallNodeBytes);
   const { process: system } = ports;
   const guarded = guard?.around(app) ?? app;
-  // On a single core, polling would take the time of the threads that do the work.
+  // On a single core, busy polling would steal time from the threads that do the work.
   const served = system.cpus > 1 ? new BusyPoll(ports).around(guarded) : guarded;
   return ports.serveHttp(served, {
     ...settings,
@@ -224,7 +224,7 @@ async function serveInThreads(
       config: httpConfig(options),
       count: config.httpThreads,
       api: apiSettings(config),
-      // On fewer cores, polling would take the time of the threads that do the work.
+      // Without a spare core, busy polling would steal time from the threads that do the work.
       polls: system.cpus > config.httpThreads,
       wasm: await system.loadWasm(),
       listen: { ...settings, tls: https?.tls ?? null },

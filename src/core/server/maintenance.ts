@@ -34,7 +34,7 @@ const vacuum: MaintenanceJob = {
   done: "vacuumed",
   counters: ["num_auto_vacuums", "num_auto_vacuums_failed", "auto_vacuum_duration"],
 };
-/** 0x10012 checks all tables, as reads use other connections, and limits the work per table. */
+/** 0x10012 checks all tables, since reads use other connections, and limits the work per table. */
 const optimize: MaintenanceJob = {
   name: "optimize",
   sql: "PRAGMA optimize=0x10012",
@@ -69,17 +69,17 @@ interface Ports {
 }
 
 const fileName = "maintenance";
-/** Line of that file: name, `sinceMs`, `lastMs`. */
+/** A line of that file: name, `sinceMs`, `lastMs`. */
 const line = /^(\w+) (\d+) (\d+)?$/gm;
 /** Limits for the time between two checks of a job. */
 const checkMsMax = 60_000;
 const checkMsMin = 250;
-/** Share of the interval by which clusters differ, and for which a due job waits until no client writes. */
+/** Fraction of the interval used both for jitter and as the longest time that a due job waits for writes to pause. */
 const slack = 0.1;
 
 /**
- * Runs `VACUUM` and `PRAGMA optimize` at intervals. Only the leader runs them, as the changed pages are replicated; the other
- * nodes start their next interval. A due job waits for a time without writes, up to a limit. Intervals go on over restarts.
+ * Runs `VACUUM` and `PRAGMA optimize` periodically. Only the leader runs them, since the changed pages are replicated; followers just start
+ * their next interval. A due job waits a limited time for writes to pause. Intervals persist across restarts.
  */
 export class Maintenance {
   readonly #node: MaintainedNode;
@@ -88,7 +88,7 @@ export class Maintenance {
   readonly #path: string;
   readonly #intervals: readonly (readonly [MaintenanceJob, number])[];
   readonly #times = new Map<string, MaintenanceTimes>();
-  /** Random, from 0 to 1: delays the jobs, so that clusters started together don't run them together. */
+  /** Random from 0 to 1, so that clusters started together don't run their jobs together. */
   readonly #jitter: number;
   #lastIndex = -1;
 
@@ -109,14 +109,14 @@ export class Maintenance {
   start(): void {
     const known = this.#load();
     const nowMs = this.#ports.clock.nowMs();
-    // The times of a job that is off are dropped, so it starts with a new interval once it is on again.
+    // Forget the times of a disabled job, so that it starts a fresh interval when it is enabled again.
     for (const [{ name }] of this.#intervals)
       this.#times.set(name, known.get(name) ?? { sinceMs: nowMs, lastMs: null });
     if (this.#times.size > 0 || known.size > 0) this.#save();
     for (const [job, intervalMs] of this.#intervals) this.#schedule(job, intervalMs);
   }
 
-  /** Null: vacuums are off, or have not been started. */
+  /** Null if automatic vacuums are off or not started yet. */
   get vacuums(): VacuumTimes | null {
     const times = this.#times.get(vacuum.name);
     const intervalMs = this.#intervals.find(([job]) => job === vacuum)?.[1];
@@ -166,7 +166,7 @@ export class Maintenance {
     this.#startInterval(job, intervalMs, fault === null ? clock.nowMs() : null);
   }
 
-  /** Starts the next interval. `doneMs`: time of a run on this node that has just ended. */
+  /** Starts the next interval. `doneMs` is the end time of a successful run on this node, or null. */
   #startInterval(job: MaintenanceJob, intervalMs: number, doneMs: number | null): void {
     const lastMs = doneMs ?? this.#times.get(job.name)?.lastMs ?? null;
     this.#times.set(job.name, { sinceMs: this.#ports.clock.nowMs(), lastMs });
@@ -174,7 +174,7 @@ export class Maintenance {
     this.#schedule(job, intervalMs);
   }
 
-  /** Returns nothing if the file can't be read: then the intervals start anew. */
+  /** Returns an empty map if the file can't be read, so that the intervals start over. */
   #load(): ReadonlyMap<string, MaintenanceTimes> {
     const { files } = this.#ports;
     const times = new Map<string, MaintenanceTimes>();

@@ -14,28 +14,28 @@ import {
   type WebSocketPeer,
 } from "../ports/mod.ts";
 
-/** The ports that a guard uses. It reads its memory from `/proc`. */
+/** The guard reads the process's memory use from `/proc`. */
 export interface MemoryGuardPorts {
   readonly clock: Clock;
   readonly timers: Pick<Timers, "after">;
   readonly files: Pick<Files, "exists" | "open">;
 }
 
-/** Share of the node's memory that it may fill. The rest is for the pages of the program and for requests in progress. */
+/** Fraction of the memory limit at which the node counts as full. The rest is for code pages and requests in flight. */
 const fullShare = 0.8;
-/** Share from which on it drops WebSockets that pile up data. */
+/** Fraction at which the guard drops WebSockets that are buffering data. */
 const criticalShare = 0.86;
 /** Incomplete messages and unread responses of up to this size are normal. */
 const piledBytesMax = 16 * 1024;
 const passedBytesMax = 4 * 1024 * 1024;
 const checkIntervalMs = 10;
 const collectIntervalMs = 250;
-/** Pause after a collection that has freed too little, as a multiple of its time. The next one would hardly free more. */
+/** After a garbage collection that freed too little, pause for this multiple of its duration: the next would hardly free more. */
 const futilePause = 4;
-/** Short requests wait until there is memory, this long and this many. The bodies of others would fill it meanwhile. */
+/** Limits for small requests that wait for memory. Large ones are refused, because their bodies would fill memory while they wait. */
 const waitMsMax = 5_000;
 const waitingMax = 256;
-/** Number of them that begin together, because all might need much memory. */
+/** Maximum number of waiting requests released at once, because each might need a lot of memory. */
 const begunAtOnceMax = 8;
 const shortBytesMax = 16 * 1024;
 
@@ -52,7 +52,7 @@ interface WaitingRequest {
   answer(response: Response | Promise<Response>): void;
 }
 
-/** Returns the guard that a node needs, or null. A container with less than 1 GiB has one, because several exhausted budgets can fill it. */
+/** Returns the guard that a node needs, or null. Containers under 1 GiB get one, because several budgets together can fill them. */
 export function memoryGuardFor(
   ports: MemoryGuardPorts,
   { processBytesMax, systemBytesMax }: Pick<Config, "processBytesMax" | "systemBytesMax">,
@@ -63,8 +63,8 @@ export function memoryGuardFor(
 }
 
 /**
- * Holds back or refuses requests of a small node while its memory is nearly full. The system would kill the node otherwise. A
- * request is always taken if no other is in progress, so that the node never refuses everything.
+ * Admission control for small nodes: delays or refuses requests while memory is nearly full, so that the process is not OOM-killed. A
+ * request is always admitted if no other is in flight, so that the node keeps making progress.
  */
 export class MemoryGuard {
   readonly #ports: MemoryGuardPorts;
@@ -72,7 +72,7 @@ export class MemoryGuard {
   readonly #criticalBytes: number;
   #requests = 0;
   readonly #waiting: WaitingRequest[] = [];
-  /** WebSockets with a long incomplete message, which they may never complete. */
+  /** WebSockets with a large incomplete message, which they may never complete. */
   readonly #piling = new Set<WebSocketPeer>();
   /** Credentials of the last waiting request that was admitted, so that another user can go next. */
   #lastCredentials: string | null = null;
@@ -83,7 +83,7 @@ export class MemoryGuard {
   #checkedMs = Number.NEGATIVE_INFINITY;
   #collectFromMs = Number.NEGATIVE_INFINITY;
   #collectInThreadsFromMs = Number.NEGATIVE_INFINITY;
-  /** Time that the latest collection took. One in another thread takes about as long. */
+  /** Duration of the latest garbage collection, which is also the estimate for other threads. */
   #collectionMs = 0;
 
   constructor(ports: MemoryGuardPorts, memoryBytesMax: number) {
@@ -92,7 +92,7 @@ export class MemoryGuard {
     this.#criticalBytes = memoryBytesMax * criticalShare;
   }
 
-  /** Returns the same app behind the guard. */
+  /** Wraps an app with the guard. */
   around(app: HttpApp): HttpApp {
     return {
       fetch: (request, connection) => {
@@ -101,7 +101,7 @@ export class MemoryGuard {
         return this.#mayWait(request) ? this.#wait(take, request.headers.get("authorization")) : responseOf(refusal);
       },
       fastPath: (request, connection) => {
-        // `fetch` can wait.
+        // Returning null falls back to `fetch`, which can wait.
         if (!this.#isNext(request)) return this.#mayWait(request) ? null : refusal;
         const answer = app.fastPath(request, connection);
         return answer === null ? null : this.#count(answer);
@@ -109,7 +109,7 @@ export class MemoryGuard {
     };
   }
 
-  /** Returns the same WebSockets behind the guard. Their messages can't wait, so as a last resort it ends their connections. */
+  /** Wraps a WebSocket app with the guard. Messages can't be delayed, so as a last resort the guard closes connections. */
   aroundSockets(app: WebSocketApp): WebSocketApp {
     const connected = (peer: WebSocketPeer): WebSocketListener => {
       const { url, remoteAddress, subprotocol } = peer;
@@ -150,7 +150,7 @@ export class MemoryGuard {
     return { ...app, connected };
   }
 
-  /** Notes traffic of WebSockets. Its buffers are garbage at once, and many connections can make it faster than it is checked. */
+  /** Counts WebSocket traffic, whose buffers become garbage immediately and can pile up faster than the timer checks memory. */
   #passed(bytes: number): void {
     this.#passedBytes += bytes;
     if (this.#passedBytes > (this.#usedBytes > this.#criticalBytes ? passedBytesMax / 4 : passedBytesMax)) {
@@ -161,7 +161,7 @@ export class MemoryGuard {
     this.#checkFull();
   }
 
-  /** Returns whether a new request may begin now. It waits behind those that wait already, if it can. */
+  /** Returns whether a new request may start now. One that is able to wait must queue behind those already waiting. */
   #isNext(request: Pick<HttpRequest, "method" | "headers">): boolean {
     return (this.#waiting.length === 0 || !this.#mayWait(request)) && this.#mayTake();
   }
@@ -184,7 +184,7 @@ export class MemoryGuard {
     this.#ports.timers.after(checkIntervalMs, () => this.#check());
   }
 
-  /** Watches the memory while requests wait or run. Those that run leave garbage, also when no more arrive. */
+  /** Polls memory while requests wait or run, because running ones produce garbage even when no new ones arrive. */
   #check(): void {
     this.#checkFull();
     for (let begun = 0; begun < begunAtOnceMax && this.#settleFirst(); begun++);
@@ -193,8 +193,8 @@ export class MemoryGuard {
   }
 
   /**
-   * Begins a waiting request if there is memory, or refuses the oldest if it has waited too long. Returns false if neither. Users
-   * take turns, so that one with many slow requests does not hold up the others.
+   * Starts a waiting request if there is memory, or refuses the oldest if it has timed out. Returns false if it did neither. Users take
+   * turns, so that one with many slow requests does not starve the others.
    */
   #settleFirst(): boolean {
     const [first] = this.#waiting;
@@ -234,7 +234,7 @@ export class MemoryGuard {
     this.#measure();
     if (this.#isFull && nowMs >= this.#collectFromMs) this.#collect(nowMs);
     if (this.#isFull && nowMs >= this.#collectInThreadsFromMs) {
-      // That frees 15 to 20 MB of 128.
+      // On a node with 128 MB, this frees 15 to 20 MB.
       garbage.collect("other threads");
       this.#collectInThreadsFromMs = nowMs + Math.max(collectIntervalMs, this.#collectionMs);
     }

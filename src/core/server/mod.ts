@@ -1,4 +1,4 @@
-/** server: builds one node from the other rooms, starts and stops it. */
+/** server: assembles one node from the other modules, and starts and stops it. */
 export type { NodeSizes } from "../cluster/host/mod.ts";
 export { type NodeExit, type NodeFailure, NodeServer, type NodeServerOptions } from "./node-server.ts";
 export { repairNode } from "./repair.ts";

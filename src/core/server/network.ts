@@ -6,9 +6,9 @@ import type { PeerTls, RuntimePorts } from "../ports/mod.ts";
 import { listenFault } from "./error-hints.ts";
 
 export interface NetworkUser {
-  /** Null until the data folder is open; that happens after the port is. */
+  /** Null until the data directory is open, which happens after the port is opened. */
   identity(): Identity | null;
-  /** Null: in no cluster. */
+  /** Null if the node is not in a cluster. */
   clusterId(): string | null;
   readonly events: NetworkEvents;
 }

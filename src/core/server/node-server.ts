@@ -53,33 +53,33 @@ function addressLines(config: Config, program: Process["program"]): readonly str
   ];
 }
 
-/** Time for requests that are being answered when the node stops (operations, appendix A, 13). */
+/** Grace period for requests in flight at shutdown. */
 const stopGraceMs = 8_000;
-/** Part of that time in which busy clients can still connect. Load balancers need it to notice the stop. */
+/** Part of the grace period in which busy clients can still connect, so that load balancers have time to notice the shutdown. */
 const stopNoticeMs = 2_000;
-/** Time for a transaction that has begun after the stop. */
+/** Grace period for a transaction that began during the shutdown. */
 const lateWriterMsMax = 1_000;
-/** Time for writing the queue when the node stops. */
+/** Grace period for flushing the write queue at shutdown. */
 const queueGraceMs = 5_000;
-/** Time for sending responses that are ready after a failure. */
+/** Grace period for sending finished responses after a failure. */
 const failureGraceMs = 200;
 
 export interface NodeServerOptions {
   readonly ports: RuntimePorts;
   readonly config: Config;
   readonly log: Logger;
-  /** Smaller ones for tests. */
+  /** Overrides the default sizes, for tests. */
   readonly sizes?: NodeSizes | null;
-  /** Ports that the node does not open: for clients, for other nodes. */
+  /** Ports that the node does not open: "http" for clients, "raft" for peers. */
   readonly closedPorts?: readonly ("http" | "raft")[];
   readonly threads?: NodeThreads;
 }
 
 /**
  * Cause of a failure.
- * - `configuration`: a file that the configuration names is missing or wrong.
+ * - `configuration`: a file that the configuration names is missing or invalid.
  * - `address`: the node can't listen on one of its addresses.
- * - `data-folder`: the folder is locked, damaged or not accessible.
+ * - `data-folder`: the data directory is locked, corrupt or not accessible.
  * - `cluster`: the node could not join or leave its cluster.
  * - `internal`: a thread, the disk or an invariant failed while the node ran.
  * - `stopped`: `stop` was called during `start`.
@@ -95,11 +95,11 @@ export interface NodeFailure {
 export type NodeExit = Outcome<null, NodeFailure>;
 
 /**
- * One run of a node, from `start` to `stop`. For another run on the same data folder, create another `NodeServer`. Several can
- * run in one process. Once `ended` has settled, ports, files, threads and timers are released.
+ * One run of a node, from `start` to `stop`. To restart on the same data directory, create a new `NodeServer`. Several can run in one
+ * process. Once `ended` has settled, all sockets, files, threads and timers are released.
  */
 export class NodeServer {
-  /** Answers requests of clients. Until the data folder is open, it refuses most of them as "not-open". */
+  /** Serves client requests. Until the data directory is open, it refuses most of them with "not-open". */
   readonly service: Service;
   readonly #owned: OwnedPorts;
   readonly #ports: RuntimePorts;
@@ -117,12 +117,12 @@ export class NodeServer {
   readonly #webhook: ChangesWebhook;
   /** Aborted by `stop`: ends the search for a cluster. */
   readonly #stopping = new AbortController();
-  /** Aborted once the host is closed: ends what is still waited for. */
+  /** Aborted once the host is closed, to end all remaining waits. */
   readonly #closing = new AbortController();
   readonly #started = Promise.withResolvers<NodeExit>();
   readonly #ended = Promise.withResolvers<NodeExit>();
   #state: "new" | "running" | "stopping" | "failing" = "new";
-  /** Settles once ports and data folder are open, or the start has failed. */
+  /** Settles once the ports and the data directory are open, or startup has failed. */
   #opening: Promise<void> = Promise.resolve();
   #network: Network | null = null;
   #listener: ClientListener | null = null;
@@ -135,7 +135,7 @@ export class NodeServer {
   #services: NodeServices | null = null;
   /** Null until the flags are checked. */
   #joinAddresses: JoinAddresses | null = null;
-  /** Settles once the node is in its cluster, or failed to get there. Null until the data folder is open. */
+  /** Settles once the node has joined its cluster or failed to. Null until the data directory is open. */
   #forming: Promise<FormationEnd> | null = null;
 
   constructor({ ports: runtime, config, log, sizes = null, closedPorts = [], threads }: NodeServerOptions) {
@@ -197,7 +197,7 @@ export class NodeServer {
     return present(this.#services, "the node has started").settings;
   }
 
-  /** Reads for the program that contains the node. Available after `start`. */
+  /** Direct reads for the embedded library. Available after `start`. */
   get directReads(): DirectReads {
     this.#directReads ??= new DirectReads(
       present(this.#host, "the node has started"),
@@ -207,7 +207,7 @@ export class NodeServer {
     return this.#directReads;
   }
 
-  /** Returns the HTTP API, for the node's own port and for a server of somebody else. Available after `start`. */
+  /** Returns the HTTP API, for the node's own port or an application's server. Available after `start`. */
   httpApp(): Promise<App> {
     const api = present(this.#api, "the node has started");
     this.#app ??= import("./http-api.ts").then(({ createHttpApi }) => createHttpApi(api));
@@ -219,7 +219,7 @@ export class NodeServer {
     return this.#ended.promise;
   }
 
-  /** Resolves once the node is in its cluster and answers requests. After an error the node has stopped. */
+  /** Resolves once the node is in its cluster and serves requests. After an error the node has stopped. */
   start(): Promise<NodeExit> {
     assert(this.#state === "new", "a node starts once");
     this.#state = "running";
@@ -231,9 +231,8 @@ export class NodeServer {
   }
 
   /**
-   * Reports that the node is not ready, and answers clients for up to 8 s while they leave. Then writes the queue,
-   * leaves the cluster if configured, and closes the data folder. An error says that the node stopped without leaving
-   * its cluster, or that it had failed before.
+   * Shuts down gracefully: reports not ready and drains connections for up to 8 s, flushes the write queue, leaves the cluster if so
+   * configured, and closes the data directory. An error means that the node stopped without leaving its cluster, or had already failed.
    */
   stop(): Promise<NodeExit> {
     if (this.#state === "new" || this.#state === "running") {
@@ -244,7 +243,7 @@ export class NodeServer {
     return this.ended;
   }
 
-  /** Opens ports and data folder in this order: a node that does not own the ports must not touch the folder. */
+  /** Opens the ports first and the data directory second, because a node that doesn't get its ports must not touch the data. */
   async #open(): Promise<NodeFailure | null> {
     const ports = this.#ports;
     const config = this.#config;
@@ -314,7 +313,7 @@ export class NodeServer {
       failed: (error) => this.#handlerFailed(error),
     };
     if (this.#closedPorts.includes("http")) return null;
-    // A database of a program needs no HTTP, so its modules are loaded late.
+    // Loaded lazily, because an embedded database needs no HTTP.
     const { listenToClients } = await import("./http-api.ts");
     const clients = await listenToClients(this.#api, await this.httpApp());
     if (!clients.ok) return { type: "address", message: clients.error };
@@ -323,7 +322,7 @@ export class NodeServer {
   }
 
   async #createNetwork(hasher: Hasher, tls: PeerTls | null): Promise<Network> {
-    // A database in memory never has other members.
+    // An in-memory database never has peers.
     if (this.#threads === "callerThread") return new NoNetwork();
     const { files, timers } = this.#ports;
     const { nodeTls } = this.#config;
@@ -359,7 +358,7 @@ export class NodeServer {
     const config = this.#config;
     const log = this.#log;
     const usualSizes = nodeSizes(config, ports.files.space(config.dataFolder).freeBytes);
-    // A program waits for its own database, so the first of its writes are worth the main thread's time.
+    // An application blocks on its embedded database anyway, so running its writes inline pays off sooner.
     const sizes = this.#sizes ?? (this.#threads === "onDemand" ? { ...usualSizes, leaseAfterWrites: 4 } : usualSizes);
     const host = new NodeHost(identity, {
       ...code,
@@ -403,7 +402,7 @@ export class NodeServer {
     this.#clientService.attach(this.#services);
   }
 
-  /** Brings the node into its cluster. The data folder is open. */
+  /** Forms or joins the cluster, once the data directory is open. */
   async #form(): Promise<void> {
     const services = present(this.#services, "the host was started");
     const { statementForwarder, leaderWatch, formation, reaper, maintenance, host, local, joinAddresses } = services;
@@ -440,12 +439,12 @@ export class NodeServer {
   async #stopWhenFormed(): Promise<void> {
     await this.#opening;
     const formation = (await this.#forming) ?? { type: "formed" };
-    // Requests to a node without a cluster wait for a leader that will not come.
+    // Without a cluster, requests wait for a leader that will never come, so there is no point in draining them.
     const graceMs = formation.type === "formed" ? stopGraceMs : failureGraceMs;
     if (this.#state === "stopping") await this.#shutDown(graceMs, formation);
   }
 
-  /** Ends in order: clients, cluster, data folder. `graceMs`: for requests that are under way. */
+  /** Shuts down in order: clients, cluster, data directory. `graceMs` is for requests in flight. */
   async #shutDown(graceMs: number, formation: FormationEnd): Promise<void> {
     const state = this.#state;
     const isFormed = formation.type === "formed";
@@ -457,7 +456,7 @@ export class NodeServer {
     await this.#clientService.stopping();
     const leftMs = Math.max(0, endMs - clock.monotonicMs());
     await this.#listener?.server.close({ graceMs: leftMs, noticeMs: isFormed ? stopNoticeMs : 0 });
-    // Transactions that have begun meanwhile may have lost their clients, and keep the queue from writing.
+    // Transactions that began in the meantime may have lost their clients, and would block the queue's writes.
     await this.#services?.local.transactions.end(lateWriterMsMax);
     await this.#queue.close(isFormed ? queueGraceMs : 0);
     if (isFormed && this.#host?.isOpen === true) {
@@ -478,13 +477,13 @@ export class NodeServer {
     await this.#release(fault === null ? done(null) : failed({ type: "cluster", message: fault }));
   }
 
-  /** A request handler has thrown. A broken invariant may mean wrong data: then the node must not go on. */
+  /** Called when a request handler throws. A failed assertion may mean corrupt data, so it stops the node. */
   #handlerFailed(error: unknown): void {
     if (error instanceof AssertionError) this.#fail({ type: "internal", message: stackOf(error) });
     else this.#log.log("http", `request failed: ${messageOf(error)}`);
   }
 
-  /** Sends the responses that are ready and ends, without a clean stop of the host. */
+  /** Sends the finished responses and exits, without stopping the host cleanly. */
   async #fail(failure: NodeFailure): Promise<void> {
     if (this.#state === "failing") return;
     this.#state = "failing";
@@ -492,7 +491,7 @@ export class NodeServer {
     await this.#endAtOnce(failure);
   }
 
-  /** Ends the node after an error in its own stop, in any state. */
+  /** Ends the node, in whatever state, after an unexpected exception during startup or shutdown. */
   #breakOff(error: unknown): Promise<void> {
     this.#state = "failing";
     const failure: NodeFailure = { type: "internal", message: stackOf(error) };
@@ -513,7 +512,7 @@ export class NodeServer {
     await this.#release(failed(failure));
   }
 
-  /** Unlocks the data folder only after the threads have ended, as they may still write. A busy one may end after the node. */
+  /** Unlocks the data directory only once the threads have exited, since they may still write. A busy one may outlive the node. */
   async #release(end: NodeExit): Promise<void> {
     this.#closing.abort();
     const unlock = (): void => this.#folder?.unlock();

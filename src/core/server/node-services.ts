@@ -42,7 +42,7 @@ export interface NodeServicesOptions {
   readonly ports: Pick<RuntimePorts, "clock" | "timers" | "entropy" | "peers" | "files" | "process">;
   readonly hasher: Hasher;
   readonly log: Logger;
-  /** Whether the database that the cluster begins with is not loaded yet. */
+  /** True until the initial restore has finished. */
   isRestoring(): boolean;
   /** Called when the last byte of a backup is ready. */
   backedUp(): void;
@@ -54,9 +54,9 @@ export interface NodeServicesOptions {
   readonly closing: AbortSignal;
 }
 
-/** Times that row changes are asked for before the leader would stop recording them. */
+/** Consumers of row changes renew their interest this many times per idle timeout. */
 const renewalsMin = 60;
-/** Limit for writing this node's new address into the configuration. */
+/** Timeout for writing this node's new address into the configuration. */
 const recordMsMax = 10_000;
 
 /** The parts that serve clients and other nodes, built around a node's host. */
@@ -74,9 +74,9 @@ export class NodeServices {
   readonly erasure: NodeErasure;
   readonly identities: DatabaseIdentities;
   readonly databases: NamedDatabases;
-  /** Interval at which the users of row changes say that they still need them. */
+  /** Interval at which consumers of row changes renew their interest. */
   readonly renewMs: number;
-  /** Time after which the position of a webhook is removed if nothing is sent. */
+  /** A webhook's position is removed after this long without anything being sent. */
   readonly webhookIdleMsMax: number;
   readonly clusterWatch: ClusterWatch;
   readonly probes: NodeProbes;
@@ -163,7 +163,7 @@ export class NodeServices {
   }
 }
 
-/** Returns the node as `Maintenance` needs it. */
+/** Adapts the node to the interface that `Maintenance` needs. */
 function maintained(host: NodeHost, local: LocalOperations, signal: AbortSignal): MaintainedNode {
   const caller = { isClosed: () => signal.aborted, remoteAddress: "this node", authorization: null };
   return {

@@ -4,16 +4,16 @@ import type { Config } from "../config/mod.ts";
 import { FileError, type Logger, type RuntimePorts } from "../ports/mod.ts";
 import { folderFault, lockFault } from "./error-hints.ts";
 
-/** A clock this far behind its last use is wrong. A filesystem's times may be rounded. */
+/** Warn if the clock is this far behind the directory's last use. The margin allows for rounded file times. */
 const behindMsMin = 60_000;
 
-/** A data folder that no other node can use until `unlock`. */
+/** A data directory that no other node can use until `unlock`. */
 export interface DataFolder {
   readonly identity: Identity;
   unlock(): void;
 }
 
-/** Locks the data folder and reads the node's identity from it. The error begins with `failed to open store: `. */
+/** Locks the data directory and reads the node's identity from it. The error begins with `failed to open store: `. */
 export function openDataFolder(
   ports: Pick<RuntimePorts, "files" | "entropy" | "process" | "clock">,
   config: Config,

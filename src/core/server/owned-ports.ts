@@ -1,19 +1,19 @@
 import type { RuntimePorts, Timers, WorkerEvents, WorkerHandle, WorkerRole, Workers } from "../ports/mod.ts";
 import { OwnedFiles } from "./owned-files.ts";
 
-/** Bun can't end a thread within a long call of SQLite. It ends with the call, or with the process. */
+/** Bun can't terminate a thread during a long SQLite call. The thread then exits when the call returns, or with the process. */
 const threadEndMsMax = 2_000;
 
 /**
- * The ports of one node. `release` ends the timers, threads and files that any part of the node has left, so that the process
- * can go on without the node, or end by itself.
+ * Wraps the runtime's ports to track one node's resources. `release` frees all timers, threads and files that the node has left behind, so
+ * that the process can carry on without it or exit naturally.
  */
 export class OwnedPorts {
   readonly ports: RuntimePorts;
   readonly #runtime: RuntimePorts;
   /** Functions that cancel the timers. */
   readonly #timers = new Set<() => void>();
-  /** Each with a promise of its end. */
+  /** Each with a promise of its exit. */
   readonly #threads = new Map<WorkerHandle, Promise<void>>();
   readonly #files: OwnedFiles;
   #isReleased = false;
@@ -30,8 +30,8 @@ export class OwnedPorts {
   }
 
   /**
-   * Calls `unlock` once the threads have ended. Resolves then, or after two seconds. Timers that are set later never fire, and
-   * threads that are started later end at once.
+   * Calls `unlock` once the threads have exited, and resolves then or after two seconds. Timers set afterwards never fire, and threads
+   * started afterwards are terminated immediately.
    */
   async release(unlock: () => void): Promise<void> {
     this.#isReleased = true;

@@ -7,8 +7,8 @@ import { createNetwork } from "./network.ts";
 import { openDataFolder } from "./open-data-folder.ts";
 
 /**
- * Removes a damaged node from its cluster and empties its data folder (`quolite repair`). The order matters: a voter that
- * has lost entries must not vote again, so its folder is emptied only after a majority has removed it. `signal`: gives up.
+ * Removes a damaged node from its cluster and empties its data directory (`quolite repair`). The order matters: a voter that has lost
+ * entries must not vote again, so the directory is emptied only after the removal is committed. `signal` cancels.
  */
 export async function repairNode(
   ports: RuntimePorts,

@@ -9,13 +9,13 @@ import type { LocalOperations } from "../requests/local/mod.ts";
 import type { PlainObject } from "../service/mod.ts";
 import { storeSources } from "./store-sources.ts";
 
-/** Time for shipping the last changes when the node stops. */
+/** Grace period for shipping the last changes at shutdown. */
 const finishMsMax = 5_000;
 /** Memory for the changes of the last minutes. */
 const historyBytesMax = 32 * 1024 * 1024;
 const historyBytesLeast = 1024 * 1024;
 
-/** Shipping of commits by `-replicate`. Its code is loaded only with that flag. */
+/** Log shipping to a backup replica (`-replicate`). Its code is loaded only with that flag. */
 export class Shipping {
   readonly #ports: RuntimePorts;
   readonly #log: Logger;
@@ -29,7 +29,7 @@ export class Shipping {
     this.#registry = registry;
   }
 
-  /** Checks the URL, and sends nothing yet. The node must not run after an error. */
+  /** Validates the URL without sending anything. An error is fatal. */
   async load({ replicate, memoryBytesMax }: Config): Promise<Outcome<null>> {
     if (replicate === null) return done(null);
     const { openStoreUrl } = await import("../backup/objects/mod.ts");
@@ -42,7 +42,7 @@ export class Shipping {
     return done(null);
   }
 
-  /** Ships while this node leads. The node is in its cluster. `restoredFrom`: the copy with which that has just begun, or null. */
+  /** Ships whenever this node leads. Call once it is in its cluster. `restoredFrom` names the backup just restored, if any. */
   async start(host: NodeHost, local: LocalOperations, restoredFrom: string | null): Promise<void> {
     if (this.#plan === null) return;
     const { place, options } = this.#plan;

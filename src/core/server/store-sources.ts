@@ -1,7 +1,7 @@
 import type { AwsEnvironment, GoogleAddresses, StoreSources } from "../backup/objects/mod.ts";
 import { type RuntimePorts, ThreadFiles } from "../ports/mod.ts";
 
-/** Returns where AWS keys are found: files, and services at the addresses that AWS's own tools use. */
+/** Returns where to look for AWS credentials: files, and the endpoints that AWS's own tools use. */
 function awsEnvironment({ files, process: system }: Pick<RuntimePorts, "files" | "process">): AwsEnvironment {
   const env = (name: string): string | undefined => system.env(name);
   const tokenService = env("AWS_ENDPOINT_URL_STS") || env("AWS_ENDPOINT_URL") || null;
@@ -16,7 +16,7 @@ function googleAddresses({ process: system }: Pick<RuntimePorts, "process">): Go
   return { tokens: "https://oauth2.googleapis.com/token", metadata: `http://${host}` };
 }
 
-/** Returns everything from which stores for backups are made. `folders`: files for those that are folders. */
+/** Returns the dependencies of backup stores. `folders` is the file API for stores that are local directories. */
 export function storeSources(ports: RuntimePorts, folders = new ThreadFiles(ports).files): StoreSources {
   const { files, sftp, process: system } = ports;
   const env = (name: string): string | undefined => system.env(name);

@@ -38,7 +38,7 @@ const tlsFields = {
 };
 
 interface ConsulSettings {
-  /** Without a slash at the end. */
+  /** Without a trailing slash. */
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
   /** `dc=east&ns=x`, may be empty. */

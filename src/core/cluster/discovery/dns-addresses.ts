@@ -126,13 +126,13 @@ export class DnsAddresses implements JoinAddresses {
     throw fault;
   }
 
-  /** A name has the addresses of all nodes. This one can't join itself. */
+  /** The DNS name resolves to all nodes, including this one, which must not try to join itself. */
   #isOwn(address: string): boolean {
     const { raftAddress, raftAdvertised } = this.#config;
     if (address === raftAdvertised.text || address === raftAddress.text) return true;
     const found = parseAddress(address);
     if (found === null || found.port !== raftAddress.port) return false;
-    // A node that listens on one IP address only shares its port with others on the machine.
+    // A node bound to one specific IP address may share its port number with other nodes on the machine.
     if (/^[\d.]+$|:/.test(raftAddress.host) && !isUnspecifiedIp(raftAddress.host)) return false;
     const { process: system } = this.#ports;
     const interfaces = system.networkInterfaces();

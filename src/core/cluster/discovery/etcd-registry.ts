@@ -17,7 +17,7 @@ const endpointsField = z.array(z.string(endpointsError), endpointsError).check(z
 const etcdFields = { endpoints: z._default(endpointsField, ["localhost:2379"]), username: string, password: string };
 
 interface EtcdSettings {
-  /** URLs without a slash at the end. */
+  /** URLs without a trailing slash. */
   readonly endpoints: readonly string[];
   readonly username: string;
   readonly password: string;
@@ -62,7 +62,7 @@ export class EtcdRegistry implements LeaderRegistry {
     await this.#call("kv/put", { key: this.#key, value: toBase64(JSON.stringify(record)) });
   }
 
-  /** Asks the first endpoint that answers. */
+  /** Tries the endpoints in order until one responds. */
   async #call(path: string, body: object): Promise<Readonly<Record<string, unknown>>> {
     let fault: unknown = null;
     for (const endpoint of this.#settings.endpoints) {

@@ -3,7 +3,7 @@ import type { Config } from "../../config/mod.ts";
 import type { DiscoveryPorts, JoinAddresses } from "./address-source.ts";
 import type { LeaderRecord } from "./leader-registry.ts";
 
-/** Returns the source that the flags ask for. `self`: this node's record in a registry. The error is the node's last log line. */
+/** Returns the address source that the flags select. `self` is this node's registry record. An error is fatal. */
 export async function createJoinAddresses(
   config: Config,
   self: LeaderRecord,

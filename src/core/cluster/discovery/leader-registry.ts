@@ -7,11 +7,11 @@ export interface LeaderRecord {
   readonly api_addr: string;
   /** Address for other nodes. */
   readonly addr: string;
-  /** Stands for the data folder of the node that is about to found the cluster. Its first record as the leader has none. */
+  /** Digest of the data directory ID of the node that is about to bootstrap the cluster. Absent once it reports as leader. */
   readonly founder?: string;
 }
 
-/** A key in a store that all nodes share, with the cluster's leader. All functions reject if the store does not answer. */
+/** A key in a shared store that names the cluster's leader. All methods reject if the store is unreachable. */
 export interface LeaderRegistry {
   /** Returns null if there is no leader yet. */
   read(): Promise<LeaderRecord | null>;
@@ -44,7 +44,7 @@ export function askStore(
 export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === "object" && value !== null && !Array.isArray(value);
 
-/** Reads a record in base64. Throws if it is none: another program may use the key. */
+/** Parses a base64-encoded record. Throws if it is invalid, since another application may be using the key. */
 export function parseRecord(encoded: string): LeaderRecord {
   const bytes = Uint8Array.from(atob(encoded), (character) => character.charCodeAt(0));
   const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
@@ -54,5 +54,5 @@ export function parseRecord(encoded: string): LeaderRecord {
   return { id: text(value.id), api_addr: text(value.api_addr), addr: value.addr, founder: text(value.founder) };
 }
 
-/** Encodes a text in UTF-8 and base64. */
+/** Encodes a string as base64 of its UTF-8. */
 export const toBase64 = (text: string): string => btoa(String.fromCharCode(...new TextEncoder().encode(text)));

@@ -40,8 +40,9 @@ export class RegisteredLeader implements JoinAddresses {
   }
 
   /**
-   * The answer to an earlier claim may have been lost. ID and address don't prove that: a leader that has lost its disk has the
-   * same, and must not found a second cluster. The record has a digest, because the cluster's secret ID follows from `folder`.
+   * The response to an earlier claim may have been lost. A matching ID and address don't prove that, because a leader that has lost its
+   * disk has the same ones and must not bootstrap a second cluster. So the record identifies the data directory, by a digest because the
+   * cluster's secret ID is derived from `folder`.
    */
   async claim(folder: string): Promise<boolean> {
     const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(folder));
@@ -67,7 +68,7 @@ export class RegisteredLeader implements JoinAddresses {
     }
   }
 
-  /** Returns undefined if the registry does not answer. Logs the first of equal errors. */
+  /** Returns undefined if the registry is unreachable. Repeated errors are logged once. */
   async #attempt<T>(ask: () => Promise<T>): Promise<T | undefined> {
     try {
       const answer = await ask();

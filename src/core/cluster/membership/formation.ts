@@ -9,20 +9,20 @@ import { type Founder, foundedClusterId } from "../host/mod.ts";
 import { type FormationPorts, type FormingNode, faultOf, JoinClient } from "./join-client.ts";
 import { OwnMembership, redialMs } from "./own-membership.ts";
 
-/** The way by which a starting node gets into a cluster. */
+/** How a starting node gets into a cluster. */
 type FormationPlan =
   /** The node is a member already. */
   | { readonly type: "nothing" }
-  /** The node founds a cluster of one. */
+  /** The node bootstraps a single-node cluster. */
   | { readonly type: "alone" }
   | { readonly type: "join" }
-  /** The node joins a cluster, or founds one with the other nodes of `-bootstrap-expect`. */
+  /** The node joins a cluster, or bootstraps one with the other nodes of `-bootstrap-expect`. */
   | { readonly type: "boot" }
-  /** The node joins the cluster whose leader is registered, or founds one as the first to register. */
+  /** The node joins the cluster whose leader is registered, or bootstraps one if it is the first to register. */
   | { readonly type: "register" }
   | { readonly type: "refused"; readonly reason: string };
 
-/** Decides by the flags and by the configuration in the data folder. */
+/** Chooses the plan from the flags and the configuration in the data directory. */
 export function formationPlan(config: Config, id: NodeId, configuration: Configuration): FormationPlan {
   const [only, ...others] = configuration.members;
   const { discovery } = config;
@@ -41,8 +41,8 @@ export function formationPlan(config: Config, id: NodeId, configuration: Configu
 }
 
 /**
- * Nodes that want to found a cluster with this one. If there are more addresses than founders, only the first ones
- * count. Otherwise different nodes could found different clusters.
+ * Collects the nodes that want to bootstrap a cluster with this one. If more addresses are listed than nodes are expected, only the first
+ * ones count, or different nodes could bootstrap different clusters.
  */
 export class Founders {
   readonly #expected: number;
@@ -55,7 +55,7 @@ export class Founders {
     this.#addresses = addresses.length > expected ? addresses.slice(0, expected) : [];
   }
 
-  /** Adds a founder, or replaces its earlier data. Returns all founders once they are complete, else null. */
+  /** Adds or updates a founder. Returns all founders once the set is complete, otherwise null. */
   add(founder: Founder): readonly Founder[] | null {
     if (this.#addresses.length > 0 && !this.#addresses.includes(founder.address)) return null;
     for (const [id, { address }] of this.#found) if (address === founder.address) this.#found.delete(id);
@@ -70,7 +70,7 @@ export class Founders {
   }
 }
 
-/** Outcome. `reason` completes the message `clustering failure: …`. */
+/** Outcome of cluster formation. `reason` completes the message `clustering failure: …`. */
 export type FormationEnd = { readonly type: "formed" } | { readonly type: "failed"; readonly reason: string };
 
 const formed: FormationEnd = { type: "formed" };
@@ -78,7 +78,7 @@ const failed = (reason: string): FormationEnd => ({ type: "failed", reason });
 
 const settlePauseMs = 10;
 const notifyTimeoutMs = 5_000;
-/** Shortest pauses between two attempts. The longest ones are twice as long. */
+/** Minimum pause between attempts. Jitter makes it up to twice as long. */
 const bootPauseMs = 1_000;
 
 /** Brings a starting node into its cluster. Handles the calls of other nodes meanwhile. */
@@ -90,12 +90,9 @@ export class Formation {
   readonly #joining: JoinClient;
   readonly #founders: Founders;
   #isBootstrapping = false;
-  /** True once every node that knows this node's cluster has had time to answer or to call. */
+  /** True once any existing cluster that knows this node has had time to reply or to dial it. */
   #mayFound = false;
-  /**
-   * A node that belongs to an existing cluster. It is remembered, because the cluster exists even while that node is
-   * silent.
-   */
+  /** A node that belongs to an existing cluster. Never reset, because the cluster exists even while that node is unreachable. */
   #existingMember: string | null = null;
 
   /** `signal` is aborted when the node has to stop. */
@@ -117,7 +114,7 @@ export class Formation {
       if (this.#joining.hasAddresses || !isElsewhere) await this.#settled();
       await own.begin();
     }
-    // The cluster took the node in before the stop, and only the answer was missing. So there is a cluster to leave.
+    // The node joined just before the shutdown and only missed the reply, so it does have a cluster to leave.
     return this.#signal.aborted && cluster.own !== null && cluster.leader !== null ? formed : end;
   }
 
@@ -140,7 +137,7 @@ export class Formation {
     }
   }
 
-  /** Handles a node that wants to found a cluster with this one. Returns the reason to refuse, or null. */
+  /** Handles a node that wants to bootstrap a cluster with this one. Returns the reason for refusing, or null. */
   notified(founder: Founder): ReasonCode | null {
     const { own, configuration: known } = this.#node.cluster;
     if (own !== null) {
@@ -163,8 +160,8 @@ export class Formation {
   }
 
   /**
-   * Founds the cluster if all founders are known. Members that have lost their disks may be as many as the founders of
-   * a new cluster. They must join the rest of their old one, which may have all data.
+   * Bootstraps once all founders are known, unless an existing cluster has shown up. Enough members may have lost their disks to look like
+   * a new cluster, and they must rejoin the rest of the old one, which may have all the data.
    */
   #foundIfReady(): void {
     const { leader, configuration: known } = this.#node.cluster;
@@ -225,9 +222,8 @@ export class Formation {
   }
 
   /**
-   * Returns true if no node could be joined, but the log has this node as a member with its present address. Its
-   * cluster may only lack a leader, for example after a restart of all nodes. If the members gave up, there would never
-   * be one.
+   * After a failed join, returns whether the log already lists this node at its current address. Its cluster may merely lack a leader, as
+   * after a restart of all nodes, and would never get one if the members gave up.
    */
   #goOnAsMember(): boolean {
     const isMember = this.#joining.member?.address === this.#joining.self.address;
@@ -250,7 +246,7 @@ export class Formation {
       await this.#joining.pause(settlePauseMs);
   }
 
-  /** Only one node can register first, so only one founds a cluster. */
+  /** Only one node can register first, so only one bootstraps a cluster. */
   async #register(): Promise<FormationEnd> {
     const { joinAddresses } = this.#node;
     const { address } = this.#joining.self;
@@ -268,26 +264,26 @@ export class Formation {
     }
   }
 
-  /** Returns a random number from 0 to 1. It keeps nodes that start together out of step. */
+  /** Returns jitter from 0 to 1, which desynchronizes nodes that start together. */
   #random(): number {
     return randomInteger(this.#ports.entropy, 2) / 0xffff;
   }
 
-  // Founding with others
+  // Bootstrapping with other nodes
 
   async #boot(): Promise<FormationEnd> {
     const { clock } = this.#ports;
     const { bootstrapExpectTimeoutMs, heartbeatTimeoutMs, electionTimeoutMs } = this.#config;
     const startedMs = clock.monotonicMs();
     const deadlineMs = startedMs + bootstrapExpectTimeoutMs;
-    // Members that have just started try to get elected in this time, and so reach this node.
+    // Within this time, members of an existing cluster that have just started will campaign, and so dial this node.
     const listenedMs = startedMs + redialMs + 2 * Math.max(heartbeatTimeoutMs, electionTimeoutMs);
     let pauseMs = 1;
     for (;;) {
       const nextMs = clock.monotonicMs() < listenedMs ? Math.min(listenedMs, deadlineMs) : deadlineMs;
       await this.#joining.pause(Math.min(pauseMs, Math.max(0, nextMs - clock.monotonicMs())));
       if (this.#signal.aborted) return failed("boot canceled");
-      // A leader sends its log before it takes a voter in. It may give up on that voter, or lose leadership before the others have the entry.
+      // Require a committed membership: a leader replicates to a voter before adding it, and may still give up or lose leadership.
       if (this.#node.cluster.leader !== null && this.#joining.lastingMember !== null) return formed;
       if (clock.monotonicMs() >= deadlineMs) return this.#goOnAsMember() ? formed : failed("boot timeout");
       const end = await this.#joining.tryAddresses(false);
@@ -301,12 +297,12 @@ export class Formation {
     }
   }
 
-  /** Joins the cluster that dials this node as a member. Its nodes may be missing in the `-join` addresses. */
+  /** Joins a cluster that dials this node as one of its members, even if its nodes are not among the `-join` addresses. */
   async #joinClaimant(): Promise<boolean> {
     const { claim } = this.#node.network;
     if (claim === null || this.#node.clusterId() !== null) return false;
     const { id, address } = claim.by;
-    // Any node can claim this, so it gets no password.
+    // Any node can make this claim, so don't send it credentials.
     if ((await this.#joining.joinThrough(address, null)) !== null) return false;
     this.#joining.log(`successfully joined the cluster of ${id} at ${address}, which has been looking for this node`);
     return true;

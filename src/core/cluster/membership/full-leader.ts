@@ -8,12 +8,12 @@ import type { LocalOperations } from "../../requests/local/mod.ts";
 import type { NodeHost } from "../host/mod.ts";
 import { hasAbility } from "./has-ability.ts";
 
-/** Interval at which a leader with a full disk asks the other voters for their room. */
+/** Interval at which a leader with a full disk asks the other voters for their free space. */
 const askIntervalMs = 1_000;
 const askMsMax = 2_000;
-/** Pause after an attempt to hand over. Each attempt holds up all writes for a moment, also the deletes that help. */
+/** Pause after a transfer attempt. Each attempt briefly blocks all writes, including the deletes that would help. */
 const attemptPauseMs = 10_000;
-/** Time for which a leader counts as stuck. A disk that refuses only larger writes seems to have room between them. */
+/** How long a leader stays marked as stuck. A disk that refuses only large writes appears to have space between them. */
 const stuckMs = 15_000;
 const needed: Ability = "disk-room";
 
@@ -24,11 +24,11 @@ export interface VoterSpace {
 }
 
 /**
- * Returns the voter that is to lead instead of one whose disk is full, or null.
+ * Chooses the voter that should replace a leader whose disk is full, or null.
  *
- * Followers can refuse nothing. If the database outgrew a majority of the disks, no delete could be committed any more. So the
- * successor is the voter with the least room in the roomiest majority: it stops the growth while that majority still stores.
- * It needs more than twice the leader's room, so leadership never goes back and forth between disks that are alike.
+ * Followers can't refuse entries, so if the database outgrew a majority of the disks, not even a delete could be committed. The successor
+ * is therefore the voter with the least space among the majority with the most: it stops the growth while that majority can still write. It
+ * needs more than twice the leader's free space, so that leadership doesn't flap between similar disks.
  */
 export function chooseSuccessor(others: readonly VoterSpace[], voters: number, ownBytes: number): NodeId | null {
   const least = others.toSorted((left, right) => right.roomBytes - left.roomBytes)[Math.floor(voters / 2)];
@@ -54,7 +54,7 @@ interface FullLeaderPorts {
   readonly signal: AbortSignal;
 }
 
-/** Hands leadership to a voter with room while this node leads and its disk is full. */
+/** Transfers leadership to a voter with free space when this node leads and its disk is full. */
 export class FullLeader {
   readonly #node: FullNode;
   readonly #ports: FullLeaderPorts;
@@ -98,14 +98,14 @@ export class FullLeader {
   async #findSuccessor(): Promise<NodeId | null> {
     const { host } = this.#node;
     const voters = host.cluster.configuration.members.filter(({ voter }) => voter);
-    // A voter that lacks a part of the log could not take over in time, and needs its room for that part.
+    // A voter that lacks part of the log could not take over in time, and needs its free space for that part.
     const following = host.node.raftStatus.peers.filter(({ state, isSilent }) => state === "replicate" && !isSilent);
     const asked = voters.filter(({ id }) => following.some((peer) => peer.id === id));
     const others = await Promise.all(asked.map(async (one) => ({ id: one.id, roomBytes: await this.#roomOf(one) })));
     return this.#isFull ? chooseSuccessor(others, voters.length, host.roomBytes) : null;
   }
 
-  /** Returns 0 if the voter does not answer, or is of a release that can't tell. */
+  /** Returns 0 if the voter is unreachable or too old to report it. */
   async #roomOf({ address }: Member): Promise<number> {
     const { network } = this.#node.host;
     const options = { timeoutMs: askMsMax, signal: this.#ports.signal };

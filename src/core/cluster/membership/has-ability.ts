@@ -1,7 +1,7 @@
 import type { CallOptions, PeerNetwork } from "../../peers/transport/mod.ts";
 import type { Ability } from "../../peers/wire/mod.ts";
 
-/** Asks a node whether its release has an ability. A node that does not answer counts as one without it. */
+/** Asks a node whether its release has an ability. An unreachable node counts as lacking it. */
 export async function hasAbility(
   network: Pick<PeerNetwork, "call">,
   address: string,

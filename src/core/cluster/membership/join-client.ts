@@ -14,13 +14,13 @@ import type { JoinAddresses } from "../discovery/mod.ts";
 export interface FormingNode {
   readonly cluster: ClusterState;
   readonly network: Pick<PeerNetwork, "call" | "claim" | "dialMembers">;
-  /** Identifies this node's data folder. */
+  /** ID of this node's data directory. */
   readonly nonce: string;
   readonly credentials: Pick<NodeCredentials, "own">;
   readonly joinAddresses: JoinAddresses;
   /** Null before this node is in a cluster. */
   clusterId(): string | null;
-  /** Whether this node waits for the database with which a new cluster begins. */
+  /** Whether this node is waiting for the initial restore. */
   isRestoring(): boolean;
   /** The newest entry that this node knows to be committed. */
   commitIndex(): LogIndex;
@@ -39,19 +39,19 @@ export interface FormationPorts {
   readonly log: Logger;
 }
 
-/** Outcome of an attempt. `failed`: further attempts are useless. */
+/** Outcome of a join attempt. `failed` is permanent. */
 export type JoinEnd =
   | { readonly type: "joined" }
   | { readonly type: "not-joined" }
   | { readonly type: "failed"; readonly reason: string };
 
 /**
- * A new voter gets its answer once it has caught up, which takes long with a large database. The leader gives up on a
- * voter without progress, and a dead connection ends the call.
+ * Long, because a new voter gets its reply only once it has caught up with a possibly large database. The leader gives up on a voter that
+ * makes no progress, and a dead connection ends the call.
  */
 const joinTimeoutMs = 600_000;
 
-/** Asks other nodes to take this one into their cluster, until `signal` is aborted. */
+/** Asks other nodes to add this one to their cluster, until `signal` is aborted. */
 export class JoinClient {
   readonly self: NodeAddress;
   readonly node: FormingNode;
@@ -68,25 +68,25 @@ export class JoinClient {
   }
 
   /**
-   * This node as a member. Null if the log names another data folder: a log that is still arriving may have an earlier
-   * node of the same name.
+   * This node's entry in the configuration. Null if that has another data directory, because a log that is still being replicated may list
+   * an earlier node with the same ID.
    */
   get member(): Member | null {
     const { cluster, nonce } = this.node;
     return cluster.own === null || isOtherFolder(cluster.own, { folder: nonce }) ? null : cluster.own;
   }
 
-  /** As `member`, once a majority has the configuration. An uncommitted configuration may be lost with its leader. */
+  /** Like `member`, but null until the configuration is committed. An uncommitted one may be lost with its leader. */
   get lastingMember(): Member | null {
     return this.node.cluster.configurationIndex > this.node.commitIndex() ? null : this.member;
   }
 
-  /** Whether the operator has told how to find other nodes. */
+  /** Whether `-join` or discovery is configured. */
   get hasAddresses(): boolean {
     return this.config.join.length > 0 || this.config.discovery !== null;
   }
 
-  /** Tries each address once, in order. Fails for good if all of them belong to another cluster. */
+  /** Tries each address once, in order. Fails permanently if all of them belong to another cluster. */
   async tryAddresses(isLogged: boolean): Promise<JoinEnd> {
     const { joinAddresses } = this.node;
     await joinAddresses.update();
@@ -113,7 +113,7 @@ export class JoinClient {
     return { type: "not-joined" };
   }
 
-  /** Asks the node at an address, then the leader that it names. Returns null if this node has joined. */
+  /** Asks the node at an address, following leader hints. Returns null if this node has joined. */
   async joinThrough(first: string, authorization = this.node.credentials.own): Promise<CallFault | null> {
     const args = { ...this.self, voter: this.config.voter, folder: this.node.nonce };
     const result = await callLeader({ address: first }, ({ address }) =>
@@ -134,12 +134,12 @@ export class JoinClient {
     return this.node.network.call(address, name, args, { timeoutMs, authorization, signal: this.signal });
   }
 
-  /** Waits, but not longer than until the node has to stop. */
+  /** Sleeps, waking early on shutdown. */
   pause(delayMs: number): Promise<void> {
     return delay(this.#ports.timers, delayMs, this.signal);
   }
 
-  /** Waits, but not longer than until this node loses its leader, or has to stop. */
+  /** Sleeps, waking early on shutdown or when this node loses its leader. */
   pauseWithLeader(delayMs: number): Promise<void> {
     const { signal } = this;
     const { cluster } = this.node;
@@ -162,7 +162,7 @@ export class JoinClient {
   }
 }
 
-/** Reason why a call failed: a text for the log, and a code for programs. */
+/** Why a call failed: a message for the log, and a code to act on. */
 export interface CallFault {
   readonly reason: string;
   readonly code?: ConnectionFault | CallError["type"] | undefined;

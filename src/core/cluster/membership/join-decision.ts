@@ -10,28 +10,25 @@ import {
 
 /** Next step for a node that wants to join. */
 export type JoinDecision =
-  /** The node is a member already. Joining neither gives nor takes a vote. */
+  /** The node is already a member. Joining again never changes whether it votes. */
   | { readonly type: "member" }
   | { readonly type: "change"; readonly change: ConfigurationChange }
-  /**
-   * First remove a member that no longer exists: one with the joiner's address, or an earlier node of the same name
-   * that has lost its disk. Then decide again.
-   */
+  /** First remove a defunct member, then decide again. That is one with the joiner's address, or one with its ID that has lost its disk. */
   | { readonly type: "replace"; readonly change: ConfigurationChange }
   | { readonly type: "refused"; readonly reason: string };
 
-/** Facts that the leader has found out about the joiner. */
+/** What the leader has found out about the joiner. */
 export interface JoinEvidence {
-  /** The node that answered at the joiner's address. Null: none. */
+  /** The node that responded at the joiner's address, if any. */
   readonly found: NodeId | null;
-  /** The member with the joiner's name still answers, and has another data folder. */
+  /** Whether a member with the joiner's ID and another data directory is still running. */
   readonly isRunning: boolean;
 }
 
 /**
- * Returns whether a node without a leader may send Raft's messages to a member at the address that it joins from. The
- * ID of the data folder shows that it is the member, or a copy of it. Of two voters both are in each majority, so a
- * single copy never makes a second leader. With more voters, only a leader may change an address.
+ * Returns whether a leaderless node may redirect a member's Raft messages to the address that it rejoins from. The data directory ID shows
+ * that the joiner is that member or a copy of it. With two voters every majority needs both, so one copy can't create a second leader. With
+ * more voters, only a leader may change an address.
  */
 export function mayFollow(configuration: Configuration, self: NodeId, joiner: Member): boolean {
   const known = memberOf(configuration, joiner.id);
@@ -59,7 +56,7 @@ export function decideJoin(
   if (known?.address === joiner.address && known.folder === joiner.folder) return { type: "member" };
   const holder = configuration.members.find(({ id, address }) => address === joiner.address && id !== joiner.id);
   if (holder === undefined) {
-    // A node with a new address, or whose data folder was unknown, keeps its vote.
+    // A node with a new address, or whose data directory was unknown, keeps its vote.
     const voter = known?.voter ?? joiner.voter;
     return { type: "change", change: { type: "put", member: { ...joiner, voter } } };
   }

@@ -4,10 +4,10 @@ import { type Ability, lacksAbility, type NodeAddress } from "../../peers/wire/m
 import type { ChangeResult } from "../../requests/local/mod.ts";
 import type { SettingsHistory } from "../../storage/threads/mod.ts";
 
-/** Limit for asking a node for its abilities. */
+/** Timeout for asking a node for its abilities. */
 const askMs = 5_000;
 
-/** Abilities that settings entries need: all of them the first, and those with `databases` the second. It implies the first. */
+/** Every settings entry needs "row-changes". One that enables named databases needs "databases", which implies the other. */
 type LogAbility = Extract<Ability, "row-changes" | "databases">;
 
 /** The node whose log others must be able to read. */
@@ -18,14 +18,14 @@ interface GuardedNode {
 }
 
 /**
- * Keeps nodes of earlier releases out of a cluster whose log they can't read. The first settings entry of a kind is written
- * only once all members can read it. From then on, every node is asked before it joins.
+ * Keeps nodes of earlier releases out of a cluster whose log they can't read. The first settings entry of each kind is written only once
+ * all members can read it. From then on, every node is checked before it joins.
  */
 export class JoinGuard {
   readonly #host: GuardedNode;
-  /** Joins of nodes that were not asked for everything. */
+  /** Joins in progress whose node has not been checked for every ability. */
   readonly #unchecked = new Set<Promise<unknown>>();
-  /** First changes of settings that are under way. */
+  /** Number of settings changes in progress that need each ability for the first time. */
   readonly #changes: Record<LogAbility, number> = { "row-changes": 0, databases: 0 };
 
   constructor(host: GuardedNode) {
@@ -53,7 +53,7 @@ export class JoinGuard {
     return ability === "databases" ? settings.mayHaveDatabases : settings.isUsed;
   }
 
-  /** Runs a change of settings once all members can read it. Returns the reason if it fails, which names the member. */
+  /** Runs a settings change if all members can read it. Otherwise returns an error message that names the member. */
   async whenAllCanRead(
     change: () => Promise<string | null>,
     needed: LogAbility = "row-changes",
@@ -62,7 +62,7 @@ export class JoinGuard {
     if (this.#isUsed(needed)) return change();
     this.#changes[needed]++;
     try {
-      // Nodes that have joined by then are asked as members. Later ones are asked before they join.
+      // Nodes whose join is in progress are checked below, as members. Later ones are checked before they join.
       await Promise.allSettled(this.#unchecked);
       const faults = await Promise.all(cluster.others.map((member) => this.#faultOf(member, needed)));
       return faults.find((fault) => fault !== null) ?? (await change());

@@ -33,7 +33,7 @@ export class GracefulLeave {
     this.#timers = timers;
   }
 
-  /** Returns the reason why the node is still in the cluster although it had to leave. Null: there is none. */
+  /** Removes this node and transfers leadership, as configured. Returns an error message if the removal failed, otherwise null. */
   async leave(): Promise<string | null> {
     const fault = this.#config.clusterRemoveShutdown ? await this.#removeSelf() : null;
     if (this.#config.shutdownStepdown) await this.#handOver();
@@ -47,7 +47,7 @@ export class GracefulLeave {
     if (isOut() || cluster.configuration.members.length === 1) return null;
     if (!(await this.#wait(() => cluster.leaderMember !== null, leaderWaitMs))) return "timeout waiting for leader";
     const deadlineMs = this.#clock.monotonicMs() + removalMs;
-    // The node's own log never gets the entry that removes it, so the leader's answer is the only confirmation.
+    // A removed node never receives the entry that removes it, so the leader's reply is the only confirmation.
     for (let tries = 1; ; tries++) {
       const fault = await this.#askRemoval();
       if (fault === null || isOut()) return null;
@@ -71,7 +71,7 @@ export class GracefulLeave {
     return result.type === "answered" ? null : faultOf(result).reason;
   }
 
-  /** Hands leadership over, so that the others need no timeout to find out. The node stops in any case. */
+  /** Transfers leadership, so that the others need not wait for an election timeout. The node stops even if that fails. */
   async #handOver(): Promise<void> {
     const { host, local } = this.#work;
     const hasTransferTarget = host.cluster.configuration.members.some(

@@ -27,8 +27,8 @@ interface LogFormatPorts {
 const keyOf = ({ id, address }: Member): string => `${id} ${address}`;
 
 /**
- * Lets this node keep differences of pages in its log while all members know that format. Other nodes never receive it.
- * But an upgraded node must be able to go back to the release that other members still run, also after a crash.
+ * Lets this node store page deltas in its log only while all members support that format. Deltas are never sent to peers, but during a
+ * rolling upgrade a node must be able to roll back to the release that the others still run, even after a crash.
  */
 export class LogFormat {
   readonly #node: LoggingNode;
@@ -57,10 +57,10 @@ export class LogFormat {
     this.#isAsking = false;
   }
 
-  /** Switches the format if need be. Returns the members that have to be asked now. */
+  /** Switches the format if needed. Returns the members whose support is still unknown. */
   #decide(): readonly Member[] {
     const { cluster } = this.#node;
-    // Without a leader the members may be outdated, and nothing is written.
+    // Without a leader the membership may be outdated, and nothing is written anyway.
     if (cluster.leader === null || this.#ports.signal.aborted) return [];
     const { others } = cluster;
     this.#able = new Set(others.map(keyOf).filter((key) => this.#able.has(key)));

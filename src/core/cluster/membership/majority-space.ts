@@ -9,7 +9,7 @@ import { hasAbility } from "./has-ability.ts";
 const askIntervalMs = 1_000;
 const askMsMax = 2_000;
 const needed: Ability = "database-room";
-/** A limit that is further from the database's size is not passed on, because each message interrupts the main thread's writes. */
+/** A limit further than this above the database's size is not sent to the engine, because each message interrupts inline writes. */
 const nearBytes = 1024 * 1024 * 1024;
 const noLimit = Number.POSITIVE_INFINITY;
 
@@ -23,8 +23,8 @@ interface LeadingNode {
 }
 
 /**
- * Keeps a leader from letting the database outgrow the disks of its followers. A follower can refuse nothing, so once a majority
- * had no room for the log, not even the deletes that would help could be committed.
+ * Keeps a leader from growing the database beyond its followers' disks. Followers can't refuse entries, so once a majority had no space for
+ * the log, not even the deletes that would help could be committed.
  */
 export class MajoritySpace {
   readonly #host: LeadingNode;
@@ -50,7 +50,7 @@ export class MajoritySpace {
   async #run(): Promise<void> {
     if (this.#isRunning) return;
     this.#isRunning = true;
-    // An idle cluster asks nothing, unless the limit is near: then a refused write must see new room at its next attempt.
+    // An idle cluster doesn't poll, unless the limit is near: a refused write should see freed space when it is retried.
     for (let askedAt: LogIndex | null = null; this.#followers.length > 0; ) {
       const { commitIndex } = this.#host.node;
       if (commitIndex !== askedAt || this.#bytesMax !== noLimit) this.#limit(await this.#ask());
@@ -68,7 +68,7 @@ export class MajoritySpace {
     return bytesMax - this.#host.databaseBytes < nearBytes ? bytesMax : noLimit;
   }
 
-  /** A voter that does not answer, or is of a release that can't tell, sets no limit. */
+  /** A voter that is unreachable or too old to report its space imposes no limit. */
   async #roomOf({ address }: Member): Promise<number> {
     const { network } = this.#host;
     const options = { timeoutMs: askMsMax, signal: this.#signal };

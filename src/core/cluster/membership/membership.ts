@@ -8,20 +8,20 @@ import type { JoinGuard } from "./join-guard.ts";
 
 /** Interval between checks whether a node has become silent. */
 const pauseMs = 50;
-/** Limit for asking an address for its node. */
+/** Timeout for asking which node is at an address. */
 const pollMs = 2_000;
-/** Number of elections that a member may wait for after it has moved. */
+/** Number of election periods for which the join of a moved member waits for a leader. */
 const electionsMax = 4;
-/** Limit for the changes of one join. More of them mean that others interfere. */
+/** Maximum number of steps in one join. Needing more means that other changes are interfering. */
 const stepsMax = 4;
 
-/** Place of this node as it is now. The configuration may have an earlier address, and no folder. */
+/** This node's current address and data directory ID. The configuration may have an older address, and no directory ID. */
 export interface OwnPlace {
   readonly address: string;
   readonly folder: string;
 }
 
-/** Takes nodes into the cluster, as its leader. */
+/** The leader's side of joining: adds nodes to the cluster. */
 export class Membership {
   readonly #host: NodeHost;
   readonly #local: LocalOperations;
@@ -59,7 +59,7 @@ export class Membership {
 
   async #admit(joiner: Member, limit: WaitLimit): Promise<ChangeResult> {
     const { cluster, metrics } = this.#host;
-    // Otherwise the joiner would look for this node at an earlier address, and there would be no majority any more.
+    // Record our own address first. If the joiner looked for us at an old one, the two voters would have no quorum.
     const recorded = isLoneVoter(cluster.configuration, cluster.id) ? await this.recordSelf(limit) : null;
     if (recorded !== null && recorded.type !== "done") return recorded;
     for (let step = 1; step <= stepsMax; step++) {
@@ -93,8 +93,8 @@ export class Membership {
   }
 
   /**
-   * Waits until a majority has the latest configuration. Returns false if it takes too long, or if this node leads no more:
-   * the next leader may not know the configuration.
+   * Waits until the latest configuration is committed. Returns false on timeout or loss of leadership, since the next leader may not have
+   * that configuration.
    */
   async #committed({ deadlineMs, signal }: WaitLimit): Promise<boolean> {
     const { cluster, node } = this.#host;
@@ -105,16 +105,13 @@ export class Membership {
     return cluster.role === "leader";
   }
 
-  /**
-   * Sends Raft's messages to a member at its new address, if this node alone can't change the configuration
-   * (`mayFollow`). Waits until the two have a leader.
-   */
+  /** Without a leader, redirects Raft messages to a member's new address if `mayFollow` allows it, then waits for a leader. */
   async #followMember(joiner: Member, { deadlineMs, signal }: WaitLimit): Promise<void> {
     const { cluster, network } = this.#host;
     const known = memberOf(cluster.configuration, joiner.id);
     if (known === undefined || known.address === joiner.address) return;
     if (!mayFollow(cluster.configuration, cluster.id, joiner)) return;
-    // The member may have two names for one address, or a copy of it runs. Two copies would get two votes in one term.
+    // Not if the member still responds at its old address: that is an alias or a running copy, and two copies could vote twice in a term.
     let address = known.address;
     for (;;) {
       if ((await this.#findNodeAt(address)) === known.id) return;
@@ -130,10 +127,7 @@ export class Membership {
       await delay(this.#timers, pauseMs);
   }
 
-  /**
-   * Writes this node's address and data folder into the configuration, if this node leads. Others can't do it for a
-   * leader that has moved.
-   */
+  /** Writes this node's address and data directory ID into the configuration if it leads. Nobody else can for a leader that has moved. */
   async recordSelf(limit: WaitLimit): Promise<ChangeResult> {
     const { own, role } = this.#host.cluster;
     if (role !== "leader" || own === null) return { type: "not-leader" };
@@ -150,7 +144,7 @@ export class Membership {
     if (before !== null && before !== now) store.num_removed_before_joins++;
   }
 
-  /** Returns the reason why the host of an address is unknown, or null. */
+  /** Returns an error message if the address's host can't be resolved, otherwise null. */
   async resolveFault(address: string): Promise<string | null> {
     const host = address.slice(0, address.lastIndexOf(":")).replace(/^\[(.*)\]$/, "$1");
     try {
@@ -168,9 +162,8 @@ export class Membership {
   }
 
   /**
-   * Returns true if a member with the joiner's name is still running with another data folder. A node that has just
-   * lost its disk was active a moment ago, so this waits for silence. A leader that still leads afterwards has a
-   * majority without it.
+   * Returns whether a member with the joiner's ID and another data directory is still running. A node that has just lost its disk was
+   * active a moment ago, so this waits for it to go silent. A leader that still leads by then has a quorum without it.
    */
   async #isNamesakeRunning(joiner: Member, { deadlineMs, signal }: WaitLimit): Promise<boolean> {
     const { cluster } = this.#host;

@@ -1,4 +1,4 @@
-/** cluster/membership: how a node founds, joins and leaves a cluster. */
+/** cluster/membership: how a node bootstraps, joins and leaves a cluster. */
 export { Formation, type FormationEnd } from "./formation.ts";
 export { FullLeader } from "./full-leader.ts";
 export { JoinGuard } from "./join-guard.ts";

@@ -1,13 +1,13 @@
 import { isLoneVoter } from "../../consensus/raft/mod.ts";
 import { faultOf, type JoinClient } from "./join-client.ts";
 
-/** Pause before a member dials a silent one again. */
+/** Interval at which a member redials an unresponsive one. */
 export const redialMs = 1_000;
 const recordPauseMs = 1_000;
-/** Interval at which a member without a leader asks for the reason. */
+/** Interval at which a leaderless member checks whether it was removed. */
 const askPauseMs = 5_000;
 const askTimeoutMs = 2_000;
-/** Rounds of questions after the start, while nobody answers: a minute for the others to start, too. */
+/** Maximum rounds of membership probes at startup while no peer responds. Gives the others a minute to come up. */
 const askRoundsMax = 12;
 
 /** Watches this node's own membership while the node runs. */
@@ -42,8 +42,8 @@ export class OwnMembership {
   }
 
   /**
-   * Dials the other members while there is no leader. Voters do so when they try to get elected. But a read replica may
-   * be the only node left that can tell its voters, after they lost their disks, of their cluster.
+   * Dials the other members while there is no leader. Voters do that anyway when they campaign. But if all voters have lost their disks, a
+   * read replica may be the only node left that can tell them about their cluster.
    */
   async #dialMembers(): Promise<void> {
     const { cluster, network } = this.#joining.node;
@@ -53,7 +53,7 @@ export class OwnMembership {
     }
   }
 
-  /** Warns if the flags ask for another suffrage than the node has. Joining neither gives nor takes a vote. */
+  /** Warns if the flags ask for a voter and the node is a read replica, or vice versa. Joining again never changes that. */
   #logSuffrage(): void {
     const { member } = this.#joining;
     if (member === null || member.voter === this.#joining.config.voter) return;
@@ -61,10 +61,7 @@ export class OwnMembership {
     this.#joining.log(`this node is ${is}: to make it ${wanted}, remove it and let it join again`);
   }
 
-  /**
-   * Finds out whether the node was removed while it was stopped or cut off. It has no leader then, and the other
-   * members know the reason.
-   */
+  /** Detects that the node was removed while it was stopped or partitioned. It then has no leader, and has to ask the other members. */
   async #watchRemoval(): Promise<void> {
     const { cluster } = this.#joining.node;
     // True until a leader has this node as a member. A node that has joined may be removed before it receives that entry.
@@ -73,9 +70,9 @@ export class OwnMembership {
       isToJoin &&= cluster.leader === null || cluster.own === null;
     };
     check();
-    // A node that is removed after that must stay away.
+    // A node that is removed after that point must not rejoin by itself.
     const unwatch = cluster.watch(check);
-    // So must a member that is removed after its start, before it has a leader.
+    // Nor must a member that is removed after startup but before it has seen a leader.
     if (cluster.own !== null && !(await this.#wasRemoved)) isToJoin = false;
     let isTold = false;
     for (;;) {
@@ -92,7 +89,7 @@ export class OwnMembership {
     }
   }
 
-  /** Asks the nodes of `-join` whether they belong to a cluster without this node. They need no leader for that. */
+  /** Asks the `-join` nodes whether they belong to a cluster without this node, which they can tell without a leader. */
   async #isUnknown(): Promise<boolean> {
     const { node, self, hasAddresses } = this.#joining;
     if (node.cluster.own === null || !hasAddresses) return false;
@@ -125,8 +122,8 @@ export class OwnMembership {
   }
 
   /**
-   * Returns whether the configuration has this node as it is now. After a start with `raft/peers.json` it has no data
-   * folder. Its address is intended only if the operator has given `-join`, or if no other voter knows it.
+   * Whether the configuration describes this node correctly. After recovery with `raft/peers.json` it lacks the data directory ID. A
+   * changed address counts as intended only if the operator gave `-join`, or if there is no other voter.
    */
   get #isRecorded(): boolean {
     const { node, self, hasAddresses } = this.#joining;
@@ -137,8 +134,8 @@ export class OwnMembership {
   }
 
   /**
-   * Writes this node's address and data folder into the configuration, if they are missing there. Goes on until a majority has
-   * them: if only this node had them at the end of its term, no vote would reach it.
+   * Writes this node's address and data directory ID into the configuration if they are missing. Retries until that is committed, because
+   * if only this node had the entry when its term ended, no vote would reach it.
    */
   async #keepRecorded(): Promise<void> {
     const { node, signal } = this.#joining;
@@ -147,7 +144,7 @@ export class OwnMembership {
       const { leaderMember, role } = node.cluster;
       if (role === "leader") await node.recordSelf();
       else if (leaderMember !== null) await this.#joining.joinThrough(leaderMember.address);
-      // The others may have been restarted, and then know only the earlier address.
+      // The others may have restarted, in which case they know only the old address.
       else await this.#joining.tryAddresses(false);
       isLasting = this.#isRecorded && node.cluster.configurationIndex <= node.commitIndex();
       if (!isLasting) await this.#joining.pause(recordPauseMs);

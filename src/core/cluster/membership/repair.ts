@@ -7,8 +7,8 @@ import { faultOf } from "./join-client.ts";
 const removalTimeoutMs = 10_000;
 
 /**
- * Removes a node that does not run from its cluster. Asks each address, and the leader that it names. Returns null if
- * the node is no longer a member, else the last reason.
+ * Removes a stopped node from its cluster, trying each address and following leader hints. Returns null once the node is no longer a
+ * member, otherwise the last error.
  */
 export async function removeFromOutside(
   network: Pick<PeerNetwork, "call">,
@@ -28,9 +28,7 @@ export async function removeFromOutside(
   return fault;
 }
 
-/**
- * Moves the content of a data folder to a new folder inside it. Returns the path of the new folder. Throws FileError.
- */
+/** Moves the contents of a data directory into a new subdirectory, and returns its path. Throws FileError. */
 export function setAside(files: Files, folder: string): string {
   let number = 1;
   while (files.exists(`${folder}/damaged-${number}`)) number++;

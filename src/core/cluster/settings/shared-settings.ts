@@ -8,9 +8,9 @@ import type { SettingsHistory } from "../../storage/threads/mod.ts";
 import type { NodeSizes } from "../host/mod.ts";
 import type { JoinGuard } from "../membership/mod.ts";
 
-/** For a call to the leader, with an election. */
+/** Timeout for a call to the leader, long enough to include an election. */
 const leaderMsMax = 15_000;
-/** Until this node has the leader's settings entry. */
+/** Timeout for the leader's settings entry to reach this node. */
 const arrivalMsMax = 5_000;
 
 /** The parts of the node that change settings. */
@@ -41,7 +41,7 @@ export class SharedSettings implements SettingsService {
   readonly #times: CaptureTimes;
   /** Settles once the leader's last change has ended. */
   #changed: Promise<unknown> = Promise.resolve();
-  /** Monotonic time at which row changes were last needed, or at which this node became the leader. Null: it isn't. */
+  /** Monotonic time at which row changes were last needed or this node became leader. Null on followers. */
   #neededMs: number | null = null;
   #cancelTimer: (() => void) | null = null;
 
@@ -80,7 +80,7 @@ export class SharedSettings implements SettingsService {
     return fault ?? this.current.capture ?? "the leader has turned the recording of row changes off";
   }
 
-  /** Allows named databases, once all members know them. Returns the refusal if it can't, which names the member. */
+  /** Enables named databases if all members support them. Otherwise returns a refusal that names the member. */
   async useDatabases(): Promise<Refusal | null> {
     if (this.current.databases) return null;
     const fault = await this.#context.forwarder.useDatabases(leaderMsMax, () => this.useDatabasesHere());
@@ -117,12 +117,12 @@ export class SharedSettings implements SettingsService {
     return (await this.#inTurn(() => this.#change({ erasure: true }, term))) === null;
   }
 
-  /** According to the newest settings in the log. */
+  /** As of the latest settings in the log, committed or not. */
   get keysOff(): KeysOff | null {
     return this.#context.host.store.settings.newest.keysOff ?? null;
   }
 
-  /** Commits the leader's `KeysOff`, unless the log has the same. If that fails, they hold only while this node leads. */
+  /** Commits the leader's `KeysOff` unless the log already has it. If that fails, it applies only while this node leads. */
   async shareKeysOff(current: () => KeysOff | null): Promise<void> {
     const { term } = this.#context.host.cluster;
     const fault = await this.#inTurn(async () => {
@@ -144,7 +144,7 @@ export class SharedSettings implements SettingsService {
     return fault;
   }
 
-  /** Runs one change after another, so that each finds what the one before has left. */
+  /** Serializes changes, so that each sees the result of the previous one. */
   #inTurn<T>(change: () => Promise<T>): Promise<T> {
     const next = this.#changed.then(change);
     this.#changed = next.catch(() => undefined);
@@ -188,7 +188,7 @@ export class SharedSettings implements SettingsService {
     });
   }
 
-  /** Turns capture off if it was not needed for long enough. Else checks again at that time. */
+  /** Turns capture off if it has been idle for long enough, and otherwise schedules the next check. */
   async #check(): Promise<void> {
     const { capture, webhook } = this.current;
     if (this.#neededMs === null || (capture === null && webhook === null)) return;

@@ -1,12 +1,11 @@
 import type { NodeAddress } from "./calls.ts";
 
 /**
- * Abilities that nodes of earlier releases lack. A cluster relies on one only once all its members have it. New
- * abilities are added here, and never removed.
+ * Feature flags for rolling upgrades: a cluster relies on an ability only once all members have it. Abilities are never removed.
  * - `row-changes`: reads settings entries, and entries with row changes.
- * - `disk-room`, `database-room`: answers the call of that name.
- * - `databases`: knows named databases, and the settings entry that says so.
- * - `log-differences`: starts on a log with differences of pages.
+ * - `disk-room`, `database-room`: serves the call of that name.
+ * - `databases`: supports named databases, and the settings entry that enables them.
+ * - `log-differences`: can start on a log that contains page deltas.
  */
 const known = ["row-changes", "disk-room", "databases", "log-differences", "database-room"] as const;
 export type Ability = (typeof known)[number];

@@ -19,7 +19,7 @@ export type CallFrame<Payload> =
       readonly type: "call";
       readonly id: number;
       readonly name: string;
-      /** Time that the caller still waits. */
+      /** The caller's remaining timeout. */
       readonly timeoutMs: number;
       readonly authorization: string | null;
       readonly body: BodyForm;
@@ -41,7 +41,7 @@ export type CallFrame<Payload> =
   | { readonly type: "credit"; readonly id: number; readonly bytes: number }
   /** The receiver ignores the rest of the body. */
   | { readonly type: "stop"; readonly id: number }
-  /** The last frame of a node that answers calls. Calls with a higher number were not accepted. 0: none was. */
+  /** The server's last frame. Calls with a higher ID than this were not accepted; 0 means that none was. */
   | { readonly type: "goodbye"; readonly id: number };
 
 /** Frame about several calls. The tail has their bodies, one after another. */
@@ -62,7 +62,7 @@ export type GroupFrame<Payload> =
 
 /** Bytes of a body that may be sent before the first credit. */
 export const bodyWindowBytes = 1024 * 1024;
-/** Limit for a chunk, so that the calls of a connection take turns. */
+/** Maximum chunk size, so that the calls on one connection interleave. */
 export const chunkBytesMax = 256 * 1024;
 /** Returns the credit that a chunk uses. Small chunks cost more than their bytes. */
 export const chunkCost = (bytes: number): number => Math.max(bytes, 1024);
@@ -83,7 +83,7 @@ const codes = {
   answers: 12,
 } as const satisfies Record<(CallFrame<never> | GroupFrame<never>)["type"], number>;
 
-/** Returns the head of a call's frame. */
+/** Returns the header of a call's frame. */
 export function encodeCallFrame(frame: CallFrame<HeadValue> | GroupFrame<HeadValue>): HeadValue {
   const code = codes[frame.type];
   switch (frame.type) {
@@ -109,7 +109,7 @@ export function encodeCallFrame(frame: CallFrame<HeadValue> | GroupFrame<HeadVal
   }
 }
 
-/** Decodes a head, except for arguments and values. `readArguments` and `readValue` decode those. */
+/** Decodes a header, except for arguments and values, which are left to `readArguments` and `readValue`. */
 export function decodeCallFrame(head: unknown): Outcome<CallFrame<unknown> | GroupFrame<unknown>> {
   const reader = new HeadReader(head);
   const code = reader.natural();

@@ -8,7 +8,7 @@ export interface GroupedCall {
   readonly bodyBytes: number;
 }
 
-/** One answer of a group, with a whole JSON body. See `StatementsValue`. */
+/** One reply in a group, with a complete JSON body. See `StatementsValue`. */
 export interface GroupedReply {
   readonly id: number;
   readonly bodyBytes: number;
@@ -16,8 +16,7 @@ export interface GroupedReply {
   readonly served: boolean;
 }
 
-// Little-endian: f64 id (integers beyond 32 bits) and u32 size of the body. Then u64 key for a call, or u32 statements
-// and u8 served for an answer.
+// Little-endian: f64 ID (which may exceed 32 bits) and u32 body size, then u64 key for a call, or u32 statements and u8 served for a reply.
 const callBytes = 20;
 const answerBytes = 17;
 

@@ -30,7 +30,7 @@ function statementsCodec(formats: readonly [BodyFormat, ...BodyFormat[]]): Codec
     write: ({ endpoint, format, requestOptions, write }) => {
       const fields = [endpoint, format, ...writeForwardedOptions(requestOptions), writeToken(write)];
       const { database, isConfined = false } = requestOptions.options;
-      // Older nodes refuse further fields.
+      // Older nodes reject extra fields.
       return database === undefined ? fields : [...fields, database, isConfined];
     },
     read(reader) {
@@ -60,7 +60,7 @@ const readChoice = (reader: HeadReader): DatabaseChoice => ({
   isConfined: reader.flag(),
 });
 
-/** A last field that only calls for a named database have. Older nodes refuse it. */
+/** A trailing field that only calls for a named database have. Older nodes reject it. */
 const nameCodec = {
   write: ({ database }: CallArguments["load"]) => (database === undefined ? [] : [database]),
   read: (reader: HeadReader): CallArguments["load"] => (reader.isAtEnd ? {} : { database: readDatabase(reader) }),
@@ -223,7 +223,7 @@ const valueCodecs: { readonly [N in CallName]: Codec<CallValues[N]> } = {
       pageCount,
       checksum,
       writeEntry(membership),
-      // Older nodes refuse another field.
+      // Older nodes reject an extra field.
       ...(settings === null ? [] : [writeEntry(settings)]),
     ],
     read: (reader) => ({
@@ -261,7 +261,7 @@ export function readArguments<N extends CallName>(name: N, payload: unknown): Ou
 export const writeValue = <N extends CallName>(name: N, value: CallValues[N]): HeadValue =>
   valueCodecs[name].write(value);
 
-/** Decodes the value of an answer. Returns an error if it is invalid. */
+/** Decodes the value of a reply. Returns an error if it is invalid. */
 export function readValue<N extends CallName>(name: N, payload: unknown): Outcome<CallValues[N]> {
   const reader = new HeadReader(payload);
   return reader.finish(valueCodecs[name].read(reader));
@@ -342,15 +342,15 @@ const readToken = (reader: HeadReader): IdempotencyToken | null =>
 const limitCount = resultLimitMax + 1;
 
 /**
- * Returns three options as one number, 0 or negative. Older nodes refuse another field, but ignore this one: it held the
- * number of retries. Give each option a field with the next protocol version.
+ * Packs three options into one number that is 0 or negative. Older nodes reject extra fields but ignore this one, which used to hold the
+ * number of retries. Give each option its own field in the next protocol version.
  */
 const packResultForm = ({ exact, rowsMax, valueBytesMax }: StatementOptions): number =>
   0 - ((valueBytesMax * limitCount + rowsMax) * 2 + (exact ? 1 : 0));
 
 /**
- * Freshness means nothing to the leader, so older nodes ignore that field. It carries a database's identity instead, as its distance
- * from this number, which is far below any duration.
+ * Freshness is irrelevant on the leader, so older nodes ignore that field. It carries a database's identity instead, as an offset from this
+ * number, which is far below any duration.
  */
 const identityOrigin = -(2 ** 50);
 

@@ -11,14 +11,14 @@ export interface NodeAddress {
   readonly id: NodeId;
   /** Advertised Raft address, `host:port`. */
   readonly address: string;
-  /** Identifies the data folder (`Member.folder`). Absent if unknown. */
+  /** ID of the data directory (`Member.folder`). Absent if unknown. */
   readonly folder?: string | undefined;
 }
 
-/** Node that a caller or dialler expects. The data folder (`Member.folder`) may be unknown. */
+/** The node that a caller or dialler expects to reach. The data directory ID may be unknown. */
 export type Addressee = Pick<NodeAddress, "id" | "folder">;
 
-/** Description of a node by itself. */
+/** A node's description of itself. */
 export interface NodeMeta {
   readonly id: NodeId;
   readonly apiUrl: string;
@@ -30,7 +30,7 @@ export interface NodeMeta {
 /** A node's figures for `/cluster`. */
 export interface NodeState extends Omit<NodeMeta, "leader"> {
   readonly isCandidate: boolean;
-  /** Requests that the node has written as the leader, since its start. */
+  /** Write requests that the node has run as leader since it started. */
   readonly writes: number;
   /** Requests to its `/db/query`, since its start. */
   readonly reads: number;
@@ -52,22 +52,21 @@ export interface ForwardedOptions {
   readonly linearizableTimeoutMs: number;
 }
 
-/** Identifies a forwarded write in all its tries, so that it is carried out once (`IdempotentWrites`). */
+/** Identifies a forwarded write across all its attempts, so that it is applied at most once (`IdempotentWrites`). */
 export interface IdempotencyToken {
-  /** Not 0, and the same for each try. */
+  /** Never 0, and the same for every attempt. */
   readonly key: bigint;
   /** Commit index of the forwarding node when the request arrived. The write can only have happened after it. */
   readonly sinceIndex: LogIndex;
-  /** Term of the leader that this try is for. Other leaders refuse it. */
+  /** Term of the leader that this attempt is for. Other leaders refuse it. */
   readonly term: number;
-  /** True if the outcome of an earlier try is unknown. */
+  /** True if the outcome of an earlier attempt is unknown. */
   readonly isRetry: boolean;
 }
 
 /**
- * Outcome of forwarded statements. `json`: the body of the answer is that of the HTTP response. `error`: the request
- * failed as a whole. `served`: the response names the node that served it. `statements`: number of statements in the
- * request.
+ * Result of forwarded statements. With `json`, the reply's body is the HTTP response body; `error` means that the request failed as a
+ * whole. `served` tells whether the response names the node that served it, and `statements` counts the request's statements.
  */
 export type StatementsValue =
   | { readonly type: "json"; readonly served: boolean; readonly statements: number }
@@ -90,12 +89,12 @@ export type Nothing = Readonly<Record<string, never>>;
 /** Arguments of each call, without its body. */
 export interface CallArguments {
   readonly "node-meta": Nothing;
-  /** `apiUrl`: of the caller. Nodes up to commit 8fa2261 do not know this call. */
+  /** `apiUrl` is the caller's. Nodes up to commit 8fa2261 do not know this call. */
   readonly "node-state": { readonly apiUrl: string };
   /** Asks what the node can do. Nodes up to commit 9da362d do not know this call. */
   readonly abilities: Nothing;
   /**
-   * A heartbeat that must not wait behind entries on the link for Raft's messages. The answer to it goes over that link.
+   * An out-of-band heartbeat, which must not queue behind entries on the Raft link. The Raft response to it goes over a link as usual.
    * Nodes up to commit 9da362d do not know this call.
    */
   readonly heartbeat: {
@@ -128,9 +127,9 @@ export interface CallArguments {
   };
   /** The same with requests of libSQL's clients, which older nodes don't know. */
   readonly pipeline: CallArguments["statements"];
-  /** The same in a named database, or a change of their list. Needs the ability of this name. */
+  /** The same for a named database, or for a catalog operation. Needs the ability of this name. */
   readonly databases: CallArguments["statements"];
-  /** The answer has the backup as its body. */
+  /** The reply's body is the backup. */
   readonly backup: {
     readonly format: "binary" | "delete" | "sql";
     readonly vacuum: boolean;
@@ -151,17 +150,17 @@ export interface CallArguments {
     readonly clusterId: string | null;
   };
   readonly "snapshot-describe": { readonly index: LogIndex; readonly term: number };
-  /** The answer has a chunk of pages as its body. */
+  /** The reply's body is a chunk of pages. */
   readonly "snapshot-ask": { readonly index: LogIndex; readonly ask: PageRequest };
-  /** The answer has a chunk of pages as its body. */
+  /** The reply's body is a chunk of pages. */
   readonly "image-ask": { readonly checksum: bigint; readonly file: string; readonly ask: PageRequest };
-  /** Asks for the row changes behind a place. The answer has them as its body (`encodePiece`). */
+  /** Asks for the row changes after a position. The reply's body contains them (`encodePiece`). */
   readonly rows: { readonly after: RowPosition; readonly bytesMax: number };
 }
 
 export type CallName = keyof CallArguments;
 
-/** Value of each answer, without its body. */
+/** Value of each reply, without its body. */
 export interface CallValues {
   readonly "node-meta": NodeMeta;
   readonly "node-state": NodeState;
@@ -170,13 +169,13 @@ export interface CallValues {
   readonly heartbeat: Nothing;
   readonly "disk-room": { readonly roomBytes: number };
   readonly "database-room": { readonly bytesMax: number };
-  /** Row changes can be had after this entry. */
+  /** Row changes are available after this index. */
   readonly "keep-capturing": { readonly since: LogIndex };
   readonly "use-databases": Nothing;
   readonly erased: { readonly through: LogIndex };
   /** Null: no database has the name. */
   readonly identity: { readonly identity: DatabaseIdentity | null };
-  /** Null if the caller is not a member: it would wait for the index for ever. */
+  /** Null if the caller is not a member, since it would never reach the index. */
   readonly "read-index": { readonly index: LogIndex | null };
   readonly statements: StatementsValue;
   readonly pipeline: StatementsValue;
@@ -200,9 +199,7 @@ export type CallError =
   /** The node is starting or stopping. */
   | { readonly type: "not-open" }
   | { readonly type: "refused"; readonly message: string; readonly code?: ReasonCode | undefined }
-  /**
-   * The token is so old that the leader cannot tell whether the write has happened. Use a new token from this index.
-   */
+  /** The token is too old for the leader to tell whether the write was applied. Retry with a new token from this index. */
   | { readonly type: "outdated"; readonly index: LogIndex }
   /** The node does not know this call. */
   | { readonly type: "unsupported" };

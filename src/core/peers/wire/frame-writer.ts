@@ -27,7 +27,7 @@ export class FrameWriter {
     return this.#partsBytes + this.#used;
   }
 
-  /** Copies head and tail. Returns the size of the frame. */
+  /** Copies `head` and `tail`. Returns the size of the frame. */
   write(head: HeadValue, tail: Uint8Array = nothing): number {
     const packed = packHead(head);
     const bytes = framePrefixBytes + packed.length + tail.length;

@@ -1,13 +1,16 @@
 import { freeBytes, type Hasher } from "../../base/mod.ts";
 
-/** Size of a frame's prefix: u32 bytes of head and tail, u32 bytes of the head, u64 checksum. Little-endian. */
+/**
+ * A frame is a prefix, a MessagePack header (`head`) and a raw payload (`tail`). The little-endian prefix has the u32 size of both
+ * together, the u32 size of the header, and a u64 checksum.
+ */
 export const framePrefixBytes = 16;
-/** Limit for head and tail together. */
+/** Limit for header and payload together. */
 export const frameBytesMax = 64 * 1024 * 1024;
-/** Bytes that are hashed at a time. The hash function's copy of them fits into the processor's cache. */
+/** Bytes hashed at a time, so that the hash function's copy of them fits into the CPU cache. */
 const hashedBytesMax = 128 * 1024;
 
-/** Returns XXH64 of head and tail. The seed has both lengths, so the checksum covers every bit of the frame. */
+/** Returns the XXH64 of header and payload. The seed contains both lengths, so the checksum covers the whole frame. */
 function frameChecksum(hasher: Hasher, head: Uint8Array, tail: Uint8Array): bigint {
   let hash = hasher.hash64(head, (BigInt(head.length) << 32n) | BigInt(tail.length));
   for (let at = 0; at < tail.length; at += hashedBytesMax) {
@@ -16,7 +19,7 @@ function frameChecksum(hasher: Hasher, head: Uint8Array, tail: Uint8Array): bigi
   return hash;
 }
 
-/** Writes a frame at `at`, where the buffer must have room for it. */
+/** Writes a frame at offset `at`. The buffer must be large enough. */
 export function writeFrame(into: DataView, at: number, head: Uint8Array, tail: Uint8Array, hasher: Hasher): void {
   into.setUint32(at, head.length + tail.length, true);
   into.setUint32(at + 4, head.length, true);
@@ -37,12 +40,12 @@ export interface Frame {
 const nothing = new Uint8Array(0);
 
 /**
- * Reads frames from chunks that are cut anywhere. After each `feed`, call `next` until it returns null. Every byte of a
- * partial frame is copied once.
+ * Incrementally parses frames from arbitrarily split chunks. After each `feed`, call `next` until it returns null. Every byte of a partial
+ * frame is copied once.
  */
 export class FrameReader {
   readonly #hasher: Hasher;
-  /** Longer frames are faults. */
+  /** Longer frames are an error. */
   bytesMax: number;
   #fault: string | null = null;
   #chunk: Uint8Array = nothing;
@@ -71,7 +74,7 @@ export class FrameReader {
     this.#at = 0;
   }
 
-  /** Returns the next frame. Null: it is incomplete, or there is a fault. */
+  /** Returns the next frame, or null if it is incomplete or `fault` is set. */
   next(): Frame | null {
     if (this.#fault !== null || !this.#readPrefix()) return null;
     const headBytes = this.#prefixView.getUint32(4, true);

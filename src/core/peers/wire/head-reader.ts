@@ -10,10 +10,7 @@ import {
   term,
 } from "../../base/mod.ts";
 
-/**
- * Reads the fields of a decoded head and checks each of them. After a fault every field is empty, and `finish` returns
- * the first fault.
- */
+/** Reads and validates the fields of a decoded header. After an error, reads return empty values and `finish` returns the first error. */
 export class HeadReader {
   #fields: readonly unknown[] = [];
   #next = 0;
@@ -34,7 +31,7 @@ export class HeadReader {
     return this.#next >= this.#fields.length;
   }
 
-  /** Returns the value, or the first fault. Fields that were not read are a fault. */
+  /** Returns the value, or the first error. Unread fields are an error. */
   finish<T>(value: T): Outcome<T> {
     if (this.#next !== this.#fields.length) this.reject("a field too many");
     return this.#fault === null ? done(value) : failed(this.#fault);
@@ -130,7 +127,7 @@ export class HeadReader {
     return "";
   }
 
-  /** Reads a text, or null for a field that is absent. */
+  /** Reads a string, mapping null to undefined. */
   optionalText(): string | undefined {
     return this.textOrNull() ?? undefined;
   }
@@ -142,7 +139,7 @@ export class HeadReader {
     return null;
   }
 
-  /** Reads one of these words. */
+  /** Reads a string that must be one of these. */
   oneOf<const T extends string>(words: readonly [T, ...T[]]): T {
     const value = this.raw();
     for (const word of words) if (word === value) return word;
@@ -172,7 +169,7 @@ export class HeadReader {
     return nodeId(value);
   }
 
-  /** Reads a file name that cannot lead out of its folder. */
+  /** Reads a file name that cannot escape its directory. */
   fileName(): string {
     const value = this.text();
     if (value === "" || value === "." || value === ".." || /[/\\\0]/.test(value)) this.reject("no file's name");

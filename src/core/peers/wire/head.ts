@@ -1,19 +1,19 @@
 import { Packr, Unpackr } from "msgpackr/pack";
 import { done, failed, type Outcome } from "../../base/mod.ts";
 
-/** Content of heads. Fields have positions instead of names, to save bytes. */
+/** Content of frame headers. Fields are positional rather than named, to save bytes. */
 export type HeadValue = null | boolean | number | bigint | string | Uint8Array | readonly HeadValue[];
 
 // `msgpackr/pack` is plain JavaScript. The package's main module would look for a native add-on on Node and Bun.
 // Without records it compiles no code at run time.
 const packr = new Packr({ useRecords: false });
 const unpackr = new Unpackr({ useRecords: false });
-/** `RESET_BUFFER_MODE` of msgpackr: each head overwrites the one before. */
+/** msgpackr's `RESET_BUFFER_MODE`: each header overwrites the previous one. */
 const reusesBuffer = 1024;
 
 /**
- * Returns the value as MessagePack. Copy the bytes before the next call, which overwrites them. `slice` of a Node
- * buffer is no copy.
+ * Encodes the value as MessagePack. Copy the bytes before the next call overwrites them, and note that `slice` does not copy a Node
+ * `Buffer`.
  */
 export const packHead = (value: HeadValue): Uint8Array => packr.pack(value, reusesBuffer);
 

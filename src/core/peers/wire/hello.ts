@@ -3,7 +3,7 @@ import type { Addressee, NodeAddress } from "./calls.ts";
 import type { HeadValue } from "./head.ts";
 import { HeadReader } from "./head-reader.ts";
 
-/** First bytes of every connection. An HTTP server answers them at once with an error. */
+/** First bytes of every connection, chosen so that an HTTP server responds with an error immediately. */
 export const preamble: Uint8Array = new TextEncoder().encode("QUOLITE/1\r\n\r\n");
 /** Version of the frame format. Nodes with different versions refuse each other. */
 export const wireVersion = 5;
@@ -25,12 +25,12 @@ export interface Hello {
   readonly to: Addressee | null;
 }
 
-/** Answer of the acceptor. */
+/** The acceptor's reply. */
 export type HelloReply =
   | { readonly type: "welcome"; readonly clusterId: string | null; readonly from: NodeAddress }
   | { readonly type: "refused"; readonly reason: string };
 
-/** Returns how much of the preamble has arrived with this chunk. Null: the bytes are different. */
+/** Returns how much of the preamble has arrived including this chunk, or null on a mismatch. */
 export function matchPreamble(seen: number, chunk: Uint8Array): number | null {
   const count = Math.min(preamble.length - seen, chunk.length);
   for (let nth = 0; nth < count; nth++) if (chunk[nth] !== preamble[seen + nth]) return null;
@@ -42,7 +42,7 @@ const httpStart = new TextEncoder().encode("HTTP/");
 /** Number of bytes that `isOtherProtocol` needs. */
 export const protocolCheckBytes = httpStart.length;
 
-/** Returns true if the first bytes of the answer come from an HTTP server, or are an alert of a TLS server. */
+/** Returns whether the first bytes received come from an HTTP server, or are a TLS alert. */
 export function isOtherProtocol(first: Uint8Array): boolean {
   if (first.length >= httpStart.length && httpStart.every((byte, nth) => byte === first[nth])) return true;
   return first[0] === 0x15 && first[1] === 0x03 && first[2] !== undefined && first[2] >= 1 && first[2] <= 4;
@@ -58,7 +58,7 @@ export const encodeHello = ({ lane, clusterId, from, to }: Hello): HeadValue => 
   to === null ? null : [to.id, to.folder ?? null],
 ];
 
-/** Decodes a hello. `isOurs`: the sender is a node of another version, and gets the reason as an answer. */
+/** Decodes a hello. In an error, `isOurs` means that the sender is a node of another version and should be told the reason. */
 export function decodeHello(head: unknown): Outcome<Hello, { readonly reason: string; readonly isOurs: boolean }> {
   const reader = new HeadReader(head);
   const version = reader.natural();
@@ -86,7 +86,7 @@ export const encodeHelloAnswer = (answer: HelloReply): HeadValue =>
     ? [wireVersion, answer.type, answer.clusterId, answer.from.id, answer.from.address]
     : [wireVersion, answer.type, answer.reason];
 
-/** Decodes the answer to a hello. Refusals have the same format in all versions. */
+/** Decodes the reply to a hello. Refusals have the same format in all versions. */
 export function decodeHelloAnswer(head: unknown): Outcome<HelloReply> {
   const reader = new HeadReader(head);
   const version = reader.natural();

@@ -32,7 +32,7 @@ const codes = {
   "timeout-now": 8,
 } as const satisfies Record<Message["type"], number>;
 
-/** Returns the head of a message's frame. */
+/** Returns the header of a message's frame. */
 export function encodeMessage(message: Message, images: readonly ImageEntry[] | null): HeadValue {
   const { type, from, to, term } = message;
   const code = codes[type];
@@ -67,7 +67,7 @@ export function encodeMessage(message: Message, images: readonly ImageEntry[] | 
   }
 }
 
-/** Decodes a head from another node. Returns an error unless every field is valid. */
+/** Decodes a header from a peer. Returns an error unless every field is valid. */
 export function decodeMessage(head: unknown): Outcome<DecodedMessage> {
   const reader = new HeadReader(head);
   const code = reader.natural();

@@ -1,4 +1,4 @@
-/** peers/wire: messages between nodes: values to bytes and back. */
+/** peers/wire: encodes and decodes the messages between nodes. */
 export { type Ability, abilities, lacksAbility } from "./abilities.ts";
 export {
   type BodyForm,

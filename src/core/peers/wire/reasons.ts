@@ -13,8 +13,8 @@ const reasonCodes = [
 export type ReasonCode = (typeof reasonCodes)[number];
 
 /**
- * Texts of the same reasons. Nodes up to commit 9da362d send and compare only these texts. Do not change a letter
- * before the second release after that commit.
+ * Messages for the same reasons. Nodes up to commit 9da362d send and compare only these strings, so they must not change before the second
+ * release after that commit.
  */
 export const reasonTexts: Readonly<Record<ReasonCode, string>> = {
   "has-cluster": "belongs to a cluster already, which has to be joined",
@@ -26,11 +26,11 @@ export const reasonTexts: Readonly<Record<ReasonCode, string>> = {
   conflict: "conflicts with the databases",
 };
 
-/** Returns the tail of a frame whose head has the reason's text. Older nodes ignore that tail. */
+/** Returns the payload for a frame whose header has the reason's message. Older nodes ignore that payload. */
 export const encodeReasonCode = (code: ReasonCode | undefined): Uint8Array =>
   code === undefined ? new Uint8Array(0) : new Uint8Array(packHead([code]));
 
-/** Returns the code in the tail, or the one that belongs to the text. Codes of later releases are ignored. */
+/** Returns the code in the payload, or else the one that matches the message. Codes from later releases are ignored. */
 export function decodeReasonCode(tail: Uint8Array, text: string): ReasonCode | undefined {
   const unpacked = unpackHead(tail);
   const sent: unknown = unpacked.ok && Array.isArray(unpacked.value) ? unpacked.value[0] : null;

@@ -7,13 +7,13 @@ import type { StatementRequest, WatchedResults } from "../../storage/work/mod.ts
 import type { DirectWrite } from "../../storage/writer/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 
-/** The parts of a request with statements. `analyse` only describes them. */
+/** A request with SQL statements. The endpoint `analyse` only describes them. */
 export interface StatementWork {
   readonly endpoint: StatementRequest["endpoint"];
   readonly format: StatementRequest["format"];
-  /** A long body is transferred to the engine thread. The task replaces it if the request has to run again. */
+  /** A large body is transferred to the engine thread. The task puts it back here if the request has to run again. */
   body: Uint8Array<ArrayBuffer>;
-  /** The same as `body`, which is read only if this can't run. */
+  /** The same request as plain values. `body` is read only if the direct path can't be used. */
   readonly direct?: DirectWrite;
   readonly requestOptions: Pick<RequestOptions, "options" | "level" | "freshnessMs" | "freshnessStrict"> &
     Partial<Pick<RequestOptions, "timeoutMs">>;
@@ -24,7 +24,7 @@ export interface StatementWork {
   /** For writes that must run only once (`IdempotentWrites`). */
   readonly write?: {
     readonly key: bigint;
-    /** Called when the request is about to become a write. */
+    /** Checked just before the write is dispatched. Returning false refuses it with `not-leader`. */
     isAllowed(): boolean;
   };
 }

@@ -5,13 +5,13 @@ import type { NodeState } from "../../peers/wire/mod.ts";
 import type { Clock, Process } from "../../ports/mod.ts";
 import type { ClusterReports, PlainObject } from "../../service/mod.ts";
 
-/** A member that has not answered by then counts as unreachable. */
+/** A member that has not replied within this time counts as unreachable. */
 const askMsMax = 900;
 const eventsMax = 50;
 
 type EventType = "leader" | "no-leader" | "joined" | "left" | "unreachable" | "reachable" | "started";
 
-/** A member's last answer. Nodes up to commit 8fa2261 tell only a part of their state. */
+/** A member's last reply. Nodes up to commit 8fa2261 report only part of their state. */
 interface Known {
   readonly state: Partial<NodeState>;
   readonly isReachable: boolean;
@@ -20,13 +20,13 @@ interface Known {
 export interface ClusterWatchOptions {
   readonly clock: Clock;
   readonly process: Pick<Process, "memory" | "pid">;
-  /** The process ID is told only if clients are on this machine. */
+  /** The process ID is reported only if the HTTP API listens on loopback. */
   readonly isOnLoopback: boolean;
   /** Called when `memberUrls` has changed. */
   memberUrlsChanged(): void;
 }
 
-/** Collects the report of `/cluster`. Notes changes of leader and members all the time, and asks the members only on demand. */
+/** Builds the `/cluster` report. Records leader and membership changes continuously, but polls the members only on demand. */
 export class ClusterWatch implements ClusterReports {
   readonly #host: NodeHost;
   readonly #options: ClusterWatchOptions;
@@ -47,7 +47,7 @@ export class ClusterWatch implements ClusterReports {
     host.cluster.watch(() => this.#clusterChanged());
   }
 
-  /** The API URLs of the other members that have called or answered. */
+  /** The API URLs of the other members that have called this node or replied to it. */
   get memberUrls(): readonly string[] {
     return [...this.#known.values()].flatMap(({ state }) => state.apiUrl ?? []);
   }
@@ -57,14 +57,14 @@ export class ClusterWatch implements ClusterReports {
     return () => this.#listeners.delete(changed);
   }
 
-  /** Answers `node-state`. Keeps the caller's URL, because its console turns to this node once the caller is dead. */
+  /** Serves `node-state`. Remembers the caller's URL, because the caller's console fails over to this node if the caller dies. */
   answer(caller: NodeId, apiUrl: string): NodeState {
     const { state = {}, isReachable = true } = this.#known.get(caller) ?? {};
     if (this.#members.includes(caller)) this.#setKnown(caller, { state: { ...state, apiUrl }, isReachable });
     return this.#ownState();
   }
 
-  /** Callers at the same time share the calls. */
+  /** Polls the other members. Concurrent callers share one poll. */
   refresh(): Promise<void> {
     const { id, configuration } = this.#host.cluster;
     const others = configuration.members.filter((member) => member.id !== id);
@@ -154,7 +154,7 @@ export class ClusterWatch implements ClusterReports {
     this.#leader = leader;
   }
 
-  /** Null: the member has left. */
+  /** `known` is null if the member has left. */
   #setKnown(id: NodeId, known: Known | null): void {
     const urlBefore = this.#known.get(id)?.state.apiUrl;
     if (known === null) this.#known.delete(id);

@@ -8,9 +8,9 @@ import { addNodeGauges } from "./node-gauges.ts";
 import { OtlpPush } from "./otlp-push.ts";
 
 const intervalMsMin = 500;
-/** Interval on an idle node, which each timer wakes. */
+/** Longest interval, used on an idle node so that it wakes up rarely. */
 const intervalMsMax = 16_000;
-/** Share of a processor core up to which a node is idle. */
+/** A node that uses at most this fraction of a core counts as idle. */
 const idleShareMax = 0.03;
 
 /** Clocks and timers of the runtime. */
@@ -20,7 +20,7 @@ interface LoopLagPorts {
   readonly process: Pick<Process, "cpuMs">;
 }
 
-/** Measures the delay of the main thread's timers. Every request and Raft's heartbeats are delayed as much. */
+/** Measures the main thread's event loop lag, which delays every request and Raft's heartbeats by the same amount. */
 export class LoopLag {
   readonly #ports: LoopLagPorts;
   readonly #lags: Histogram;
@@ -47,7 +47,7 @@ export class LoopLag {
   }
 }
 
-/** Registers processor time and memory under Prometheus's usual names. `startedMs`: Unix time. */
+/** Registers CPU time and memory under the standard Prometheus names. `startedMs` is Unix time. */
 function addProcessGauges(registry: Registry, system: Process, startedMs: number): void {
   const { version } = build;
   registry.gauge("quolite_build_info", "Which version runs, on what; always 1", () => [
@@ -77,7 +77,7 @@ export class Monitoring {
   readonly #host: () => NodeHost | null;
   readonly #push: OtlpPush | null;
 
-  /** `startedMs`: Unix time. `host`: null until the store is open. */
+  /** `startedMs` is Unix time. `host` returns null until the store is open. */
   constructor(ports: RuntimePorts, config: Config, log: Logger, startedMs: number, host: () => NodeHost | null) {
     const { metrics, registry } = this;
     const { otlp } = config;
@@ -90,7 +90,7 @@ export class Monitoring {
       otlp === null ? null : new OtlpPush({ config: otlp, ports, log, metrics, registry, startedMs, measure });
   }
 
-  /** Starts measuring the delay of the main thread's timers. */
+  /** Starts measuring the event loop lag. */
   watchLoop(): void {
     new LoopLag(this.registry, this.#ports).watch();
   }
@@ -106,7 +106,7 @@ export class Monitoring {
     await host.sizes.current();
   }
 
-  /** Starts the push if it is configured. The node must not run after an error. */
+  /** Starts the push if it is configured. An error is fatal. */
   async startPush(nodeId: NodeId): Promise<Outcome<null>> {
     return (await this.#push?.start(nodeId)) ?? done(null);
   }

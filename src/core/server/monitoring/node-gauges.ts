@@ -1,7 +1,7 @@
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { Metrics, Reading, Registry, Sample } from "../../metrics/mod.ts";
 
-/** Registers the values that a node keeps anyway; each is read when metrics are. `host`: null until the store is open. */
+/** Registers metrics for values that the node keeps anyway, read at scrape time. `host` returns null until the store is open. */
 export function addNodeGauges(
   registry: Registry,
   metrics: Metrics,

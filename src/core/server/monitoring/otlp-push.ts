@@ -5,7 +5,7 @@ import type { Collector, CollectorTls, familyScope, variableScope } from "../../
 import { delay, type Logger, type RuntimePorts } from "../../ports/mod.ts";
 import type { PlainObject } from "../../service/mod.ts";
 
-/** Time for the last export, when the node stops. */
+/** Timeout for the final export at shutdown. */
 const lastExportMs = 5_000;
 const module = "otlp-metrics";
 
@@ -32,14 +32,14 @@ interface Loaded {
 export class OtlpPush {
   readonly #options: OtlpPushOptions;
   #loaded: Loaded | null = null;
-  /** The export in progress. Exports for which a slow collector has no time are skipped. */
+  /** The export in flight. Further exports are skipped while a slow collector is busy with it. */
   #sending: Promise<void> | null = null;
 
   constructor(options: OtlpPushOptions) {
     this.#options = options;
   }
 
-  /** Connects only for the first export. The node must not run after an error. */
+  /** Does not connect until the first export. An error is fatal. */
   async start(nodeId: NodeId): Promise<Outcome<null>> {
     const { endpoint, intervalMs } = this.#options.config;
     const tls = await this.#readTls();

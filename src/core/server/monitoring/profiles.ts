@@ -2,11 +2,11 @@ import { done, failed, messageOf, type Outcome } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import { delay, FileError, type FileHandle, type RuntimePorts } from "../../ports/mod.ts";
 
-/** Interval between samples for a whole run: a hundred samples per second at most. */
+/** Sampling interval when profiling a whole run. */
 const runIntervalMs = 10;
 const shortIntervalMs = 1;
 
-/** Profiles of a whole run. Null: not configured. */
+/** Profiles of a whole run. A field is null if that profile is not configured. */
 interface RunProfiles {
   readonly cpuFile: FileHandle | null;
   readonly heapFile: FileHandle | null;
@@ -72,7 +72,7 @@ export class Profiles {
     heapFile?.close();
   }
 
-  /** Ends the profiles that clients wait for, and hands out those of the run. */
+  /** Ends the profiles that clients wait for, and returns those of the whole run. */
   #end(): RunProfiles {
     const run = this.#run;
     this.#run = noProfiles;

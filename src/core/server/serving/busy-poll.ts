@@ -1,23 +1,23 @@
 import type { Clock, HttpApp, Timers } from "../../ports/mod.ts";
 
-/** Time after a response in which a sequential client sends its next request. */
+/** A sequential client usually sends its next request within this time of a response. */
 const pollMs = 0.3;
-/** Number of responses without polling after a poll in vain. It doubles each time. */
+/** Backoff: the number of responses without polling after a fruitless poll. Doubles each time. */
 const skipsMin = 4;
 const skipsMax = 1024;
 
 /**
- * Spins the event loop for 0.3 ms after the last response. A sequential client sends its next request within that time, and
- * a thread that did not sleep answers up to twice as fast. If no request comes, polls follow fewer and fewer responses.
+ * Spins the event loop for 0.3 ms after the last response. A sequential client sends its next request within that time, and a thread that
+ * has not gone to sleep responds up to twice as fast. Backs off exponentially if no request comes.
  */
 export class BusyPoll {
   readonly #clock: Clock;
   readonly #timers: Pick<Timers, "soon">;
-  /** Requests that are being answered. */
+  /** Number of requests in flight. */
   #requests = 0;
   #isPolling = false;
   #untilMs = 0;
-  /** Number of responses that no poll follows. */
+  /** Remaining responses of the current backoff. */
   #skips = 0;
   #skipsNext = skipsMin;
 
@@ -26,7 +26,7 @@ export class BusyPoll {
     this.#timers = timers;
   }
 
-  /** Returns the same app, with polls after its responses. */
+  /** Wraps an app so that it polls after its responses. */
   around(app: HttpApp): HttpApp {
     return {
       fetch: (request, connection) => this.#await(app.fetch(request, connection)),
@@ -40,7 +40,7 @@ export class BusyPoll {
   #await<T>(answer: T | Promise<T>): T | Promise<T> {
     this.#requests++;
     if (this.#isPolling) this.#skipsNext = skipsMin;
-    // Unlike with `finally`, the answer does not wait for this.
+    // Not `finally`, whose extra promise would delay the response.
     if (answer instanceof Promise) answer.then(this.#answered, this.#answered);
     else this.#answered();
     return answer;

@@ -2,13 +2,13 @@ import { logIndex, term } from "../../base/mod.ts";
 import type { EntryFrames } from "../../storage/pages/mod.ts";
 import { createCells } from "../../storage/work/mod.ts";
 
-/** The shared memory of a ring. `end` has one cell: the number of words written so far, modulo 2^32. */
+/** A ring buffer in shared memory. `end` has one cell: the number of words written so far, modulo 2^32. */
 export interface CommitRing {
   readonly words: Float64Array<SharedArrayBuffer>;
   readonly end: Int32Array<SharedArrayBuffer>;
 }
 
-/** Words of an entry before those of its pages, and for each page. */
+/** Words in an entry's header, and per page. */
 const [headWords, pageWords] = [8, 3];
 
 /** Returns a ring for the frames of the latest commits. `words` is a power of two; the default holds 1,500 small ones in 128 KiB. */
@@ -17,10 +17,10 @@ export const createCommitRing = (words = 16_384): CommitRing => ({
   end: createCells(1),
 });
 
-/** Most words of one commit. The main thread may be writing so many behind `end`. */
+/** Maximum size of one commit in words. The main thread may be in the middle of writing this many after `end`. */
 const commitWordsMax = ({ words }: CommitRing): number => words.length / 4;
 
-/** Returns the position behind the last commit. */
+/** Returns the position after the last commit. */
 export const ringEnd = ({ end }: CommitRing): number => Atomics.load(end, 0);
 
 /** Adds the entries of a commit. Returns false and adds nothing if they are too large, or one replaces the database. */
@@ -42,7 +42,7 @@ export function writeCommit(ring: CommitRing, entries: readonly EntryFrames[]): 
   return true;
 }
 
-/** Returns the entries between two positions. Null if the main thread may have overwritten them. */
+/** Returns the entries between two positions, or null if the main thread may have overwritten them. */
 export function readCommits(ring: CommitRing, from: number, to: number): EntryFrames[] | null {
   const { words } = ring;
   const isIntact = (): boolean => (ringEnd(ring) - from) >>> 0 <= words.length - commitWordsMax(ring);

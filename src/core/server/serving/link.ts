@@ -3,18 +3,18 @@ import { type ConnectionInfo, failureText, type Timers } from "../../ports/mod.t
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Most properties of a value. Each takes one bit of the mask. */
+/** Maximum number of properties of a value, since each takes one bit of the mask. */
 const fieldsMax = 30;
 
 /**
- * The last argument of one method, or the last result, as both ends of a link remember it. Most of its properties are the same in the next
- * one. Sending only the others as a flat list saves the main thread a quarter of its time for a write.
+ * Delta encoding for one method's arguments, or for results. Both ends remember the last value, and most properties repeat. Sending only
+ * the changed ones as a flat list saves the main thread a quarter of its time per write.
  */
 class RepeatedValue {
   #keys: readonly string[] = [];
   #last: Record<string, unknown> = {};
 
-  /** Appends a value to `sent`: its keys if they are new, a mask of the changed properties, and these. Objects always count as changed. */
+  /** Appends a value to `sent`: its keys if new, a mask of the changed properties, and their values. Objects always count as changed. */
   pack(value: Fields, sent: unknown[]): void {
     const keys = Object.keys(value);
     assert(keys.length <= fieldsMax, "a value of a link has few properties");
@@ -56,11 +56,11 @@ class RepeatedValue {
   }
 }
 
-/** A placeholder that equals no property. Objects are remembered as this, because they may change and would take memory. */
+/** A sentinel that equals no property. It stands in for objects, which may be mutated and would be kept in memory. */
 const unknown = {};
 const isObject = (field: unknown): boolean => typeof field === "object" && field !== null;
 
-/** The property `body` of an argument or a result. A link passes it on in its own way, and copies all other properties. */
+/** The `body` property of an argument or result. A link transfers or streams it, and clones all other properties. */
 export type Body = Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array> | null;
 
 /** The state of a client's connection in the other thread. */
@@ -69,7 +69,7 @@ export type Closing = Pick<ConnectionInfo, "isClosed">;
 /** The methods of one side. Each takes one object, and returns one or nothing. */
 export type Methods<Side> = { [Name in keyof Side]: (argument: never, client: Closing) => unknown };
 
-/** An error in a form that threads can send. */
+/** An error in a form that can be sent between threads. */
 export interface PackedError {
   readonly text: string;
   readonly message: string;
@@ -85,32 +85,32 @@ export const packError = (error: unknown): PackedError => ({
 export const unpackError = ({ text, message, isAssertion }: PackedError): Error =>
   Object.assign(isAssertion ? new AssertionError(message) : new Error(message), { stack: text });
 
-/** An argument or a result. On its way, `body` is the number of its bytes in the batch, or "stream". */
+/** An argument or a result. In transit, `body` is its length within the batch's bytes, or "stream". */
 type Value = { body?: Body | number | "stream" } | undefined;
 
 type Message =
-  /** `id` 0: no result is wanted. */
+  /** An `id` of 0 means that no result is wanted. */
   | { readonly type: "call"; readonly id: number; readonly method: string; readonly value: Value }
   | { readonly type: "result"; readonly id: number; readonly value: Value }
   | { readonly type: "error"; readonly id: number; readonly error: PackedError }
   /** Asks for the next chunk of a stream, as the result of `id`. */
   | { readonly type: "pull"; readonly id: number; readonly stream: number }
   | { readonly type: "cancel"; readonly stream: number }
-  /** The client of the call `id` has closed its connection, or only its sending side. */
+  /** The client of call `id` has closed or half-closed its connection. */
   | { readonly type: "gone"; readonly id: number; readonly isHalf: boolean };
 
-/** All messages of one turn of the event loop, and their bodies one after another. */
+/** All messages of one event loop iteration, and their concatenated bodies. */
 interface Batch {
   /** Each is a `Message`, or several items: the method or null for a result, the id, and a `RepeatedValue`. */
   readonly items: readonly unknown[];
   readonly bytes: Uint8Array<ArrayBuffer> | null;
 }
 
-/** A call of this side, until its result and that result's stream have ended. */
+/** An outgoing call, tracked until its result and any result stream have ended. */
 interface OwnCall {
   resolve(value: unknown): void;
   reject(error: unknown): void;
-  /** Null: the call has no client, or that client has left. */
+  /** Null if the call has no client, or the client has disconnected. */
   client: Closing | null;
   /** Number of checks of the client so far. */
   checks: number;
@@ -125,7 +125,7 @@ class RemoteClient implements Closing {
   }
 }
 
-/** Interval between checks for clients that have left. */
+/** Interval between checks for disconnected clients. */
 const checkIntervalMs = 50;
 const ignore = (): void => undefined;
 
@@ -136,8 +136,8 @@ function repeatedOf(known: Map<string | null, RepeatedValue>, method: string | n
 }
 
 /**
- * One end of the calls between two threads. The messages of a turn travel together and in order. A stream's chunk travels when the
- * other side reads it. The stream in the argument of call N has the number N, and that in its result -N.
+ * One end of an RPC channel between two threads. The messages of one event loop iteration are sent as one ordered batch. Streams are pulled
+ * one chunk at a time. The stream in the argument of call N has the number N, and the one in its result -N.
  */
 export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
   readonly #timers: Timers;
@@ -168,7 +168,7 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
     return this.#calls.size;
   }
 
-  /** Calls a method of the other side, which learns when `client` has left. Rejects if the method throws, or the link closes. */
+  /** Calls a method on the other side, which is told if `client` disconnects. Rejects if the method throws or the link closes. */
   call<Name extends keyof Other & string>(
     method: Name,
     argument: Parameters<Other[Name]>[0],
@@ -180,12 +180,12 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
     return this.#result(id, client);
   }
 
-  /** Calls a method of the other side, and wants no result. An error of that method comes out of the other side's `receive`. */
+  /** Calls a method on the other side without waiting for a result. If it throws, the error escapes from that side's `receive`. */
   notify<Name extends keyof Other & string>(method: Name, argument: Parameters<Other[Name]>[0]): void {
     this.#send({ type: "call", id: 0, method, value: argument });
   }
 
-  /** Handles a message of the other side's `post`. */
+  /** Handles a batch that the other side has posted. */
   receive(batch: unknown): void {
     const { items, bytes } = batch as Batch;
     let place = 0;
@@ -290,7 +290,7 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
 
   #endCall(id: number): void {
     this.#calls.delete(id);
-    // The server decides what becomes of a body that was not read.
+    // Don't cancel an unread request body: that is up to the HTTP server.
     if (this.#streams.size > 0) this.#streams.delete(id);
   }
 
@@ -377,7 +377,7 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
   #send(message: Message): void {
     const items = this.#items;
     if (items.length === 0) this.#timers.soon(this.#flush);
-    // Only calls and results with a whole body are packed: requests and their answers, which are the frequent messages.
+    // Delta-encode only calls and results with a complete body. Those are the requests and replies, which are frequent.
     if ((message.type === "call" || message.type === "result") && typeof message.value?.body === "number") {
       const method = message.type === "call" ? message.method : null;
       items.push(method, message.id);

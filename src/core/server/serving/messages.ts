@@ -23,13 +23,13 @@ export type ApiSettings = Pick<
   | "readTimeoutMs"
 >;
 
-/** The same for the port. `tls` null: plain HTTP. */
+/** The same for the listener. `tls` is null for plain HTTP. */
 export type ListenSettings = Omit<HttpServerOptions, "https" | "webSockets"> & { readonly tls: ServerTls | null };
 
-/** Places of the cells that the main thread increments: when reads need a new view, and when the users have changed. */
+/** Indexes of the shared counters that the main thread increments when reads need a new view, and when the users have changed. */
 export const [readsCell, usersCell] = [0, 1];
 
-/** Start data of a serving thread. */
+/** Startup data of a serving thread. */
 export interface ServingData {
   readonly api: ApiSettings;
   readonly hasUsers: boolean;
@@ -53,31 +53,31 @@ export interface ReadView {
   readonly version: number;
   /** Levels at which a read without `freshness` may run at once. */
   readonly levels: readonly ReadLevel[];
-  /** Null in all views but the first one of an open store. */
+  /** Set only in the first view after the store has opened. */
   readonly start: ReadingStart | null;
   /** Frames of the commits that the thread lacks, up to `newest`. */
   readonly frames: readonly EntryFrames[];
   readonly newest: LogIndex;
-  /** Position in the ring from which later commits lie. */
+  /** Ring position at which later commits start. */
   readonly ringAt: number;
 }
 
-/** A request or a response on its way between the threads. */
+/** A request or response in transit between threads. */
 export interface Relayed {
   readonly headers: [name: string, value: string][];
   readonly body: Body;
 }
 
-/** A call of `Service.submit`. `requestOptions` null: they are the same as in the last call with this `slot`. */
+/** A call of `Service.submit`. `requestOptions` is null if unchanged since the last call with this `slot`. */
 export type Submission = Pick<StatementCall, "endpoint" | "format" | "body"> &
   RequestOrigin & { readonly slot: number; readonly requestOptions: RequestOptions | null };
 
-/** The methods of the main thread for a serving thread. */
+/** The methods that the main thread offers to a serving thread. */
 export interface MainSide {
   submit(call: Submission, client: Closing): Reply | Promise<Reply>;
   /** Calls another method of `Service` that takes a call and its caller. */
   serve(call: { readonly method: string; readonly origin: RequestOrigin }, client: Closing): Promise<object>;
-  /** Answers a whole request. */
+  /** Serves an entire HTTP request. */
   relay(
     request: Relayed & { readonly method: string; readonly url: string; readonly remoteAddress: string },
     client: Closing,
@@ -91,13 +91,13 @@ export interface MainSide {
   answered(request: AnsweredRequest): void;
   notice(line: { readonly text: string }): void;
   refusedHandshake(about: { readonly remoteAddress: string; readonly reason: string }): void;
-  /** A route has thrown, or the reader has found wrong data. */
+  /** A route has thrown, or the reader has found corrupt data. */
   failed(error: PackedError): void;
 }
 
 /** The methods of a serving thread. */
 export interface ServingSide {
-  /** Returns once the thread has loaded its program. */
+  /** Returns once the thread has loaded its code. */
   ready(nothing: undefined): void;
   listen(settings: ListenSettings): Promise<void>;
   renewTls(tls: ServerTls): void;
@@ -106,7 +106,7 @@ export interface ServingSide {
   count(nothing: undefined): { readonly metrics: MetricChanges; readonly histograms: readonly HistogramCounts[] };
   members(known: { readonly urls: readonly string[] }): void;
   view(view: ReadView): void;
-  /** Ends all reads of older snapshots than `index`, whose pages a checkpoint will overwrite. */
+  /** Finishes all reads of snapshots older than `index`, whose pages a checkpoint is about to overwrite. */
   leaveBefore(checkpoint: { readonly index: LogIndex }): void;
   /** Forgets the versions of pages that `base` has. */
   dropVersions(base: BaseShape): void;

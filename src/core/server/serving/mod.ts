@@ -1,4 +1,4 @@
-/** server/serving: threads that serve the port for clients. They answer short reads, and pass all else to the main thread. */
+/** server/serving: threads that serve the client port. They run short reads, and pass everything else to the main thread. */
 import type { WorkerMain } from "../../ports/mod.ts";
 import type { ServingPorts } from "./serving-worker.ts";
 

@@ -3,10 +3,10 @@ import { answerRequest, type HttpApp, type HttpRequest, type HttpResponse, type 
 import type { Closing, Link } from "./link.ts";
 import type { MainSide } from "./messages.ts";
 
-/** Longer bodies count against the memory for all bodies, which the main thread keeps. */
+/** Larger bodies are relayed, because they count against the shared memory budget that the main thread keeps. */
 const ownBodyBytesMax = 64 * 1024;
 
-/** Limit for requests that wait for the main thread. It refuses half as many itself, unless it stands still. */
+/** Limit on requests waiting for the main thread. It matters only if that thread stalls, since its own limit is half of this. */
 const callsMax = 32_768;
 const tooMany: HttpResponse = {
   status: 503,
@@ -14,14 +14,14 @@ const tooMany: HttpResponse = {
   body: "too many requests under way\n",
 };
 
-/** Returns whether a request needs nothing that only the main thread has: logins, members' pages, memory for bodies. */
+/** Returns whether a request can do without the main thread's state: login sessions, origin checks and the budget for bodies. */
 function isForThread({ method, headers }: HttpRequest): boolean {
   const length = headers.get("content-length") ?? (method === "GET" ? 0 : Number.POSITIVE_INFINITY);
   if (!(Number(length) <= ownBodyBytesMax) || headers.get("cookie")?.includes("quolite-") === true) return false;
   return headers.get("origin") === null && headers.get("sec-fetch-site") === null;
 }
 
-/** Returns the app of a serving thread. It has a shortcut of its own, and passes all other requests to the main thread. */
+/** Returns a serving thread's app, which has its own fast path and relays all other requests to the main thread. */
 export const relayingApp = (
   fastPath: HttpApp["fastPath"],
   link: Pick<Link<object, Pick<MainSide, "relay">>, "call" | "callsInFlight">,
@@ -40,7 +40,7 @@ export const relayingApp = (
   },
 });
 
-/** Answers a request of `relayingApp` on the main thread. */
+/** Serves a request from `relayingApp` on the main thread. */
 export async function answerRelayed(
   app: HttpApp,
   timers: Timers,
@@ -48,7 +48,7 @@ export async function answerRelayed(
   client: Closing,
 ): ReturnType<MainSide["relay"]> {
   const init = { method: body === null ? "GET" : "POST", headers, body, duplex: "half" };
-  // A `Request` refuses some methods, and resolves `..` in its URL.
+  // Override these afterwards, because `Request` rejects some methods and normalizes `..` in URLs.
   const request = Object.defineProperties(new Request("http://localhost/", init as RequestInit), {
     method: { value: method },
     url: { value: url },

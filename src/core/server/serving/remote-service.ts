@@ -7,17 +7,17 @@ import type { Caller, Reply, RequestOptions, Service, StatementCall } from "../.
 import { type LinkToMain, usersCell } from "./messages.ts";
 import type { ThreadReads } from "./thread-reads.ts";
 
-/** Number of terms that both threads remember. */
+/** Number of request option objects that both threads cache. */
 const optionsMax = 256;
-/** Limits for remembered decisions. The time matters only for tokens, whose times have a minute of leeway. */
+/** Limits of the authorization cache. The lifetime matters only for tokens, whose expiry has a minute of leeway anyway. */
 const decisionsMax = 1_024;
 const decisionMsMax = 1_000;
 
 const originOf = ({ authorization, remoteAddress }: RequestOrigin): RequestOrigin => ({ authorization, remoteAddress });
 
 /**
- * Returns the `Service` of a serving thread. It answers short reads itself. Every other method is called on the main thread, and
- * has to take a call and its caller.
+ * Returns a serving thread's `Service`. It runs short reads itself and proxies every other method to the main thread, so those methods must
+ * take a call and a caller.
  */
 export function remoteService(link: LinkToMain, reads: ThreadReads, memberUrls: Service["memberUrls"]): Service {
   const slots = new Map<RequestOptions, number>();
@@ -47,11 +47,11 @@ export function remoteService(link: LinkToMain, reads: ThreadReads, memberUrls: 
   };
   const onMain = (method: string) => (call: object, caller: Caller) =>
     link.call("serve", { ...call, method, origin: originOf(caller) }, caller);
-  // As the prototype, the proxy costs the own methods nothing.
+  // With the proxy as the prototype, the local methods pay nothing for it.
   return Object.setPrototypeOf(own, new Proxy({}, { get: (_, method: string) => onMain(method) }));
 }
 
-/** The users of a serving thread. The main thread decides, and this one remembers that for a second, or until the users change. */
+/** Authorization on a serving thread. The main thread decides, and decisions are cached for a second or until the users change. */
 export class RemoteUsers {
   readonly #link: LinkToMain;
   readonly #clock: Clock;
@@ -80,7 +80,7 @@ export class RemoteUsers {
 
   readonly userOf: FindUser = async (origin) => (await this.#link.call("userOf", originOf(origin))).user;
 
-  /** Returns a new map after each change, so that late decisions by the old users go into the old one. */
+  /** Replaces the map instead of clearing it, so that late decisions based on the old users land in the discarded one. */
   #current(): Map<string, Decision> {
     const version = Atomics.load(this.#versions, usersCell);
     const nowMs = this.#clock.monotonicMs();

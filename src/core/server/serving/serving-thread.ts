@@ -20,7 +20,7 @@ import {
 } from "./messages.ts";
 import { answerRelayed } from "./relay.ts";
 
-/** The parts of the node that answer serving threads. */
+/** The parts of the node that serving threads call into. */
 export interface ServedNode {
   readonly ports: Pick<RuntimePorts, "timers" | "workers">;
   readonly service: Service;
@@ -46,7 +46,7 @@ export class ServingThread {
   readonly link: LinkToThread;
   readonly #node: ServedNode;
   readonly #data: ServingData;
-  /** Its number among the readers of the log. */
+  /** The thread's number among the readers of the log. */
   readonly #reader: number;
   readonly #handle: WorkerHandle;
   readonly #requestOptions: RequestOptions[] = [];
@@ -83,7 +83,7 @@ export class ServingThread {
     this.#node.config.registry.addCounts(counts.histograms);
   }
 
-  /** Resolves once the thread reads no older snapshot than `index`. */
+  /** Resolves once the thread reads no snapshot older than `index`. */
   async leaveBefore(index: LogIndex): Promise<void> {
     if (this.#reading !== null) await this.link.call("leaveBefore", { index }).catch(ignore);
   }

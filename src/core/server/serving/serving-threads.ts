@@ -25,24 +25,24 @@ export interface ServingThreadsParts extends ServedNode, Pick<ServingData, "poll
   log(text: string): void;
 }
 
-/** Number of the first thread among the readers of the log. The numbers fall from here on. */
+/** The first thread's number among the readers of the log. Later ones count down from it. */
 const firstReader = -100;
-/** Closing steps of a place without a server, for which nobody waits. */
+/** Step count for a slot without a server, so that nobody waits for it while closing. */
 const allSteps = 2 ** 30;
-/** Pause after a thread could not take the place of another one. */
+/** Retry delay after a replacement thread has failed to start. */
 const retryMs = 1_000;
-/** Longest wait for a thread that does not answer, when metrics are read and after the time for the stop. */
+/** Longest wait for an unresponsive thread, when collecting metrics and after the shutdown's grace period. */
 const answerMsMax = 1_000;
-/** Number of lines of the API that are remembered. Each thread writes such a line once, and the log needs only the first. */
+/** Number of notices remembered for deduplication. Each thread emits a notice once, and the log needs only the first. */
 const noticesMax = 1_024;
 
-/** Interval between attempts to lock the port's number, and their number. */
+/** Retry interval and number of attempts for locking the port number. */
 const lockIntervalMs = 50;
 const lockAttemptsMax = 200;
 
 /**
- * Keeps other nodes from claiming the port until this one's threads listen. Returns the function that ends this. A process that
- * keeps the lock only delays the start.
+ * Keeps other nodes from claiming the port until this node's threads listen. Returns a function that unlocks. If another process never
+ * releases the lock, startup is only delayed.
  */
 async function lockPort({ ports, listen }: ServingThreadsParts): Promise<() => void> {
   const { process: system, timers } = ports;
@@ -54,14 +54,14 @@ async function lockPort({ ports, listen }: ServingThreadsParts): Promise<() => v
   return () => undefined;
 }
 
-/** Threads that all listen on the port for clients. The system spreads the connections over them. */
+/** Threads that all listen on the client port. The kernel distributes the connections among them. */
 export class ServingThreads implements HttpServer, OtherReaders {
   readonly #parts: ServingThreadsParts;
   readonly #node: ServedNode;
   readonly #data: ServingData;
   readonly #sharing: Omit<PortSharing, "place">;
   readonly #threads = new Map<number, ServingThread>();
-  /** Threads that have listened. */
+  /** Threads that have started listening. */
   readonly #opened = new WeakSet<ServingThread>();
   #listen: ListenSettings;
   /** Settles once the last thread listens. Renewed certificates wait for that. */
@@ -126,7 +126,7 @@ export class ServingThreads implements HttpServer, OtherReaders {
     return this.#listen.port;
   }
 
-  /** Unlike other servers, logs a certificate that does not match its key, because only the threads can tell. */
+  /** Unlike other servers, this logs a mismatched key instead of throwing, because only the threads can detect it. */
   renewTls(tls: ServerTls): void {
     const renew = async (): Promise<void> => {
       await Promise.all([...this.#threads.values()].map(({ link }) => link.call("renewTls", tls)));
@@ -159,7 +159,7 @@ export class ServingThreads implements HttpServer, OtherReaders {
   }
 
   committed(entries: readonly EntryFrames[], count: number): void {
-    // An entry without frames may change the cluster, and with it the levels.
+    // An entry without frames may change the cluster, and with it the consistency levels that the threads may serve.
     if (entries.length !== count || !writeCommit(this.#data.ring, entries)) this.changed();
   }
 
@@ -175,14 +175,14 @@ export class ServingThreads implements HttpServer, OtherReaders {
     for (const thread of this.#threads.values()) thread.dropVersions(base);
   }
 
-  /** Returns the open host, which tells these threads of its commits and checkpoints from now on. */
+  /** Returns the open host, and subscribes these threads to its commits and checkpoints. */
   #host(): NodeHost | null {
     const host = this.#parts.host();
     if (host !== null) host.store.otherReaders = this;
     return host;
   }
 
-  /** Opens the port alone for a moment. Otherwise a second node would share it, and get half of the clients. */
+  /** Binds the port exclusively for a moment. Otherwise a second node could silently share it and get half of the clients. */
   async #claimPort(): Promise<void> {
     const { host, port } = this.#listen;
     const ignore = (): void => undefined;
@@ -232,7 +232,7 @@ export class ServingThreads implements HttpServer, OtherReaders {
     });
   }
 
-  /** Resolves once all threads have answered, or after `limitMs`. */
+  /** Resolves once all threads have replied, or after `limitMs`. */
   #askAll(limitMs: number, ask: (thread: ServingThread) => Promise<void>): Promise<void> {
     return new Promise((resolve) => {
       const cancel = this.#parts.ports.timers.after(limitMs, resolve);

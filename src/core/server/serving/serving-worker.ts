@@ -16,7 +16,7 @@ const onMainOnly = (): never => {
   throw new Error("only the main thread receives files");
 };
 
-/** Runs the whole program of a serving thread. An unexpected error ends the thread, and the main thread starts another one. */
+/** Entry point of a serving thread. An unexpected error ends the thread, and the main thread starts a replacement. */
 export function runServing(scope: WorkerScope, ports: ServingPorts): void {
   const data = scope.data as ServingData;
   const { clock, timers, entropy } = ports;

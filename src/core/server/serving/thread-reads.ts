@@ -9,17 +9,17 @@ import { readCommits, ringEnd } from "./commit-ring.ts";
 import { packError } from "./link.ts";
 import { type LinkToMain, type ReadingStart, type ReadView, readsCell, type ServingData } from "./messages.ts";
 
-/** Longest use of a view. A main thread that stands still can't report the loss of leadership. */
+/** Maximum age of a view, because a stalled main thread can't report a loss of leadership. */
 const viewMsMax = 50;
 /** Number of reads that may wait for a view. Others go to the main thread. */
 const waitingMax = 1_024;
-/** Time for the reads of one turn. Only this thread's clients wait meanwhile. */
+/** Time budget for reads per event loop iteration. Only this thread's clients wait for them. */
 const turnMs = 100;
 
 type ReadData = Pick<ServingData, "versions" | "ring" | "wasm">;
 type ReadPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files">;
 
-/** A read, with the value of `readsCell`, the end of the ring and the time at which it came. */
+/** A read, with the value of `readsCell`, the end of the ring and the time as of its arrival. */
 interface ArrivedRead {
   readonly call: StatementCall;
   readonly version: number;
@@ -59,8 +59,8 @@ class History {
 }
 
 /**
- * The short reads of a serving thread. Each first takes the new commits from the ring, so it sees every acknowledged write.
- * A shared cell shows whether anything else has changed since the thread's last view. If so, reads wait for the next view.
+ * Short reads on a serving thread. Each read first takes the new commits from the ring, so that it sees every acknowledged write. A shared
+ * counter shows whether anything else has changed since the thread's last view, in which case reads wait for a new one.
  */
 export class ThreadReads {
   readonly #ports: ReadPorts;
@@ -69,9 +69,9 @@ export class ThreadReads {
   readonly #counts: RunCounts;
   /** Null until the store is open. */
   #store: { readonly history: History; readonly reads: ShortReads } | null = null;
-  /** The last view, and the time at which it was asked for. */
+  /** The last view, and the time at which it was requested. */
   #view: (Pick<ReadView, "version" | "levels"> & { readonly askedMs: number }) | null = null;
-  /** Null: no view is on its way. */
+  /** Null unless a view has been requested and is in flight. */
   #askedMs: number | null = null;
   /** Position in the ring up to which the thread has the commits. */
   #ringAt = 0;
@@ -84,14 +84,14 @@ export class ThreadReads {
     this.#counts = counts;
   }
 
-  /** Answers a request that only reads. Null: the main thread has to. */
+  /** Runs a read-only request. `answered` gets null if the main thread has to run it instead. */
   add(call: StatementCall, answered: ArrivedRead["answered"]): void {
     const { format, body, requestOptions } = call;
     if (requestOptions.freshnessMs !== 0 || !mayBeShortRead({ format, body, options: requestOptions.options })) {
       answered(null);
       return;
     }
-    // The ring is read before the cell. So the cell shows every commit before `ringAt` that the ring lacks.
+    // Read the ring before the counter, so that the counter reflects every commit before `ringAt` that bypassed the ring.
     const ringAt = ringEnd(this.#data.ring);
     const version = Atomics.load(this.#data.versions, readsCell);
     if (ringAt !== this.#ringAt && version === this.#view?.version && this.#askedMs === null) this.#takeCommits(ringAt);
@@ -101,7 +101,7 @@ export class ThreadReads {
   #takeCommits(ringAt: number): void {
     const frames = readCommits(this.#data.ring, this.#ringAt, ringAt);
     const last = frames?.at(-1);
-    // A view without levels may be one of a store that was not open, so it may lack commits.
+    // A view without levels may predate the opening of the store, so it may lack commits.
     if (frames === null || last === undefined || this.#view?.levels.length === 0) return;
     this.#store?.history.add(frames, last.index);
     this.#ringAt = ringAt;
