@@ -2,12 +2,11 @@ import type { DatabaseIdentity, Outcome } from "../../base/mod.ts";
 import type { StatementKind } from "./statement-kind.ts";
 
 /**
- * Storage of a database's pages. The VFS converts SQLite's byte offsets to pages, so a store only receives whole pages.
- * The page size is 512 to 65536 bytes. A store without pages is an empty database, whose page size the store
- * determines.
+ * Storage for a database's pages. The VFS converts SQLite's byte offsets to page numbers, so a store only sees whole
+ * pages, of 512 to 65536 bytes. A store without pages is an empty database, whose page size the store determines.
  */
 export interface PageStore {
-  /** True if it uses the same instance of SQLite. WASM memory may grow meanwhile, so it reads into other memory. */
+  /** True if the store itself runs SQL in the same instance. That may grow WASM memory, so it must not read into a view of it. */
   readonly isNested?: boolean;
   readonly pageSize: number;
   readonly pageCount: number;
@@ -54,13 +53,12 @@ export interface SqlError {
 /** SQLite's numbers for the five storage classes. */
 export const StorageClass = { integer: 1, real: 2, text: 3, blob: 4, null: 5 } as const;
 
-/** A function that replaces the encoded form of a value by the value, which is never longer. It returns the new length. */
+/** Decodes a value in place, which never makes it longer, and returns the new length. */
 export type Decode = (bytes: Uint8Array) => number;
 
 /**
- * A prepared statement. Column values are valid after `step` returned "row", until the next `step` or `reset`. Read the
- * number, names and types of columns after the first `step`: if the schema has changed, SQLite prepares the statement
- * again inside of it.
+ * A prepared statement. Column values are valid from a `step` that returned "row" until the next `step` or `reset`. Read the
+ * columns' count, names and types only after the first `step`, which re-prepares the statement if the schema has changed.
  */
 export interface SqlStatement {
   /** `sqlite3_stmt_readonly`. */
@@ -83,21 +81,18 @@ export interface SqlStatement {
   bindNull(index: number): void;
   bindInteger(index: number, value: number | bigint): void;
   bindReal(index: number, value: number): void;
-  /** Copies the UTF-8 bytes. `decode` works on the copy, so a value with escapes needs no further memory. */
+  /** Copies the UTF-8 bytes. `decode` runs on the copy, so unescaping a value needs no extra memory. */
   bindText(index: number, utf8: Uint8Array, decode?: Decode): void;
   bindBlob(index: number, bytes: Uint8Array, decode?: Decode): void;
   /** Runs the statement to its next row. After "done" or an error, call `reset` before the next run. */
   step(): "row" | "done" | SqlError;
   reset(): void;
   clearBindings(): void;
-  /**
-   * Number of times that SQLite has prepared the statement again. While it is the same, so are the columns' number,
-   * names and types.
-   */
+  /** How often SQLite has re-prepared the statement. While this is unchanged, so are the columns' count, names and types. */
   readonly preparations: number;
   /** Whether the statement has begun at least two runs. */
   readonly isRepeated: boolean;
-  /** Returns how many times full scans of tables have gone on to a next row since the last call. */
+  /** Returns and resets the number of steps taken in full table scans (`SQLITE_STMTSTATUS_FULLSCAN_STEP`). */
   takeScanSteps(): number;
   columnCount(): number;
   /** Returns a copy of the UTF-8 bytes; empty if there is no memory. */
@@ -117,7 +112,7 @@ export interface SqlStatement {
 }
 
 export interface PreparedText {
-  /** Null if the rest of the text holds no statement, only blanks, comments or `;`. */
+  /** Null if the rest of the SQL has no statement, only white space, comments or `;`. */
   readonly statement: SqlStatement | null;
   /** Byte offset after the prepared statement (SQLite's `pzTail`). */
   readonly tail: number;
@@ -137,13 +132,13 @@ export type ConnectionSettings = Readonly<Record<string, string>>;
 
 /** The settings of a connection that clients can change. */
 export interface ChangeableSettings {
-  /** The named database that the connection shows, or 0. */
+  /** The identity of the named database that the connection is on, or 0. */
   identity: DatabaseIdentity;
   /** Returns the settings that SQL has changed and `resetState` would restore. */
   changed(): ConnectionSettings;
-  /** Changes settings as SQL can, until `resetState`. Only outside of transactions. Ignores names that are no settings. */
+  /** Changes settings as a PRAGMA would, until `resetState`. Only allowed outside of transactions. Ignores unknown names. */
   change(settings: ConnectionSettings): void;
-  /** Undoes changes of settings since `changed` has returned `before`. */
+  /** Restores the settings to `before`, an earlier result of `changed`. */
   restore(before: ConnectionSettings): void;
   /** Turns foreign keys off, also inside a transaction, where SQLite ignores the PRAGMA. Does nothing if they are off. */
   suspendForeignKeys(): void;
@@ -154,27 +149,24 @@ export interface ChangeableSettings {
 }
 
 /**
- * A connection, synchronous and used by one thread. An exception of the store leaves the method that led to it
- * unchanged. Any other exception is final: the instance writes nothing more, and every later call throws the same. After
- * a `SqliteCrash` the thread may go on with another instance.
+ * A synchronous connection, used by one thread. An exception thrown by the store propagates unchanged from the method
+ * that caused it. Any other exception is fatal for the instance: it writes nothing more, and every later call throws
+ * the same error. After a `SqliteCrash` the thread may continue with a new instance.
  */
 export interface SqlConnection {
   /**
-   * Prepares the first statement of `sql` (UTF-8) at byte offset `from`. Caches statements by their text. Fails with a
-   * reason for SQL that is not allowed here (ATTACH, files, PRAGMAs of the engine, …). To prepare the next statement,
-   * pass the same unchanged bytes and `tail`. A PRAGMA may take effect here already.
+   * Prepares the first statement of `sql` (UTF-8) at byte offset `from`, using a statement cache. Fails with an
+   * explanation for SQL that is not allowed here (ATTACH, files, PRAGMAs that the node manages, …). To prepare the next
+   * statement, pass the same unchanged bytes and `tail`. A PRAGMA may take effect as soon as it is prepared.
    */
   prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError>;
-  /**
-   * Runs SQL of quolite itself to its end and ignores its rows. The authorizer does not apply. Short texts stay
-   * prepared.
-   */
+  /** Runs internal SQL to completion, ignoring its rows. Bypasses the authorizer. Short statements stay prepared. */
   run(sql: string): Outcome<null, SqlError>;
-  /** Reads with SQL of quolite itself. Calls `onRow` for each row, whose values are valid only then. */
+  /** Runs an internal query. Calls `onRow` for each row, whose values are only valid during that call. */
   read(sql: string, onRow: (row: SqlStatement) => void): Outcome<null, SqlError>;
   /**
-   * Runs one of a fixed set of quolite's own statements to its first row, and returns what `read` makes of that. Null: there is
-   * no row. The observer gets no report. Another connection may be in the middle of a statement, but not this one.
+   * Runs one of a fixed set of internal statements up to its first row, and returns `read`'s result for it, or null without a
+   * row. The observer is not notified. May be called while another connection is in the middle of a statement, but not this one.
    */
   runNested<T>(
     sql: string,
@@ -184,44 +176,41 @@ export interface SqlConnection {
   /** Returns the first column of all rows, as text. The list is empty if the query fails. */
   firstColumn(sql: string): readonly string[];
   /**
-   * Does the same as `run` for SQL that writes to the schema table. The connection itself sees such a change only after
-   * `PRAGMA writable_schema=RESET`, and other connections only if SQL also changes `schema_version`.
+   * Like `run`, for SQL that writes to the schema table. This connection sees such a change only after `PRAGMA
+   * writable_schema=RESET`, and other connections only if the SQL also changes `schema_version`.
    */
   runOnSchema(sql: string): Outcome<null, SqlError>;
-  /** Names of the attached databases, by their aliases. It is another map after each ATTACH and DETACH. */
+  /** Names of the attached databases by alias. The map is replaced, never mutated, by each ATTACH and DETACH. */
   readonly attached: ReadonlyMap<string, string>;
   /** True inside BEGIN … COMMIT or a SAVEPOINT (`!sqlite3_get_autocommit`). */
   readonly inTransaction: boolean;
-  /**
-   * Memory shared with other instances, for code that copies values from this connection; null if memory is not
-   * limited.
-   */
+  /** The limit shared with other instances, for code that copies values out of this connection. Null if there is no limit. */
   readonly memory: SharedMemory | null;
-  /** The named database whose share of `memory` it uses now. Null: the first database. */
+  /** The named database that is currently charged for `memory`. Null for the default database. */
   readonly tenant: Tenant | null;
   counters(): ChangeCounters;
   /** Makes `counters()` and SQL's functions return these values until a statement changes them. */
   restoreCounters(counters: ChangeCounters): void;
-  /** Result of SQL's `total_changes()`. It can be set to where a client's stream has left off. */
+  /** The value of SQL's `total_changes()`. Settable, so that a client's stream can continue where it left off. */
   totalChanges: number;
   readonly settings: ChangeableSettings;
   /**
-   * Returns whether virtual tables of an extension's module keep their content in tables with this ending after `_`. False for unknown
-   * modules and SQLite's own. Null stands for any module.
+   * Whether an extension's module uses shadow tables with this suffix after `_`. False for unknown and built-in
+   * modules. A null `module` matches any.
    */
   isShadowName(module: string | null, ending: string): boolean;
   /** True while a COMMIT would fail because of a deferred foreign key (`SQLITE_DBSTATUS_DEFERRED_FKS`). */
   readonly hasDeferredViolations: boolean;
   memoryUse(): MemoryUse;
   /**
-   * Enforces foreign keys or not, also after `resetState`; null: as the connection was opened. Only outside of
-   * transactions. A change makes SQLite prepare all statements again.
+   * Turns foreign keys on or off, also across `resetState`; null restores the connection's default. Only allowed
+   * outside of transactions. A change makes SQLite re-prepare all statements.
    */
   setForeignKeys(isOn: boolean | null): void;
   /**
-   * Stops running and later statements with SQLITE_INTERRUPT once `due()` returns true; null removes the check.
-   * SQLite's progress handler calls `due` every few thousand steps of the VM. A statement that runs on for
-   * `SqlitePorts.graceMs` is aborted. `isWatchdog` is true for the calls that decide about an abort.
+   * Interrupts running and later statements with SQLITE_INTERRUPT once `due()` returns true; null removes the check.
+   * SQLite's progress handler calls `due` every few thousand VM steps. A statement that keeps running for
+   * `SqlitePorts.graceMs` is aborted. `isWatchdog` is true for the calls that decide on such an abort.
    */
   setInterrupt(due: ((isWatchdog: boolean) => boolean) | null): void;
   /**
@@ -237,11 +226,11 @@ export interface SqlConnection {
   /** Makes SQLite read the schema again, even if its version is the same. */
   forgetSchema(): void;
   /**
-   * Forgets all pages, because the store has changed. Only for writers, outside of transactions. The schema stays in
-   * use while its version is the same. Returns false if a running statement still needs the old pages.
+   * Drops the page cache, because the store has changed. Only for writers, outside of transactions. The parsed schema
+   * is kept unless its version has changed. Returns false if a running statement still needs the old pages.
    */
   refresh(): boolean;
-  /** Begins or ends reports to the observer. Only while the open transaction, if there is one, has changed nothing. */
+  /** Turns reports to the observer on or off. Any open transaction must not have changed anything yet. */
   reportChanges(isOn: boolean): void;
   close(): void;
 }
@@ -249,7 +238,7 @@ export interface SqlConnection {
 /** A row that a statement is about to insert, update or delete. */
 export interface RowChange {
   readonly operation: "insert" | "update" | "delete";
-  /** Alias of the attached database. Null: the main one. */
+  /** Alias of the attached database, or null for the main one. */
   readonly alias: string | null;
   readonly tableName: string;
   /** Both are 0 in tables without row IDs. An insert has only the new one, a delete only the old one. */
@@ -267,7 +256,7 @@ export interface ChangedValue {
   /** An INTEGER as a double, which is exact for safe integers only. */
   readonly number: number;
   readonly bigInt: bigint;
-  /** TEXT or BLOB: `length` bytes of `memory` from `start` on, which must be read first. */
+  /** A TEXT or BLOB is `length` bytes of `memory` at `start`. Read `start` before the other two. */
   readonly start: number;
   readonly length: number;
   readonly memory: Uint8Array;
@@ -280,10 +269,7 @@ export interface WritingStatement extends Pick<SqlStatement, "countsChanges"> {
   readonly sql: string;
 }
 
-/**
- * Receives what the writer's statements change. SQLite reports a change before it may undo it again: by a rollback, or
- * because the statement fails.
- */
+/** Is told what the writer's statements change. A reported change may still be undone, by a rollback or because its statement fails. */
 export interface WriteObserver {
   /** Called before a statement. May read the database through the connection. */
   beforeStatement(connection: SqlConnection, statement: WritingStatement): void;
@@ -298,7 +284,7 @@ export interface WriteObserver {
   commit(): void;
   /** Undoes everything since the last `commit`. */
   rollback(): void;
-  /** Handles an error because of which the transaction's changes are incomplete. */
+  /** Reports an error that has left the transaction's recorded changes incomplete. */
   fail(reason: string): void;
 }
 
@@ -314,25 +300,24 @@ export interface ConnectionOptions {
    */
   readonly cacheBytes?: number;
   /**
-   * Set on a thread that must not be blocked. Refuses statements that SQLite might run for long without an interrupt
-   * check (`short-statements.ts`), and checks more often. Allows a reader short reads only, and the writer short writes
-   * only.
+   * Set on a thread that must not block. Rejects statements that might run for long without an interrupt check (see
+   * `short-statements.ts`), and checks more often. A reader then only allows short reads, and a writer only short writes.
    */
   readonly isShort?: boolean;
-  /** Called after each page that SQLite reads from a store that is not nested. It may end the statement by an exception. */
+  /** Called after each page that SQLite reads from a store that is not nested. It may throw to end the statement. */
   readonly onPageRead?: () => void;
   /**
-   * Set to check a database from elsewhere by `PRAGMA quick_check`. The connection has no virtual tables. Any collation
-   * exists, but can't sort. These unknown functions return NULL.
+   * Set for verifying a foreign database with `PRAGMA quick_check`. The connection has no virtual tables, every
+   * collation is a stub that can't sort, and the listed functions are stubs that return NULL.
    */
   readonly check?: { readonly unknownFunctions: readonly string[] };
   /** Receives the changes of a writer. */
   readonly observer?: WriteObserver;
-  /** Set for a named database. Returns the pages of the one that an ATTACH names, or the reason for a refusal. */
+  /** Set for a named database. Returns the pages of the database that an ATTACH names, or an error message. */
   readonly attach?: (name: string) => TransactionStore | string;
-  /** Set for a named database. Returns the one whose share of the memory and of the temporary space it uses. */
+  /** Set for a named database. Returns the tenant that is charged for the connection's memory and temporary space. */
   readonly tenant?: () => Tenant;
-  /** Set for a session's connection that serves one request after the other. It refuses temporary objects. */
+  /** Set for an `openSession` connection that is shared by unrelated requests. It rejects temporary objects. */
   readonly isShared?: boolean;
   /** False saves the 48 kB of SQLite's lookaside allocator, where hundreds of connections may be open. Default: true. */
   readonly hasLookaside?: boolean;
@@ -341,8 +326,8 @@ export interface ConnectionOptions {
 }
 
 /**
- * Thrown after a trap of WASM or an overflow of its stack, also one that an extension has caused, and after a failure of a
- * nested store. The instance and its open transactions are lost, but nothing else.
+ * Thrown after a WASM trap or stack overflow, including one in an extension, and after a nested store has failed. The
+ * instance and its open transactions are lost, but nothing else is.
  */
 export class SqliteCrash extends Error {
   override readonly name = "SqliteCrash";
@@ -374,11 +359,11 @@ export interface Sqlite {
    * error with SQLite's message if the database can't be opened.
    */
   openWriter(store: WritablePageStore, options: ConnectionOptions): SqlConnection;
-  /** Opens a reader (`query_only`). Each transaction pins one snapshot of the store. Throws NoMemoryError. */
+  /** Opens a read-only connection (`query_only`). Each transaction pins one snapshot of the store. Throws NoMemoryError. */
   openReader(store: SnapshotStore, options: ConnectionOptions): SqlConnection;
   /**
-   * Opens a connection for an open transaction on a snapshot. At its COMMIT the store has all changed pages. It may
-   * create temporary objects. Throws NoMemoryError.
+   * Opens a connection for a session, which writes on top of a snapshot and may create temporary objects. After its
+   * COMMIT, the store has all changed pages. Throws NoMemoryError.
    */
   openSession(store: TransactionStore, options: ConnectionOptions): SqlConnection;
   /** Releases the reserved memory once the last connection is closed, and then calls `released`. Do not open connections afterwards. */
@@ -387,9 +372,9 @@ export interface Sqlite {
   abandon(): void;
 }
 
-/** The last check before an instance grows for a large value or schema. */
+/** A final check of the process's memory before an instance grows for a large value or schema. */
 export interface GrowthCheck {
-  /** Returns false if the process has no room for `bytes` more. `isKept`: they outlast the statement. */
+  /** Returns false if the process can't afford `bytes` more. `isKept` means that they outlive the statement. */
   admit(bytes: number, isKept: boolean): boolean;
   /** Reports that the memory of a large instance was freed. */
   freed(): void;
@@ -401,11 +386,11 @@ export interface SharedMemory {
   readonly growth?: GrowthCheck | undefined;
   /** Bytes that each instance may use without a reservation. */
   readonly unsharedBytes: number;
-  /** Size up to which an instance is kept. An instance with a reservation is never kept. */
+  /** An instance that grows beyond this size is replaced, as is any instance that needs a reservation. */
   readonly keptBytes: number;
   /**
-   * Reserves bytes for a database (null: the first one) before an instance or a buffer grows. Returns false if its share is
-   * exhausted; SQLite then fails with "out of memory".
+   * Reserves bytes for a database (null for the default one) before an instance or a buffer grows. Returns false if its
+   * quota is exhausted; SQLite then fails with "out of memory".
    */
   reserve(bytes: number, database: string | null): boolean;
   release(bytes: number, database: string | null): void;
@@ -421,7 +406,7 @@ export interface MemoryUse {
   schemaBytes(): number;
 }
 
-/** A named database as a user of temporary space. */
+/** A named database, for the accounting of temporary space. */
 export interface Tenant {
   readonly name: string;
   /** Size limit for the temporary tables of all its connections to one instance. */
@@ -438,13 +423,11 @@ export interface ScratchDisk {
   close(): void;
 }
 
-/**
- * An argument of a function. A text or a number has as `bytes` the UTF-8 text that SQL makes of it. NULL has none.
- */
+/** An argument of a SQL function. For TEXT and numbers, `bytes` is the value cast to UTF-8 text. NULL has no bytes. */
 export interface SqlArgument {
   /** See `StorageClass`. */
   readonly type: number;
-  /** The value as a REAL; 0 if it is no number. */
+  /** The value as a REAL; 0 if it is not numeric. */
   readonly number: number;
   /** A view of WASM memory, valid until another argument is read or the function returns. */
   readonly bytes: Uint8Array;
@@ -458,11 +441,11 @@ export interface FunctionContext {
   nowMs(): number;
   /** Returns 1 to 16 bytes, which come from the same source as SQL's `random()`. */
   randomBytes(length: number): Uint8Array;
-  /** Ends the function by an exception if the statement has to stop. Call it in loops that may take long. */
+  /** Throws if the statement has to stop. Call it in loops that may take long. */
   checkInterrupt(): void;
 }
 
-/** A function for SQL that SQLite doesn't have itself. */
+/** A SQL function that quolite or an extension adds. */
 export interface SqlFunction {
   readonly name: string;
   /** Number of arguments; null: any. */
@@ -471,7 +454,7 @@ export interface SqlFunction {
   readonly isDeterministic: boolean;
   /** Fails the statement by throwing an error, whose message the client gets. */
   call(values: readonly SqlArgument[], context: FunctionContext): SqlResult;
-  /** Returns a function of WASM that SQLite calls instead: with a context, the arguments' number and their place. */
+  /** Returns a WASM function that SQLite calls instead of `call`, with C's arguments: context, `argc` and `argv`. */
   readonly inWasm?: (imports: WasmImports) => CFunction;
 }
 
@@ -482,20 +465,20 @@ export type CFunction = (...values: readonly number[]) => unknown;
 export interface WasmImports {
   /** SQLite's functions in C, and its memory. */
   readonly sqlite: Readonly<Record<string, CFunction | WebAssembly.Memory>>;
-  /** Runs `SqlFunction.call`, for arguments that the function leaves to it. Takes what SQLite gives the function. */
+  /** Falls back to `SqlFunction.call`, for arguments that the WASM function does not handle. Takes the same C arguments. */
   readonly call: CFunction;
   /**
-   * Returns a function that converts an argument, and keeps the result as long as SQL gives the same one
-   * (`sqlite3_get_auxdata`). It takes a context, the argument's number and its value. It returns a place with the
-   * length, in 4 bytes, before the bytes. It returns 0 if `convert` returns null or memory is exhausted.
+   * Returns a function that converts an argument and caches the result while SQL passes the same value
+   * (`sqlite3_get_auxdata`). It takes the context, the argument's index and its value, and returns a pointer to a
+   * 4-byte length followed by the bytes, or 0 if `convert` returns null or memory is exhausted.
    */
   converting(convert: (value: SqlArgument) => Uint8Array | null): CFunction;
 }
 
-/** An aggregate of numbers, also for windows. It skips all other values. */
+/** A numeric aggregate, also usable as a window function. It skips values that are not numbers. */
 export interface SqlAggregate {
   readonly name: string;
-  /** Adds a number to the group's state: three numbers, at first 0. */
+  /** Adds a number to the group's state, which is three numbers that start at 0. */
   add(state: Float64Array, value: number): void;
   /** Undoes `add` for a row that has left the window. */
   remove(state: Float64Array, value: number): void;

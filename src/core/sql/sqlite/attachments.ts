@@ -21,7 +21,7 @@ export class Attachments {
     return this.#names;
   }
 
-  /** Returns the pages for an ATTACH, or the reason for a refusal. Two page caches for one database would damage it. */
+  /** Returns the pages for an ATTACH, or an error message. Attaching a database twice would corrupt it through two page caches. */
   open(name: string): TransactionStore | string {
     if ([...this.#names.values()].includes(name)) return `database ${name} is already attached`;
     return this.#attach?.(name) ?? `no such database: ${name}`;
@@ -35,14 +35,14 @@ export class Attachments {
       if (row.columnNumber(0) > 1) names.set(decoder.decode(row.columnBytes(1)), decoder.decode(row.columnBytes(2)));
     });
     this.#names = names;
-    // With journals in files, SQLite would tie several together by a further file, and not roll back once that is closed.
+    // With file journals, SQLite would link the databases by a super-journal, and could not roll back once that is closed.
     const added = [...names.keys()].filter((alias) => !before.has(alias));
     return (
       read.ok && added.every((alias) => this.#connection.run(`PRAGMA ${quotedName(alias)}.journal_mode=MEMORY`).ok)
     );
   }
 
-  /** Only outside of transactions. Returns false if one stays attached. */
+  /** Only allowed outside of transactions. Returns false if a database stays attached. */
   detachAll(): boolean {
     if (this.#names.size === 0) return true;
     return [...this.#names.keys()].every((alias) => this.#connection.run(`DETACH ${quotedName(alias)}`).ok);

@@ -3,7 +3,7 @@ import type { Heap } from "./heap.ts";
 
 /** The authorizer's view of the connection that prepares the statement. */
 export interface AuthorizerContext {
-  /** True for the writer: all requests share it, and an object in `temp` would still be there for the next request. */
+  /** True for the writer. All requests share it, so an object in `temp` would leak into the next request. */
   readonly isWriter: boolean;
   /** True while a VACUUM runs: VACUUM attaches a nameless database of its own. */
   vacuuming: boolean;
@@ -23,12 +23,12 @@ export function changesNamedDatabases(heap: Heap, action: number, table: number)
   return heap.bytes[table + underscoreAt] === 0x5f && namedDatabaseTables.has(heap.string(table));
 }
 
-/** Returns the reason why SQL may not attach a database, or null. `name` is null if the text does not spell it. */
+/** Returns why SQL may not attach a database, or null. `name` is null unless the SQL gives it as a literal. */
 function attachRefusal({ vacuuming, isNamed }: AuthorizerContext, name: string | null): string | null {
   if (vacuuming)
     return name ? "VACUUM INTO is not supported: SQL can't write files; a backup is what /db/backup gives" : null;
   if (!isNamed) return `ATTACH is not supported ${inFirstDatabase}`;
-  // SQLite gives a meaning of its own to other names, such as `:memory:`, `file:…` and the empty one.
+  // SQLite treats other names specially, such as `:memory:`, `file:…` and the empty name.
   return /^[\w-]+$/.test(name ?? "")
     ? null
     : "ATTACH needs the name of a database in the statement's text, as in ATTACH 'acme' AS acme";

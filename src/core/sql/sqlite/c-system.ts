@@ -3,12 +3,12 @@ import { pageBytes, type WasmMemory } from "./wasm-memory.ts";
 
 const firstBytes = 8 * 1024 * 1024;
 const heapBytesMax = 2 ** 31;
-/** Memory grows by these shares beyond what C asks for, since growing it detaches all views. The last one is for a nearly full memory. */
+/** Memory grows by these fractions more than C asks for, because growing detaches all views. Later ones are tried if memory is short. */
 const reserves = [0.2, 0.1, 0.05];
 const reserveBytesMax = 96 * 1024 * 1024;
 
 const notSupported = 52;
-/** Calls of the C library for files. SQLite has only our VFS, which doesn't make them. */
+/** libc's system calls for files. They are never needed, because SQLite only has our VFS. */
 const fileCalls =
   "chmod faccessat fchmod fchown32 fcntl64 fstat64 ftruncate64 getcwd ioctl lstat64 mkdirat newfstatat openat readlinkat rmdir stat64 unlinkat utimensat";
 const streamCalls = "fd_close fd_fdstat_get fd_read fd_seek fd_sync fd_write";
@@ -17,8 +17,8 @@ const refusing = (names: string, prefix: string, result: number): Readonly<Recor
   Object.fromEntries(names.split(" ").map((name) => [`${prefix}${name}`, () => result]));
 
 /**
- * The system below SQLite's C library: memory and time. The package's own system also emulates files, a terminal and an
- * environment, and takes as long to start as SQLite itself.
+ * The minimal system interface that SQLite's libc needs: memory and time. The npm package's own Emscripten runtime also
+ * emulates files, a terminal and an environment, and takes as long to start as SQLite itself.
  */
 export class CSystem {
   readonly #clock: Clock;
@@ -32,7 +32,7 @@ export class CSystem {
       emscripten_get_heap_max: (): number => heapBytesMax,
       emscripten_resize_heap: (bytes: number): boolean => this.#resize(bytes >>> 0),
       _localtime_js: (seconds: bigint, into: number): void => this.#writeLocalTime(Number(seconds), into),
-      // It would set the names of time zones, which SQL can't show.
+      // This would set time zone names, which SQL has no way to show.
       _tzset_js: (): void => {},
       _mmap_js: (): number => -notSupported,
       _munmap_js: (): number => -notSupported,

@@ -1,4 +1,4 @@
-/** SQLite's result codes that this room returns or checks (sqlite.org/rescode.html). */
+/** The SQLite result codes that this module returns or checks (sqlite.org/rescode.html). */
 export const ResultCode = {
   ok: 0,
   error: 1,
@@ -77,11 +77,11 @@ export const preparePersistent = 1;
 /** `SQLITE_TRANSIENT`: SQLite copies the bound bytes before the call returns. */
 export const transientDestructor = -1;
 
-/** Answers of the authorizer. `ignore` turns a PRAGMA into a statement that does nothing. */
+/** Return values of the authorizer. `ignore` turns a PRAGMA into a no-op. */
 export const Verdict = { ok: 0, deny: 1, ignore: 2 } as const;
 export type Verdict = (typeof Verdict)[keyof typeof Verdict];
 
-/** Authorizer actions that this room handles (sqlite.org/c3ref/c_alter_table.html). */
+/** The authorizer actions that this module handles (sqlite.org/c3ref/c_alter_table.html). */
 export const Action = {
   delete: 9,
   dropTable: 11,

@@ -38,13 +38,13 @@ import { hasDeferredViolations, memoryUse } from "./status-counters.ts";
 import { textRows } from "./text-rows.ts";
 import type { Watchdog } from "./watchdog.ts";
 
-/** Steps of the VM between two interrupt checks: about 20 to 50 µs. */
+/** VM steps between two interrupt checks, which take about 20 to 50 µs. */
 const stepsPerCheck = 2_000;
 /** The same on connections for short statements. */
 const stepsPerCheckOfShort = 100;
-/** Limit for quolite's own SQL texts that stay prepared. */
+/** Maximum number of internal statements that stay prepared. */
 const ownStatementsMax = 64;
-/** Length limit for a PRAGMA of quolite, and for SQLite's definition of its schema table. */
+/** A SQL length limit that just fits quolite's own PRAGMAs and SQLite's definition of its schema table. */
 const pragmaBytesMax = 100;
 
 /** Prefixes that match every name. */
@@ -77,22 +77,22 @@ export class Connection implements NativeConnection {
   readonly #cache = new StatementCache<Statement>();
   readonly #own = new Map<string, Statement>();
   readonly #nested = new Map<string, Statement>();
-  /** Pointers of all statements that are not yet finalized. A Set would leave 30 bytes of old garbage for each statement. */
+  /** Pointers to all statements that are not yet finalized. A Set would leave 30 bytes of old-generation garbage per statement. */
   readonly #statements: number[] = [];
   readonly #attachments: Attachments;
-  /** True while SQL of quolite itself is running: the authorizer allows everything. */
+  /** True while internal SQL is running, for which the authorizer allows everything. */
   #trusted = false;
   /** The authorizer's reason for a refusal. SQLite's own message is only "not authorized". */
   #refusal: string | null = null;
   /** True if the statement being prepared sets a PRAGMA of the connection. */
   #setsPragma = false;
-  /** True if a PRAGMA may have changed the temporary database of a writer, which all requests share. */
+  /** True if a PRAGMA may have changed the writer's `temp` database, which all requests share. */
   #isTempChanged = false;
-  /** Query that answers the PRAGMA being prepared, which itself does nothing; null for none. */
+  /** A query to run in place of the PRAGMA being prepared, which the authorizer has turned into a no-op. Null for none. */
   #answer: string | null = null;
   /** See `innerTablePrefixes`. Only short writes use it, and they can't change the schema. Null before the first use. */
   #innerPrefixes: readonly string[] | null = null;
-  /** Number of prepared statements that change the schema, and of other connections' changes that `refresh` has found. */
+  /** Counts the schema-changing statements prepared here, and the changes by other connections that `refresh` has found. */
   #schemaChanges = 0;
   /** Version of the schema at the last `refresh`. */
   #schemaVersion: string | undefined;
@@ -136,10 +136,10 @@ export class Connection implements NativeConnection {
       const { statement } = first.value;
       if (statement === null || statement.readonly || !this.#guard.suspects(statement.info.guardedChanges))
         return first;
-      // The changes may be those of a module, which prepares its own statements at a virtual table's first use.
+      // The writes may come from a virtual table's module, which prepares its own statements on first use. So prepare again.
       this.#finalize(statement);
     } else if (first.error.code === ResultCode.error) {
-      // SQLite itself suspects an old schema only if a table or column is missing.
+      // SQLite only suspects a stale schema if a table or column is missing, so reload it and retry.
       this.#schema.update();
     } else return first;
     const second = this.#prepare(sql, from, cacheable);
@@ -163,7 +163,7 @@ export class Connection implements NativeConnection {
     read: (row: SqlStatement) => T,
   ): Outcome<T | null, SqlError> {
     const { running } = this.heap;
-    // The caller's limit must not abort this connection's work.
+    // The outer statement's time limit must not abort this connection's work.
     this.heap.running = this;
     this.#trusted = true;
     if (this.observed !== null) this.observed.isPaused = true;
@@ -196,12 +196,12 @@ export class Connection implements NativeConnection {
   }
 
   /**
-   * Runs PRAGMAs for which SQLite would read the schema, without reading it. So a connection opens whatever the schema
-   * holds, and only statements can fail.
+   * Runs PRAGMAs that would normally load the schema, without loading it. This lets a connection open whatever the
+   * schema contains, so that only its statements can fail.
    */
   runWithoutSchema(sql: string): Outcome<null, SqlError> {
     const { exports } = this.heap;
-    // With `writable_schema`, SQLite skips the objects that it can't parse. This limit makes that nearly all of them.
+    // With `writable_schema`, SQLite skips schema objects that it can't parse. This length limit makes it skip nearly all of them.
     const sqlBytesMax = exports.sqlite3_limit(this.database, LimitId.sqlLength, pragmaBytesMax);
     const result = this.run(`PRAGMA writable_schema=ON; ${sql}`);
     exports.sqlite3_limit(this.database, LimitId.sqlLength, sqlBytesMax);
@@ -299,7 +299,7 @@ export class Connection implements NativeConnection {
     const open = this.inTransaction;
     if (open) this.mustRun("ROLLBACK");
     this.settings.reset();
-    // SQLite discards the temporary database when the place for it changes.
+    // Changing `temp_store` makes SQLite discard the `temp` database.
     if (this.#isTempChanged) this.mustRun("PRAGMA temp_store=MEMORY; PRAGMA temp_store=FILE");
     this.#isTempChanged = false;
     if (!this.#attachments.detachAll()) throw new SqliteCrash("a database can't be detached");
@@ -312,7 +312,7 @@ export class Connection implements NativeConnection {
   }
 
   refresh(): boolean {
-    // SQLite gives its lock back after the next read, and compares the file's version when it takes the lock again.
+    // SQLite releases its lock after the next read, and validates its page cache when it takes the lock again.
     this.mustRun("PRAGMA locking_mode=NORMAL; PRAGMA schema_version");
     if (this.#options.isShort !== true) this.#followSchema();
     this.mustRun("PRAGMA locking_mode=EXCLUSIVE");
@@ -347,7 +347,7 @@ export class Connection implements NativeConnection {
     return { code, message: this.heap.string(this.heap.exports.sqlite3_errmsg(this.database)) };
   }
 
-  /** Returns the pages of a database that a running ATTACH opens, or null. */
+  /** Returns the pages of the database that a running ATTACH opens, or null if that is not allowed. */
   attach(name: string): TransactionStore | null {
     const store = this.#attachments.open(name);
     if (typeof store !== "string") return store;
@@ -355,10 +355,7 @@ export class Connection implements NativeConnection {
     return null;
   }
 
-  /**
-   * Called before each step of a statement of kind "change", "with", "vacuum" or "attach"; if the connection is observed, of each
-   * that writes.
-   */
+  /** Called before each step of a statement of kind "change", "with", "vacuum" or "attach", and of any write if observed. */
   beforeStep(statement: Statement): void {
     if (statement.kind === "vacuum") this.#rights.vacuuming = true;
     this.observed?.beforeStep(statement);
@@ -380,7 +377,7 @@ export class Connection implements NativeConnection {
     for (const out of statement.text.length > 0 ? this.#cache.put(statement) : [statement]) this.#finalize(out);
   }
 
-  /** Answers SQLite's authorizer callback. */
+  /** SQLite's authorizer callback. */
   authorize(action: number, first: number, second: number, database: number, trigger: number): Verdict {
     if (this.#trusted) return Verdict.ok;
     const { heap } = this;
@@ -389,8 +386,7 @@ export class Connection implements NativeConnection {
     if (!rights.isNamed && !rights.vacuuming && changesNamedDatabases(heap, action, first))
       return this.#refuse(`table ${heap.string(first)} may not be modified: it holds the named databases`);
     if (this.#options.isShort === true) {
-      // SQLite has no other interrupt check while it prepares a statement, and foreign keys may add any number of
-      // statements.
+      // This is the only interrupt check while a statement is prepared, and foreign key actions can add any number of statements.
       if (this.shouldInterrupt()) return Verdict.deny;
       const name = (): string => heap.stringOrNull(action === Action.call ? second : first) ?? "";
       const isAllowed = this.#rights.isWriter
@@ -429,7 +425,7 @@ export class Connection implements NativeConnection {
     return Verdict.deny;
   }
 
-  /** Answers SQLite's progress handler. Returns true to interrupt the statement. */
+  /** SQLite's progress handler. Returns true to interrupt the statement. */
   shouldInterrupt(isWatchdog = false): boolean {
     if (this.#interruptCheck === null || (this.observed?.isPaused === true && this.#options.isShort !== true))
       return false;
@@ -440,7 +436,7 @@ export class Connection implements NativeConnection {
     return this.watchdog.mustAbort(this.shouldInterrupt(true));
   }
 
-  /** SQLite's structures of this connection are inconsistent, so not even closing is safe. They stay until the instance ends. */
+  /** After an abort, this connection's C structures are inconsistent and not even safe to close. They leak until the instance ends. */
   abandon(): boolean {
     if (!this.shared.isolate(this)) return false;
     this.isAborted = true;
@@ -451,8 +447,8 @@ export class Connection implements NativeConnection {
   }
 
   /**
-   * Returns false for a cached write that is older than the schema. SQLite would prepare it again during its run, where the
-   * guard can't tell its changes from those of a module.
+   * Returns false for a cached write that predates a schema change. SQLite would re-prepare it while running it, where
+   * the guard can't tell its writes from those of a virtual table's module.
    */
   #mayReuse(statement: Statement): boolean {
     return statement.readonly || statement.info.schemaChanges === this.#schemaChanges;
@@ -498,8 +494,7 @@ export class Connection implements NativeConnection {
       if (code !== ResultCode.ok) {
         const offset = heap.exports.sqlite3_error_offset(this.database);
         const error = offset < 0 ? this.failure(code) : { ...this.failure(code), offset: from + offset };
-        // The error may come from the end of the window, in the middle of the text. If a longer window gives the same
-        // error, the text is wrong.
+        // The error may only be due to the window cutting the statement short. If a larger window gives the same error, it is real.
         const thisError = `${length} ${error.message}`;
         if (whole || thisError === previousError) return failed(error);
         previousError = thisError;
@@ -569,7 +564,7 @@ export class Connection implements NativeConnection {
     return step === "done" ? done(null) : failed(step);
   }
 
-  /** Runs SQL that fails only for lack of memory. */
+  /** Runs SQL that can only fail for lack of memory. */
   mustRun(sql: string): void {
     const result = this.run(sql);
     if (this.isAborted) return;

@@ -5,7 +5,7 @@ import type { WasmExports } from "./wasm-exports.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-/** Shorter ASCII strings skip the decoder. Its calls for names and types took 8 % of a point read with a new text. */
+/** Shorter ASCII strings bypass `TextDecoder`, which took 8 % of an uncached point read for column names and types. */
 const shortStringBytesMax = 24;
 
 /**
@@ -14,15 +14,15 @@ const shortStringBytesMax = 24;
  */
 export const stackBytes = 16 * 1024 * 1024;
 
-/** A connection while it is inside of SQLite. */
+/** A connection, as seen while it is executing inside SQLite. */
 export interface Caller {
   shouldInterrupt(): boolean;
   /** Called by the checks in SQLite's loops. See `Watchdog`. */
   mustAbort(): boolean;
-  /** Called after an abort. Returns false if the connection can't be lost without its instance. */
+  /** Called after an abort. Returns false if the whole instance has to be discarded with the connection. */
   abandon(): boolean;
   attach(name: string): TransactionStore | null;
-  /** Null: the first database. */
+  /** Null for the default database. */
   readonly tenant: Tenant | null;
 }
 
@@ -36,7 +36,7 @@ export class Heap {
   #buffer: ArrayBufferLike;
   #bytes: Uint8Array;
   #words: Int32Array;
-  /** The connection of the innermost call that may run statements. Null outside of such calls. */
+  /** The connection that made the innermost call into SQLite that may run statements. Null outside of such calls. */
   running: Caller | null = null;
   #thrown: { readonly error: unknown } | null = null;
   #broken = false;
@@ -134,8 +134,8 @@ export class Heap {
   }
 
   /**
-   * Does the same for a callback that may throw (`keepError`). C then gets `errorCode`, and "ok" if there is no result. The
-   * arguments are named, because a list of them would be garbage for each row and page.
+   * Like `install`, for a callback that may throw (see `keepError`). C then gets `errorCode`, or "ok" if the callback
+   * returns nothing. The arguments are spelled out, because a rest array would be allocated for each row and page.
    */
   installGuarded(signature: string, errorCode: number, callback: (...values: never[]) => unknown): number {
     return this.install(signature, (a, b, c, d, e, f, g) => {
@@ -163,8 +163,8 @@ export class Heap {
   }
 
   /**
-   * Handles an exception that has unwound a call of `connection`, which was made during a call of `outer`. Returns the result
-   * code if only that connection is lost, and otherwise breaks the instance and throws.
+   * Handles an exception that has unwound a call by `connection`, nested in a call by `outer`. Returns a result code if
+   * only that connection is lost. Otherwise marks the instance as broken and throws.
    */
   unwound(error: unknown, connection: Caller, outer: Caller | null): number {
     this.running = outer;
@@ -174,9 +174,9 @@ export class Heap {
   }
 
   /**
-   * Stores an exception of a callback, so that it doesn't unwind through SQLite's stack frames, and returns `code` for
-   * SQLite. The JavaScript method that called SQLite must end with `rethrow`. An abort passes through, because the C
-   * code that it has left halfway must not go on.
+   * Stores a callback's exception, so that it doesn't unwind through SQLite's stack frames, and returns `code` for
+   * SQLite. The JavaScript method that called SQLite must end with `rethrow`. An abort is rethrown immediately, because
+   * the C code that it has interrupted must not continue.
    */
   keepError(error: unknown, code: number): number {
     if (error instanceof StatementAborted) throw error;
@@ -241,7 +241,7 @@ export class ScratchBuffer {
     return this.#pointer;
   }
 
-  /** Returns a pointer to the bytes with a zero behind them, or 0 if there is no memory. */
+  /** Copies the bytes as a NUL-terminated string. Returns the pointer, or 0 if there is no memory. */
   takeText(utf8: Uint8Array): number {
     const pointer = this.take(utf8.length + 1);
     if (pointer === 0) return 0;
@@ -264,12 +264,12 @@ const magicAndVersion = [0x00, 0x61, 0x73, 0x6d, 0x01, 0x00, 0x00, 0x00];
 /** The module imports `e.f` as its only function, and exports it as `f`. */
 const importAndExport = [2, 7, 1, 1, 0x65, 1, 0x66, 0, 0, 7, 5, 1, 1, 0x66, 0, 0];
 
-/** Each instance of SQLite has dozens of callbacks with few signatures. Compiling takes most of the time that they need. */
+/** Compiled wrapper modules by signature. An instance has dozens of callbacks with few signatures, and compiling dominates their cost. */
 const modules = new Map<string, WebAssembly.Module>();
 
 /**
- * Returns a JavaScript function as a function of WASM, which alone a table takes. `types` has the letters of the result (`v`:
- * none) and of the parameters.
+ * Wraps a JavaScript function as a WASM function, because a table accepts nothing else. `types` has one letter for the
+ * result (`v` for none) and one for each parameter.
  */
 export function wasmFunction(types: string, callback: (...values: never[]) => unknown): CallableFunction {
   let module = modules.get(types);

@@ -1,7 +1,7 @@
 /**
- * Inner tables, in which virtual tables keep their content. SQLite calls them shadow tables. Its defensive mode guards
- * them, but goes by names alone: it takes a user's `search_content` for a part of `search`, and can't read a schema with
- * a trigger on it. So that mode is off, and this guard refuses changes of real inner tables.
+ * Protects shadow tables ("inner tables" here), in which virtual tables keep their content. SQLite's defensive mode
+ * guards them by name alone: it mistakes a user's `search_content` for part of `search`, and can't read a schema with a
+ * trigger on it. So that mode is off, and this guard rejects writes to real shadow tables.
  */
 
 import { done, type Outcome } from "../../base/mod.ts";
@@ -18,7 +18,7 @@ export interface TableChange {
   readonly verb: "modified" | "dropped" | "altered";
 }
 
-/** A column of each inner table of SQLite's own modules, by the table's ending. */
+/** For each shadow table suffix of the built-in modules, a column that such a table has. */
 const typicalColumns: ReadonlyMap<string, string> = new Map(
   Object.entries({
     ...{ data: "block", idx: "pgno", content: "c0", docsize: "sz", config: "k" },
@@ -54,7 +54,7 @@ export function isInnerTable(
   return innerEndings(virtual.sql)?.includes(ending.toLowerCase()) ?? connection.isShadowName(module, ending);
 }
 
-/** Returns a function that finds the owner of an inner table. Trying each virtual table would take quadratic time for a whole schema. */
+/** Returns a lookup for the virtual table that owns a shadow table. Trying each one would take quadratic time for a schema. */
 export function ownerFinder(
   connection: Pick<SqlConnection, "isShadowName">,
   tables: readonly VirtualTable[],
@@ -67,7 +67,7 @@ export function ownerFinder(
       .find((table) => isInnerTable(connection, table, name));
 }
 
-/** Finds the changes of inner tables among those that the authorizer reports while a statement is prepared. */
+/** Detects writes to shadow tables among the actions that the authorizer reports while a statement is prepared. */
 export class InnerTableGuard {
   readonly #connection: NativeConnection;
   readonly #schema: ParsedSchema;
@@ -81,14 +81,14 @@ export class InnerTableGuard {
     this.#schema = schema;
   }
 
-  /** Begins to note changes. Changes that are reported later, while a statement runs, come from the modules. */
+  /** Starts recording. Writes that are reported after `end`, while a statement runs, come from the modules themselves. */
   begin(): void {
     this.#isWatching = true;
     this.#lastName = 0;
     this.#changes = null;
   }
 
-  /** Takes a call of the authorizer. `first` and `second` are its pointers. */
+  /** Records one authorizer call. `first` and `second` are its pointer arguments. */
   note(action: number, first: number, second: number): void {
     const verb = this.#isWatching ? verbOf(action) : null;
     const name = action === Action.alterTable ? second : first;
@@ -104,13 +104,13 @@ export class InnerTableGuard {
     if (isNamedSo) this.#changes = [...(this.#changes ?? []), { table, verb }];
   }
 
-  /** Returns the changes of tables that are named like inner ones, or null. */
+  /** Stops recording. Returns the writes to tables that are named like shadow tables, or null. */
   end(): readonly TableChange[] | null {
     this.#isWatching = false;
     return this.#changes;
   }
 
-  /** Returns false if none of the tables is an inner table. Runs no query, unlike `refusal`. */
+  /** A cheap pre-check for `refusal` that runs no query. Returns false if none of the tables can be a shadow table. */
   suspects(changes: readonly TableChange[] | null): boolean {
     if (changes === null) return false;
     return changes.some(({ table }) =>
@@ -122,12 +122,12 @@ export class InnerTableGuard {
     );
   }
 
-  /** Returns the error for a change of an inner table, or null. */
+  /** Returns the error for a write to a shadow table, or null. */
   refusal(changes: readonly TableChange[] | null): SqlError | null {
     if (changes === null || !this.suspects(changes)) return null;
     const listed = virtualTablesOf(this.#connection);
     if (!listed.ok) return listed.error;
-    // A dump adds virtual tables past SQLite, and then fills their inner tables.
+    // A dump adds virtual tables directly to the schema table, and must then be able to fill their shadow tables.
     const known = listed.value.filter(({ name }) => this.#schema.has(name));
     const found = changes.find(({ table }) => known.some((virtual) => isInnerTable(this.#connection, virtual, table)));
     return found === undefined
@@ -146,7 +146,7 @@ function verbOf(action: number): TableChange["verb"] | null {
   return action === Action.alterTable ? "altered" : null;
 }
 
-/** Returns whether the C string at `start` ends as an inner table of SQLite's own modules does. */
+/** Whether the C string at `start` ends with a shadow table suffix of a built-in module. */
 function hasTypicalEnding(bytes: Uint8Array, start: number): boolean {
   let end = start;
   while (bytes[end] !== 0) end++;

@@ -3,7 +3,7 @@ import type { AddedFunction, ScratchDisk, SharedMemory, SqlConnection } from "./
 import type { Caller, Heap, ScratchBuffer } from "./heap.ts";
 import type { Watchdog } from "./watchdog.ts";
 
-/** An instance's inside, for code that starts extensions in it. */
+/** Access to an instance's internals, for the code that loads extensions into it. */
 export interface LoaderServices {
   readonly heap: Heap;
   readonly memory: WebAssembly.Memory;
@@ -16,8 +16,8 @@ export interface LoaderServices {
 /** Extensions that were started in an instance. */
 export interface ExtensionLoader {
   /**
-   * Adds the extensions to a connection. `refusing` is the pointer of a function that replaces their functions, for short statements; null on other
-   * connections. Returns the reason if one fails.
+   * Registers the extensions with a connection. On connections for short statements, `refusing` points to a stub that
+   * replaces their functions; otherwise it is null. Returns an error message, or null.
    */
   register(database: number, refusing: number | null): string | null;
   /** See `SqlConnection`. */
@@ -37,8 +37,8 @@ export interface SqlitePorts {
   /** Time for which a statement may ignore its interrupt before it is aborted. Default: 100. */
   readonly graceMs?: number;
   /**
-   * Set if an abort must not harm the other connections. The memory of the aborted one then stays in use until the instance is
-   * replaced. Default: the call throws StatementAborted, and the instance is lost.
+   * Set if an abort must not affect the other connections. The aborted connection's memory then leaks until the
+   * instance is replaced. By default the call throws StatementAborted, and the instance is lost.
    */
   readonly survivesAborts?: boolean;
   /** Limits the instance's memory. Default: the runtime's limit. */
@@ -47,15 +47,15 @@ export interface SqlitePorts {
   readonly writerCacheBytes?: number;
   readonly readerCacheBytes?: number | null;
   /**
-   * Memory in use, without the stack, from which on page caches don't grow. It also bounds those of temporary tables, to each
-   * of which SQLite gives 16 MiB. Default: no limit.
+   * Soft heap limit, excluding the stack, above which page caches stop growing. It also bounds the caches of temporary
+   * tables, which SQLite gives 16 MiB each. Default: no limit.
    */
   readonly softHeapBytes?: number | null;
   /** Limit for temporary files in memory. Default: 8 MiB. */
   readonly scratchMemoryBytesMax?: number;
   /**
-   * Size limit for the instance's temporary files, with half as much again as headroom (`Budget`). Beyond it, statements
-   * fail with SQLITE_FULL. Default: 1 GiB.
+   * Size limit for the instance's temporary files, plus 50 % headroom (see `Budget`). Beyond it, statements fail with
+   * SQLITE_FULL. Default: 1 GiB.
    */
   readonly scratchBytesMax?: number;
   /**
@@ -77,12 +77,12 @@ export interface InstanceState {
   readonly freeFunction: number;
   readonly authorizerFunction: number;
   readonly progressFunction: number;
-  /** Makes the hooks at its first call. */
+  /** Creates the hooks on first use. */
   writeHooks(): WriteHooks;
   /** Null: no extensions were loaded. */
   readonly extensions: ExtensionLoader | null;
   createWatchdog(): Watchdog;
-  /** Lets the instance go on without a connection that was aborted. Returns false if the instance is to be replaced instead. */
+  /** Lets the instance continue without an aborted connection. Returns false if the instance must be replaced instead. */
   isolate(aborted: Caller): boolean;
   onClosed(number: number): void;
 }

@@ -56,7 +56,7 @@ export async function loadSqlite(wasm: unknown, ports: SqlitePorts): Promise<Sql
     try {
       if (heap.running?.mustAbort() === true) throw new StatementAborted();
     } catch (error) {
-      // Only the abort may unwind SQLite.
+      // No other exception than the abort may unwind through SQLite.
       heap.keepError(error, 0);
     }
   };
@@ -99,7 +99,7 @@ function set(connection: Connection, sql: string, method: "run" | "runWithoutSch
 const setPager = (connection: Connection, sql: string, { isShort }: ConnectionOptions): void =>
   set(connection, sql, isShort === true ? "run" : "runWithoutSchema");
 
-/** Returns a function that takes the place of all others with this name. */
+/** Defines a stub that replaces all functions with this name. */
 const standIn = (name: number, calls: number): Definition => ({ name, parameters: -1, isDeterministic: true, calls });
 
 class Instance implements Sqlite {
@@ -109,9 +109,9 @@ class Instance implements Sqlite {
   readonly #vfs: Vfs;
   readonly #shared: InstanceState;
   readonly #modules: number;
-  /** Replace SQL's `changes()` and `total_changes()`, whose numbers a connection can set. */
+  /** Replacements for SQL's `changes()` and `total_changes()`, whose values a connection can set. */
   readonly #counters: readonly Definition[];
-  /** Replaces functions that may take long, on connections for short statements. */
+  /** The stub that replaces potentially slow functions on connections for short statements. */
   readonly #refusingFunction: number;
   /** Stand-ins for those functions; null before the first use. */
   #longFunctions: readonly Definition[] | null = null;
@@ -149,7 +149,7 @@ class Instance implements Sqlite {
         return true;
       }
     };
-    // The statement of a broken instance has no result.
+    // A broken instance can't produce a result, so interrupt its statement.
     const shouldInterrupt = (number: number): boolean =>
       heap.broken || orKeep(() => this.#connection(number).shouldInterrupt());
     const { functions = [] } = ports;
@@ -228,7 +228,7 @@ class Instance implements Sqlite {
     return this.#open(file, OpenFlag.readWrite | OpenFlag.create, true, options, (connection) => {
       // This page size applies to an empty database only. Otherwise the file determines it.
       set(connection, `PRAGMA page_size=${store.pageSize}`);
-      // A long journal would make WASM memory grow for ever.
+      // A large in-memory journal would grow WASM memory permanently.
       const journal = options.isShort === true ? "MEMORY" : "TRUNCATE";
       const cache = cachePragma(options.cacheBytes ?? this.#ports.writerCacheBytes ?? writerCacheBytesDefault);
       const pager = `PRAGMA journal_mode=${journal}; PRAGMA synchronous=OFF; PRAGMA locking_mode=EXCLUSIVE; ${cache}`;
@@ -333,15 +333,14 @@ class Instance implements Sqlite {
     if (check !== undefined) {
       const returnsNull = heap.install("v(pip)", () => undefined);
       for (const name of check.unknownFunctions) add(standIn(heap.permanentString(name), returnsNull));
-      // `quick_check` compares no texts.
+      // `quick_check` never compares strings, so a stub collation is enough.
       const compare = heap.install("i(pipip)", () => 0);
       const addCollation = (_argument: number, _database: number, _encoding: number, name: number): number =>
         exports.sqlite3_create_collation_v2(database, name, utf8, 0, compare, 0);
       exports.sqlite3_collation_needed(database, 0, heap.install("v(ppip)", addCollation));
     }
     if (isShort || check !== undefined) exports.sqlite3_drop_modules(database, 0);
-    // Temporary files then go through the VFS, which limits their size. In WASM memory they would make it grow for
-    // ever.
+    // This sends temporary files through the VFS, which limits their size. In WASM memory they would grow it permanently.
     set(connection, "PRAGMA temp_store=FILE");
     const { softHeapBytes = null } = this.#ports;
     if (softHeapBytes !== null) set(connection, `PRAGMA soft_heap_limit=${stackBytes + softHeapBytes}`);
@@ -351,7 +350,7 @@ class Instance implements Sqlite {
     const names = connection.firstColumn(scalarFunctions).filter((name) => !isShortFunction(name));
     if (names.length === 0) throw openingError(ResultCode.error, "SQL's functions can't be listed");
     const refusing = (name: number): Definition => standIn(name, this.#refusingFunction);
-    // An added function may have the name of one of SQLite's. It replaces that only for the same number of arguments.
+    // An added function may share a built-in's name, and overrides it only for the same number of arguments.
     const added = this.#functions?.definitions.map(({ name, parameters }) => ({ ...refusing(name), parameters }));
     return [...names.map((name) => refusing(this.#heap.permanentString(name))), ...(added ?? [])];
   }

@@ -11,7 +11,7 @@ export const savepointTable = "sqlite_savepoints";
 /** A `sqlite3_vtab`, followed by its connection's number. */
 const vtab = { number: 12, bytes: 16 } as const;
 
-/** Version and size of the `sqlite3_module`, and the places of its methods. SQLite never calls the others here. */
+/** Version and size of the `sqlite3_module`, and the indexes of its methods. SQLite never calls the others here. */
 const moduleVersion = 2;
 const moduleWords = 25;
 const at = {
@@ -19,7 +19,7 @@ const at = {
   ...{ update: 13, begin: 14, commit: 16, rollback: 17, savepoint: 20, rollbackTo: 22 },
 } as const;
 
-/** Makes the hooks of an instance. `find` returns the receiver of a connection's number. */
+/** Creates an instance's hooks. `find` maps a connection's number to its `ObservedWrites`. */
 export function makeWriteHooks(heap: Heap, find: (number: number) => ObservedWrites): WriteHooks {
   const declaration = heap.permanentString("CREATE TABLE x(a)");
   const hook = (signature: string, work: (...values: never[]) => unknown): number =>
@@ -59,7 +59,7 @@ export function makeWriteHooks(heap: Heap, find: (number: number) => ObservedWri
 /** First byte of `main`. Without an ATTACH, SQLite's other databases are `temp` and those of VACUUM. */
 const mainInitial = 0x6d;
 const savepointInitial = savepointTable.charCodeAt(0);
-/** Changes nothing, but SQLite tells the table about all savepoints from then on. */
+/** Changes nothing, but enrols the virtual table in the transaction, so that SQLite tells it about all later savepoints. */
 const joinTransaction = `DELETE FROM ${savepointTable} WHERE 0`;
 
 /** Reports a connection's writes to its observer. */
@@ -76,7 +76,7 @@ export class ObservedWrites {
   /** True while the observer, or this class, runs statements itself. They are not reported. */
   isPaused = false;
 
-  /** No statement that writes may be prepared before, because it might delete rows unseen. */
+  /** No write may have been prepared earlier, because it could delete rows without calling the pre-update hook. */
   constructor(connection: NativeConnection, observer: WriteObserver) {
     this.#connection = connection;
     this.observer = observer;
@@ -89,17 +89,17 @@ export class ObservedWrites {
     assert(code === ResultCode.ok, `SQLite takes the module: ${code}`);
   }
 
-  /** Begins or ends reports. SQLite is faster without. */
+  /** Turns reports on or off. SQLite is faster with them off. */
   report(isOn: boolean): void {
     if (this.#isOn === isOn) return;
     this.#isOn = isOn;
     const { heap, database, number, shared } = this.#connection;
     heap.exports.sqlite3_preupdate_hook(database, isOn ? shared.writeHooks().preupdate : 0, number);
-    // SQLite then prepares all statements again. Older statements might delete rows unseen.
+    // Setting the authorizer makes SQLite re-prepare all statements. Older ones could delete rows without calling the hook.
     heap.exports.sqlite3_set_authorizer(database, shared.authorizerFunction, number);
   }
 
-  /** Returns whether a name, which may be null, is that of the virtual table. Clients can't use it. */
+  /** Whether `name`, a pointer or 0, names the savepoint table, which clients may not use. */
   hides(name: number): boolean {
     const { heap } = this.#connection;
     return name !== 0 && heap.bytes[name] === savepointInitial && heap.string(name) === savepointTable;

@@ -16,7 +16,7 @@ const versionValidForAt = 92;
  */
 const versionBytes = 16;
 const counterBytes = 4;
-/** Each byte of a version that no file has: more pages would be free than there are. */
+/** Fill byte for a version that no real file can have, because it claims more free pages than exist. */
 const noVersion = 0xfe;
 const lockShared = 1;
 
@@ -70,8 +70,8 @@ export abstract class PageFile implements VfsFile {
   }
 
   /**
-   * Passes a written page to the store. The change counter stays as it was: connections don't need it here, and because
-   * of it every transaction would change page 1.
+   * Passes a written page to the store. Keeps the stored change counter unchanged: connections don't need it here, and
+   * otherwise every transaction would change page 1.
    */
   write(from: number, length: number, offset: number): number {
     const store = this.#written;
@@ -115,8 +115,8 @@ export abstract class PageFile implements VfsFile {
 }
 
 /**
- * The writer's file: passes written pages to the store. SQLite keeps its lock, and gives it back only if pages were
- * changed without it (`SqlConnection.refresh`).
+ * The writer's database file, which passes written pages to the store. SQLite holds its lock permanently, and releases
+ * it only when pages were changed behind its back (`SqlConnection.refresh`).
  */
 export class WriterFile extends PageFile {
   #isOutdated = false;
@@ -139,8 +139,8 @@ export class WriterFile extends PageFile {
 }
 
 /**
- * The file of a reader or an open transaction: the SHARED lock pins the snapshot. The snapshot's stamp replaces the change counter that SQLite
- * compares to check that its page cache is valid.
+ * The database file of a reader or a session. Taking the SHARED lock pins the snapshot, and the snapshot's stamp
+ * replaces the change counter by which SQLite validates its page cache.
  */
 export class ReaderFile extends PageFile {
   readonly #store: SnapshotStore;
@@ -149,7 +149,7 @@ export class ReaderFile extends PageFile {
   readonly #version = new Uint8Array(versionBytes);
   readonly #versionFields = new DataView(this.#version.buffer);
 
-  /** An open transaction gives its store as `written`, too. */
+  /** A session also passes its store as `written`. */
   constructor(heap: Heap, store: SnapshotStore, written: WritablePageStore | null = null) {
     super(heap, store, written);
     this.#store = store;
@@ -163,8 +163,8 @@ export class ReaderFile extends PageFile {
   }
 
   /**
-   * Answers SQLite's check of its page cache without reading page 1. With an equal stamp the other bytes are equal too,
-   * and with a different stamp SQLite ignores them. That saves 6 % of a point read's SQL, even if page 1 is in memory.
+   * Serves SQLite's page cache validation without reading page 1. If the stamp is equal, so are the other bytes, and
+   * otherwise SQLite ignores them. This saves 6 % of a point read's SQL time, even if page 1 is in memory.
    */
   #readVersion(into: number): number {
     this.#versionFields.setUint32(0, this.#store.stamp);

@@ -2,7 +2,7 @@ import { ResultCode } from "./codes.ts";
 import type { NativeConnection } from "./instance-state.ts";
 
 const encoder = new TextEncoder();
-/** SQLite compares the schema's version with the file's when a table is missing. No client can create this table. */
+/** A missing table makes SQLite compare its schema version with the file's. No client can create this table. */
 const missingTable = "SELECT 1 FROM main.sqlite_missing";
 
 /** The schema that a connection holds in memory. Unlike queries, these calls leave no lock or snapshot behind. */
@@ -13,7 +13,7 @@ export class ParsedSchema {
     this.#owner = owner;
   }
 
-  /** Returns whether the table exists, and has the column unless that is null. A view is no table. */
+  /** Whether the table exists, and has `column` unless that is null. Views don't count. */
   has(table: string, column: string | null = null): boolean {
     const { heap, database } = this.#owner;
     const code = this.#call(`${table}\0${column ?? ""}`, (name) => {

@@ -6,11 +6,11 @@ export type PragmaRule =
   /** Allowed outside of transactions: changes the connection until `resetState` restores `initial`. */
   | { readonly kind: "setting"; readonly initial: string }
   /**
-   * Reading is allowed, and setting does nothing: the node decides the value. Programs and dumps set these at their
-   * start. `returnsValue` is true if SQLite answers such a statement with the value in force.
+   * Reading is allowed, and setting is a no-op, because the node decides the value but applications and dumps routinely
+   * set it. `returnsValue` is true if SQLite responds to setting it with the value in effect.
    */
   | { readonly kind: "fixed"; readonly returnsValue: boolean }
-  /** Always answers `value`, and setting does nothing. */
+  /** Always returns `value`, and setting is a no-op. */
   | { readonly kind: "constant"; readonly value: string }
   /** Reading is allowed. Setting fails with the reason `why`. */
   | { readonly kind: "reading"; readonly why: string }
@@ -47,7 +47,7 @@ export const pragmaRules: Readonly<Record<string, PragmaRule>> = {
   fullfsync: setting("0"),
   hard_heap_limit: answering,
   ignore_check_constraints: setting("0"),
-  // As in WAL mode, reads and writes don't wait for each other. Programs check that they got this mode.
+  // As in WAL mode, reads and writes don't block each other. Applications check that they got this mode.
   journal_mode: { kind: "constant", value: "wal" },
   journal_size_limit: answering,
   legacy_alter_table: setting("0"),

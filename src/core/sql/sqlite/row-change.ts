@@ -20,10 +20,10 @@ export class HookedRow implements RowChange, ChangedValue {
   readonly #database: number;
   /** Pointer to a word for results. */
   readonly #outPointer: number;
-  /** Pointers to the table's name and to the last value. */
+  /** Pointers to the table's name and to the value that was read last. */
   #name = 0;
   #value = 0;
-  /** The last table's name, with its final zero. */
+  /** The last table's name, including its NUL terminator. */
   #nameBytes = new Uint8Array(0);
   #nameText = "";
 
@@ -89,7 +89,7 @@ export class HookedRow implements RowChange, ChangedValue {
   }
 }
 
-/** Returns a number if that is exact, because it costs less. */
+/** Converts to a number if that is exact, because numbers are cheaper. */
 function smallest(value: bigint): number | bigint {
   const number = Number(value);
   return Number.isSafeInteger(number) ? number : value;

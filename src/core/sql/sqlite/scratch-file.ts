@@ -13,13 +13,13 @@ const memoryBytesMaxDefault = 8 * 1024 * 1024;
 
 export type ScratchLimits = Pick<SqlitePorts, "scratchBytesMax" | "scratchMemoryBytesMax" | "openScratchDisk">;
 
-/** The database for which a file counts, and whether the file holds temporary tables. */
+/** The tenant that a file is charged to, and whether the file holds temporary tables. */
 interface Owner {
   readonly tenant: Tenant | null;
   readonly hasTables: boolean;
 }
 
-/** Limits the size of an instance's temporary files, in all and for each database. */
+/** Limits the size of an instance's temporary files, in total and per database. */
 export class ScratchBudget {
   readonly limits: ScratchLimits;
   readonly space: Budget;
@@ -27,7 +27,7 @@ export class ScratchBudget {
   readonly #tables = new Budget(Number.POSITIVE_INFINITY);
   /** Size of the files' parts in memory. */
   #memoryBytes = 0;
-  /** A zeroed chunk of a closed file. Each write to a named database opens a journal, and a new chunk takes a quarter of its time. */
+  /** A zeroed chunk kept from a closed file. Each write to a named database opens a journal, and allocating would take 25 % of its time. */
   spare: Uint8Array | null = null;
 
   constructor(limits: ScratchLimits) {
@@ -154,7 +154,7 @@ export class ScratchFile implements VfsFile {
   }
 }
 
-/** Creates no views for a few bytes: the journal has two numbers beside each page, and the views would be garbage. */
+/** Copies a few bytes without allocating a view, because the journal writes two small numbers next to every page. */
 function copyBytes(from: Uint8Array, fromAt: number, into: Uint8Array, intoAt: number, length: number): void {
   if (length > 16) into.set(from.subarray(fromAt, fromAt + length), intoAt);
   else for (let at = 0; at < length; at++) into[intoAt + at] = from[fromAt + at] ?? 0;

@@ -1,12 +1,11 @@
 import { Action } from "./codes.ts";
 
-// Statements that a connection for short statements may run (`ConnectionOptions.isShort`). SQLite can be interrupted
-// only between steps of its VM, and hardly ever while it prepares a statement. Refused is therefore all that may take
-// long in between:
-// - joins, because SQLite searches for their best order;
-// - views and common table expressions, because each use is a copy, and a few lines can make a million of them;
+// Decides which statements may run on a connection for short statements (`ConnectionOptions.isShort`). SQLite can only be interrupted
+// between VM steps, and hardly at all while it prepares a statement. So anything that may be slow in between is rejected:
+// - joins, because SQLite searches for the best join order;
+// - views and common table expressions, because each use is expanded, and a few lines can expand to a million;
 // - triggers, because they may contain any of these;
-// - functions that may read a byte of their arguments more than once, which are most.
+// - functions that may take more than linear time in their arguments, which are most.
 
 /** Length limit of the text. Shorter texts take at most a few ms to prepare, whatever indexes exist. */
 const textBytesMax = 1024;
@@ -31,8 +30,8 @@ export const scalarFunctions = "SELECT DISTINCT name FROM pragma_function_list W
 const virtualTable = /^(?:json|pragma_)/i;
 
 /**
- * Lists how the names of inner tables begin, in which virtual tables store their content. Writes to them are left to
- * connections that have the modules (`InnerTableGuard`).
+ * Lists the name prefixes of shadow tables. Writes to those are left to connections that have the virtual table
+ * modules, and so can guard them (`InnerTableGuard`).
  */
 export const innerTablePrefixes = "SELECT lower(name) || '_' FROM sqlite_schema WHERE type = 'table' AND rootpage = 0";
 
@@ -78,13 +77,13 @@ const isOpenParameter = (token: string): boolean => token.length > 1 && token.en
 function tokensOf(sql: Uint8Array, from: number): readonly string[] {
   if (sql.length - from > textBytesMax) return [];
   const text = decoder.decode(sql.subarray(from));
-  // SQLite takes a byte order mark for white space, but only where a token begins.
+  // SQLite treats a byte order mark as white space, but only at the start of a token.
   return text.includes("\ufeff") ? [] : (text.toLowerCase().match(tokens) ?? []);
 }
 
 /**
- * Returns true if the text from `from` on is one INSERT, UPDATE or DELETE that reads no other table. May return false
- * for such a statement, but never true for another.
+ * Whether the SQL from `from` on is a single INSERT, UPDATE or DELETE that reads no other table. May give false
+ * negatives, but never false positives.
  */
 export function isShortWrite(sql: Uint8Array, from: number): boolean {
   const [verb = "", ...found] = tokensOf(sql, from);
@@ -95,10 +94,7 @@ export function isShortWrite(sql: Uint8Array, from: number): boolean {
   return !rest.some((token) => (token !== "values" && refused.has(token)) || isOpenParameter(token));
 }
 
-/**
- * Returns true if the text from `from` on is one SELECT from at most one table. May return false for such a statement,
- * but never true for another.
- */
+/** Whether the SQL from `from` on is a single SELECT from at most one table. May give false negatives, never false positives. */
 export function isShortRead(sql: Uint8Array, from: number): boolean {
   const found = tokensOf(sql, from);
   if (found[0] !== "select") return false;

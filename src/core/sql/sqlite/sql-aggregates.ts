@@ -19,12 +19,12 @@ export type GroupCalls = Readonly<Record<GroupStep, number>>;
 const stateLength = 3;
 
 /**
- * Returns the calls for aggregates of numbers, whose state is in SQLite's memory. With `groupCalls` they would take 10 to 40 %
- * longer. `find` returns the aggregate that SQLite calls with a context.
+ * Returns the callbacks for numeric aggregates, whose state lives in SQLite's memory. With `groupCalls` they would take
+ * 10 to 40 % longer. `find` returns the aggregate that a SQLite context belongs to.
  */
 export function numberCalls(heap: Heap, find: (context: number) => SqlAggregate): GroupCalls {
   const { exports } = heap;
-  /** With 0 bytes the state is null if the group has no numbers, otherwise if memory is exhausted. */
+  /** Returns null if the group has had no numbers (with `bytes` 0), or if memory is exhausted. */
   const stateOf = (context: number, bytes: number): Float64Array | null => {
     const pointer = exports.sqlite3_aggregate_context(context, bytes);
     return pointer === 0 ? null : new Float64Array(heap.bytes.buffer, pointer, stateLength);
@@ -46,7 +46,7 @@ export function numberCalls(heap: Heap, find: (context: number) => SqlAggregate)
   return { step: change("add"), inverse: change("remove"), value, final: value };
 }
 
-/** Uses a group with the arguments that SQLite has given. */
+/** Calls a group with the arguments that SQLite has passed. */
 type Use = (called: SqlGroupFunction, values: readonly SqlArgument[], services: FunctionContext) => SqlResult;
 
 /**
@@ -59,7 +59,7 @@ export function groupCalls(
 ): GroupCalls {
   const groups = new Map<number, SqlGroup>();
   let lastGroup = 0;
-  /** Returns the group that SQLite means, and forgets it after its last step. A group without rows is new even then. */
+  /** Returns the group of a SQLite context, and forgets it at its final step. A group without rows is only created then. */
   const groupOf = (called: SqlGroupFunction, step: GroupStep, context: number): SqlGroup => {
     const bytes = step === "step" || step === "inverse" ? Int32Array.BYTES_PER_ELEMENT : 0;
     const place = heap.exports.sqlite3_aggregate_context(context, bytes);

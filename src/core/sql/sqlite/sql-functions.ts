@@ -15,7 +15,7 @@ const lengthBytes = 4;
 
 const encoder = new TextEncoder();
 
-/** A function as SQLite takes it. */
+/** A function definition in the form that SQLite's C API takes. */
 export interface Definition {
   /** Pointer to the name. */
   readonly name: number;
@@ -36,17 +36,17 @@ export function define({ exports }: Heap, database: number, definition: Definiti
     : exports.sqlite3_create_window_function(...head, calls.step, calls.final, calls.value, calls.inverse, 0);
 }
 
-/** Ends a function whose statement has to stop. */
+/** Thrown to end a function whose statement has to stop. */
 class Interrupted extends Error {}
 
-/** Reads only what a function asks for: each call into SQLite costs as much as a small function. */
+/** Reads lazily, because each call into SQLite costs as much as a small function does. */
 class Argument implements SqlArgument {
   readonly type: number;
   readonly #heap: Heap;
   readonly #value: number;
   readonly #onRead: (length: number) => void;
 
-  /** `onRead` gets the length of the bytes before a function does. */
+  /** `onRead` is told the length of the bytes before the function gets them. */
   constructor(heap: Heap, value: number, onRead: (length: number) => void) {
     this.#heap = heap;
     this.#value = value;
@@ -137,7 +137,7 @@ export class SqlFunctions {
     });
   }
 
-  /** Returns the user data for a connection's function at the place `at` of `definitions`. */
+  /** Encodes a connection and the index `at` in `definitions` as a function's user data. */
   userData(connection: number, at: number): number {
     return connection * this.#functions.length + at;
   }

@@ -5,8 +5,8 @@ import { type Heap, ScratchBuffer } from "./heap.ts";
 const windowBytes = 64 * 1024;
 
 /**
- * The part of a SQL text that is in WASM memory. A text with many statements (a dump) is copied in parts as its
- * statements are prepared, not once per statement.
+ * The part of a SQL script that is currently in WASM memory. A script with many statements, such as a dump, is copied
+ * in windows as its statements are prepared, instead of once per statement.
  */
 export class SqlWindow {
   readonly #scratch: ScratchBuffer;
@@ -31,14 +31,14 @@ export class SqlWindow {
   }
 
   /**
-   * Copies a longer part than the last call did, which probably has the whole statement. For a long string that is cut off,
-   * SQLite would make several copies of an error message with all of it. Returns the pointer, or 0 if there is no memory.
+   * Copies a larger window, sized to probably hold the whole statement: if a long string literal were cut off, SQLite
+   * would make several copies of an error message that quotes it. Returns the pointer, or 0 if there is no memory.
    */
   grow(sql: Uint8Array, from: number): number {
     return this.#fill(sql, from, Math.max(statementEnd(sql, from) - from + windowBytes, 2 * (this.end - from)));
   }
 
-  /** Notes that the text from `from` to `next` is prepared. A long statement needs the window's memory for its run. */
+  /** Records that the SQL from `from` to `next` is prepared. After a long statement, frees the window to leave memory for its run. */
   advance(from: number, next: number): void {
     this.#next = next;
     if (next - from > windowBytes) this.free();

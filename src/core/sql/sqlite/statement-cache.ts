@@ -9,23 +9,23 @@ const bytesMax = 1024 * 1024;
 /** Limit for cached texts. Longer texts are seldom sent twice, and hashing them costs as much as preparing them. */
 export const cachedTextBytesMax = 8 * 1024;
 /**
- * After so many misses in a row, only a text that comes again is added. Statements that pass through the cache outlive
- * collections of young garbage: 20 MB of different texts took 250 MB.
+ * After this many misses in a row, only SQL that is seen a second time is cached. Statements that pass through the
+ * cache survive young-generation GC: 20 MB of distinct SQL took 250 MB.
  */
 const missesMax = 4 * statementsMax;
-/** Number of texts whose hashes are remembered then. */
+/** Size of the table of hashes that detects such a second sighting. */
 const refusedMax = 1024;
 
 interface Entry<S> {
   readonly statement: S;
   isIdle: boolean;
-  /** True if it was taken since it came to the end of the queue. */
+  /** The reference bit: true if the statement was used since it was last moved to the end of the queue. */
   wasUsed: boolean;
 }
 
 /**
- * Statements by their text. Two users of the same text get two statements. The oldest one leaves first, but a used one gets a
- * second chance. So a hit doesn't change the map, which would cost a short insert 8 % more.
+ * Caches prepared statements by their SQL. Concurrent users of the same SQL get separate statements. Eviction is FIFO
+ * with a second chance instead of LRU, because reordering the map on every hit would cost a short insert 8 %.
  */
 export class StatementCache<S extends CachedStatement> {
   readonly #entries = new Map<number, Entry<S>>();
@@ -36,7 +36,7 @@ export class StatementCache<S extends CachedStatement> {
   /** The entry that was taken last. Its statement usually returns next. */
   #taken: Entry<S> | null = null;
 
-  /** Returns the idle statement for the text from `from` on, which is in use until `put`. Returns null if there is none. */
+  /** Checks out the idle statement for the SQL from `from` on, until `put`. Returns null if there is none. */
   take(sql: Uint8Array, from: number): S | null {
     const found = this.#entries.get(hash(sql, from));
     if (found === undefined || !found.isIdle || !sameText(found.statement.text, sql, from)) return null;

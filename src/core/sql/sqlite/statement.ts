@@ -7,7 +7,7 @@ import type { StatementKind } from "./statement-kind.ts";
 import type { WasmExports } from "./wasm-exports.ts";
 
 const int32Max = 0x7fffffff;
-/** Length limit of values that SQLite copies. Longer values are passed to SQLite without a second copy. */
+/** Values up to this size are bound from a scratch buffer, which SQLite copies. Larger ones are handed over without that copy. */
 export const bindScratchBytes = 16 * 1024;
 const nothing = new Uint8Array(0);
 
@@ -20,7 +20,7 @@ export interface StatementInfo {
   /** Length of the statement's own text, up to SQLite's tail. */
   readonly length: number;
   readonly outsideTransaction: boolean;
-  /** Its changes of tables that are named like inner ones; null for none. */
+  /** Its writes to tables that are named like shadow tables; null for none. */
   readonly guardedChanges: readonly TableChange[] | null;
   /** The connection's count of schema changes when it prepared the statement. */
   readonly schemaChanges: number;
@@ -131,7 +131,7 @@ export class Statement implements SqlStatement {
     const result = code === ResultCode.row ? "row" : code === ResultCode.done ? "done" : this.#owner.failure(code);
     if (this.#watched) {
       this.#isUnfinished = code === ResultCode.row;
-      // An observer may run other SQL, so the error is known before.
+      // The error was fetched above, because an observer may run other SQL here.
       this.#owner.afterStep(this, !this.#isUnfinished);
     }
     this.#heap.rethrow();

@@ -3,7 +3,7 @@ import type { SqlConnection, SqlError } from "./api.ts";
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Reads with SQL of quolite itself. Returns all rows of a small result as texts. NULL becomes an empty text. */
+/** Runs an internal query with a small result, and returns all rows as strings. NULL becomes an empty string. */
 export function textRows(
   connection: Pick<SqlConnection, "read">,
   sql: string,

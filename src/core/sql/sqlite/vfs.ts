@@ -11,7 +11,7 @@ const vfsFields = 22;
 const methodFields = 13;
 /** Size of `sqlite3_file`, which is a pointer to the methods. */
 const fileBytes = 4;
-/** Room for a database's name and the ending of its journal. */
+/** Enough for a database's name plus the suffix of its journal. */
 const pathBytesMax = 128;
 /**
  * `SQLITE_IOCAP_POWERSAFE_OVERWRITE`: writing a page doesn't endanger its neighbours, so the journal needn't contain
@@ -60,7 +60,7 @@ export class Vfs {
       if (file instanceof ScratchFile && (aborted === undefined || file.opener === aborted)) file.close();
   }
 
-  /** Returns a name that opens the file once. */
+  /** Registers a file, and returns a name under which SQLite can open it once. */
   add(file: VfsFile): string {
     this.#names += 1;
     const name = `database-${this.#names}`;

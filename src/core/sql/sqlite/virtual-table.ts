@@ -12,7 +12,7 @@ export function moduleOf(sql: string): string | null {
   return written === undefined ? null : written.replace(/^["'`[]|["'`\]]$/g, "").toLowerCase();
 }
 
-/** Returns the endings of the table's inner tables, after `_`. Null if its module is an extension's, or has none. */
+/** Returns the suffixes (after `_`) of the table's shadow tables. Null if its module is an extension's, or has none. */
 export function innerEndings(sql: string): readonly string[] | null {
   const module = moduleOf(sql);
   if (module === "rtree" || module === "rtree_i32") return ["node", "rowid", "parent"];
@@ -34,7 +34,7 @@ export function isBuiltIn(sql: string): boolean {
   return builtInModules.includes(moduleOf(sql) ?? "");
 }
 
-/** Returns whether the table, of a module of SQLite's, only shows content of other tables. */
+/** For a table of a built-in module: whether it only exposes the content of other tables. */
 export function isDerived(sql: string): boolean {
   return moduleOf(sql) !== "fts5";
 }

@@ -1,7 +1,4 @@
-/**
- * Functions of the WASM build that this room calls, by their C names. A C pointer, int or double is a number, an `i64`
- * is a bigint.
- */
+/** The WASM exports that this module calls, by their C names. A C pointer, int or double is a number, and an `i64` is a bigint. */
 export interface WasmExports {
   readonly __indirect_function_table: WebAssembly.Table;
   __wasm_call_ctors(): void;
@@ -67,7 +64,7 @@ export interface WasmExports {
   sqlite3_declare_vtab(database: number, sql: number): number;
   sqlite3_drop_modules(database: number, keep: number): number;
   sqlite3_errmsg(database: number): number;
-  /** Returns -1 if the last error has no place in the SQL text. */
+  /** Returns -1 if the last error has no position in the SQL. */
   sqlite3_error_offset(database: number): number;
   sqlite3_errstr(code: number): number;
   sqlite3_extended_result_codes(database: number, on: number): number;

@@ -9,12 +9,12 @@ const ordinaryBytes = 32 * 1024 * 1024;
  */
 const smallAllocationBytes = 1024 * 1024;
 
-/** Limits the growth of one instance's WASM memory by reservations in the shared memory. */
+/** Limits the growth of one instance's WASM memory, by reserving it from the limit that all instances share. */
 export class WasmMemory {
   readonly #shared: SharedMemory | null;
-  /** Returns the database whose statement is running, which pays for the growth. Null: the first one. */
+  /** Returns the database whose statement is running, which is charged for the growth. Null for the default database. */
   runningDatabase: (() => string | null) | null = null;
-  /** The connections of open transactions, by number. They keep the instance, and all that it has grown by, until they end. */
+  /** The numbers of the sessions' connections. They keep the instance and all its memory alive until they end. */
   readonly sessions = new Set<number>();
   #reservedBytes = 0;
   /** The same bytes by database. */
@@ -31,12 +31,12 @@ export class WasmMemory {
   get isLarge(): boolean {
     if (this.#shared === null) return false;
     const { keptBytes } = this.#shared;
-    // A small node has no room for a second instance, which the next transactions would fill in the same way.
+    // A small node can't afford a second instance, which the next sessions would fill in the same way.
     if (this.sessions.size > 0 && !this.#hasHeldLargeValue && Number.isFinite(keptBytes)) return false;
     return this.#reservedBytes > 0 || this.#sizeBytes > keptBytes;
   }
 
-  /** Lets `memory` grow by `pages` of 64 KiB. C has asked for `askedBytes` of them. Returns whether there is room. */
+  /** Grows `memory` by `pages` of 64 KiB, of which C has asked for `askedBytes`. Returns false if a limit prevents that. */
   grow(memory: WebAssembly.Memory, pages: number, askedBytes: number): boolean {
     const shared = this.#shared;
     if (shared !== null) {
@@ -67,7 +67,7 @@ export class WasmMemory {
   release(): void {
     const shares = [...this.#shares];
     this.sessions.clear();
-    // The caller's stack still holds the instance. After texts of 2 MB an idle node of 128 MB keeps 52 MB instead of 68.
+    // Collect later, because the caller's stack still holds the instance. After 2 MB statements, this saves a 128 MB node 16 MB.
     if (this.isLarge)
       void Promise.resolve().then(() => {
         garbage.collect("all");

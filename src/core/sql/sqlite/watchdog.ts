@@ -1,19 +1,19 @@
 import type { Clock } from "../../ports/mod.ts";
 
-/** Checks that must find the limit passed before an abort. Time alone is no proof, because the process may have been paused. */
+/** An abort needs this many overdue checks. Elapsed time alone is not enough, because the process may have been paused. */
 const checksMin = 2;
-/** Grace period of a statement that SQLite has interrupted. It is rolling its changes back, which keeps the request's earlier ones. */
+/** Grace period after SQLite has interrupted a statement. It is then rolling back, which preserves the request's earlier changes. */
 const rollbackMsMax = 5_000;
 
 /**
- * Decides when a connection's statement is aborted. SQLite looks for an interrupt only between the steps of its virtual
- * machine, but one step, such as a call of `instr()`, can take hours, and so can preparing a statement. The checks in SQLite's
- * loops (`sql/wasm`) reach all of these. An abort costs the connection, so SQLite first gets a grace period to stop by itself.
+ * Decides when to abort a connection's statement by force. SQLite only checks for interrupts between VM steps, but a single step,
+ * such as a call of `instr()`, can take hours, and so can preparing a statement. The checks injected into SQLite's loops
+ * (`sql/wasm`) cover all of these. An abort loses the connection, so SQLite first gets a grace period to stop by itself.
  */
 export class Watchdog {
   readonly #clock: Clock;
   readonly #graceMs: number;
-  /** Consecutive checks that have found the limit passed, and the time of the first one. */
+  /** The number of consecutive overdue checks, and the time of the first one. */
   #checks = 0;
   #firstCheckMs = 0;
   #isInterrupted = false;

@@ -1,4 +1,4 @@
-// The part of WebAssembly that the rooms of `sql` use. Declared here because core is compiled without the web's types.
+// The part of WebAssembly that the `sql` modules use. Declared here because core is compiled without the web's types.
 declare namespace WebAssembly {
   interface ModuleExportDescriptor {
     readonly kind: string;
@@ -31,7 +31,7 @@ declare namespace WebAssembly {
     constructor(type: { readonly value: "i32"; readonly mutable: boolean }, value: number);
     value: number;
   }
-  /** Functions that C calls by pointers, which are places in this table. */
+  /** The functions that C calls through pointers, which are indexes into this table. */
   class Table {
     readonly length: number;
     get(at: number): unknown;
