@@ -4,7 +4,7 @@ const alphabet = new TextEncoder().encode("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijk
 const padding = 0x3d;
 const decoder = new TextDecoder();
 
-/** Returns the bytes of a text in standard base64. Throws for any other text. */
+/** Decodes standard base64. Throws on invalid input. */
 export function bytesOfBase64(text: string): Uint8Array<ArrayBuffer> {
   const characters = atob(text);
   const bytes = new Uint8Array(characters.length);
@@ -15,13 +15,13 @@ export function bytesOfBase64(text: string): Uint8Array<ArrayBuffer> {
 
 /** Returns the bytes in padded standard base64. */
 export function base64Of(bytes: Uint8Array): string {
-  // A real `ByteOutput` would become a part of the client's bundle.
+  // Using a real `ByteOutput` would pull it into the client's bundle.
   const output = { bytes: new Uint8Array(Math.ceil(bytes.length / 3) * 4), length: 0, reserve: () => undefined };
   putBase64(output, bytes);
   return decoder.decode(output.bytes);
 }
 
-/** Writes bytes in standard base64, without a limit. */
+/** Writes bytes as standard base64, without checking the output's size limit. */
 export function putBase64(
   output: Pick<ByteOutput, "bytes" | "length" | "reserve">,
   source: Uint8Array,

@@ -15,27 +15,27 @@ export class ByteOutput {
   length = 0;
   /** Size limit of a response that is not streamed, and of a row. `tryReserve` fails above it. */
   bytesMax = 1 << 29;
-  /** The connection whose memory and database pay for large buffers; null if only the runtime limits them. */
+  /** The connection whose memory limit and tenant are charged for large buffers. Null if only the runtime limits them. */
   owner: Pick<SqlConnection, "memory" | "tenant"> | null = null;
   #reservedBytes = 0;
-  /** The database that has reserved them. The connection may show another one by the time they are released. */
+  /** The database that was charged. The connection may have switched to another one by the time the bytes are released. */
   #database: string | null = null;
   /** True if `tryReserve` has failed for lack of memory since the buffer was last empty. */
   isOutOfMemory = false;
-  /** Number of calls of `take`. Bytes from before the last one can't be replaced any more. */
+  /** Number of calls of `take`. Bytes that were taken can't be replaced any more. */
   takes = 0;
 
   constructor(capacity = startBytes) {
     this.bytes = new Uint8Array(capacity);
   }
 
-  /** Makes room for `count` more bytes. */
+  /** Reserves space for `count` more bytes, without checking any limit. */
   reserve(count: number): void {
     const needed = this.length + count;
     if (needed > this.bytes.length) this.#grow(needed);
   }
 
-  /** The unused part of a new buffer takes no memory. `transfer` would fill it with zeros. */
+  /** Copies into a new buffer, whose untouched part takes no memory. `transfer` would fill it with zeros. */
   #grow(needed: number): void {
     const old = this.bytes;
     this.bytes = new Uint8Array(this.#capacityFor(needed));
@@ -43,12 +43,12 @@ export class ByteOutput {
     freeBytes(old);
   }
 
-  /** Makes room for `count` more bytes. Returns false if the output exceeds `bytesMax` or there is no memory. */
+  /** Reserves space for `count` more bytes. Returns false if the output exceeds `bytesMax` or memory is exhausted. */
   tryReserve(count: number): boolean {
     return this.length <= this.bytesMax && this.reserveShared(count);
   }
 
-  /** Makes room for `count` more bytes, and counts what `reserve` has taken. Returns false if there is no memory. */
+  /** Reserves `count` more bytes, and charges all growth so far to the shared limit. Returns false if that is exhausted. */
   reserveShared(count: number): boolean {
     const needed = this.length + count;
     const { length } = this.bytes;
@@ -80,7 +80,7 @@ export class ByteOutput {
     this.length += source.length;
   }
 
-  /** Writes a text that has only ASCII characters. */
+  /** Writes a string that must be pure ASCII. */
   ascii(text: string): void {
     this.reserve(text.length);
     const { bytes } = this;
@@ -89,7 +89,7 @@ export class ByteOutput {
     this.length = at;
   }
 
-  /** Writes a safe integer in decimal. Through `String`, rows of integers would take 35 % longer. */
+  /** Writes a safe integer in decimal. Using `String` would make rows of integers 35 % slower. */
   integer(value: number): void {
     this.reserve(20);
     let magnitude = value;
@@ -115,7 +115,10 @@ export class ByteOutput {
     else if (!this.#shortDecimal(value)) this.ascii(String(value));
   }
 
-  /** Returns all bytes and empties the buffer. A long result is no copy: the caller gets the buffer itself, with unused room behind the bytes. */
+  /**
+   * Returns all bytes and empties the buffer. A large result is not copied: the caller gets a view of the buffer
+   * itself, with unused capacity after the bytes.
+   */
   take(): Uint8Array<ArrayBuffer> {
     const { bytes, length } = this;
     const taken = length > keptBytesMax ? bytes.subarray(0, length) : bytes.slice(0, length);
@@ -125,7 +128,7 @@ export class ByteOutput {
     return taken;
   }
 
-  /** Gives up a grown buffer. Call it when the output is empty and may stay unused for long. */
+  /** Frees a grown buffer. Call it when the output is empty and may stay unused for a long time. */
   shrink(): void {
     if (this.bytes.length <= startBytes) return;
     freeBytes(this.bytes);
@@ -142,9 +145,8 @@ export class ByteOutput {
   }
 
   /**
-   * Writes a value that has at most four decimals, without creating a string. Returns false for other values. At most
-   * one decimal of up to 15 digits reads back as a given double, so this is the shortest. Through `String`, rows of prices
-   * would take 60 % longer.
+   * Writes a value with at most four decimals without creating a string, or returns false. At most one decimal of up to 15
+   * digits reads back as a given double, so this is the shortest form. Using `String` would make rows of prices 60 % slower.
    */
   #shortDecimal(value: number): boolean {
     if (Math.abs(value) > decimalMax) return false;
@@ -163,7 +165,7 @@ export class ByteOutput {
     return false;
   }
 
-  /** Writes the last `count` digits of a number below 1e9, with leading zeros. The caller has reserved the room. */
+  /** Writes the last `count` digits of a number below 1e9, with leading zeros. The caller has reserved the space. */
   #digits(value: number, count: number): void {
     const { bytes } = this;
     const end = this.length + count;

@@ -26,7 +26,7 @@ export interface ColumnType {
 
 const encoder = new TextEncoder();
 const textLike = /^(?:text$|json$|varchar|varying character|nchar|native character|nvarchar|clob)/;
-/** Types by declared name. Schemas use few; beyond the limit the cache starts again. */
+/** Cache of types by declared name. Schemas use few; the cache is cleared when it reaches its limit. */
 const known = new Map<string, ColumnType>();
 const knownMax = 256;
 
@@ -50,7 +50,7 @@ function encodingOf(name: string): number {
 
 const untyped = columnType("");
 const inferredType = (name: string): ColumnType => ({ ...columnType(name), encoding: Encoding.untyped });
-/** The inferred type of a column that begins with a BLOB. Like rqlite we call it text, unless `RowsWriter` finds only binary data. */
+/** The inferred type of a column whose first value is a BLOB. As in rqlite it is text, unless `RowsWriter` finds only binary data. */
 export const textOrBlob = inferredType("text");
 export const blobType = inferredType("blob");
 /** Types that are inferred from a value, by its storage class. They never change how the values are encoded. */
@@ -132,8 +132,8 @@ function compareBytes(left: Uint8Array | undefined, right: Uint8Array | undefine
 }
 
 /**
- * Returns `make` with a cache of the values that `isKept` accepts. Reading names and types from SQLite takes as long as finding a row.
- * They change only when SQLite prepares the statement again. Nothing is kept of a first run, which is often the only one.
+ * Memoizes `make` per statement, for values that `isKept` accepts. Reading column names and types takes as long as finding a row,
+ * and they only change when SQLite re-prepares the statement. A first run is not cached, because it is often the only one.
  */
 export function cachedByColumns<T>(make: (statement: SqlStatement) => T, isKept?: (value: T) => boolean): typeof make {
   const known = new WeakMap<SqlStatement, { readonly preparations: number; readonly value: T }>();

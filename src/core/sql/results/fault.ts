@@ -5,12 +5,12 @@ import type { StatementOptions } from "./options.ts";
 /** An error as libSQL's clients receive it. */
 export interface HranaError {
   readonly message: string;
-  /** Applications compare it. */
+  /** Applications match on this code. */
   readonly code: string;
   readonly extendedCode?: string | undefined;
 }
 
-/** Reason for which a statement has failed: an error of SQLite, or of quolite itself. */
+/** Why a statement failed: an error from SQLite, or from quolite itself. */
 export type StatementError = SqlError | HranaError;
 
 const readonlyCode = 8;
@@ -19,10 +19,10 @@ const constraintCode = 19;
 
 export const isSqlError = (error: StatementError): error is SqlError => typeof error.code === "number";
 
-/** Returns whether SQLite's result code says that a constraint was broken. */
+/** Whether a SQLite result code is a constraint violation. */
 export const isConstraint = (code: number): boolean => (code & 0xff) === constraintCode;
 
-/** The error of a statement that its request's limit has stopped. */
+/** The error of a statement that was interrupted by its request's timeout or cancellation. */
 export const interrupted: SqlError = { code: interruptCode, message: "interrupted" };
 
 export const isInterrupt = (error: StatementError): boolean =>
@@ -34,7 +34,7 @@ export const namingLimit = (message: string, { database, dbTimeoutMs }: Statemen
     ? message
     : `${message}: ${dbTimeoutMs > 0 ? "the request's time or " : ""}the database's timeout_ms has passed`;
 
-/** Returns an error of rqlite's API, which has no codes. */
+/** Builds an error for rqlite's API, which has no error codes. */
 export const statementFault = (message: string): HranaError => ({ code: "FAILED", message });
 
 /** rqlite's error for every write in a query. */

@@ -1,7 +1,7 @@
 import type { SqlError } from "../sqlite/mod.ts";
 import { type HranaError, isConstraint } from "./fault.ts";
 
-/** The error of a transaction whose data has changed meanwhile. */
+/** The error of a transaction that conflicts with a concurrent write. */
 export const changedError: HranaError = {
   code: "SQLITE_BUSY",
   message: "SQLite error: database is locked: what this transaction has read was changed",
@@ -50,7 +50,7 @@ const constraints: Readonly<Record<number, string>> = {
 
 const generalCode = 1;
 
-/** Converts an error of SQLite. Its message stays, because applications search it. */
+/** Converts a SQLite error to Hrana's format. Keeps its message, because applications match on it. */
 export function hranaSqlError({ code, message, offset }: SqlError): HranaError {
   const primary = code & 0xff;
   if (primary === generalCode && offset !== undefined)

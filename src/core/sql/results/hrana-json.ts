@@ -9,7 +9,7 @@ export interface ResultNumbers {
   readonly changes: number;
   /** Null for statements that insert nothing. */
   readonly lastInsertRowid: bigint | null;
-  /** Rows that full scans of tables have read, or those that the statement has returned, if they are more. */
+  /** Rows read by full table scans, or the number of rows returned if that is larger. */
   readonly rowsRead: number;
   /** Rows that the statement has changed, those of triggers and foreign keys included. */
   readonly rowsWritten: number;
@@ -47,9 +47,8 @@ function columnsOf(statement: SqlStatement): Uint8Array {
 }
 
 /**
- * Writes responses to libSQL's clients as JSON. A cursor has a line for each part, and the other forms are one object. The calls
- * nest: the response, its requests, the steps of a batch, a result. An error replaces what its request or step has written. Null
- * in place of a statement stands for BEGIN, COMMIT and ROLLBACK.
+ * Writes Hrana responses as JSON: one line per part for a cursor, and a single object otherwise. The calls nest: response, request, batch
+ * step, result. An error replaces whatever its request or step has written. A null statement stands for BEGIN, COMMIT or ROLLBACK.
  */
 export class HranaJson {
   protected readonly output: JsonOutput;
@@ -215,7 +214,7 @@ export class HranaJson {
       case StorageClass.real: {
         const value = statement.columnNumber(column);
         output.ascii('{"type":"float","value":');
-        // JSON has no infinity, but its parsers make one of a number that is too big.
+        // JSON has no infinity, but parsers read an overflowing number as one.
         if (Number.isFinite(value)) output.real(value);
         else output.ascii(value > 0 ? "1e999" : "-1e999");
         output.ascii("}");

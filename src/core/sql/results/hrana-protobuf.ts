@@ -4,14 +4,14 @@ import { HranaJson, type ResultNumbers } from "./hrana-json.ts";
 import { ProtobufOutput } from "./protobuf-output.ts";
 import { isUtf8 } from "./text-encoding.ts";
 
-/** Most bytes of rows in one string. */
+/** Maximum bytes of protobuf rows in one base64 string. */
 const pieceBytesMax = 48 * 1024;
 /** Tags of Hrana's fields: a field's number times 8, plus its wire type. */
 const tags = { resultRow: 18, cursorRow: 34, value: 10, null: 10, integer: 16, float: 25, text: 34, blob: 42 } as const;
 
 /**
- * Writes JSON whose rows are protobuf already: base64 strings with whole fields stand in place of rows. `api/hrana` encodes the
- * few other parts. So batons, errors and the log know JSON only, and any row may be JSON, too.
+ * Writes JSON in which the rows are already protobuf: base64 strings of complete fields take their place. `api/hrana`
+ * encodes the few other parts. This way batons, errors and the log only deal with JSON, and any row may fall back to JSON.
  */
 export class HranaProtobuf extends HranaJson {
   /** Rows that are not in the output yet. */
@@ -28,7 +28,7 @@ export class HranaProtobuf extends HranaJson {
     const isPacked = this.#pack(statement);
     if (this.isCursor || !isPacked) this.#flush();
     if (isPacked) return true;
-    // JSON repairs texts that are not UTF-8, and has the limits for long rows.
+    // Fall back to JSON, which repairs invalid UTF-8 and enforces the limits for large rows.
     const isFirst = this.#isFirst;
     this.#isFirst = false;
     return super.row(statement, isFirst);

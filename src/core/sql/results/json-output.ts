@@ -8,14 +8,14 @@ const shortTextMax = 200;
 /** Upper bound for one element of a byte array, with its indent. */
 const itemBytesMax = 64;
 
-/** JSON writer, compact or with an indent of four spaces. The text is the same as rqlite's, byte by byte. */
+/** A JSON writer, compact or indented by four spaces. Its output matches rqlite's byte for byte. */
 export class JsonOutput extends ByteOutput {
   #pretty = false;
   #depth = 0;
   /** True if the innermost bracket is still empty. */
   #isFirstItem = true;
 
-  /** Clears the output for the next text. */
+  /** Clears the output for the next JSON document. */
   restart(pretty: boolean): void {
     this.clear();
     this.#pretty = pretty;
@@ -94,7 +94,7 @@ export class JsonOutput extends ByteOutput {
     return writeJsonString(this, utf8);
   }
 
-  /** Writes a message or a name, also beyond `bytesMax`. Only its beginning is written if there is no memory for it. */
+  /** Writes a message or a name, even beyond `bytesMax`. Truncates it if there is not enough memory. */
   text(text: string | null): void {
     const { length, bytesMax } = this;
     this.bytesMax = Number.POSITIVE_INFINITY;

@@ -3,7 +3,7 @@ import { sequenceLength } from "./text-encoding.ts";
 
 /** Maximum number of output bytes per input byte. */
 const growthMax = 6;
-/** Length of text for which room is reserved at once, so that the worst case never needs much memory. */
+/** Input is processed in pieces of this size, so that reserving for the worst case never takes much memory. */
 const pieceBytes = 16 * 1024;
 /** Minimum length of a run of plain bytes that is faster to copy as a block. Such copies halve the time for rows of long texts. */
 const blockBytesMin = 64;
@@ -38,7 +38,7 @@ export function writeJsonString(output: ByteOutput, text: Uint8Array): boolean {
   return true;
 }
 
-/** Returns a short text as a JSON string. */
+/** Encodes short UTF-8 text as a JSON string. */
 export function jsonString(text: Uint8Array): Uint8Array {
   const output = new ByteOutput((text.length + 6) * growthMax);
   writeJsonString(output, text);
@@ -46,8 +46,8 @@ export function jsonString(text: Uint8Array): Uint8Array {
 }
 
 /**
- * Writes text from `from` to at least `to`, up to the end of a character. Returns the position after it. The caller has
- * reserved the room.
+ * Escapes the text from `from` to at least `to`, stopping at a character boundary, and returns that position. The
+ * caller has reserved the space.
  */
 function writePiece(output: ByteOutput, text: Uint8Array, from: number, to: number): number {
   const { bytes } = output;

@@ -14,7 +14,7 @@ const prototypeName = statementFault("assigning to __proto__ would set the row's
 const namesOf = (statement: SqlStatement): readonly string[] =>
   Array.from({ length: statement.columnCount() }, (_, column) => decoder.decode(statement.columnName(column)));
 
-/** The sink for rows as objects. Its user takes `rows` after each statement. */
+/** A sink that collects rows as objects. The caller takes `rows` after each statement. */
 export class ObjectSink implements ResultSink {
   rows: DirectRow[] = [];
   readonly #namesOf = cachedByColumns(namesOf);

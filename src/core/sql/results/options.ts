@@ -22,17 +22,17 @@ export interface StatementOptions {
   readonly protobufRows?: boolean;
   /** Absent if the client has not turned foreign keys off in an earlier request. */
   readonly earlierKeys?: EarlierKeys;
-  /** Name of the database. Absent: the first one. */
+  /** Name of the database. Absent for the default database. */
   readonly database?: string;
-  /** True if the user may reach no other database, so that ATTACH is refused. */
+  /** True if the user may access no other database, in which case ATTACH is rejected. */
   readonly isConfined?: boolean;
-  /** If present, a database of that name with another identity counts as missing. */
+  /** If present, the database must have this identity. Another database of the same name counts as missing. */
   readonly identity?: DatabaseIdentity;
 }
 
 /**
- * The effect of a client's earlier requests on its DROP TABLE (`LonePragmas`). `off`: it runs without foreign keys. `unknown`:
- * the client may have turned them off, so it is refused if it would delete or change rows of other tables.
+ * How a client's earlier requests affect its DROP TABLE (see `LonePragmas`). `off`: it runs without foreign keys.
+ * `unknown`: the client may have turned them off, so it is rejected if it would delete or change rows of other tables.
  */
 export type EarlierKeys = "off" | "unknown";
 
@@ -62,10 +62,11 @@ export const plainOptions: StatementOptions = Object.freeze({
 export type StatementEndpoint = "execute" | "query" | "request" | "load";
 
 /**
- * Format of a request's body. `json`: an array of statements. `text`: one SQL text. `batch`: many JSON bodies
- * (`joinBatch`). `HranaFormat`: requests of libSQL's clients, which keep foreign keys; with the endpoint `execute` the node's
- * configuration decides. `commit`: the changes of an open transaction, as the session gives them. `transaction`: a `json` or
- * `text` body for an open transaction (`encodeContinuation`). `databases`: a `DatabaseOrder`, for the endpoint `execute`.
+ * The format of a request's body.
+ * - `json`: an array of statements. `text`: one SQL string. `batch`: the JSON bodies of queued writes (`joinBatch`).
+ * - `HranaFormat`: a libSQL request. It enforces foreign keys, except with the endpoint `execute`, where the node's default applies.
+ * - `commit`: a session's changed pages. `transaction`: a `json` or `text` body for a session (`encodeContinuation`).
+ * - `databases`: a `DatabaseOrder`, for the endpoint `execute`.
  */
 export type BodyFormat = "json" | "text" | "batch" | HranaFormat | "commit" | "transaction" | "databases";
 
@@ -84,6 +85,6 @@ export interface StatementLimits {
   readonly sqlBytesMax: number;
   /** Size limit of a response that is not streamed. Reads are streamed, so for them it limits each row. */
   readonly resultBytesMax: number;
-  /** Memory for the parsed form of requests (`parseBody`). Absent: that of the smallest node. */
+  /** Memory limit for parsed requests (`parseBody`). Defaults to that of the smallest node. */
   readonly parseBytesMax?: number;
 }

@@ -1,6 +1,6 @@
 import { ByteOutput } from "./byte-output.ts";
 
-/** Integers up to this one are safe if they are doubled. */
+/** Integers up to this magnitude are still safe integers when doubled. */
 const zigzagMax = 2 ** 51;
 const double = new DataView(new ArrayBuffer(8));
 const doubleBytes = new Uint8Array(double.buffer);
@@ -20,7 +20,7 @@ export class ProtobufOutput extends ByteOutput {
     this.byte(Number(rest));
   }
 
-  /** Writes a signed integer. Small ones are short, also if they are negative. */
+  /** Writes a signed integer in zigzag encoding, which keeps small negative numbers short. */
   zigzag(value: number | bigint): void {
     if (typeof value === "number" && Math.abs(value) <= zigzagMax) this.varint(value < 0 ? -2 * value - 1 : 2 * value);
     else this.bigVarint((BigInt(value) << 1n) ^ (BigInt(value) >> 63n));
@@ -31,9 +31,9 @@ export class ProtobufOutput extends ByteOutput {
     this.raw(doubleBytes);
   }
 
-  /** Begins a value with its length before it. Returns the position for `endDelimited`. */
+  /** Starts a length-delimited value. Returns the position to pass to `endDelimited`. */
   beginDelimited(): number {
-    // The length of most values needs one byte. Others are moved.
+    // Most lengths fit into one byte. `endDelimited` moves the value if more are needed.
     this.byte(0);
     return this.length;
   }

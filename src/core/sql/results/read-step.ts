@@ -2,7 +2,7 @@ import type { RunResult, RunTally } from "./run.ts";
 
 /** Next part of a read's response. */
 export type ReadStep =
-  /** The complete body, or the end of a read that no client waits for. No step comes after it. */
+  /** The complete body, or `stopped` if the read was cancelled. This is the last step. */
   | Exclude<RunResult, { type: "text" }>
   /** The first part of a body; more follows. */
   | { readonly type: "stream"; readonly body: Uint8Array<ArrayBuffer> }

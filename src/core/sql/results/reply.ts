@@ -1,4 +1,4 @@
-/** The forms of a `Reply` that the executor makes. They reach the protocol as they are. */
+/** The kinds of `Reply` that the executor produces. They reach the protocol layer unchanged. */
 import type { HranaError } from "./fault.ts";
 
 /** The complete body of a response. */
@@ -18,11 +18,11 @@ export interface TextReply {
   readonly type: "text";
   readonly status: 400 | 401 | 404 | 408 | 409 | 500 | 503;
   readonly message: string;
-  /** Address of the node whose thread has given a 500. Absent: no header names a node. */
+  /** Address of the node whose thread produced a 500. If absent, no header names a node. */
   readonly servedBy?: string;
 }
 
-/** Returns the reply to a request of libSQL's clients, or of an open transaction, that has failed as a whole. */
+/** Builds the reply to a libSQL or session request that has failed as a whole. */
 export function failedReply({ message, code, extendedCode }: HranaError): JsonReply {
   // Some clients read `error`, others `message`.
   const json = JSON.stringify({ message, code, extended_code: extendedCode, error: message });

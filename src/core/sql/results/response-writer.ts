@@ -9,7 +9,7 @@ import type { ResultSink } from "./result-sink.ts";
 /** Kind of an entry. After an error, only an entry of kind "rows" keeps an empty list of rows. */
 export type EntryKind = "write" | "rows";
 
-/** Writer of rqlite's responses, one after the other. It is the sink for entries with counters. `RowsWriter` is the sink for rows. */
+/** Writes rqlite responses, one at a time. It is also the sink for entries with change counters; `RowsWriter` is the one for rows. */
 export class ResponseWriter implements ResultSink {
   readonly output: JsonOutput;
   options: StatementOptions = plainOptions;
@@ -38,7 +38,7 @@ export class ResponseWriter implements ResultSink {
     beginEnvelope(this.output, options.pretty);
   }
 
-  /** Ends the response, and returns what has not been taken. An error of the whole request replaces the entries if none was taken. */
+  /** Ends the response, and returns the part not yet sent. An error of the whole request replaces the entries, unless some were sent. */
   close(error: string | null): JsonReply {
     const { output, options } = this;
     this.firstFault ??= error;
@@ -73,7 +73,7 @@ export class ResponseWriter implements ResultSink {
     this.output.close("}");
   }
 
-  /** Ends the entry of a write. `counters` is null if the text held no statement. */
+  /** Ends the entry of a write. `counters` is null if the SQL had no statement. */
   endWriteEntry(counters: ChangeCounters | null): void {
     const { output } = this;
     const { lastInsertRowid, changes } = counters ?? noCounters;

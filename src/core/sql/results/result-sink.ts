@@ -1,7 +1,7 @@
 import type { SqlStatement } from "../sqlite/mod.ts";
 import type { StatementError } from "./fault.ts";
 
-/** Receiver of one statement's result. After an error it gets no further call for that statement. */
+/** Receives one statement's result. After an error it gets no further calls for that statement. */
 export interface ResultSink {
   /** Called after the first step, when SQLite knows the columns. */
   begin(statement: SqlStatement, hasRow: boolean): void;
@@ -17,5 +17,5 @@ const nothing = (): null => null;
 /** The sink of a statement that runs to its end without a result. */
 export const ignoredRows: ResultSink = { begin: nothing, row: nothing, end: nothing };
 
-/** The same, but a read ends with its first row. */
+/** Like `ignoredRows`, but a read stops at its first row. */
 export const firstStepOnly: ResultSink = { ...ignoredRows, row: () => "enough" };

@@ -21,9 +21,9 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** The sink for entries with rows in rqlite's JSON. It copies values directly from SQLite's memory. */
 export class RowsWriter implements ResultSink {
-  /** Number of rows that the statement has returned, with those that are left out. */
+  /** Number of rows that the statement has returned, including those omitted from the output. */
   count = 0;
-  /** True if a response leaves in parts. Otherwise `bytesMax` of the output limits all its rows together. */
+  /** True if the response is streamed. Otherwise the output's `bytesMax` limits all rows together. */
   isStreamed = false;
   readonly #response: ResponseWriter;
   readonly #output: JsonOutput;
@@ -97,7 +97,7 @@ export class RowsWriter implements ResultSink {
     return this.#binaryColumns.size > 0 && !this.#areTypesDeferred ? this.#rowsOffset : this.#blobs.undecidedFrom;
   }
 
-  /** Settles what is undecided if too much output would have to be held back for it. */
+  /** Forces the undecided types and BLOB encodings, if they would hold back too much output. */
   #limitHeldOutput(): void {
     if (this.#binaryColumns.size > 0) this.#dropTextColumns();
     const heldFrom = this.#heldFrom;
@@ -114,7 +114,7 @@ export class RowsWriter implements ResultSink {
       if (this.#blobs.hasText(column)) this.#binaryColumns.delete(column);
   }
 
-  /** Writes an entry whose text has no statement. */
+  /** Writes the entry for SQL that has no statement. */
   emptyEntry(): void {
     this.#reset();
     this.end();
@@ -144,7 +144,7 @@ export class RowsWriter implements ResultSink {
     this.#response.endEntry();
   }
 
-  /** Writes names and types. Keeping their JSON saves 10 % of a point read's SQL. */
+  /** Writes column names and types. Caching their JSON saves 10 % of a point read's SQL time. */
   #writeHead(shape: ColumnShape, statement: SqlStatement): void {
     if (shape.head === null && statement.isRepeated && shape.isCacheable)
       shape.head = this.#writeNamesAndTypes(new JsonOutput(headBytes), shape).take();
@@ -254,7 +254,7 @@ export class RowsWriter implements ResultSink {
     return this.#options.valueBytesMax > 0 && bytes.length > this.#options.valueBytesMax;
   }
 
-  /** Writes the start of a value that is too long, and its length. */
+  /** Writes a value that exceeds `valueBytesMax` as its beginning and its full length. */
   #start(type: "text" | "blob", bytes: Uint8Array): HranaError | null {
     const output = this.#output;
     output.ascii(`{"${type}":`);
@@ -271,7 +271,7 @@ export class RowsWriter implements ResultSink {
     return this.#output.isOutOfMemory ? noMemory : tooBig;
   }
 
-  /** Writes a time. Returns false for null: the value is no time, and is written as it is stored. */
+  /** Writes a formatted time. Returns false for null, which means that the value is not a time and must be written as stored. */
   #time(text: string | null): boolean {
     if (text !== null) this.#output.ascii(`"${text}"`);
     return text !== null;

@@ -1,7 +1,5 @@
-/** Check that a request's text is UTF-8, and its conversion if it is UTF-16. */
+/** Validates UTF-8 and converts UTF-16. When decoding, each invalid byte counts as one character and becomes one U+FFFD. */
 import { done, failed, type Outcome } from "../../base/mod.ts";
-
-// UTF-8 in bytes. Each invalid byte counts as one character and becomes one U+FFFD.
 
 /**
  * Returns the length of the character at `at`, whose first byte is not ASCII: 2 to 4 bytes. Returns 0 for an invalid
@@ -117,7 +115,7 @@ function firstWrongByte(text: Uint8Array): number {
 /** Converts little-endian UTF-16 with or without a byte order mark. */
 function fromUtf16(text: Uint8Array): Outcome<Uint8Array> {
   const unitAt = (at: number): number => (text[at] ?? 0) | ((text[at + 1] ?? 0) << 8);
-  // A unit of two bytes takes three at most.
+  // A two-byte code unit becomes at most three bytes.
   const into = new Uint8Array(Math.ceil(text.length * 1.5));
   let length = 0;
   for (let at = unitAt(0) === 0xfeff ? 2 : 0; at < text.length; at += 2) {

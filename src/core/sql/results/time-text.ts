@@ -14,7 +14,7 @@ export function formatUnixTime(value: number): string | null {
 
 const layout = /^(\d{4})-(\d\d)-(\d\d)(?:(?: +|T)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?(?:([+-])(\d\d):(\d\d))?)?)?$/;
 
-/** Formats a text of a time column as RFC 3339 and keeps its offset. Returns null for a text that is no time. */
+/** Formats a string from a time column as RFC 3339, keeping its offset. Returns null if it is not a time. */
 export function formatTimeText(text: string): string | null {
   const match = layout.exec(text.endsWith("Z") ? text.slice(0, -1) : text);
   if (match === null) return null;

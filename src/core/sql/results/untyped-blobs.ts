@@ -2,9 +2,9 @@ import type { JsonOutput } from "./json-output.ts";
 
 /** Flags for the kinds of strings that a column has had. */
 const Seen = { text: 1, binary: 2 } as const;
-/** Most output that is held back while a column's type or a BLOB's form is undecided. A longer entry gets its types after its rows. */
+/** Maximum output held back while a column's type or a BLOB's encoding is undecided. A larger entry gets its types after its rows. */
 export const heldBytesMax = 1024 * 1024;
-/** Most BLOBs whose form is kept open. */
+/** Maximum number of BLOBs whose encoding is undecided. */
 const undecidedMax = 16_384;
 const decoder = new TextDecoder();
 const encoder = new TextEncoder();
@@ -57,7 +57,7 @@ export class UntypedBlobs {
     this.#seen[column] = (this.#seen[column] ?? 0) | Seen[kind];
   }
 
-  /** Call it before writing a string or BLOB. Encoding again copies the output behind a BLOB, so a large value must not get there. */
+  /** Call it before writing a string or BLOB. Re-encoding a BLOB copies all output after it, so settle before a large value. */
   beforeValue({ length }: Uint8Array): void {
     const from = this.undecidedFrom;
     if (from !== null && this.#output.length + length - from > heldBytesMax) this.settle();
@@ -77,7 +77,7 @@ export class UntypedBlobs {
     return true;
   }
 
-  /** Gives the BLOBs so far their final form. Call it between two rows or before a value. Later BLOBs go by the rows before them. */
+  /** Fixes the encoding of the BLOBs so far. Call it between rows or before a value. Later BLOBs follow the rows before them. */
   settle(): void {
     this.#isSettled = true;
     if (this.#undecided.length === 0) return;
