@@ -28,15 +28,15 @@ export interface CheckpointRecord {
   /** The database's rolling checksum at `index`. */
   readonly checksum: bigint;
   /**
-   * Target of the latest checkpoint that has begun, at least `index`. The database file may already contain some of its
-   * pages, so snapshots before `target` are incomplete. All entries up to `target` are committed.
+   * Target of the latest checkpoint that was started, at least `index`. The database file may already contain some of
+   * its pages, so snapshots before `target` are no longer intact. All entries up to `target` are committed.
    */
   readonly target: LogIndex;
-  /** Name of the database file in the data folder. */
+  /** Name of the database file in the data directory. */
   readonly base: string;
   /** The last membership entry up to `index`; null if there is none. */
   readonly membership: MembershipEntry | null;
-  /** The last settings entry up to `index`; null if there is none, or if it has nothing but first settings. */
+  /** The last settings entry up to `index`; null if there is none, or if it only has the initial settings. */
   readonly settings: SettingsEntry | null;
 }
 
@@ -45,7 +45,7 @@ const versionWithoutMembership = 1;
 /** Version without settings, which older nodes can read. The payload ends with the membership. */
 const versionWithoutSettings = 2;
 const versionWithSettings = 3;
-/** The same with settings that have `databases`. Older nodes refuse this version clearly, but would stumble over the settings. */
+/** Like version 3, for settings with `databases`. Older releases reject this version cleanly, instead of failing on the settings. */
 const versionWithDatabases = 4;
 const at = {
   version: 0,
@@ -73,7 +73,7 @@ const baseAt = {
   [versionWithDatabases]: at.base,
 } as const;
 
-/** Returns the oldest version that holds the settings. */
+/** Returns the oldest format version that can hold the settings. */
 function versionFor(entry: SettingsEntry | null): keyof typeof baseAt {
   if (entry === null) return versionWithoutSettings;
   const settings = decodeSettings(entry.index, entry.body);
@@ -142,7 +142,7 @@ export function decodeCheckpointRecord(payload: Uint8Array<ArrayBuffer>): Outcom
 
 const isKnown = (written: number): written is keyof typeof baseAt => Object.hasOwn(baseAt, written);
 
-/** Returns the entry whose index lies at `indexAt`, with the term behind it. Null if there is none. */
+/** Returns the entry whose index is stored at `indexAt`, followed by its term. Null if there is none. */
 function entryOf(
   view: DataView,
   indexAt: number,

@@ -37,14 +37,14 @@ const at = {
 export interface EntryHeader {
   readonly kind: EntryKind;
   readonly segment: SegmentId;
-  /** Position of the group with which the entry was written. Everything before it was synced earlier. */
+  /** Segment position at which this entry's sync group starts. Everything before it had already been synced. */
   readonly groupStart: number;
   readonly index: LogIndex;
   readonly term: Term;
   readonly bodyBytes: number;
-  /** Length of the body's part that its checksum covers. The rest are pages, whose hashes are in the covered part. */
+  /** Length of the body's prefix that `bodyChecksum` covers. The rest is pages, whose hashes are in that prefix. */
   readonly checkedBytes: number;
-  /** `checksum` of the entry before. Each entry thus verifies the whole log before it. */
+  /** The previous entry's `checksum`. This hash chain lets each entry verify the whole log before it. */
   readonly previousChecksum: bigint;
   readonly bodyChecksum: bigint;
 }
@@ -76,8 +76,8 @@ export function encodeEntryHeader(
 }
 
 /**
- * Returns a header without an entry. It marks the log's end after a recovery or truncation. Everything before the mark
- * was on disk then, so an error there is damage and not an unfinished write. The next entry overwrites the mark.
+ * Encodes the end mark: a header without an entry, written after recovery or truncation. Everything before it was
+ * synced, so an error there is corruption and not a torn write. The next entry overwrites the mark.
  */
 export function encodeEndMark(id: SegmentId, position: number, salt: bigint, hasher: Hasher): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(entryHeaderBytes);

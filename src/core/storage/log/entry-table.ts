@@ -24,14 +24,11 @@ export interface LogPoint {
   readonly position: number;
 }
 
-/** Data about an entry, in addition to its point. */
+/** What the table stores about an entry besides its `LogPoint`. */
 export interface EntrySize {
-  /** False for a part of a transaction: no checkpoint may end there. */
+  /** False for a non-final part of a transaction, where no checkpoint may end. */
   readonly isWhole: boolean;
-  /**
-   * Size with header and padding. Differences count as whole pages: memory, messages and checkpoints grow with the
-   * number of pages.
-   */
+  /** Size with header and padding. Deltas count as whole pages, because memory, messages and checkpoints grow with the page count. */
   readonly entryBytes: number;
 }
 
@@ -41,7 +38,7 @@ export interface TermRuns {
   readonly terms: Float64Array<ArrayBuffer>;
 }
 
-/** Consecutive entries in columns. Thousands of objects would take long to get to another thread. */
+/** Consecutive entries in columnar form, because thousands of objects would be slow to send to another thread. */
 export interface EntryColumns {
   /** Index of the first entry. */
   readonly first: LogIndex;
@@ -55,7 +52,7 @@ export interface EntryColumns {
   readonly entryBytes: Float64Array<ArrayBuffer>;
 }
 
-/** Entries since a starting point, in columns. Answers questions of Raft and of checkpoints about an index. */
+/** The metadata of all entries since a starting point, in columnar form. Raft and checkpoints look entries up here by index. */
 export class EntryTable {
   #start: LogPoint;
   #length = 0;
@@ -183,9 +180,7 @@ export class EntryTable {
     return whole;
   }
 
-  /**
-   * Returns the lowest index, from `after` on, after which the entries up to `through` have at most `bytesMax` bytes.
-   */
+  /** Returns the lowest index, at least `after`, such that the entries from there to `through` total at most `bytesMax`. */
   keepWithin(after: LogIndex, through: LogIndex, bytesMax: number): LogIndex {
     const bytesAt = (index: LogIndex): number =>
       index === this.#start.index ? 0 : (this.#bytesThrough[this.#rowOf(index)] ?? 0);

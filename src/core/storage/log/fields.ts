@@ -1,6 +1,6 @@
 /** How fields are aligned and how integers are stored in the log's records. */
 
-/** Alignment of everything in a segment, in bytes. Because of it, entries after a damaged part can be found. */
+/** Alignment of everything in a segment, in bytes. It makes it possible to find the entries after a corrupt region. */
 export const alignment = 64;
 
 /** Rounds up to the next multiple of 64. */

@@ -16,7 +16,7 @@ export interface Frames {
  * Creates `EntryFrames` from consecutive entries of a log. The pages of a transaction may come from several entries.
  */
 export class FrameIndexer {
-  /** Parts of a transaction whose last entry is missing so far. */
+  /** The parts of a transaction whose final entry has not been seen yet. */
   #parts: Frames[] = [];
 
   /**
@@ -36,7 +36,7 @@ export class FrameIndexer {
     const { index, term } = entry.header;
     switch (entry.kind) {
       case EntryKind.part:
-        // Views of row changes would keep whole entries in memory.
+        // Drop the row changes, because a view of them would keep the whole entry in memory.
         this.#parts.push({ segment, pagesAt: entry.pagesAt, pages: { ...entry.pages, rows: noRows } });
         return done(null);
       case EntryKind.pages: {

@@ -3,7 +3,7 @@ import { done, failed, type Outcome } from "../../base/mod.ts";
 const version = 1;
 const at = { version: 0, nameBytes: 2, pageSize: 4, pageCount: 8, checksum: 16, name: 24 } as const;
 
-/** Body of an `image` entry, which replaces the database by a file in the data folder. */
+/** Body of an `image` entry, which replaces the database with a file in the data directory. */
 export interface ImageBody {
   readonly file: string;
   readonly pageSize: number;

@@ -1,19 +1,19 @@
 import type { LogIndex } from "../../base/mod.ts";
 
-/** Size limit for a response in the log. For a longer one, the log only records that it existed. */
+/** Size limit for a reply stored in the log. For a larger one, the log only records that it existed. */
 const answerBytesMax = 1024;
-/** Size limit for all responses of one entry. */
+/** Size limit for all replies in one entry. */
 const entryAnswersBytesMax = 128 * 1024;
 
 const kinds = ["json", "json-failed", "text"] as const;
 const at = { key: 0, length: 8, kind: 12, bytes: 16 } as const;
-/** Length that stands for a response over the limit. */
+/** The length value that marks a reply as over the limit. */
 const tooLong = 0xffff_ffff;
 const wordBytes = 8;
 
-/** Response to a request that may have changed something. An entry stores it together with the changed pages. */
+/** The reply to an idempotent request that may have changed data. It is stored in the entry with the changed pages, for retries. */
 export interface LoggedReply {
-  /** Key of 64 bits, which the forwarding node has chosen. All attempts of the request have the same key. */
+  /** The 64-bit idempotency key, chosen by the forwarding node. All attempts of the request have the same key. */
   readonly key: bigint;
   /**
    * `json`: a response body without `raft_index`. `text`: the message of a response with status 500. Null: the response
@@ -22,18 +22,18 @@ export interface LoggedReply {
   readonly response: { readonly kind: (typeof kinds)[number]; readonly bytes: Uint8Array } | null;
 }
 
-/** The responses in one entry, encoded. Can be sent between threads. */
+/** The encoded replies in one entry. Can be sent between threads. */
 export interface EntryAnswers {
   readonly index: LogIndex;
   readonly bytes: Uint8Array<ArrayBuffer>;
 }
 
-/** Encoding of no responses. */
+/** The encoding of no replies. */
 export const noAnswers = new Uint8Array(0);
 
 const bytesOf = (length: number): number => at.bytes + Math.ceil(length / wordBytes) * wordBytes;
 
-/** Encodes responses to a multiple of 8 bytes. Omits those over the limits. */
+/** Encodes replies, padded to a multiple of 8 bytes. Omits the content of those over the limits. */
 export function encodeAnswers(answers: readonly LoggedReply[]): Uint8Array<ArrayBuffer> {
   let left = entryAnswersBytesMax;
   let total = 0;
@@ -59,7 +59,7 @@ export function encodeAnswers(answers: readonly LoggedReply[]): Uint8Array<Array
   return bytes;
 }
 
-/** Decodes responses, as views of `bytes`. Returns null if this version can't read them. */
+/** Decodes replies as views of `bytes`. Returns null if this release can't read them. */
 export function decodeAnswers(bytes: Uint8Array): readonly LoggedReply[] | null {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const answers: LoggedReply[] = [];

@@ -7,8 +7,5 @@ export interface MembershipEntry {
   readonly body: Uint8Array<ArrayBuffer>;
 }
 
-/**
- * Size limit of the body. The checkpoint's record must have room for the last membership entry that was removed from
- * the log.
- */
+/** Size limit of the body, which must fit into the checkpoint record once its entry is compacted away. */
 export const membershipBytesMax = 3584;

@@ -1,7 +1,7 @@
 /**
- * Difference between two versions of a page: runs of changed words of 4 bytes. Before each run is a word with two
- * numbers: unchanged words before the run (high half), and words in the run (low half). Little-endian, like SQLite's
- * WASM build.
+ * The delta between two versions of a page: runs of changed 4-byte words. Each run is preceded by a word with two
+ * counts: the unchanged words before the run (high half), and the words in the run (low half). Little-endian, like
+ * SQLite's WASM build. Names say "difference" for a delta stored in the log, and "changes" for one sent between nodes.
  */
 
 /** Pages as they were before an entry. */
@@ -41,8 +41,8 @@ export const wordBytes = 4;
 const shortRunWords = 32;
 
 /**
- * Writes the difference between `before` and `after` to `into`, from `at` on. Returns its end. The difference has at
- * most one word more than the page, because a single unchanged word doesn't end a run.
+ * Writes the delta from `before` to `after` into `into` at `at`, and returns its end. The delta is at most one word
+ * longer than the page, because a single unchanged word doesn't end a run.
  */
 export function writePageChanges(before: Uint32Array, after: Uint32Array, into: Uint32Array, at: number): number {
   const { length } = after;
@@ -60,15 +60,13 @@ export function writePageChanges(before: Uint32Array, after: Uint32Array, into: 
   }
 }
 
-/** Writes a difference that replaces every word of a page, like `writePageChanges`. */
+/** Writes a delta that replaces every word of a page, in the format of `writePageChanges`. */
 export function writeWholePage(page: Uint32Array, into: Uint32Array, at: number): number {
   into[at] = page.length;
   return copyWords(page, 0, page.length, into, at + 1);
 }
 
-/**
- * Changes `page` to its next version. Returns false if the changes don't fit the page, whose content is undefined then.
- */
+/** Applies a delta to `page`. Returns false if it doesn't fit the page, whose content is then undefined. */
 export function applyPageChanges(changes: Uint32Array, page: Uint32Array): boolean {
   let word = 0;
   for (let at = 0; at < changes.length; ) {

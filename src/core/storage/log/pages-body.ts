@@ -3,9 +3,9 @@ import { aligned, alignment, getNatural, setNatural } from "./fields.ts";
 import { decodeAnswers, noAnswers } from "./logged-answers.ts";
 
 const version = 1;
-/** Version of a body with changes of rows. Older nodes refuse it. */
+/** Version of a body with row changes. Older releases reject it. */
 const versionWithRows = 2;
-/** Version of a body with differences of pages (`stored-differences.ts`). It is never sent to other nodes. */
+/** Version of a body with page deltas (`stored-differences.ts`). It is never sent to other nodes. */
 const versionWithDifferences = 3;
 /** ID of the only database. 1 is reserved for a system database. */
 const userDatabase = 0;
@@ -31,9 +31,8 @@ const pgnoBytes = 4;
 const inWords = (bytes: number): number => Math.ceil(bytes / wordBytes) * wordBytes;
 
 /**
- * Head of a `pages` or `part` entry's body. The pages follow it, one after another. Between the fixed fields and the
- * frame table lie the responses to keyed requests (`encodeAnswers`), in a `pages` entry only, and the changes of rows
- * (`storage/rows`).
+ * The header of a `pages` or `part` entry's body, which the pages follow. Between its fixed fields and the frame table are
+ * the replies to idempotent requests (`encodeAnswers`, in a `pages` entry only) and the row changes (`storage/rows`).
  */
 export interface PagesHead {
   readonly pageSize: number;
@@ -47,7 +46,7 @@ export interface PagesHead {
   readonly partCount: number;
 }
 
-/** Returns the size of the head, which is the position of the first page. */
+/** Returns the size of the body's header, which is the offset of the first page. */
 export const pagesHeadBytes = (frameCount: number, answerBytes = 0, rowBytes = 0): number =>
   aligned(at.answers + answerBytes + inWords(rowBytes) + frameCount * (hashBytes + pgnoBytes));
 
@@ -60,8 +59,8 @@ export const framesIn = (bodyBytes: number, pageSize: number): number =>
   Math.max(1, Math.floor((bodyBytes - aligned(at.answers + alignment)) / (pageSize + hashBytes + pgnoBytes)));
 
 /**
- * Writes the head at the start of `into`, with `count` frames from `from` on. The length of `answers` must be a
- * multiple of 8. Returns the place for `rowBytes` bytes of row changes, which the caller fills.
+ * Writes the header at the start of `into`, with `count` frames from `from` on. The length of `answers` must be a
+ * multiple of 8. Returns a view of `rowBytes` bytes for the row changes, which the caller fills.
  */
 export function encodePagesHead(
   into: Uint8Array,
@@ -124,12 +123,12 @@ export function hashWordsOf(body: Uint8Array): Uint32Array {
 export const hasDifferences = (body: Uint8Array): boolean =>
   body.length >= at.answers && body[at.version] === versionWithDifferences && body[at.version + 1] === 0;
 
-/** Gives a body the version with differences. */
+/** Sets a body's version to the one with page deltas. */
 export function markDifferences(body: Uint8Array): void {
   body[at.version] = versionWithDifferences;
 }
 
-/** Returns a copy of the head of a body with differences, as it was without them. */
+/** Returns a copy of the header of a body with deltas, with the version that it had before delta encoding. */
 export function plainHead(body: Uint8Array): Uint8Array {
   const { frameCount, hashesAt } = frameTableOf(body);
   const head = new Uint8Array(body.subarray(0, aligned(hashesAt + frameCount * (hashBytes + pgnoBytes))));
@@ -147,7 +146,7 @@ export interface RecordedRows extends Pick<PagesHead, "leaderTimeMs" | "partCoun
   readonly rows: Uint8Array;
 }
 
-/** Returns the row changes in a head that this node has written. */
+/** Returns the row changes in a body header that this node has written. */
 export function recordedRows(head: Uint8Array): RecordedRows {
   const view = new DataView(head.buffer, head.byteOffset, head.byteLength);
   const rowsAt = at.answers + view.getUint32(at.answerWords, true) * wordBytes;
@@ -162,24 +161,21 @@ export interface DecodedPages extends PagesHead {
   readonly pgnos: Uint32Array<ArrayBuffer>;
   /** `pageHash` of each page. */
   readonly hashes: BigUint64Array<ArrayBuffer>;
-  /** A copy of the encoded responses, for `decodeAnswers`. */
+  /** A copy of the encoded replies, for `decodeAnswers`. */
   readonly answers: Uint8Array<ArrayBuffer>;
   /** A view of the row changes in this entry; empty if they were not recorded. */
   readonly rows: Uint8Array;
-  /**
-   * Position of each page, counted from the first whole one. See `isDifference`. Null: all pages are whole, and follow
-   * one another.
-   */
+  /** Each page's offset from the first whole page (see `isDifference`). Null if all pages are whole and consecutive. */
   readonly places: Int32Array | null;
 }
 
 export const noRows = new Uint8Array(0);
 
-/** Returns the size of the body with this head, if all of its pages are whole. */
+/** Returns the size that the body would have if all its pages were whole. */
 export const bodyBytesOf = ({ pgnos, pageSize, answers, rows }: DecodedPages): number =>
   pagesBodyBytes(pgnos.length, pageSize, answers.length, rows.length);
 
-/** Decodes a head whose checksum was verified. */
+/** Decodes a body header whose checksum was verified. */
 export function decodePagesHead(head: Uint8Array): Outcome<DecodedPages> {
   const view = new DataView(head.buffer, head.byteOffset, head.byteLength);
   if (head.length < at.answers) return failed("a pages entry without a head");

@@ -18,7 +18,7 @@ import { decodeSegmentHeader, segmentHeaderBytes } from "./segment-header.ts";
 import type { SettingsEntry } from "./settings-entry.ts";
 import { checksumAfter, type NoEntry, type VerifiedEntry, verifyEntry } from "./verify-entry.ts";
 
-/** Advice for the operator of a node whose data folder is damaged. Follows the reason why the node doesn't start. */
+/** Advice for the operator of a node whose data directory is corrupt. Appended to the reason why the node doesn't start. */
 export const repairAdvice =
   "Take this node out of its cluster by one start with 'repair' before its usual flags and -join, and let it join anew; " +
   "a node by itself starts with an empty folder and loads a backup.";
@@ -35,7 +35,7 @@ export interface RecoveredLog {
   readonly frames: readonly EntryFrames[];
   readonly memberships: readonly MembershipEntry[];
   readonly settings: readonly SettingsEntry[];
-  /** Responses of the entries that have any, ascending. */
+  /** The stored replies of the entries that have any, ascending. */
   readonly answers: readonly EntryAnswers[];
   /** Contains the parts at the end whose transaction may still continue. */
   readonly frameIndexer: FrameIndexer;
@@ -44,16 +44,15 @@ export interface RecoveredLog {
    * zero everything after it that looks like an entry (`possibleEntryPositions`).
    */
   readonly end: LogEnd;
-  /** Description of an unfinished write at the end that was discarded, or null. */
+  /** Describes the torn write that was discarded from the end, or null. */
   readonly cut: string | null;
 }
 
 /**
- * Reads a log from a checkpoint on. Segments must be scanned in ascending order.
+ * Reads and verifies the log from a checkpoint on. Segments must be scanned in ascending order.
  *
- * Only an unfinished write at the end may be missing. Each group contains the position at which it began, and
- * everything before it was synced earlier. An error before a later group, before a later segment, or before the end of
- * an earlier start is therefore damage, and recovery fails.
+ * Only a torn write at the end may be discarded. Each entry records where its sync group began, and everything before that had
+ * been synced. So an error that precedes a later group, a later segment or an end mark is corruption, and recovery fails.
  */
 export class LogRecovery {
   readonly #hasher: Hasher;
@@ -70,7 +69,7 @@ export class LogRecovery {
   /** Reason why the scan of the last segment ended. */
   #stop: NoEntry = { kind: "none", reason: "no entry" };
 
-  /** `limit` is the log's end, whatever follows it. Null: the log ends after its last entry. */
+  /** The log ends at `limit`, whatever follows it. If that is null, it ends after its last valid entry. */
   constructor(
     start: LogPoint,
     hasher: Hasher,
@@ -155,10 +154,7 @@ export class LogRecovery {
     return follows ? entry : { kind: "torn", reason: `entry ${header.index} does not follow entry ${lastIndex}` };
   }
 
-  /**
-   * Distinguishes an unfinished last write from damage. After damage there is a later group, or the mark of an earlier
-   * end.
-   */
+  /** Tells a torn last write from corruption. Corruption is followed by a later sync group or by an end mark. */
   #checkTail(segment: SegmentBytes, position: number): Outcome<null> {
     let isTorn = this.#stop.kind === "torn";
     for (const later of possibleEntryPositions(segment.view, segment.id, position)) {
@@ -171,10 +167,7 @@ export class LogRecovery {
     return done(null);
   }
 
-  /**
-   * Handles a last segment without a header. Its first write was unfinished. If there is a later group, its header is
-   * damaged.
-   */
+  /** Handles a last segment without a header. That is a torn first write, unless a later group shows that it is corruption. */
   #checkBlankSegment(id: SegmentId, view: DataView): Outcome<null> {
     let isTorn = false;
     for (const claimed of possibleEntryPositions(view, id, 0)) {

@@ -1,10 +1,10 @@
-/** Room in segments that is kept for transactions which don't enlarge the database. */
+/** Free space, in segments, that is reserved for transactions that don't grow the database. */
 const keptSegments = 4;
-/** The least kept room. Nodes of a cluster differ by some transactions, however small their segments are. */
+/** The minimum reserved space. The nodes of a cluster differ by a few transactions, however small their segments are. */
 const keptBytesMin = 64 * 1024 * 1024;
-/** The largest share of a small disk that is kept. */
+/** On a small disk, at most this fraction is reserved. */
 const keptShareMax = 1 / 4;
 
-/** Returns the room on a disk of `totalBytes` that is kept for the log, and into which the database may not grow. */
+/** Returns the space on a disk of `totalBytes` that is reserved for the log, and into which the database may not grow. */
 export const reservedSpaceBytes = (segmentBytes: number, totalBytes = Number.POSITIVE_INFINITY): number =>
   Math.min(Math.max(keptSegments * segmentBytes, keptBytesMin), totalBytes * keptShareMax);

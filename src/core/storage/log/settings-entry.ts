@@ -17,13 +17,13 @@ export interface SettingsEntry {
   readonly body: Uint8Array<ArrayBuffer>;
 }
 
-/** Settings of the whole cluster, which the log carries. The newest entry counts. */
+/** Cluster-wide settings, replicated through the log. The newest entry applies. */
 export interface ClusterSettings {
-  /** Null: row changes are not recorded. Else every entry after `since` has its changes. */
+  /** Null while change capture is off. Otherwise every entry after `since` has its row changes. */
   readonly capture: { readonly since: LogIndex } | null;
   /** Null: no leader has sent changes to a webhook. */
   readonly webhook: WebhookPosition | null;
-  /** True, for ever, once the cluster may have named databases. Older nodes would ignore their names, so they can't read it. */
+  /** Set permanently once the cluster may have named databases. Older releases must reject it, as they would ignore the names. */
   readonly databases?: true;
   /** Each node erases from its files what was dropped before this entry. Nodes of earlier releases ignore it. */
   readonly erasure?: LogIndex;
@@ -31,7 +31,7 @@ export interface ClusterSettings {
   readonly keysOff?: KeysOff;
 }
 
-/** The databases in which `PRAGMA foreign_keys=OFF` was sent as a request of its own, and no `ON` since. */
+/** The databases in which `PRAGMA foreign_keys=OFF` was sent as a separate request, with no `ON` since. */
 export interface KeysOff {
   /** Hashes of their names. Null: there are too many for an entry. */
   readonly databases: readonly string[] | null;
@@ -57,14 +57,14 @@ export interface SettingsChange {
   readonly keysOff?: KeysOff | null;
 }
 
-/** Size limit of the body. The checkpoint's record must have room for the last one that was removed from the log. */
+/** Size limit of the body, which must fit into the checkpoint record once its entry is compacted away. */
 export const settingsBytesMax = 256;
 
 /** Settings of a cluster that has never changed them. */
 export const firstSettings: ClusterSettings = { capture: null, webhook: null };
 
 const firstVersion = 1;
-/** The same members. Only the version says `databases`. */
+/** Has the same members as version 1. The version alone encodes `databases`. */
 const versionWithDatabases = 2;
 
 /** Encodes the body of the next settings entry. */
@@ -89,7 +89,7 @@ export function settingsOf({ index, body }: Pick<SettingsEntry, "index" | "body"
   return settings.value;
 }
 
-/** Returns whether the entry differs from a new cluster's settings. If not, older nodes can take part again. */
+/** Whether the entry differs from a new cluster's settings. If not, nodes of older releases can take part again. */
 export function hasSettings(entry: SettingsEntry): boolean {
   const { capture, webhook, databases = false, keysOff } = settingsOf(entry);
   return capture !== null || webhook !== null || databases || keysOff !== undefined;

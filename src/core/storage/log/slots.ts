@@ -2,10 +2,9 @@ import { done, failed, type Hasher, type Outcome } from "../../base/mod.ts";
 import { getNatural, setNatural } from "./fields.ts";
 
 /**
- * Size of a slot, which is a disk block of its own. A file has two slots, written in turn, so that an unfinished write
- * leaves the other intact. Each slot has a copy. If the latest value is damaged in one place, the copy proves that it
- * was saved, and the older slot is not taken for the latest. Files from before there were copies only have the first
- * two blocks.
+ * Size of a slot, which has a disk block to itself. A file has two slots that are written alternately, so that a torn write
+ * leaves the other intact. Each slot also has a copy: if one copy of the latest value is corrupt, the other proves that it was
+ * saved, and the older slot is not mistaken for the latest. Files from releases without copies only have the first two blocks.
  */
 const slotBytes = 4096;
 export const slotFileBytes = 4 * slotBytes;
@@ -54,8 +53,8 @@ export interface FoundSlot extends Slot {
 }
 
 /**
- * Returns the latest undamaged slot, or null if none was ever saved. A damaged slot beside blank ones is an unfinished
- * first save. The error means that all saved values are damaged.
+ * Returns the latest intact slot, or null if none was ever saved. A corrupt slot next to blank ones is a torn first
+ * save. The error means that all saved values are corrupt.
  */
 export function decodeSlots(kind: SlotKind, bytes: Uint8Array, hasher: Hasher): Outcome<FoundSlot | null> {
   const slots = [0, 1, 2, 3].map((nth) =>

@@ -1,14 +1,13 @@
 /**
- * A `pages` body with differences, as only a node's own log has it. The body has three parts:
- * 1. The usual head, with version 3.
- * 2. One record for each page, then zeros up to a multiple of 64. A record begins with the number of words in the
- *    page's difference (u32). 0 ends the record: the page is whole. Otherwise the new page's hash (u64) and the
- *    difference follow (`writePageChanges`).
+ * A `pages` body with page deltas ("differences"), which only exists in a node's own log. It has three parts:
+ * 1. The usual header, with version 3.
+ * 2. One record per page, then zeros up to a multiple of 64. A record starts with the number of words in the page's delta (u32). If that is
+ * 0, the record ends and the page is stored whole. Otherwise the new page's hash (u64) and the delta follow (`writePageChanges`).
  * 3. The whole pages.
  *
- * The body's checksum covers the first two parts. A difference refers to the page's version before the entry. It has
- * the new words themselves, so it may be applied twice, or to a page that has some of them already. That is why a
- * checkpoint may overwrite and tear the version on which differences are based.
+ * The body's checksum covers the first two parts. A delta applies to the page's version before the entry. It contains the new words
+ * themselves, so applying it is idempotent, even to a partly updated page. That is why a checkpoint may overwrite, and even tear, the
+ * version on which deltas are based.
  */
 import { done, failed, type Outcome, widen } from "../../base/mod.ts";
 import { differenceMark, isDifference } from "../pages/mod.ts";
@@ -31,9 +30,9 @@ import {
   plainHead,
 } from "./pages-body.ts";
 
-/** Words of a record before its difference. */
+/** Words of a record before its delta. */
 const recordHeadWords = 3;
-/** An entry stays as it is if fewer than one of so many pages may become a difference. */
+/** An entry is not delta-encoded if fewer than one in this many of its pages are eligible. */
 const candidateShare = 8;
 /** Size of the buffer for records that stays allocated between entries. */
 const keptWords = 16 * 1024;
@@ -41,22 +40,22 @@ const keptWords = 16 * 1024;
 /** Returns the size limit of a record. A page with more changes stays whole. */
 export const recordBytesMax = (pageSize: number): number => pageSize / 2;
 
-/** Returns the length of the record for a difference of this length. */
+/** Returns the length of the record for a delta of this many words. */
 export const wordsOfRecord = (words: number): number => (words === 0 ? 1 : recordHeadWords + words);
 
-/** The pages before an entry, as the bases of its differences. */
+/** The pages before an entry, on which its deltas are based. */
 export interface DifferenceBases extends PreviousPages {
-  /** Returns whether the page's next version may be a difference. */
+  /** Whether the page's next version may be stored as a delta. */
   takesDifference(pgno: number): boolean;
 }
 
-/** A body as it lies in the log. */
+/** The layout of a body as stored in the log. */
 export interface StoredBody extends Pick<DecodedPages, "places"> {
   readonly bodyBytes: number;
   readonly checkedBytes: number;
 }
 
-/** Replaces pages in the bodies of new entries by their differences. */
+/** Delta-encodes the pages in the bodies of new entries. */
 export class DifferenceWriter {
   readonly #bases: DifferenceBases;
   readonly #previous: PreviousWords;
@@ -68,8 +67,8 @@ export class DifferenceWriter {
   }
 
   /**
-   * Shortens the body of a `pages` entry without parts, in place. Returns null and changes nothing if that would save
-   * little. The entry before it must be the last one that the bases have.
+   * Delta-encodes the body of a single-part `pages` entry in place. Returns null and changes nothing if that would save
+   * little. The bases must be the pages as of the preceding entry.
    */
   shorten(body: Uint8Array, headBytes: number): StoredBody | null {
     const pgnos = pgnosOf(body);
@@ -94,7 +93,7 @@ export class DifferenceWriter {
     return { bodyBytes, checkedBytes, places };
   }
 
-  /** Returns the records, valid until the next call. Fills `places`, in which differences count from the first record. */
+  /** Returns the records, valid until the next call. Fills `places`, where a delta's offset counts from the first record. */
   #findDifferences(
     body: Uint8Array,
     headBytes: number,
@@ -130,7 +129,7 @@ export class DifferenceWriter {
   }
 }
 
-/** Decodes the part of a `pages` body that its checksum covers, with or without differences. It must be verified. */
+/** Decodes the checksummed part of a `pages` body, with or without deltas. The checksum must have been verified. */
 export function decodeStoredPages(checked: Uint8Array, bodyBytes: number): Outcome<DecodedPages> {
   const head = hasDifferences(checked) ? plainHead(checked) : checked;
   const decoded = decodePagesHead(head);
@@ -155,11 +154,11 @@ export function decodeStoredPages(checked: Uint8Array, bodyBytes: number): Outco
   return fits ? done({ ...decoded.value, places }) : failed(misfit);
 }
 
-/** Returns the difference in the record that begins at word `at`. */
+/** Returns the delta in the record that starts at word `at`. */
 export const differenceIn = (words: Uint32Array, at: number): Uint32Array =>
   words.subarray(at + recordHeadWords, at + recordHeadWords + (words[at] ?? 0));
 
-/** Applies the record at the start of `record`. Returns the hash that the page should have now; null: it is damaged. */
+/** Applies the record at the start of `record`. Returns the hash that the page should now have, or null if it is corrupt. */
 export function applyRecord(record: Uint32Array, page: Uint32Array): bigint | null {
   if (!applyPageChanges(differenceIn(record, 0), page)) return null;
   return (BigInt(record[2] ?? 0) << 32n) | BigInt(record[1] ?? 0);

@@ -2,8 +2,8 @@ import { done, failed, type LogIndex, logIndex, type Outcome, type SegmentId, se
 import { getNatural, setNatural } from "./fields.ts";
 
 /**
- * A truncation of the log's end that was decided (Raft, §5.3) and may be unfinished. While it is recorded, recovery
- * completes it first. A truncation therefore happens completely or not at all.
+ * The intent to truncate the log (Raft §5.3), saved before the truncation starts. Recovery completes a recorded
+ * truncation first, which makes it atomic.
  */
 export interface Truncation {
   /** Index of the last entry that remains. */

@@ -109,7 +109,7 @@ export function verifyBody({ header, body, bodyAt, end }: FoundEntry, hashPage: 
       const pages = decoded.value;
       for (let i = 0; i < pages.pgnos.length; i++) {
         const pageAt = header.checkedBytes + (pages.places?.[i] ?? i * pages.pageSize);
-        // The checksum of the body covers differences.
+        // The body's checksum already covers deltas.
         if (isDifference(pageAt)) continue;
         const pgno = pages.pgnos[i] ?? 0;
         if (hashPage(pgno, body.subarray(pageAt, pageAt + pages.pageSize)) !== pages.hashes[i])

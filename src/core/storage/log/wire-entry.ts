@@ -22,23 +22,19 @@ import { differenceIn, wordsOfRecord } from "./stored-differences.ts";
 import { findEntry, type HashPage, type NoEntry, type VerifiedEntry, verifyBody } from "./verify-entry.ts";
 
 /**
- * Header fields of entries that are sent between nodes. Such entries have the same format as in a segment, one after
- * another, but belong to a segment 0 that never exists: without salt, chain and group. A node sends entries of its log
- * by rewriting their headers in place.
+ * Header fields of entries in the wire format. Such entries are concatenated and laid out as in a segment, but belong to a
+ * nonexistent segment 0, without salt, hash chain or sync group. A node sends log entries by rewriting their headers in place.
  *
- * A transaction can also be sent as changes, because the receiver has all entries before it and so the old pages. The
- * body begins like the entry's. For each page, the number of changed words and the changes follow (`writePageChanges`).
+ * A transaction can also be sent as deltas ("changes"), because the receiver has all earlier entries and so the old pages. The
+ * body starts with the usual header. For each page, the delta's length in words and the delta follow (`writePageChanges`).
  */
 const wirePlacement = { segment: segmentId(0), groupStart: 0, previousChecksum: 0n };
 const noSalt = 0n;
-/**
- * Size limit for the bodies that are restored from one message's changes. Without it, a few bytes could need much
- * memory.
- */
+/** Size limit for the bodies rebuilt from one message's deltas. Without it, a few bytes could demand a lot of memory. */
 export const changedBodyBytesMax = 4 * 1024 * 1024;
 const pageSizes: readonly number[] = [512, 1024, 2048, 4096, 8192, 16_384, 32_768, 65_536];
 
-/** A `pages` entry that was received as changes. Its head is verified. */
+/** A `pages` entry that was received as deltas. Its body's header is verified. */
 export interface WireChanges {
   readonly kind: typeof EntryKind.changes;
   /** The entry's own header, except for kind and length. */
@@ -48,7 +44,7 @@ export interface WireChanges {
   readonly body: Uint8Array;
 }
 
-/** An entry that was restored from its changes. */
+/** An entry whose pages were rebuilt from deltas. */
 export interface RestoredEntry {
   readonly entry: VerifiedEntry;
   readonly body: Uint8Array;
@@ -69,9 +65,9 @@ export const wireChangesBytesMax = (body: Uint8Array): number =>
   aligned(entryHeaderBytes + body.length + pgnosOf(body).length * 2 * wordBytes);
 
 /**
- * Writes a `pages` entry without parts as changes to `position` of `into`, which must be a multiple of 64. Returns its
- * size. `body` is the entry's in the log, and `previous` has the pages before it. If only their size is known, the changes of
- * a whole page replace all of it.
+ * Writes a single-part `pages` entry as deltas at `position` of `into`, which must be a multiple of 64, and returns its
+ * size. `body` is as stored in the log, and `previous` has the pages before it. If `previous` is only the page size,
+ * each whole page is sent as a delta that replaces all of it.
  */
 export function encodeWireChanges(
   into: Uint8Array,
@@ -119,10 +115,7 @@ export function encodeWireChanges(
   return end - position;
 }
 
-/**
- * Verifies the entry at `position` of received bytes, with all of its pages. Pages that came as changes are verified
- * when they are restored.
- */
+/** Verifies the entry at `position` of received bytes, including its pages. Pages sent as deltas are verified when they are rebuilt. */
 export function verifyWireEntry(
   bytes: Uint8Array,
   position: number,
@@ -145,10 +138,7 @@ export function verifyWireEntry(
   return { kind: header.kind, header, pages, body };
 }
 
-/**
- * Restores and verifies an entry that was received as changes. The error means that the changes don't fit the given
- * pages.
- */
+/** Rebuilds and verifies an entry that was received as deltas. The error means that the deltas don't match the previous pages. */
 export function restoreWireEntry(
   { header, pages, body }: WireChanges,
   previous: PreviousPages,
@@ -157,7 +147,7 @@ export function restoreWireEntry(
   const { checkedBytes } = header;
   const restored = new Uint8Array(bodyBytesOf(pages));
   restored.set(body.subarray(0, checkedBytes));
-  // The copy is aligned to words; in a message the changes may lie anywhere.
+  // Copy for word alignment, because in a message the deltas may be at any offset.
   const changes = body.slice(checkedBytes);
   const words = wordsOf(changes);
   let at = 0;
