@@ -10,7 +10,7 @@ export interface TreePage {
   readonly pgno: number;
   /** Valid until the next page is asked for. */
   readonly page: Uint8Array;
-  /** Only for the last page of an overflow chain that has room left: the offset at which its content ends. */
+  /** Set only for a partly filled last page of an overflow chain: the offset at which its content ends. */
   readonly end: number | null;
 }
 
@@ -20,7 +20,7 @@ interface Link {
   readonly overflowBytes: number;
 }
 
-/** Yields the pages of the trees with these roots. A damaged tree, such as one with a ring, ends with null. */
+/** Yields the pages of the B-trees with these roots. For a corrupt tree, such as one with a cycle, the last value is null. */
 export function* treePages(pages: PageSource, roots: readonly number[]): Generator<TreePage | null, void> {
   const page = new Uint8Array(pages.pageSize);
   pages.readPages(1, page);
@@ -38,7 +38,7 @@ export function* treePages(pages: PageSource, roots: readonly number[]): Generat
   }
 }
 
-/** Adds the children and the overflow chains of a B-tree page. Returns false if it is no such page. */
+/** Adds the children and overflow chains of a B-tree page to `links`. Returns false if it is not a B-tree page. */
 function addLinks(pgno: number, page: Uint8Array, usableBytes: number, links: Link[]): boolean {
   const header = pgno === 1 ? fileHeaderBytes : 0;
   const type = page[header];
@@ -62,7 +62,7 @@ function addLinks(pgno: number, page: Uint8Array, usableBytes: number, links: Li
     if (isInterior) at += pgnoBytes;
     const payloadBytes = type === PageType.tableInterior ? 0 : varint();
     if (payloadBytes <= localMax) continue;
-    // The row's ID.
+    // Skip the row ID.
     if (type === PageType.tableLeaf) varint();
     const fitting = localMin + ((payloadBytes - localMin) % (usableBytes - pgnoBytes));
     const localBytes = fitting <= localMax ? fitting : localMin;

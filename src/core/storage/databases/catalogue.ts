@@ -1,4 +1,4 @@
-/** The list of named databases, and the orders that change it. */
+/** The catalog of named databases, and the commands that change it. */
 import { unreachable } from "../../base/mod.ts";
 import {
   type ClientOrder,
@@ -14,11 +14,11 @@ import { abandonLoads, freeAtOnce, handOver, layersMax, markForSweep, nextMarked
 import type { FirstPages } from "./unused-bytes.ts";
 
 /**
- * These tables never change: SQLite refuses ALTER for names with `sqlite_`, and `settings` (JSON) takes what comes later. That
- * prefix keeps users' tables out of the way, and ours out of dumps.
+ * This schema is fixed: SQLite rejects ALTER for names that start with `sqlite_`, and `settings` (JSON) holds later additions.
+ * The prefix avoids collisions with users' tables, and keeps ours out of dumps.
  *
- * An entry with a name is a database. One without is dropped, or the `base` of others: they read from it the pages that they lack.
- * A number is used again only after all rows with it are gone. The second UNIQUE finds the entries of a base.
+ * An entry with a name is a database. One without is either dropped or the copy-on-write `base` of others, which read from it the
+ * pages that they lack. An ID is reused only after all its rows are gone. The second UNIQUE indexes the entries by base.
  */
 const tables = `
   CREATE TABLE sqlite_databases(id INTEGER PRIMARY KEY, name TEXT UNIQUE, base INTEGER, settings TEXT, UNIQUE(base, id));
@@ -26,19 +26,19 @@ const tables = `
   CREATE TABLE sqlite_sweeps(id INTEGER PRIMARY KEY, pgno INTEGER NOT NULL)`;
 const hasTablesSql = "SELECT count(*) FROM pragma_table_info('sqlite_pages', 'main')";
 
-/** Page size of a new database: SQLite's default, and that of a new first database. */
+/** Page size of a new database: SQLite's default, and the same as in a new default database. */
 const pageSize = 4096;
 /**
- * Bytes that SQLite leaves unused at the end of each page of a new database. A row of up to 4061 bytes lies within one page of the
- * first database, and a longer one takes two. With 8 bytes for the record and the packing, 43 would do; 48 keeps pages aligned.
+ * Bytes that SQLite leaves unused at the end of each page of a new database. A row of up to 4061 bytes fits into one page of the
+ * default database, and a longer one takes two. With 8 bytes for the record and the packing, 43 would do; 48 keeps pages aligned.
  */
 const reservedBytes = 48;
-/** Size of the first database beyond which VACUUM is refused while it holds named ones. It would rewrite them all. */
+/** VACUUM is rejected above this size if the default database holds named ones, because it would rewrite them all. */
 const vacuumBytesMax = 1024 ** 3;
 
 const encoder = new TextEncoder();
 const exists = (name: string): RunResult => ({ type: "text", status: 409, message: `database ${name} exists` });
-/** Returns SQL for `settings` with changes of limits, as JSON. */
+/** Returns a SQL expression that applies the JSON patch `changes` to `settings`. */
 const patched = (settings: string, changes: string): string =>
   `nullif(json_patch(iif(json_valid(${settings}), ${settings}, '{}'), ${changes}), '{}')`;
 /** Gives an entry a new `DatabaseIdentity` with this sign. */
@@ -52,13 +52,13 @@ const answered = (answer: DatabaseOrderReply): RunResult => ({
   failed: false,
 });
 
-/** Returns the name that an order takes from its database, if it succeeds. */
+/** Returns the name that a command frees, by a drop or a rename, if it succeeds. */
 export function vacatedBy(order: DatabaseOrder): string | undefined {
   const isRename = order.type === "change" && (order.newName ?? order.name) !== order.name;
   return order.type === "drop" || isRename ? order.name : undefined;
 }
 
-/** Carries out an order in the open transaction, which a `sweep` must have to itself. An order that is refused changes nothing. */
+/** Executes a command in the open transaction, which a `sweep` must have to itself. A rejected command changes nothing. */
 export function carryOut(rows: DatabaseRows, order: DatabaseOrder, first: FirstPages): RunResult {
   if ("name" in order) {
     const vacated = vacatedBy(order);
@@ -67,13 +67,13 @@ export function carryOut(rows: DatabaseRows, order: DatabaseOrder, first: FirstP
   if (rows.number(hasTablesSql) === 0) return answered({ needsSweep: false });
   if (order.type === "erase") {
     rows.run("INSERT OR IGNORE INTO sqlite_sweeps SELECT DISTINCT base, 0 FROM sqlite_databases WHERE base > 0");
-    // A client that repeats its request must not make the nodes begin again.
+    // A client that retries its request must not make the nodes start over.
     if (!rows.isScrubbed) requestErasure(rows, true);
     const left = workLeft(rows, false);
     return answered(left.needsSweep || left.needsErasure ? { ...left, isUrgent: true } : left);
   }
   const { loads = [], onlyFrees = false, isAnnounced = false } = order;
-  // Dropped databases go first, because the work on a base begins anew with each drop of a copy, and may never end.
+  // Free dropped databases first, because the work on a base restarts whenever a copy is dropped, and may never finish.
   const isFreeing = onlyFrees || (erasureState(rows) !== null && nextMarked(rows, true) !== null);
   if (!isFreeing) scrub(rows, first);
   if (isAnnounced) endAnnouncement(rows);
@@ -91,7 +91,7 @@ function workLeft(rows: DatabaseRows, onlyFrees: boolean): DatabaseOrderReply {
   return isOverwritten ? { needsSweep, needsErasure: true } : { needsSweep };
 }
 
-/** Returns the refusal, or null. */
+/** Returns the error reply, or null on success. */
 function change(rows: DatabaseRows, order: ClientOrder): RunResult | null {
   const found = rows.find(order.name);
   if (order.type === "create") return found === null ? create(rows, order) : exists(order.name);
@@ -132,7 +132,7 @@ function create(rows: DatabaseRows, { name, from, limits = {} }: DatabaseOrder &
   const original = rows.find(from);
   if (original === null) return noSuchDatabase(from);
   const { id, layers } = original;
-  // An original without changes since its last copy needs no further layer. So a template has any number of copies at one depth.
+  // An original that is unchanged since its last copy needs no new layer, so a template can have any number of copies at one depth.
   const isChanged = rows.number(`SELECT 1 FROM sqlite_pages WHERE ${rowsOf("?1", 2)}`, id) === 1;
   const base = isChanged ? id : (layers[1] ?? null);
   const add = (newName: string, limitChanges: string): void => {
@@ -152,7 +152,7 @@ function create(rows: DatabaseRows, { name, from, limits = {} }: DatabaseOrder &
   return null;
 }
 
-/** Returns the number of the entry that takes a load's pages from `pgno` on. 0: the pages before are gone. */
+/** Returns the ID of the entry that receives a load's pages from `pgno` on, or 0 if the earlier pages are gone. */
 export function loadEntry(rows: DatabaseRows, key: number, pgno: number): number {
   if (pgno > 1) {
     const id = rows.number("SELECT -id FROM sqlite_sweeps WHERE id < 0 AND pgno = ?1", key);
@@ -164,7 +164,7 @@ export function loadEntry(rows: DatabaseRows, key: number, pgno: number): number
   return id;
 }
 
-/** Gives a database's name and limits to the entry of a load. The old pages need a sweep. */
+/** Moves a database's name and limits to the entry of a finished load, and schedules the old pages for a sweep. */
 export function finishLoad(rows: DatabaseRows, id: number, old: number): void {
   handOver(rows, old, id);
   markForSweep(rows, old);
@@ -190,7 +190,7 @@ function emptyDatabase(): Uint8Array {
   return page;
 }
 
-/** Returns the reason why the first database, of this size, may not be vacuumed, or null. */
+/** Returns why the default database, at this size, may not be vacuumed, or null. */
 export const vacuumRefusal = (first: SqlConnection, sizeBytes: number): string | null =>
   sizeBytes > vacuumBytesMax && first.firstColumn("SELECT 1 FROM sqlite_pages LIMIT 1").length > 0
     ? "VACUUM would rewrite all named databases, and is refused beyond 1 GiB: free pages are used again without it"

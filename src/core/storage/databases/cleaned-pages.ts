@@ -7,13 +7,13 @@ import { pageCleaner } from "./unused-bytes.ts";
 const bytesPerStep = 4 * 1024 * 1024;
 
 /**
- * Returns a named database's pages without what was deleted from it, or from the one that it was copied from. Only the B-trees tell
- * where the content of an overflow page ends, so they are read first, with pauses. `connection` shows the same database.
+ * Returns a named database's pages with deleted content erased, including that of the database it was copied from. Only the
+ * B-trees show where an overflow page's content ends, so they are read first, with pauses. `connection` is on the same database.
  */
 export function* cleanedPages(pages: PageSource, connection: SqlConnection): Generator<void, PageSource> {
   const { pageSize, pageCount } = pages;
   const roots = connection.firstColumn("SELECT rootpage FROM main.sqlite_schema WHERE rootpage > 1").map(Number);
-  /** Offset at which the content ends, by page number. It is 0 except for overflow pages with room left. */
+  /** Per page number, the offset at which the content ends. It is 0 except for partly filled overflow pages. */
   const ends = new Uint16Array(pageCount + 1);
   let readBytes = 0;
   for (const found of treePages(pages, [1, ...roots])) {

@@ -11,7 +11,7 @@ export function pagesOf(rows: DatabaseRows, name: string, identity?: DatabaseIde
   return database === null ? null : new DatabasePages(rows, database);
 }
 
-/** The pages of a named database, for SQLite's VFS. The transaction of the first database is open while they are used. */
+/** The page store of a named database, backed by rows of the default database, whose transaction must be open during use. */
 export class DatabasePages implements TransactionStore {
   readonly isNested = true;
   pageCount: number;
@@ -50,13 +50,13 @@ export class DatabasePages implements TransactionStore {
     return this.#database.identity;
   }
 
-  /** Number of pages that a transaction may leave. A database beyond its limit can still be changed and made smaller. */
+  /** The page count that a transaction may reach. A database over its quota can still be changed and shrunk. */
   get pagesMax(): number {
     const allowed = Math.floor((this.limits.bytesMax ?? Number.POSITIVE_INFINITY) / this.pageSize);
     return Math.min(pgnoMax, Math.max(this.pageCount, allowed));
   }
 
-  /** Shows another database, or the same after changes by others. SQLite must have no transaction. */
+  /** Switches to another database, or reloads the same one after changes by others. SQLite must have no open transaction. */
   show(database: StoredDatabase): void {
     this.#database = database;
     this.written.clear();
@@ -86,7 +86,7 @@ export class DatabasePages implements TransactionStore {
       this.readPage(pgno + at / pageSize, into.subarray(at, at + pageSize));
   }
 
-  /** Clears the slack in `bytes`, too. */
+  /** Also zeroes the unused bytes in `bytes`. */
   writePage(pgno: number, bytes: Uint8Array): boolean {
     if (pgno > this.#pagesMax) return false;
     this.#isOutdated = true;
@@ -100,7 +100,7 @@ export class DatabasePages implements TransactionStore {
     return true;
   }
 
-  /** Clears the old content of the pages that the last transaction has made trunks of the freelist. SQLite must have ended it. */
+  /** Zeroes the old content of pages that the last transaction turned into freelist trunks. The transaction must have ended. */
   clearTrunks(): void {
     // A change of the freelist changes page 1.
     if (!this.written.has(1)) return;

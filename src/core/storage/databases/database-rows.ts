@@ -23,10 +23,10 @@ const textBuffer = new Uint8Array(128);
 const decoder = new TextDecoder();
 const noSettings = { limits: {}, identity: databaseIdentity(0) };
 
-/** An entry of `sqlite_databases`. Copies and sweeps give a database other numbers, so it is valid for one transaction. */
+/** An entry of `sqlite_databases`. Only valid for one transaction, because copies and sweeps change a database's ID. */
 export interface StoredDatabase {
   readonly id: number;
-  /** `id`, then the entries that have the pages which it lacks. Page 1 is always its own. */
+  /** `id`, followed by the chain of bases that supply the pages it lacks. Page 1 is always its own. */
   readonly layers: readonly number[];
   readonly limits: DatabaseLimits;
   readonly identity: DatabaseIdentity;
@@ -42,17 +42,17 @@ export interface PageSearch {
 type Value = number | string | Uint8Array | null;
 
 /**
- * Reads and writes named databases through a connection to the first one, in its open transaction. Calls may come from within
- * a statement of another connection. Throws UnusableDatabase if SQL fails or a row is damaged: that may have ended the transaction
- * below, and the connection above must not go on.
+ * Reads and writes the rows that store named databases, in the default database's open transaction. May be called from
+ * within a statement of another connection. Throws UnusableDatabase if SQL fails or a row is corrupt: that may have
+ * ended the default database's transaction, so the named database's connection must not continue.
  */
 export class DatabaseRows {
   readonly connection: SqlConnection;
   /** True while the transaction is about to be rolled back. Pages are not written then. */
   isDiscarding = false;
-  /** True once the whole first database was scrubbed. Another node's writes lead to another connection. */
+  /** True once the whole default database has been scrubbed. Writes by another node cause a new connection, which resets this. */
   isScrubbed = false;
-  /** Number of pages written since `keepPace` has last freed as many. */
+  /** Pages written since `keepPace` last freed a matching number. */
   unpaidPages = 0;
   /** The search for unread pages that the last sweep has left unfinished. */
   search: PageSearch | null = null;
@@ -62,7 +62,7 @@ export class DatabaseRows {
     this.connection = connection;
   }
 
-  /** Returns null if there is no such database, or if it lacks the identity that is given. */
+  /** Returns null if there is no such database, or if its identity is not `wanted`. */
   find(name: string, wanted?: DatabaseIdentity): StoredDatabase | null {
     const found = this.connection.runNested(
       findSql,
@@ -79,7 +79,7 @@ export class DatabaseRows {
   /** `base` is 0 for none. */
   layersOf(id: number, base: number): readonly number[] {
     const layers = [id];
-    // A base is older than its copies. Only a damaged chain has a ring.
+    // A base is always older than its copies. Checking that avoids looping on a corrupt chain.
     for (let above = id, at = base; at > 0 && at < above; above = at, at = this.number(baseSql, at)) layers.push(at);
     return layers;
   }
@@ -91,7 +91,7 @@ export class DatabaseRows {
     return page;
   }
 
-  /** Does the same, but returns null for a damaged page. */
+  /** Like `firstPage`, but returns null for a corrupt page. */
   soundFirstPage(id: number, buffer?: Uint8Array): Uint8Array | null {
     return this.first(readSql, [id, 1], (row) => {
       const packed = row.columnBytes(0);
@@ -102,18 +102,18 @@ export class DatabaseRows {
     });
   }
 
-  /** Returns null if page 1 is damaged. The sweeps of all other databases must go on then. */
+  /** Returns null if page 1 is corrupt, so that sweeps of other databases can continue. */
   pageCountOf(id: number): number | null {
     const page = this.soundFirstPage(id);
     return page === null || pageCountIn(page) > pgnoMax ? null : pageCountIn(page);
   }
 
-  /** Copies a page to memory that is not SQLite's. A page that was never written is blank. */
+  /** Reads a page into `into`, which must not be WASM memory. A page that was never written is blank. */
   read(database: Pick<StoredDatabase, "layers">, pgno: number, into: Uint8Array): void {
     if (!this.readIfSound(database, pgno, into)) throw unusable(`page ${pgno} is damaged`);
   }
 
-  /** Does the same, but returns false for a damaged page. */
+  /** Like `read`, but returns false for a corrupt page. */
   readIfSound({ layers }: Pick<StoredDatabase, "layers">, pgno: number, into: Uint8Array): boolean {
     for (const layer of layers) {
       const isWhole = this.first(readSql, [layer, pgno], (row) => unpackPage(row.columnBytes(0), into));
@@ -133,7 +133,7 @@ export class DatabaseRows {
     for (const pgno of pgnos) this.run(removeSql, id, pgno);
   }
 
-  /** Deletes the database's own pages beyond a number. */
+  /** Deletes the database's own pages above `pageCount`. */
   truncate({ id }: Pick<StoredDatabase, "id">, pageCount: number): void {
     if (!this.isDiscarding) this.run(truncateSql, id, pageCount);
   }
@@ -155,7 +155,7 @@ export class DatabaseRows {
   }
 }
 
-/** The writer takes it as a crash. SQLite itself is sound, so a reader fails only the request. */
+/** The writer treats this as a crash. SQLite itself is intact, so a reader only fails the request. */
 export class UnusableDatabase extends SqliteCrash {}
 
 export const unusable = (reason: string): Error => new UnusableDatabase(`a named database can't be used: ${reason}`);
@@ -170,7 +170,7 @@ export function orUnusable<T>(run: () => T, failed: (message: string) => T): T {
   }
 }
 
-/** Returns bytes that are valid until the next call. A new buffer for each name would take as long as the search for it. */
+/** Encodes into a shared buffer, valid until the next call. Allocating for each name would take as long as looking it up. */
 function utf8Of(text: string): Uint8Array {
   const { read, written } = encoder.encodeInto(text, textBuffer);
   return read === text.length ? textBuffer.subarray(0, written) : encoder.encode(text);
@@ -187,7 +187,7 @@ function bind(statement: SqlStatement, values: readonly Value[]): void {
   }
 }
 
-/** Reads `settings`. A loaded file may have anything there, and later releases more keys. */
+/** Parses `settings` defensively: a loaded file may have anything there, and later releases may add keys. */
 function settingsOf(settings: Uint8Array): Pick<StoredDatabase, "limits" | "identity"> {
   if (settings.length === 0) return noSettings;
   try {

@@ -12,7 +12,7 @@ import { equalBytes } from "../../base/mod.ts";
 import { type DatabaseRows, unusable } from "./database-rows.ts";
 import { type FirstPages, pageCleaner } from "./unused-bytes.ts";
 
-/** Bytes that one sweep reads and writes at most while it scrubs. */
+/** Maximum bytes that one sweep reads and writes while it scrubs. */
 const readBytesMax = 8 * 1024 * 1024;
 const writtenBytesMax = 1024 * 1024;
 
@@ -23,7 +23,7 @@ export const erasureState = (rows: DatabaseRows): number | null =>
 const setState = (rows: DatabaseRows, state: number): void =>
   rows.run("INSERT OR REPLACE INTO sqlite_sweeps VALUES(0, ?1)", state);
 
-/** `mustScrub`: an earlier release may have left the bytes anywhere in the unused parts of the first database. */
+/** `mustScrub` means that an earlier release may have left the data anywhere in the unused parts of the default database. */
 export const requestErasure = (rows: DatabaseRows, mustScrub: boolean): void =>
   setState(rows, Math.max(erasureState(rows) ?? 0, mustScrub && !rows.isScrubbed ? 1 : 0));
 
@@ -32,7 +32,7 @@ export const beginAnnouncement = (rows: DatabaseRows): void => setState(rows, -1
 export const endAnnouncement = (rows: DatabaseRows): void =>
   rows.run("DELETE FROM sqlite_sweeps WHERE id = 0 AND pgno = -1");
 
-/** Clears the unused bytes of the next pages, if that is due. They bypass SQLite, whose transaction must have changed nothing yet. */
+/** Zeroes the unused bytes of the next pages, if a scrub is due. Bypasses SQLite, whose transaction must not have written yet. */
 export function scrub(rows: DatabaseRows, pages: FirstPages): void {
   const from = erasureState(rows) ?? 0;
   if (from <= 0) return;

@@ -1,4 +1,4 @@
-/** storage/databases: named databases, whose pages are rows of the first database. */
+/** storage/databases: named databases, whose pages are rows of the default database. */
 
 export { carryOut, finishLoad, hasNamedDatabases, loadEntry, vacatedBy, vacuumRefusal } from "./catalogue.ts";
 export { cleanedPages } from "./cleaned-pages.ts";

@@ -7,7 +7,7 @@ import { DatabasePages, pagesOf } from "./database-pages.ts";
 import { type DatabaseRows, type StoredDatabase, unusable } from "./database-rows.ts";
 import { StoredSchema } from "./stored-schema.ts";
 
-/** A connection that shows a database. */
+/** A connection that is currently pointed at a database. */
 export interface ShownDatabase {
   readonly connection: SqlConnection;
   readonly runner: StatementRunner;
@@ -28,20 +28,20 @@ interface Opened extends Omit<ShownDatabase, "limits"> {
   id: number;
 }
 
-/** The first database's cache has the same pages, so this one serves a single request. */
+/** Small, because the default database's cache has the same pages, and this one only serves a single request. */
 const cacheBytes = 2 * 1024 * 1024;
 
 /**
- * One connection that shows any named database, one after the other. Databases with equal schemas share the parsed schema and the
- * prepared statements. So an idle database takes no memory.
+ * A single connection that is switched between named databases. Databases with identical schemas share the parsed
+ * schema and the prepared statements, so an idle database takes no memory.
  */
 export class NamedConnection {
   readonly rows: DatabaseRows;
   readonly #open: Opener;
-  /** True while the user may reach no other database. */
+  /** True while the user may access no other database. */
   #isConfined = true;
   #opened: Opened | null = null;
-  /** The stamp of the first database at the last `show`. */
+  /** The default database's stamp at the last `show`. */
   #stamp: number | null = null;
 
   constructor(rows: DatabaseRows, open: Opener) {
@@ -50,8 +50,8 @@ export class NamedConnection {
   }
 
   /**
-   * Shows a database as the first one's open transaction has it. Returns null if `DatabaseRows.find` does. With `below`, the page cache stays
-   * while name and stamp are the same.
+   * Switches to a database as of the default database's open transaction. Returns null if `DatabaseRows.find` does.
+   * With `below`, the page cache is kept while name and stamp stay the same.
    */
   show(name: string, below?: { readonly stamp: number }, identity?: DatabaseIdentity): ShownDatabase | null {
     const database = this.rows.find(name, identity);
@@ -64,12 +64,12 @@ export class NamedConnection {
     return { connection, runner, limits: database.limits };
   }
 
-  /** Of the database that is shown. */
+  /** The identity of the current database. */
   get identity(): DatabaseIdentity {
     return present(this.#opened, "a database is shown").pages.identity;
   }
 
-  /** Begins a request. It must not see the counters of a neighbour's. */
+  /** Starts a request. Resets the counters, so that it can't see another tenant's. */
   begin(isConfined: boolean): void {
     const { connection } = present(this.#opened, "a database is shown");
     this.#isConfined = isConfined;
@@ -77,7 +77,7 @@ export class NamedConnection {
     connection.totalChanges = 0;
   }
 
-  /** Ends a use that may have written. Rolls back what is not committed. The first database must not have changed otherwise. */
+  /** Call after a use that may have written. Rolls back uncommitted changes. Nothing else may have changed the default database. */
   leave(): void {
     const opened = this.#opened;
     if (opened === null) return;
@@ -86,7 +86,7 @@ export class NamedConnection {
     if (opened.schema.wasChangedIn(opened.pages)) opened.schema = new StoredSchema(opened.pages);
   }
 
-  /** If the connection has an open write, the first database's transaction must be rolled back afterwards. */
+  /** If the connection has an open write transaction, the default database's transaction must be rolled back afterwards. */
   close(): void {
     this.rows.isDiscarding = true;
     this.#opened?.connection.close();
@@ -129,7 +129,7 @@ export class NamedConnection {
   }
 }
 
-/** Returns the pages for an ATTACH in the database `main`, or the reason for a refusal. */
+/** Returns the pages for an ATTACH from the database `main`, or an error message. */
 export function attachedPages(
   rows: DatabaseRows,
   name: string,
@@ -141,10 +141,10 @@ export function attachedPages(
   return pagesOf(rows, name) ?? noSuchDatabase(name).message;
 }
 
-/** Time limit of a user who is bound to a database without a limit of its own. An open transaction may hold the lock as long. */
+/** Default timeout for a user who is bound to a database without its own timeout. A session may hold the lock equally long. */
 const confinedTimeoutMs = 5000;
 
-/** Returns the time limit of a request in a named database, or 0 for none. `holdsWriter`: other databases wait for it. */
+/** Returns a request's timeout in a named database, or 0 for none. `holdsWriter` means that other databases wait for it. */
 export function timeoutMsOf(options: StatementOptions, limits: DatabaseLimits, holdsWriter: boolean): number {
   const ownMs = limits.timeoutMs ?? (holdsWriter && options.isConfined === true ? confinedTimeoutMs : 0);
   const { dbTimeoutMs } = options;

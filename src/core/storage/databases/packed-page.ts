@@ -14,14 +14,14 @@
 const headBytes = 4;
 /** Length of the file's header, which precedes the B-tree's on page 1 (sqlite.org/fileformat2.html §1.3). */
 export const fileHeaderBytes = 100;
-/** Offset in a B-tree's header of the place where its cells begin. */
+/** Offset, in a B-tree page header, of the field that says where the cell content starts. */
 const cellsStartAt = 5;
 
 export const uint16At = (bytes: Uint8Array, at: number): number => ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);
 export const uint32At = (bytes: Uint8Array, at: number): number =>
   uint16At(bytes, at) * 0x10000 + uint16At(bytes, at + 2);
 
-/** Packs pages of any content. Others than those of a B-tree only save less. */
+/** Compresses pages by omitting runs of zeros. Works for any page, but saves most for B-tree pages. */
 export class PagePacker {
   #bytes = new Uint8Array(0);
   #words = new Int32Array(0);
@@ -52,14 +52,14 @@ export class PagePacker {
     let at = end;
     while (at > 0 && bytes[headBytes + at - 1] === 0) {
       at--;
-      // The head takes word 0.
+      // The 4-byte header occupies word 0.
       if (at % 4 === 0) while (at > 0 && words[at >> 2] === 0) at -= 4;
     }
     return at;
   }
 }
 
-/** Returns false if the value is no packed page of this size. */
+/** Unpacks a row's value into `into`. Returns false if it is not a packed page of this size. */
 export function unpackPage(packed: Uint8Array, into: Uint8Array): boolean {
   const start = uint16At(packed, 0);
   const end = uint16At(packed, 2);

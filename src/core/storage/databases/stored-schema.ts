@@ -3,15 +3,15 @@ import { sizeFieldOffsets } from "../files/mod.ts";
 import { treePages } from "./btree-pages.ts";
 import type { DatabasePages } from "./database-pages.ts";
 
-/** A longer schema is equal to no other. */
+/** A larger schema is never considered equal to another. */
 const schemaBytesMax = 4 * 1024 * 1024;
 /** Parts of the header that SQLite keeps in an open connection: page size, reserved bytes, and automatic vacuum. */
 const layoutBytes = [16, 17, 20, 52, 53, 54, 55, 67];
 const ownStateTexts = ["CREATE VIRTUAL TABLE", "sqlite_stat1"].map((text) => new TextEncoder().encode(text));
 
 /**
- * The bytes of a database's schema: page 1 and all other pages of `sqlite_schema`. SQLite itself compares only the schema's version,
- * which different databases may have in common. A schema that is wrongly taken as equal would damage data, so there is no hash.
+ * A copy of a database's schema pages: page 1 and the rest of `sqlite_schema`. SQLite only compares schema version numbers,
+ * which different databases may share. The bytes are compared instead of a hash, because a false match would corrupt data.
  */
 export class StoredSchema {
   readonly #pages: Uint8Array[] = [];
@@ -19,7 +19,7 @@ export class StoredSchema {
   readonly #firstPage: Uint8Array;
   readonly #pgnos: number[] = [];
   readonly #page: Uint8Array;
-  /** Whether it may have virtual tables or statistics. SQLite keeps parts of their content with the parsed schema. */
+  /** Whether it may have virtual tables or statistics, parts of whose content SQLite caches with the parsed schema. */
   readonly hasOwnState: boolean;
 
   constructor(store: DatabasePages) {
@@ -36,20 +36,20 @@ export class StoredSchema {
     if (!this.#isWhole || firstPage.length !== this.#firstPage.length) return false;
     for (const at of sizeFieldOffsets) this.#firstPage[at] = firstPage[at] ?? 0;
     if (!equalBytes(firstPage, this.#firstPage)) return false;
-    // Equal pages point to the same further ones.
+    // Equal pages have equal child pointers, so comparing the same page numbers is enough.
     return this.#pages.every((page, at) => {
       store.readPage(this.#pgnos[at] ?? 1, this.#page);
       return equalBytes(page, this.#page);
     });
   }
 
-  /** Returns whether writes have changed it in the store that had it at its last `show`. */
+  /** Whether writes since the store's last `show` have changed this schema. */
   wasChangedIn(store: DatabasePages): boolean {
     const { written } = store;
     return (written.has(1) || this.#pgnos.some((pgno) => written.has(pgno))) && !this.isIn(store);
   }
 
-  /** Returns whether a connection to this database can show the store's. */
+  /** Whether a connection opened on this database can be switched to the store's. */
   hasLayoutOf({ firstPage }: DatabasePages): boolean {
     return layoutBytes.every((at) => firstPage[at] === this.#firstPage[at]);
   }

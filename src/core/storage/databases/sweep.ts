@@ -1,28 +1,28 @@
 /**
- * Tidies up after drops and copies. `sqlite_sweeps` lists the entries that may need it. Each step leaves the content of all
- * databases as it was, so writes, orders and the loss of power may come between any two.
+ * Incremental garbage collection after drops and copies. `sqlite_sweeps` lists the entries that may need it. Each step
+ * preserves the content of all databases, so writes, commands and power loss may happen between any two steps.
  *
- * A file is loaded in pieces, into an entry without a name. Meanwhile that entry is listed with its negative number, and `pgno` has
- * the load's key. So its pages can be found and freed if the load never ends.
+ * A file is loaded in chunks, into an entry without a name. Meanwhile that entry is listed under its negated ID, with
+ * the load's key in `pgno`, so that its pages can be found and freed if the load never finishes.
  */
 import { type DatabaseRows, pgnoMax, rowOf, rowsOf, type StoredDatabase } from "./database-rows.ts";
 import { requestErasure } from "./erasure.ts";
 import { fileHeaderBytes } from "./packed-page.ts";
 import { unreadPages } from "./unread-pages.ts";
 
-/** Rows that one sweep changes, at about 1 MiB of log and a few ms of the writer. */
+/** Rows that one sweep changes, which costs about 1 MiB of log and a few ms of writer time. */
 const rowsPerSweep = 256;
-/** Cost of a step besides its rows. */
+/** Fixed cost of a step, counted in rows. */
 const rowsPerStep = 8;
 /** Pages of a base that one search examines, and that one step may delete. */
 const pagesPerSearch = 512;
 /**
- * Most layers of a database that is copied again and again. An old page takes a search in each. Beyond that the database gets its
- * own copy of all pages.
+ * Maximum layers of a database that is copied repeatedly, since reading an old page takes a lookup in each. Beyond
+ * that, the database gets its own copy of all pages.
  */
 export const layersMax = 32;
 
-/** A listed entry. */
+/** An entry that is marked for sweeping. */
 interface Marked {
   readonly id: number;
   /** The last page that `separate` or `prune` has handled. */
@@ -32,21 +32,21 @@ interface Marked {
   readonly base: number;
 }
 
-/** Lists an entry, unless its number is 0. */
+/** Marks an entry for sweeping, unless `id` is 0. */
 export function markForSweep(rows: DatabaseRows, id: number): void {
   if (id !== 0) rows.run("INSERT OR REPLACE INTO sqlite_sweeps VALUES(?1, 0)", id);
 }
 
 const unmark = (rows: DatabaseRows, id: number): void => rows.run("DELETE FROM sqlite_sweeps WHERE id = ?1", id);
 
-/** Lists the entries of all loads but these for a sweep. */
+/** Marks the entries of all loads for sweeping, except the `running` ones. */
 export function abandonLoads(rows: DatabaseRows, running: readonly number[]): void {
   const sql =
     "UPDATE OR REPLACE sqlite_sweeps SET id = -id, pgno = 0 WHERE id < 0 AND pgno NOT IN (SELECT value FROM json_each(?1))";
   rows.run(sql, JSON.stringify(running));
 }
 
-/** Returns the entry for the next step, or null. The newest comes first: a base must not be joined with a half-freed entry. */
+/** Returns the entry to sweep next, or null. Newest first, because a base must not be merged with a half-freed entry. */
 export function nextMarked(rows: DatabaseRows, onlyFrees: boolean): Marked | null {
   const isNeedless =
     "name IS NULL AND NOT EXISTS(SELECT 1 FROM sqlite_databases WHERE base = mark.id AND id > mark.id)";
@@ -60,7 +60,7 @@ export function nextMarked(rows: DatabaseRows, onlyFrees: boolean): Marked | nul
   }));
 }
 
-/** Does a piece of the work, in the open transaction. `onlyFrees`: see `DatabaseOrder`. */
+/** Does a bounded amount of garbage collection in the open transaction. For `onlyFrees`, see `DatabaseOrder`. */
 export function sweep(rows: DatabaseRows, onlyFrees: boolean, rowsMax = rowsPerSweep): void {
   for (let left = rowsMax; left > 0; ) {
     const marked = nextMarked(rows, onlyFrees);
@@ -69,29 +69,29 @@ export function sweep(rows: DatabaseRows, onlyFrees: boolean, rowsMax = rowsPerS
   }
 }
 
-/** Frees as many pages of dropped databases as were written lately, so that no client can outrun the sweeps. */
+/** Frees as many pages of dropped databases as were recently written, so that no client can outrun the sweeps. */
 export function keepPace(rows: DatabaseRows): void {
   if (rows.unpaidPages < rowsPerSweep) return;
   sweep(rows, true, rows.unpaidPages);
   rows.unpaidPages = 0;
 }
 
-/** Frees the first piece of a database that is dropped. Returns whether its entry is gone with that. */
+/** Frees the first pages of a dropped database. Returns true if that has removed it completely. */
 export const freeAtOnce = (rows: DatabaseRows, { id, layers }: StoredDatabase): boolean =>
   free(rows, { id, base: layers[1] ?? 0 }, rowsPerSweep) < rowsPerSweep;
 
-/** Changes about `limit` rows at most, and returns their number. So do the functions below. */
+/** Changes at most about `limit` rows, and returns how many it changed. The functions below do the same. */
 function step(rows: DatabaseRows, marked: Marked, limit: number): number {
   const { id, pgno, base } = marked;
   const above = "SELECT id FROM sqlite_databases WHERE base = ?1 AND id > ?1 LIMIT 1 OFFSET ?2";
   const child = rows.number(above, id, 0);
   if (!marked.isNamed && child === 0) return free(rows, marked, limit);
   if (!marked.isNamed && pgno < (rows.pageCountOf(id) ?? 0)) return prune(rows, marked);
-  // The steps below move pages and entries, which a search that is under way would miss.
+  // The steps below move pages and entries, which a search in progress would miss.
   rows.search = null;
   if (marked.isNamed) return separate(rows, marked, limit);
   if (rows.number(`SELECT 1 FROM sqlite_pages WHERE ${rowsOf("?1", 1)}`, id) === 0) {
-    // It was joined to its base, which takes over the entries above it.
+    // This entry was merged into its base, which now takes over its children.
     const some = "SELECT id FROM sqlite_databases WHERE base = ?1 LIMIT ?3";
     return changed(rows, `UPDATE sqlite_databases SET base = nullif(?2, 0) WHERE id IN (${some})`, id, base, limit);
   }
@@ -104,7 +104,7 @@ function step(rows: DatabaseRows, marked: Marked, limit: number): number {
   return 1;
 }
 
-/** Deletes the next pages of a base that every database above it has replaced, freed or cut off. */
+/** Deletes the next pages of a base that every database built on it has overwritten, freed or truncated. */
 function prune(rows: DatabaseRows, { id, pgno }: Marked): number {
   const last = Math.min(rows.pageCountOf(id) ?? 0, pgno + pagesPerSearch);
   if (rows.search?.id !== id || rows.search.pgno !== pgno) {
@@ -128,13 +128,13 @@ function changed(rows: DatabaseRows, sql: string, ...values: readonly number[]):
   return rows.connection.counters().changes;
 }
 
-/** Deletes an entry's first pages from a number on. */
+/** Deletes up to `limit` of an entry's pages, starting at page `from`. */
 function remove(rows: DatabaseRows, id: number, from: number, limit: number): number {
   const some = `SELECT id FROM sqlite_pages WHERE ${rowsOf("?1", "?2")} ORDER BY id LIMIT ?3`;
   return changed(rows, `DELETE FROM sqlite_pages WHERE id IN (${some})`, id, from, limit);
 }
 
-/** Deletes an entry that nothing needs. Its base may then be needless, too. */
+/** Deletes an entry that nothing depends on. Its base may then be unneeded too. */
 function free(rows: DatabaseRows, { id, base }: Pick<Marked, "id" | "base">, limit: number): number {
   const count = remove(rows, id, 1, limit);
   if (count === limit) return count;
@@ -146,7 +146,7 @@ function free(rows: DatabaseRows, { id, base }: Pick<Marked, "id" | "base">, lim
   return count;
 }
 
-/** Moves pages from the only entry above a base into that base. Those are the changes since the copy, which are usually few. */
+/** Merges a base's only child into the base. The child's pages are the changes since the copy, which are usually few. */
 function join(rows: DatabaseRows, base: number, child: number, limit: number): number {
   const hasPages = rows.number(`SELECT 1 FROM sqlite_pages WHERE ${rowsOf("?1", 1)}`, child) === 1;
   const isNamed = rows.number("SELECT name IS NOT NULL FROM sqlite_databases WHERE id = ?1", child) === 1;
@@ -155,7 +155,7 @@ function join(rows: DatabaseRows, base: number, child: number, limit: number): n
     rows.run(`INSERT OR REPLACE INTO sqlite_pages ${some} ORDER BY id LIMIT ?4`, child, base, from, count);
     return remove(rows, child, from, count);
   };
-  // `separate` would have to begin again.
+  // Merging invalidates any progress of `separate`.
   if (isNamed) unmark(rows, child);
   let count = 0;
   if (hasPages) {
@@ -169,7 +169,7 @@ function join(rows: DatabaseRows, base: number, child: number, limit: number): n
     markForSweep(rows, child);
     return count;
   }
-  // The entry below may have pages that only the dropped database has read.
+  // The next base may have pages that only the dropped database was reading.
   markForSweep(rows, rows.number("SELECT base FROM sqlite_databases WHERE id = ?1 AND base < id", base));
   handOver(rows, child, base);
   rows.run("DELETE FROM sqlite_databases WHERE id = ?1", child);
@@ -189,7 +189,7 @@ export function handOver(rows: DatabaseRows, from: number, to: number): void {
 export const removeName = (rows: DatabaseRows, id: number): void =>
   rows.run("UPDATE sqlite_databases SET name = NULL WHERE id = ?1", id);
 
-/** Gives a database its own copy of all pages, and then takes its base away. */
+/** Gives a database its own copy of all pages, and then detaches it from its base. */
 function separate(rows: DatabaseRows, { id, pgno, base }: Marked, limit: number): number {
   const pageCount = rows.pageCountOf(id);
   if (pageCount === null) {

@@ -1,4 +1,4 @@
-/** Finds the pages of a base that none of the databases above it reads any more. */
+/** Finds the pages of a base that no database built on it reads any more. */
 import { type DatabaseRows, rowOf } from "./database-rows.ts";
 import { requestErasure } from "./erasure.ts";
 import { pageCountIn } from "./packed-page.ts";
@@ -14,20 +14,20 @@ const decoder = new TextDecoder();
 const filtered = (pgnos: ReadonlySet<number>, isKept: (pgno: number) => boolean): ReadonlySet<number> =>
   new Set([...pgnos].filter(isKept));
 
-/** Returns those of the pages of which an entry has rows. */
+/** Returns those of `pgnos` that the entry stores itself. */
 const storedBy = (rows: DatabaseRows, id: number, pgnos: ReadonlySet<number>): ReadonlySet<number> =>
   new Set<number>(
     rows.first(storedSql, [id, JSON.stringify([...pgnos])], (row) => JSON.parse(decoder.decode(row.columnBytes(0)))),
   );
 
-/** The entries of `base` after the entry `after`. Their reads of `pgnos` would reach the base that is examined. */
+/** The children of `base` with an ID above `after`. Their reads of `pgnos` would fall through to the base being examined. */
 interface Readers {
   readonly base: number;
   readonly after: number;
   readonly pgnos: ReadonlySet<number>;
 }
 
-/** Returns those of the pages that a database has cut off or put on its freelist. A damaged database has none. */
+/** Returns those of `pgnos` that a database has truncated or put on its freelist. Empty for a corrupt database. */
 function unusedBy(rows: DatabaseRows, id: number, base: number, pgnos: ReadonlySet<number>): ReadonlySet<number> {
   const first = rows.soundFirstPage(id);
   if (first === null) return new Set();
@@ -44,11 +44,11 @@ function unusedBy(rows: DatabaseRows, id: number, base: number, pgnos: ReadonlyS
 }
 
 /**
- * Returns those of a base's pages that can go. Where a database has its own version of such a page on its freelist, that is deleted
- * on the way. Yields the cost of each entry, in rows.
+ * Returns those of a base's pages that can be deleted. Also deletes a database's own version of such a page if that is
+ * on its freelist. Yields the cost of each entry, in rows.
  *
- * The search may go on in a later transaction, because SQLite writes a page before it uses it again, and a new copy reads only what
- * its original reads. It must not go on after a sweep has moved pages or entries.
+ * The search may continue in a later transaction, because SQLite writes a page before reusing it, and a new copy only
+ * reads what its original reads. It must not continue after a sweep has moved pages or entries.
  */
 export function* unreadPages(
   rows: DatabaseRows,
@@ -79,7 +79,7 @@ export function* unreadPages(
     rows.remove(entry, stale);
     if (stale.length > 0) requestErasure(rows, false);
     unread = filtered(unread, (pgno) => unused.has(pgno) || !passed.has(pgno));
-    // Looking for the base's rows reads them, so it waits until the first database has ruled most pages out.
+    // Looking up the base's rows reads them, so wait until one database has ruled out most pages.
     if (!isNarrowed) unread = storedBy(rows, id, unread);
     isNarrowed = true;
     yield cost + stale.length;

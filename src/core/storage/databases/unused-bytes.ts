@@ -1,7 +1,7 @@
 /**
- * Overwrites the bytes of SQLite's pages that hold no data, but may hold what was deleted (sqlite.org/fileformat2.html §1.5 to §1.8).
- * Named databases run without `PRAGMA secure_delete`, which would make a DROP TABLE write the whole table. The first database uses it
- * for their rows, but SQLite still leaves copies of cells behind when it balances a B-tree.
+ * Zeroes the bytes of SQLite pages that hold no live data but may hold deleted data (sqlite.org/fileformat2.html §1.5 to
+ * §1.8). Named databases run without `PRAGMA secure_delete`, which would make DROP TABLE rewrite the whole table. The
+ * default database uses it for their rows, but SQLite still leaves copies of cells behind when it balances a B-tree.
  */
 import type { WritablePageStore } from "../../sql/sqlite/mod.ts";
 import type { PageSource } from "../pages/mod.ts";
@@ -19,7 +19,7 @@ const freeblockHeadBytes = 4;
 const trunkHeadBytes = 8;
 const firstTrunkAt = 32;
 
-/** Clears the gap and the freeblocks of a B-tree page. Leaves all other pages alone. `pageCount`: about the size of its file. */
+/** Zeroes the gap and the freeblocks of a B-tree page, and ignores other pages. `pageCount` is the file's approximate size. */
 export function clearSlack(pgno: number, page: Uint8Array, pageCount: number): void {
   const header = pgno === 1 ? fileHeaderBytes : 0;
   const type = page[header] ?? 0;
@@ -62,12 +62,12 @@ export function* trunksOf(pages: PageSource): Generator<readonly [pgno: number, 
 /** Returns the offset at which a trunk's list of leaves ends. The page's former content follows. */
 export const trunkEnd = (trunk: Uint8Array): number => Math.min(trunk.length, trunkHeadBytes + 4 * uint32At(trunk, 4));
 
-/** Passes on the number of each free page that a trunk lists. SQLite never uses the content of such a page. */
+/** Calls `take` with the number of each free page that a trunk lists. SQLite never uses the content of such a page. */
 export function forEachLeaf(trunk: Uint8Array, take: (pgno: number) => void): void {
   for (let at = trunkEnd(trunk) - 4; at >= trunkHeadBytes; at -= 4) take(uint32At(trunk, at));
 }
 
-/** Returns a function that clears any page of a file: also those on its freelist. The file must not change meanwhile. */
+/** Returns a function that zeroes the unused bytes of any page of a file, including free pages. The file must not change meanwhile. */
 export function pageCleaner(pages: PageSource): (pgno: number, page: Uint8Array) => void {
   const { pageCount } = pages;
   const leaves = new Uint8Array((pageCount >> 3) + 1);
@@ -85,7 +85,7 @@ export function pageCleaner(pages: PageSource): (pgno: number, page: Uint8Array)
   };
 }
 
-/** The pages of the first database. Once it holds named ones, no page is written with bytes of deleted or moved rows. */
+/** Wraps the default database's page store. Once it holds named databases, zeroes deleted content in every page written. */
 export class FirstPages implements WritablePageStore {
   readonly #store: WritablePageStore;
   isClearing = false;
