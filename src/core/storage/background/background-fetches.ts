@@ -42,7 +42,7 @@ export class BackgroundFetches {
     if (!isNeeded) this.#ports.files.remove(`${this.#ports.folder}/${fetchFile}`);
   }
 
-  /** Removes the pages that an interrupted transfer has left for the next one. */
+  /** Deletes the partial file that an interrupted transfer has left for resuming. */
   dropInterrupted(): void {
     if (this.#current === null) this.drop(false);
   }
@@ -56,7 +56,7 @@ export class BackgroundFetches {
     else this.#ports.post({ type: "fetch-failed", id, reason: image.error });
   }
 
-  /** Ends only the transfer if the disk is full. */
+  /** Runs `act`. A full disk fails only the transfer, not the node. */
   #withRoom(id: number, act: () => void): void {
     unlessDiskFull(act, (reason) => {
       this.drop(false);

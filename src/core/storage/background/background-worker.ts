@@ -26,13 +26,13 @@ type BackgroundParts = BackgroundData & ThreadPorts<FromBackground>;
 /** Handlers of the messages whose types begin with this word. */
 type Handlers<Word extends string> = MessageHandlers<Extract<ToBackground, { type: `${Word}-${string}` }>>;
 
-/** Returns the program of the background thread. It runs long tasks that need no connection to the database itself. */
+/** Returns the background thread's message handlers. They run slow jobs that need no connection to the live database. */
 export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBackground> {
   const { files, folder, hasher, post } = parts;
   const imageNames = new ImageNames();
   const fetches = new BackgroundFetches(parts, imageNames);
   const rows = new RowArchiver({ files, folder, hasher, log: (reason) => post({ type: "rows-lost", reason }) });
-  /** The file that checkpoints update: `db.sqlite`, until a checkpoint replaces it by an image. */
+  /** The file that checkpoints update: `db.sqlite`, until a checkpoint replaces it with an image. */
   let base = databaseFile;
   const sizeOfFile = (path: string): number => {
     const file = openUnlessGone(files, path);
@@ -105,7 +105,7 @@ const checkTimedOut = (timeoutMs: number): string =>
 /** Returns the handlers that store and check uploaded database files. */
 function uploads(parts: BackgroundParts, imageNames: ImageNames): Handlers<"upload"> {
   const { files, folder, post } = parts;
-  /** An upload that was refused is absent. */
+  /** The uploads in progress. A rejected upload is removed. */
   const open = new Map<RequestId, Upload>();
   const drop = (id: RequestId): void => {
     open.get(id)?.drop();
@@ -135,7 +135,7 @@ function uploads(parts: BackgroundParts, imageNames: ImageNames): Handlers<"uplo
         post({ type: "upload-credit", id });
       }),
     async "upload-end"({ id, cancelToken, timeoutMs = 0 }) {
-      // A new instance for this file alone. Idle nodes save its memory, and a large check returns its own.
+      // Use a new instance for each file, so that an idle node holds none, and a large check's memory is freed afterwards.
       const sqlite = await parts.loadSqlite();
       const upload = open.get(id);
       if (upload === undefined) return;
@@ -153,7 +153,7 @@ function uploads(parts: BackgroundParts, imageNames: ImageNames): Handlers<"uplo
   };
 }
 
-/** Checks a file and ends the instance. An extension may run on the file's values, and its crash only refuses the file. */
+/** Verifies a file and retires the instance. An extension may run on the file's values, but its crash only rejects the file. */
 function check(parts: BackgroundParts, sqlite: Sqlite, upload: Upload, limit: RequestLimit): Outcome<CheckedPages> {
   try {
     const checked = checkImage(sqlite, parts.hasher, upload, limit, parts.sqlBytesMax);
@@ -166,7 +166,7 @@ function check(parts: BackgroundParts, sqlite: Sqlite, upload: Upload, limit: Re
   }
 }
 
-/** Returns the handlers that pack files in Litestream's format. */
+/** Returns the handlers that encode LTX files (Litestream's format). */
 function packs({ hasher, post }: BackgroundParts): Handlers<"pack"> {
   const writers = new Map<number, LtxWriter>();
   const writerOf = (id: number): LtxWriter => present(writers.get(id), "the file has begun");

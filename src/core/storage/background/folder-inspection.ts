@@ -5,14 +5,14 @@ import type { MembershipEntry } from "../log/mod.ts";
 import { type VerifyPorts, verifyPages } from "./verify-file.ts";
 
 /**
- * Recovers the log of a stopped node's data folder as its start would, but changes nothing. The error says why the node would
- * not start. Throws FileError.
+ * Recovers the log in a stopped node's data directory as startup would, but without changing anything. The error says
+ * why the node would not start. Throws FileError.
  */
 export async function inspectFolder(files: Files, path: string): Promise<Outcome<InspectedFolder>> {
   return InspectedFolder.open(files, path, await createHasher());
 }
 
-/** Reads the whole database: the checksums of all pages, then SQLite's own check. Returns the damage, or null. */
+/** Verifies all page checksums, then runs SQLite's own check. Returns a description of the corruption, or null. */
 export async function findFolderDamage(
   folder: InspectedFolder,
   wasm: unknown,
@@ -28,11 +28,11 @@ export async function findFolderDamage(
 /** The newest membership entry that can be read, or null. */
 export interface KnownMembership {
   readonly membership: MembershipEntry | null;
-  /** The log is damaged for this reason, so there may have been a newer one. */
+  /** If set, the log is corrupt for this reason, so a newer membership may have been lost. */
   readonly fault: string | null;
 }
 
-/** Reads the membership from a stopped node's data folder, and changes nothing. Throws FileError. */
+/** Reads the membership from a stopped node's data directory, without changing anything. Throws FileError. */
 export async function readMembership(files: Files, path: string): Promise<KnownMembership> {
   const opened = await inspectFolder(files, path);
   if (opened.ok) return { membership: opened.value.membership, fault: null };

@@ -14,7 +14,7 @@ export interface CheckedPages {
   readonly hashes: BigUint64Array<ArrayBuffer>;
   /** Whether it has the tables of named databases. */
   readonly hasDatabases: boolean;
-  /** Text for the owner of the sound file, or null. */
+  /** A warning for the user who uploaded the otherwise valid file, or null. */
   readonly warning: string | null;
 }
 
@@ -24,15 +24,14 @@ export interface ReceivedFile {
   readonly receivedBytes: number;
 }
 
-/** Findings in a warning. A file may have one for each of its tables. */
+/** Maximum findings listed in a warning. A file may have one for each of its tables. */
 const findingsMax = 10;
 const copyHint = 'copy a database in use with: sqlite3 FILE ".backup COPY"';
 const withoutWal = `because it is in WAL mode and came without its -wal file: ${copyHint}`;
 
 /**
- * Checks a whole database file and prepares it as the node's database: header, size, then SQLite's own check of every
- * page and row. The file gets a rollback journal and is cut to the number of pages in its header. The error describes the
- * damage. Throws FileError.
+ * Verifies a database file (header, size, then SQLite's own check of every page and row) and prepares it to become the node's database:
+ * switches it to rollback journal mode, and truncates it to its header's page count. The error describes the corruption. Throws FileError.
  */
 export function checkImage(
   sqlite: Sqlite,
@@ -64,12 +63,12 @@ export function checkImage(
   const found = findDamage(readImage, { sqlBytesMax });
   if (!found.ok) return unsound(found.error);
   const parts = readImage(findMissingParts);
-  // All of the database is in the `-wal` file then, or there is none. An empty one must not take the place of another.
+  // The whole database may be in the missing `-wal` file, and an empty one must not replace existing data.
   if (mayLackChanges && parts.isEmpty) return failed(`the file is empty, ${withoutWal}`);
   const databases = readImage(findDatabases);
   if (!databases.ok) return databases;
   const warnings = [...found.value, ...parts.warnings];
-  // SQLite itself leaves whole pages behind the end.
+  // SQLite itself can leave whole pages after the end, so only a partial page is worth a warning.
   const extraBytes = receivedBytes % pageSize;
   if (extraBytes > 0) warnings.push(`bytes after the end of the database were left out: ${extraBytes}`);
   if (mayLackChanges) warnings.push(`the file may lack its newest changes, ${withoutWal}`);

@@ -13,10 +13,10 @@ import { quotedName } from "../../sql/words/mod.ts";
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Findings about values that SQLite reads all the same, such as NULL in a column that is NOT NULL by now. */
+/** Findings about values that SQLite can still read, such as NULL in a column that has since become NOT NULL. */
 const valueFinding = /^(NULL|NUMERIC|TEXT|non-\w+) value in /;
 const unknownFunction = /^unknown function: (.*)\(\)$/s;
-/** Errors for parts that another application has added to its SQLite. */
+/** Errors for modules, collations and functions that another application has added to its SQLite. */
 const missingPart = /^(no such (module|tokenizer|collation sequence|function)|unknown function): /;
 
 type ReaderOptions = Pick<ConnectionOptions, "check" | "sqlBytesMax">;
@@ -24,7 +24,7 @@ type ReaderOptions = Pick<ConnectionOptions, "check" | "sqlBytesMax">;
 /** Calls `use` with a new connection to an image, and closes it afterwards. */
 type ImageReader = <T>(use: (connection: SqlConnection) => T, options?: ReaderOptions) => T;
 
-/** Returns the reader for these pages. Its statements end with `limit`. */
+/** Returns an `ImageReader` for these pages, whose statements are interrupted by `limit`. */
 export function imageReader(sqlite: Sqlite, pages: SnapshotStore, limit: RunLimit): ImageReader {
   return (use, options) => {
     const connection = sqlite.openReader(pages, { foreignKeys: false, ...options });
@@ -44,7 +44,7 @@ export function imageReader(sqlite: Sqlite, pages: SnapshotStore, limit: RunLimi
  * an error makes a query wrong, but not the database unreadable.
  */
 export function findDamage(read: ImageReader, bounds: ReaderOptions = {}): Outcome<readonly string[]> {
-  // The connection for the check below lacks modules and has stand-ins, so it may accept what a node can't read.
+  // The check's connection below has no modules and uses stubs, so it may accept a schema that a node can't read.
   const schema = read((connection) => connection.run("SELECT 1 FROM sqlite_schema LIMIT 1"), bounds);
   if (!schema.ok) return failed(schema.error.message);
   const unknownFunctions: string[] = [];
@@ -52,7 +52,7 @@ export function findDamage(read: ImageReader, bounds: ReaderOptions = {}): Outco
     const found = read(quickCheck, { check: { unknownFunctions } });
     const unknown = found.ok ? undefined : unknownFunction.exec(found.error)?.[1];
     if (unknown === undefined || unknownFunctions.includes(unknown)) {
-      // Values of these functions are not the real ones.
+      // The stubs don't return the real values, so findings about values would be meaningless.
       return found.ok && unknownFunctions.length > 0 ? done([]) : found;
     }
     unknownFunctions.push(unknown);
@@ -70,7 +70,7 @@ export function findMissingParts(connection: SqlConnection): { isEmpty: boolean;
   return { isEmpty: listed.ok && tables.length === 0, warnings };
 }
 
-/** Returns whether the file has the tables of named databases. The error means that they are not as quolite makes them. */
+/** Whether the file has the tables for named databases. The error means that they differ from the ones that quolite creates. */
 export function findDatabases(connection: SqlConnection): Outcome<boolean> {
   const names = "'sqlite_databases', 'sqlite_pages', 'sqlite_sweeps'";
   const types = connection.firstColumn(`SELECT type FROM sqlite_schema WHERE lower(tbl_name) IN (${names})`);
@@ -93,11 +93,11 @@ function missingPartOf(connection: SqlConnection, table: string, isFullText: boo
   return !search.ok && missingPart.test(search.error.message) ? search.error.message : null;
 }
 
-/** Rows that break a CHECK are accepted, as SQLite does. */
+/** Accepts rows that violate a CHECK constraint, as SQLite does when it reads them. */
 function quickCheck(connection: SqlConnection): Outcome<readonly string[]> {
   const lenient = connection.run("PRAGMA ignore_check_constraints=ON");
   if (!lenient.ok) return failed(lenient.error.message);
-  // SQLite checks values last. So a second run finds nothing but values, however many it may report.
+  // SQLite checks values last, so if the first finding is about a value, the structure is intact. Run again to list them all.
   const first = findings(connection, 1);
   return first.ok && first.value.length > 0 ? findings(connection, 2 ** 31 - 1) : first;
 }

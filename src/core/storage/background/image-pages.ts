@@ -3,7 +3,7 @@ import type { FileHandle } from "../../ports/mod.ts";
 import type { SnapshotStore } from "../../sql/sqlite/mod.ts";
 import { pageHash } from "../pages/mod.ts";
 
-/** Bytes read from the file at once. A sound file is read almost in order. */
+/** Read-ahead size. SQLite reads an intact file almost sequentially. */
 const readAheadBytes = 256 * 1024;
 
 /**

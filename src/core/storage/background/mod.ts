@@ -1,7 +1,7 @@
-/** storage/background: the background thread's work: checkpoints, images, and checks of databases. */
+/** storage/background: the background thread's work: checkpoints, images, and verification of databases. */
 export type { VerifiedFile } from "./verify-file.ts";
 
-// Each thread and each command loads only its own code.
+// Imported lazily, so that each thread and each command loads only its own code.
 export const importFolderInspection = (): Promise<typeof import("./folder-inspection.ts")> =>
   import("./folder-inspection.ts");
 export const importFileChecks = (): Promise<typeof import("./verify-file.ts")> => import("./verify-file.ts");

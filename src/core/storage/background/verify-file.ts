@@ -29,7 +29,7 @@ export async function verifyPages(pages: SnapshotStore, wasm: unknown, ports: Ve
   return found;
 }
 
-/** Does the same for a file, and leaves the file as it is. */
+/** Like `verifyPages`, for a file, which is not modified. */
 export const verifyFile = async (file: VerifiedFile, wasm: unknown, ports: VerifyPorts): Promise<Outcome<unknown>> =>
   verifyPages(await openPages(file), wasm, ports);
 
