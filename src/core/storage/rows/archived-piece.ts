@@ -1,6 +1,6 @@
 import { type Hasher, type LogIndex, logIndex } from "../../base/mod.ts";
 
-/** A reader's place in the row changes: it has all entries up to `index`, and the first `row` changes of entry `index + 1`. */
+/** A consumer's position in the change stream: it has all entries up to `index`, and the first `row` changes of the next one. */
 export interface RowPosition {
   readonly index: LogIndex;
   readonly row: number;
@@ -14,7 +14,7 @@ export interface RowPosition {
  */
 export type PieceType = "rows" | "load" | "none";
 
-/** An entry's changes, or a part of them that can be read without the others. */
+/** The row changes of one entry, or a self-contained part of them. */
 export interface ArchivedPiece {
   readonly type: PieceType;
   readonly index: LogIndex;
@@ -32,7 +32,7 @@ export interface ArchivedPiece {
 export const noChanges = { timeMs: 0, firstRow: 0, rowCount: null, changes: new Uint8Array(0) } as const;
 
 const magic = 0x57525151; // "QQRW"
-/** The word at `flags` has the number of changes, too, from `countBit` on. */
+/** The word at `flags` also holds the number of changes, from bit `countBit` up. */
 const at = { magic: 0, changeBytes: 4, index: 8, timeMs: 16, flags: 24, firstRow: 28, checksum: 32 } as const;
 const headBytes = 40;
 const alignment = 8;
@@ -42,7 +42,7 @@ const countBit = 8;
 /** Returns the size of an encoded piece with this many bytes of changes. */
 export const pieceBytes = (changeBytes: number): number => headBytes + Math.ceil(changeBytes / alignment) * alignment;
 
-/** Returns the piece in the format of the archive's files and of answers to other nodes. */
+/** Encodes a piece in the format of the archive's files and of replies to other nodes. */
 export function encodePiece(piece: ArchivedPiece, hasher: Hasher): Uint8Array<ArrayBuffer> {
   const { type, index, timeMs, firstRow, rowCount, changes } = piece;
   const end = rowCount === null ? flagBits.isLast : rowCount << countBit;
@@ -61,11 +61,11 @@ export function encodePiece(piece: ArchivedPiece, hasher: Hasher): Uint8Array<Ar
 
 /** An encoded piece whose checksum is not verified yet. */
 export interface FoundPiece extends ArchivedPiece {
-  /** Position after the piece. May lie behind the end of the bytes. */
+  /** Offset after the piece. May be past the end of the bytes. */
   readonly end: number;
 }
 
-/** Returns the piece at `position`, whose changes may be cut short. Null: there is none, or too little of it. */
+/** Returns the piece at `position`, whose changes may be truncated. Null if there is no complete piece header. */
 export function findPiece(bytes: Uint8Array, position: number): FoundPiece | null {
   if (position + headBytes > bytes.length) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset + position, headBytes);
@@ -96,11 +96,11 @@ export function decodePiece(bytes: Uint8Array, position: number, hasher: Hasher)
   return view.getBigUint64(at.checksum, true) === checksumOf(encoded, hasher) ? piece : null;
 }
 
-/** Returns the place behind a piece. */
+/** Returns the stream position after a piece. */
 export const behind = ({ index, firstRow, rowCount }: Omit<ArchivedPiece, "changes">): RowPosition =>
   rowCount === null ? { index, row: 0 } : { index: logIndex(index - 1), row: firstRow + rowCount };
 
-/** Returns whether a reader at this place has all of the piece. */
+/** Whether a consumer at this position already has the whole piece. */
 export const hasPiece = ({ index, row }: RowPosition, piece: Omit<ArchivedPiece, "changes">): boolean =>
   piece.index <= index ||
   (piece.index === index + 1 && piece.rowCount !== null && piece.firstRow + piece.rowCount <= row);

@@ -26,8 +26,8 @@ export const RecordKind = { table: 1, sql: 2, database: 3, reset: 4, delete: 9, 
 export type RecordKind = (typeof RecordKind)[keyof typeof RecordKind];
 
 /**
- * Ways in which all content of a named database changes at once. A rename drops one name and creates another. It has the record
- * `dropped` twice, so that erasure can tell it from a drop, while earlier releases still read it.
+ * The reasons why a named database's whole content changes at once. A rename drops one name and creates another. It
+ * writes `dropped` twice, so that erasure can tell it from a drop while earlier releases can still read it.
  */
 export const resetReasons = ["load", "created", "dropped"] as const;
 export type ResetReason = (typeof resetReasons)[number];
@@ -72,5 +72,5 @@ export interface EntryRows {
   readonly changes: Uint8Array | "load" | "large";
 }
 
-/** Changes of larger entries are cut into pieces, and only the log and the archive have them. */
+/** The changes of larger entries are split into pieces, and are only available from the log and the archive. */
 export const pieceBytesMax = 1024 * 1024;

@@ -1,4 +1,4 @@
-/** storage/rows: changes of rows in log entries: values to bytes and back. */
+/** storage/rows: encodes and decodes the captured row changes in log entries. */
 export {
   type ArchivedPiece,
   behind,

@@ -1,7 +1,7 @@
 import { assert, present } from "../../base/mod.ts";
 import { ColumnFlag, RecordKind, type ResetReason, resetReasons, rowsFormat, TableFlag, ValueKind } from "./format.ts";
 
-/** Some of an entry's changes, which can be read without the others. */
+/** A self-contained part of an entry's changes. */
 export interface CutPiece {
   /** Number of the first change in the entry. */
   readonly firstRow: number;
@@ -20,15 +20,15 @@ interface KnownTable {
   readonly valueCount: number;
 }
 
-/** Decides about a change in a named database. `row` counts from the start of the stream. `reset` is absent for other changes. */
+/** Whether to erase a change in a named database. `row` counts from the start of the stream. `reset` is only set for resets. */
 export type IsErased = (database: string, row: number, reset?: ResetReason) => boolean;
 
 const firstBytes = 4096;
-/** Takes the place of an erased change, so that the others keep their numbers: a reset of a database that can't exist. */
+/** Replaces an erased change, so that the others keep their numbers. It is a reset of a database that can't exist. */
 const erasedChange = Uint8Array.of(RecordKind.database, 1, "?".charCodeAt(0), RecordKind.reset, 0);
 const decoder = new TextDecoder();
 
-/** Cuts an entry's stream of changes (`rowsFormat`) between two changes. Each piece repeats its tables and database. */
+/** Splits an entry's change stream (`rowsFormat`) into pieces, each of which repeats the tables and database that it needs. */
 export class RowCutter {
   readonly #bytesMax: number;
   readonly #put: (piece: CutPiece) => void;
@@ -36,13 +36,13 @@ export class RowCutter {
   /** Name in `#database`. */
   #name = "";
   readonly #tables = new Map<number, KnownTable>();
-  /** Tables that the present piece describes. */
+  /** The tables already described in the current piece. */
   readonly #described = new Set<number>();
   /** The newest record `database`, or null. */
   #database: Uint8Array | null = null;
-  /** The same, while the present piece lacks it. */
+  /** The same record, until it has been written to the current piece. */
   #untold: Uint8Array | null = null;
-  /** Bytes from `#from` to `#end` are not cut yet. */
+  /** The bytes from `#from` to `#end` are not processed yet. */
   #input = new Uint8Array(0);
   #from = 0;
   #end = 0;
@@ -92,7 +92,7 @@ export class RowCutter {
     this.#end = left.length + bytes.length;
   }
 
-  /** Returns false if the record is not whole yet. */
+  /** Returns false if the record is still incomplete. */
   #cutRecord(scanner: Scanner): boolean {
     const from = scanner.at;
     const kind = scanner.byte();
@@ -136,7 +136,7 @@ export class RowCutter {
     return true;
   }
 
-  /** Adds a change of the table with this number to the present piece, or to the next if there is no room. */
+  /** Adds a change of the table with this number to the current piece, or to the next one if it doesn't fit. */
   #add(number: number | null, record: Uint8Array): void {
     const described = (): Uint8Array | null =>
       number === null || this.#described.has(number) ? null : (this.#tables.get(number)?.description ?? null);
@@ -174,7 +174,7 @@ export class RowCutter {
   }
 }
 
-/** Reads over records. `isCut` is true once the bytes were too few. */
+/** Skips over records. `isCut` becomes true when it runs past the end of the input. */
 class Scanner {
   readonly #bytes: Uint8Array;
   readonly #end: number;

@@ -50,7 +50,7 @@ const zigzagBytesMax = 10;
 export class RowDecoder {
   /** Reason why `next` has returned null before the end. Null: there is none. */
   fault: string | null = null;
-  /** Name of the database of the change that `next` has returned. Null: the first one. */
+  /** The database of the change that `next` has returned. Null for the default database. */
   database: string | null = null;
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
@@ -144,7 +144,7 @@ export class RowDecoder {
       if (isVirtual) continue;
       if (this.fault !== null) break;
       const value = this.#value(before?.[values.length] ?? null);
-      // SQLite gives the default of a column that was added later as it was written.
+      // For a column that was added later, SQLite reports the default as written, without applying REAL affinity.
       const isWhole = isReal && value.type === "integer";
       values.push(isWhole ? { type: "real", value: Number(value.value) } : value);
     }
@@ -188,7 +188,7 @@ export class RowDecoder {
     return at === null ? 0 : (this.#bytes[at] ?? 0);
   }
 
-  /** Returns the position of the next bytes, and goes on behind them. Null: there are fewer. */
+  /** Consumes `length` bytes and returns their offset, or null if there are too few. */
   #skip(length: number): number | null {
     const at = this.#at;
     if (length > this.#bytes.length - at) return this.#fail("they end early");

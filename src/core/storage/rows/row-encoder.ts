@@ -10,15 +10,15 @@ import {
 } from "./format.ts";
 
 const firstBytes = 16 * 1024;
-/** Longer texts and blobs are copied by the runtime, which costs more for short ones. */
+/** Longer strings and blobs are copied with `set`, whose overhead is not worth it for short ones. */
 const copiedByteByByte = 24;
 /** Zigzag encoding of smaller integers is exact in a double. */
 const exactMax = 2 ** 52;
 
-/** Tables as they were written before. Most transactions describe the same few. */
+/** Cache of encoded table descriptions, because most transactions describe the same few tables. */
 const descriptions = new WeakMap<ChangedTable, Uint8Array>();
 
-/** Writes records (`rowsFormat`) to a buffer, from which the end can be taken back. */
+/** Writes records (`rowsFormat`) to a buffer that can be truncated for a rollback. */
 export class RowEncoder {
   #bytes = new Uint8Array(0);
   #length = 0;
@@ -33,7 +33,7 @@ export class RowEncoder {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** Takes back everything after `length`. */
+  /** Discards everything after `length`. */
   truncate(length: number): void {
     this.#length = length;
   }
@@ -82,7 +82,7 @@ export class RowEncoder {
     this.#string(text);
   }
 
-  /** Names the database of the following changes. Null: the first one. */
+  /** Names the database of the following changes. Null is the default database. */
   database(name: string | null): void {
     this.#byte(RecordKind.database);
     this.#string(name ?? "");
@@ -129,10 +129,7 @@ export class RowEncoder {
     this.#byte(ValueKind.null);
   }
 
-  /**
-   * Shortens the newest value, which begins at `from`, if the bytes from `oldFrom` to `oldEnd` are the same. Returns
-   * whether they are.
-   */
+  /** Replaces the last value, which starts at `from`, with `same` if it equals the bytes from `oldFrom` to `oldEnd`. True if so. */
   shorten(from: number, oldFrom: number, oldEnd: number): boolean {
     const length = this.#length - from;
     if (oldEnd - oldFrom !== length) return false;
