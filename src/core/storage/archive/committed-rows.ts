@@ -11,7 +11,7 @@ export type CommittedRows =
       readonly index: LogIndex;
       readonly timeMs: number;
       readonly lengthBytes: number;
-      /** The changes, cut anywhere. Each part is valid until the next one is read. */
+      /** The changes, split at arbitrary bytes. Each part is valid until the next one is read. */
       readonly stream: Iterable<Uint8Array>;
     }
   /** The entry has replaced the whole database. */
@@ -19,7 +19,7 @@ export type CommittedRows =
   /** The log no longer has the changes up to this entry. */
   | { readonly type: "unrecorded"; readonly index: LogIndex };
 
-/** Place of one part of a transaction's changes. */
+/** The location in the log of one part of a transaction's changes. */
 interface StreamPart {
   readonly segment: SegmentId;
   readonly position: number;
@@ -29,7 +29,7 @@ interface StreamPart {
 /** Reads the row changes of committed entries from the log. Throws FileError. */
 export class CommittedRowsReader {
   readonly #options: { readonly files: Files; readonly folder: string; readonly hasher: Hasher };
-  /** End of the last call. */
+  /** Where the last call stopped. */
   #place: LogPlace | null = null;
 
   constructor(options: { readonly files: Files; readonly folder: string; readonly hasher: Hasher }) {
@@ -37,8 +37,8 @@ export class CommittedRowsReader {
   }
 
   /**
-   * Calls `visit` for each entry after `after` and up to `through` that has changed anything. These must be on disk. Returns
-   * the last one that is complete: transactions may go on behind `through`.
+   * Calls `visit` for each entry after `after` and up to `through` that changed anything. The entries must be synced.
+   * Returns the last complete one, because a multi-part transaction may continue past `through`.
    */
   read(after: LogIndex, through: LogIndex, visit: (rows: CommittedRows) => void): LogIndex {
     if (after >= through) return after;

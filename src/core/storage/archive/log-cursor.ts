@@ -11,7 +11,7 @@ import {
   segmentHeaderBytes,
 } from "../log/mod.ts";
 
-/** Place in the log behind an entry. */
+/** The position in the log after an entry. */
 export interface LogPlace {
   readonly index: LogIndex;
   readonly segment: SegmentId;
@@ -34,7 +34,7 @@ interface OpenSegment {
 
 interface LogOptions {
   readonly files: Files;
-  /** The data folder. */
+  /** The data directory. */
   readonly folder: string;
   readonly hasher: Hasher;
 }
@@ -42,8 +42,7 @@ interface LogOptions {
 const windowBytes = 256 * 1024;
 
 /**
- * Reads committed entries from the log's files, one after another, while another thread appends to them. Leaves out pages.
- * Throws FileError.
+ * Reads committed entries, without their pages, sequentially from the log's files while another thread appends to them. Throws FileError.
  */
 export class LogCursor {
   readonly #options: LogOptions;
@@ -60,8 +59,8 @@ export class LogCursor {
   }
 
   /**
-   * Returns a cursor behind entry `after`, or before the log's first entry if that is later. Null: the log is empty, or
-   * damaged on the way. `known` may be a place where an earlier cursor has stopped.
+   * Returns a cursor after entry `after`, or before the log's first entry if that is later. Null if the log is empty,
+   * or corrupt before that point. `known` is where an earlier cursor stopped, which saves the search.
    */
   static open(options: LogOptions, after: LogIndex, known: LogPlace | null): LogCursor | null {
     if (known?.index === after) {
@@ -83,7 +82,7 @@ export class LogCursor {
     return this.#place;
   }
 
-  /** Returns the next entry, which must be on disk. Null: it is damaged. Recovery does not read what a checkpoint has. */
+  /** Returns the next entry, which must be synced. Null if it is corrupt: recovery does not verify entries before the checkpoint. */
   next(): EntryHead | null {
     const index = logIndex(this.#place.index + 1);
     let entry = this.#entryAt(this.#place.position);
@@ -149,7 +148,7 @@ const startOf = ({ id, firstIndex }: SegmentHeader): LogPlace => ({
   position: segmentHeaderBytes,
 });
 
-/** Returns the place of the last checkpoint, if it lies in this segment up to `after`. The entries before it may be erased. */
+/** Returns the last checkpoint's position, if it is in this segment and not after `after`. Earlier entries may have been erased. */
 function checkpointIn(
   { files, folder, hasher }: LogOptions,
   { header }: OpenSegment,

@@ -22,7 +22,7 @@ class PieceReader {
   #window = new Uint8Array(0);
   /** Position of the next piece in the window. */
   #at = 0;
-  /** Position behind the last piece in the file. */
+  /** File offset after the last piece that was returned. */
   position: number;
 
   constructor(handle: FileHandle, hasher: Hasher, position: number) {
@@ -54,15 +54,15 @@ class PieceReader {
   }
 }
 
-/** Pieces that follow a place, each of them whole. */
+/** Complete pieces that follow a stream position. */
 export interface FoundPieces {
   readonly type: "pieces";
   readonly bytes: Uint8Array<ArrayBuffer>;
-  /** Place behind the pieces, or further if nothing else has changed up to there. */
+  /** The position after the pieces, or later if nothing else has changed up to there. */
   readonly end: RowPosition;
 }
 
-/** Answer for a place that lies before the archive, which has the changes after entry `after`. */
+/** The reply for a position that the archive no longer covers. It has the changes after entry `after`. */
 export interface LaterPieces {
   readonly type: "later";
   readonly after: LogIndex;
@@ -71,14 +71,14 @@ export interface LaterPieces {
 /** Limits for the size of the archive. */
 export interface ArchiveLimits {
   readonly bytesMax: number;
-  /** Entries after this one are kept up to `neededBytesMax`. Null: none. */
+  /** Entries after this one are still needed by the webhook, and are kept up to `neededBytesMax`. Null if none are. */
   readonly neededAfter: LogIndex | null;
   readonly neededBytesMax: number;
 }
 
 export interface ArchiveOptions {
   readonly files: Files;
-  /** The data folder. */
+  /** The data directory. */
   readonly folder: string;
   readonly hasher: Hasher;
   /** Tells the operator which changes are lost. */
@@ -95,14 +95,15 @@ interface RowFile {
 const draftName = "rewrite.tmp";
 const fileBytesMost = 16 * 1024 * 1024;
 const fileBytesLeast = 64 * 1024;
-/** The oldest file goes as a whole, so there should be several. */
+/** Retention deletes whole files, so there should be at least this many. */
 const filesLeast = 8;
 const bufferBytesMax = 256 * 1024;
-/** Number of places whose position is known. Readers go on where they have stopped. */
+/** Size of the cache of file offsets. It helps because consumers continue where they stopped. */
 const placesMax = 64;
 
 /**
- * Changes of rows in all committed entries from some entry on. The oldest files can be removed. Throws FileError. If the disk was full, open the archive again: it has everything up to the last `sync`, at least.
+ * Stores the row changes of all committed entries from some index on, in files of which the oldest can be deleted.
+ * Throws FileError. After a full disk, reopen the archive: it has everything at least up to the last `sync`.
  */
 export class RowArchive {
   readonly #options: ArchiveOptions;
@@ -116,19 +117,19 @@ export class RowArchive {
   #through = logIndex(0);
   /** The last entry that the newest file covers by its pieces. Nothing has changed from there to `through`. */
   #coveredThrough = logIndex(0);
-  /** Position of a place in its file. */
+  /** Maps a stream position to its offset in a file. */
   readonly #places = new Map<string, number>();
 
   private constructor(options: ArchiveOptions) {
     this.#options = options;
   }
 
-  /** Opens the archive and cuts an unfinished write at its end. Null: there is none. */
+  /** Opens the archive and truncates a torn write at its end. Null if there is no archive. */
   static open(options: ArchiveOptions): RowArchive | null {
     options.files.remove(`${changesFolder(options.folder)}/${draftName}`);
     const firsts = rowFilesOf(options.files.list(changesFolder(options.folder)));
     if (firsts.length === 0) return null;
-    // A killed process may have begun the newest file without a sync of its name.
+    // A killed process may have created the newest file without syncing the directory.
     options.files.syncFolder(changesFolder(options.folder));
     const archive = new RowArchive(options);
     archive.#rowFiles = firsts.map((first) => ({ first, sizeBytes: sizeOf(options, first) }));
@@ -136,7 +137,7 @@ export class RowArchive {
     return archive;
   }
 
-  /** Creates an archive for the changes after entry `after`, in place of any other. */
+  /** Creates an archive for the changes after entry `after`, replacing any existing one. */
   static create(options: ArchiveOptions, after: LogIndex): RowArchive {
     RowArchive.remove(options);
     options.files.makeFolder(changesFolder(options.folder));
@@ -172,7 +173,7 @@ export class RowArchive {
     return this.#rowFiles.map(({ first }) => first);
   }
 
-  /** Passes on the pieces of a file, unless it is gone. Returns false if it is damaged, or if entries are missing behind it. */
+  /** Calls `take` for each piece of a file, if it still exists. Returns false if it is corrupt or a gap follows it. */
   visit(file: LogIndex, take: (piece: ArchivedPiece) => void): boolean {
     const nth = this.files.indexOf(file);
     const { sizeBytes } = this.#rowFiles[nth] ?? {};
@@ -193,7 +194,7 @@ export class RowArchive {
     }
   }
 
-  /** Replaces each piece of a file, unless it is gone. A crash leaves the old file or the new one. */
+  /** Atomically rewrites a file, if it still exists, passing each piece through `change`. */
   rewrite(file: LogIndex, change: (piece: ArchivedPiece) => ArchivedPiece): void {
     const rowFile = this.#rowFiles[this.files.indexOf(file)];
     if (rowFile === undefined) return;
@@ -224,7 +225,7 @@ export class RowArchive {
     this.#places.clear();
   }
 
-  /** Removes a file and those before it: a reader must not miss what was in between. */
+  /** Deletes a file and all earlier ones, so that a consumer can't silently skip over the gap. */
   removeThrough(file: LogIndex): void {
     if (file === this.#newest.first) this.#begin();
     while (this.#oldest.first <= file && this.removeOldest());
@@ -244,7 +245,7 @@ export class RowArchive {
     if (index > this.#through) this.#through = index;
   }
 
-  /** Lets `read` have all pieces. */
+  /** Writes the buffered pieces to the file, so that `read` sees them. */
   writeOut(): void {
     if (this.#bufferBytes === 0) return;
     const position = this.#newest.sizeBytes - this.#bufferBytes;
@@ -253,7 +254,7 @@ export class RowArchive {
     this.#bufferBytes = 0;
   }
 
-  /** Goes on after entry `after`. What lies between is missing here, and earlier changes stay. */
+  /** Continues after entry `after`, leaving a gap. Earlier changes are kept. */
   skip(after: LogIndex): void {
     assert(after > this.#through, `entry ${after} comes after entry ${this.#through}`);
     this.sync();
@@ -297,16 +298,13 @@ export class RowArchive {
     return true;
   }
 
-  /** Begins another file if the newest is large enough for an archive of `bytesMax`. Call it between two entries. */
+  /** Starts a new file if the newest is large enough for an archive of `bytesMax`. Call it between entries. */
   roll(bytesMax: number): void {
     const wantedBytes = Math.max(fileBytesLeast, Math.min(fileBytesMost, bytesMax / filesLeast));
     if (this.#newest.sizeBytes >= wantedBytes) this.#begin();
   }
 
-  /**
-   * Returns what follows a place: pieces of up to `bytesMax`, but at least one if there is one. All of them must be
-   * written out.
-   */
+  /** Returns the pieces after a position: up to `bytesMax`, but at least one if any exists. Call `writeOut` first. */
   read(after: RowPosition, bytesMax: number): FoundPieces | LaterPieces {
     let from = after;
     while (from.index >= this.after && from.index < this.#through) {
@@ -346,7 +344,7 @@ export class RowArchive {
     if (this.#bufferBytes > bufferBytesMax) this.writeOut();
   }
 
-  /** Begins the file for the entries after `through`. All earlier ones are on disk before. */
+  /** Syncs the current file, and starts a new one for the entries after `through`. */
   #begin(): void {
     const { files, folder } = this.#options;
     if (this.#handle !== null) this.sync();
@@ -358,7 +356,7 @@ export class RowArchive {
     this.#coveredThrough = this.#through;
   }
 
-  /** Finds the end of the newest file, and cuts what is behind its last whole entry. */
+  /** Finds the end of the newest file, and truncates whatever follows its last complete entry. */
   #recover(): void {
     const { files, folder, hasher } = this.#options;
     const newest = this.#newest;
@@ -378,7 +376,7 @@ export class RowArchive {
     handle.dataSync();
   }
 
-  /** Returns what follows a place in a file. Null: the file is damaged. */
+  /** Returns the pieces after a position in one file. Null if the file is corrupt. */
   #readFile(nth: number, after: RowPosition, bytesMax: number): FoundPieces | null {
     const { files, folder, hasher } = this.#options;
     const { first, sizeBytes } = present(this.#rowFiles[nth], "the file is known");

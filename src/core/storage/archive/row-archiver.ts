@@ -11,7 +11,7 @@ import {
 } from "./row-archive.ts";
 import { eraseDropped } from "./row-eraser.ts";
 
-/** Row changes that belong into the archive. */
+/** The range of row changes that the archive should contain, and its size limits. */
 export interface ArchiveOrder extends ArchiveLimits {
   /** Changes are recorded after this entry, and this node's log has all of them. */
   readonly after: LogIndex;
@@ -19,19 +19,19 @@ export interface ArchiveOrder extends ArchiveLimits {
   readonly through: LogIndex;
 }
 
-/** Shares of the disk's room that the archive may take. */
+/** The fractions of the available disk space that the archive may use, normally and for changes that the webhook still needs. */
 const shareMax = 1 / 8;
 const neededShareMax = 1 / 2;
 
-/** Copies the row changes of committed entries from the log to the archive. A full disk costs changes. Throws FileError. */
+/** Copies the row changes of committed entries from the log to the archive. A full disk loses changes. Throws FileError. */
 export class RowArchiver {
   readonly #options: ArchiveOptions;
   readonly #log: CommittedRowsReader;
   /** Null: it is not open, or there is none. */
   #archive: RowArchive | null = null;
-  /** Changes up to this entry were dropped for lack of room. The log may give them up at any time, so nobody reads them. */
+  /** Changes up to this entry were dropped for lack of space. The log may lose them at any time, so they are not read again. */
   #droppedThrough = logIndex(0);
-  /** The erasure in progress. It begins again if the archive was opened anew. */
+  /** The erasure in progress. It restarts if the archive was reopened. */
   #erasure: { readonly archive: RowArchive; readonly steps: Generator<void, void> } | null = null;
 
   constructor(options: ArchiveOptions) {
@@ -39,10 +39,10 @@ export class RowArchiver {
     this.#log = new CommittedRowsReader(options);
   }
 
-  /** Copies what the archive lacks. On a full disk the oldest changes go first, and all of them if need be. */
+  /** Copies what the archive lacks. On a full disk, drops the oldest changes first, and all of them if necessary. */
   catchUp(order: ArchiveOrder): void {
     while (!this.#tryOnDisk(() => this.#copy(order))) {
-      // The disk may have any part of the last writes.
+      // Reopen it, because any part of the last writes may have reached the disk.
       if (this.#tryOnDisk(() => this.#open()) && this.#archive?.removeOldest() === true) continue;
       this.#drop(order.through);
       return;
@@ -55,7 +55,7 @@ export class RowArchiver {
     if (!this.#tryOnDisk(() => this.#archive?.sync())) this.#drop(through);
   }
 
-  /** Does what `RowArchive.read` does. Call `catchUp` with the same order before. */
+  /** See `RowArchive.read`. Call `catchUp` with the same order first. */
   read({ through }: ArchiveOrder, after: RowPosition, bytesMax: number): FoundPieces | LaterPieces {
     return this.#archive?.read(after, bytesMax) ?? { type: "later", after: through };
   }
@@ -75,7 +75,7 @@ export class RowArchiver {
     return isDone;
   }
 
-  /** Removes the archive, because no changes are recorded any more. */
+  /** Deletes the archive, because change capture was turned off. */
   remove(): void {
     this.#archive?.close();
     this.#archive = null;
@@ -163,7 +163,7 @@ export class RowArchiver {
     }
     const { timeMs, lengthBytes, stream } = rows;
     if (lengthBytes <= pieceBytesMax) {
-      // The first byte tells only that changes are recorded.
+      // The first byte only says that change capture is on.
       if (lengthBytes > 1)
         archive.append({ type, index, timeMs, firstRow: 0, rowCount: null, changes: joinBytes([...stream]) });
       return true;

@@ -4,11 +4,11 @@ import type { RowArchive } from "./row-archive.ts";
 
 /** The time during which one database has one name. */
 interface Tenure {
-  /** The same database under its name before. */
+  /** The same database under its previous name. */
   readonly former: Tenure | null;
   /** The files that have its changes. */
   readonly files: Set<LogIndex>;
-  /** The place of the record that ends it. */
+  /** The position of the record that ends it. */
   end: { readonly index: number; readonly row: number };
   isDropped: boolean;
 }
@@ -72,7 +72,7 @@ class Tenures {
     return new Set(all.flatMap(({ isDropped, files }) => (isDropped ? [...files] : [])));
   }
 
-  /** Resets stay, because they end the streams that are still behind them. */
+  /** Resets are kept, because they end the streams of consumers that have not reached them yet. */
   erase(piece: ArchivedPiece): ArchivedPiece {
     const { index } = piece;
     return filtered(piece, (name, row, reset) => {
@@ -86,7 +86,7 @@ class Tenures {
 export function* eraseDropped(archive: RowArchive): Generator<void, void> {
   const tenures = new Tenures();
   for (const file of archive.files) {
-    // The changes that this node has missed may have dropped any database. Readers turn to other members, or are told of a gap.
+    // The missed changes may have dropped any database, so delete the file. Consumers ask other members, or are told of a gap.
     if (!archive.visit(file, (piece) => tenures.note(file, piece))) archive.removeThrough(file);
     yield;
   }
