@@ -1,6 +1,6 @@
 import type { DiskSpace, FileHandle, Files, OpenMode } from "../../ports/mod.ts";
 
-/** Files whose changes stay in memory. The disk is only read. */
+/** A copy-on-write overlay of a file system: changes stay in memory, and the disk is only read. */
 export class DraftFiles implements Files {
   readonly #files: Files;
   /** Changed files by path; null: removed. */
@@ -73,7 +73,7 @@ export class DraftFiles implements Files {
   }
 }
 
-/** Content of a changed file: the beginning of a file on the disk, and what was written over it. */
+/** The content of a changed file: a prefix of a file on disk, plus the writes on top of it. */
 class Draft {
   /** File on the disk, or null. */
   readonly origin: string | null;

@@ -15,7 +15,7 @@ export function membershipAtCheckpoint(disk: Files, folder: string, hasher: Hash
   return record.ok ? record.value.record.membership : null;
 }
 
-/** Row changes in a data folder. */
+/** The archived row changes in a data directory. */
 export interface ArchivedChanges {
   /** The changes belong to the entries after `after`, up to `through`. */
   readonly after: number;
@@ -25,7 +25,7 @@ export interface ArchivedChanges {
   readonly damage: readonly string[];
 }
 
-/** A data folder as a node would find it at its start. Nothing in the folder is changed. */
+/** A data directory as a node would find it at startup. Nothing in it is changed. */
 export class InspectedFolder {
   readonly #disk: Omit<ArchiveOptions, "log">;
   readonly #opened: OpenedFolder;
@@ -58,7 +58,7 @@ export class InspectedFolder {
     return this.lastIndex - this.#opened.record.index;
   }
 
-  /** Description of an unfinished write at the log's end, which the next start removes, or null. */
+  /** Describes a torn write at the log's end, which the next start will discard, or null. */
   get cut(): string | null {
     return this.#opened.log.cut;
   }

@@ -1,2 +1,2 @@
-/** storage/inspection: opens the data folder of a stopped node without changing it. */
+/** storage/inspection: opens the data directory of a stopped node without changing it. */
 export { InspectedFolder, membershipAtCheckpoint } from "./inspected-folder.ts";
