@@ -1,6 +1,6 @@
 import { assert, type Brand, done, failed, type LogIndex, logIndex, type Outcome } from "../../base/mod.ts";
 
-/** Number of a state of the database in a replica, from 1. Counts files of level 0 without gaps. Safe integer. */
+/** Litestream's transaction ID: numbers the database's states in a backup replica from 1, one per level 0 file. A safe integer. */
 export type Txid = Brand<number, "Txid">;
 
 /** Asserts that the number is a TXID. */
@@ -12,36 +12,36 @@ export function txid(value: number): Txid {
 /** Returns the 16 hexadecimal digits that Litestream uses. */
 export const txidText = (value: Txid): string => value.toString(16).padStart(16, "0");
 
-/** Parses what `txidText` returns. Null: it is something else. */
+/** The inverse of `txidText`. Returns null for anything else. */
 export function parseTxid(text: string): Txid | null {
   const value = /^[0-9a-f]{16}$/.test(text) ? Number.parseInt(text, 16) : 0;
   return value > 0 && Number.isSafeInteger(value) ? txid(value) : null;
 }
 
-/** The states between which a file leads: from the one before `first` to `last`. */
+/** The transactions that a file covers: it takes the database from the state before `first` to `last`. */
 export interface TxidRange {
   readonly first: Txid;
   readonly last: Txid;
 }
 
-/** Returns a file's name in its level's folder. */
+/** Returns a file's name in its level's directory. */
 export const ltxName = (first: Txid, last: Txid): string => `${txidText(first)}-${txidText(last)}.ltx`;
 
-/** Returns null if it is no name of an LTX file. */
+/** Returns null if this is not the name of an LTX file. */
 export function parseLtxName(name: string): TxidRange | null {
   const [, firstText = "", lastText = ""] = /^(.{16})-(.{16})\.ltx$/.exec(name) ?? [];
   const [first, last] = [parseTxid(firstText), parseTxid(lastText)];
   return first === null || last === null || first > last ? null : { first, last };
 }
 
-/** The entry of quolite's log up to which a file of level 0 leads. */
+/** The last entry of quolite's log that a level 0 file contains. */
 export interface EntryMark {
   readonly index: LogIndex;
   /** Rolling checksum of the database after the entry. */
   readonly checksum: bigint;
 }
 
-/** Head of an LTX file. */
+/** The header of an LTX file. */
 export interface LtxHeader extends TxidRange {
   readonly pageSize: number;
   /** Number of pages in the database after this file. */
@@ -62,7 +62,7 @@ export const ltxHeaderBytes = 100;
 
 const magic = 0x4c545831; // "LTX1"
 const noDatabaseChecksums = 2;
-/** Position in the WAL that quolite's files claim, so that Litestream can go on in the same folder. */
+/** The WAL offset that quolite's files claim, so that Litestream can continue in the same directory. */
 const walPosition = 32;
 const at = {
   magic: 0,

@@ -22,8 +22,8 @@ interface OpenedFile {
 type Part = "pages" | "index" | "trailer" | "nothing";
 
 /**
- * Reads one file as its bytes arrive, and verifies all of it. The pages come out before the file's own checksum is known, so
- * they count only once `end` returns no error. Errors complete the sentence "The file …".
+ * A streaming reader that verifies one LTX file. Pages are returned before the file's checksum is known, so they are
+ * only valid once `end` succeeds. Errors complete the sentence "The file …".
  */
 export class LtxReader {
   readonly #hasher: Hasher;

@@ -11,10 +11,10 @@ const triesPerStep = 64;
 /** Positions of the last four bytes with each hash. */
 const table = new Uint16Array(1 << tableBits);
 
-/** Returns a size that any block of so many bytes fits into. */
+/** Returns the maximum compressed size of this many bytes. */
 export const packedBytesMax = (length: number): number => length + Math.ceil(length / 255) + 16;
 
-/** Packs `source` into `into`, which has room for `packedBytesMax`. Returns the size of the block. */
+/** Compresses `source` into `into`, which must hold `packedBytesMax`. Returns the size of the block. */
 export function packBlock(source: Uint8Array, into: Uint8Array): number {
   const view = new DataView(source.buffer, source.byteOffset, source.length);
   const matchStartEnd = source.length - lastMatchBytes;
@@ -77,7 +77,7 @@ function putRest(into: Uint8Array, at: number, count: number): number {
   return out;
 }
 
-/** Unpacks a block. Returns false if it is damaged or doesn't fill `into` exactly. */
+/** Decompresses a block. Returns false if it is corrupt or doesn't fill `into` exactly. */
 export function unpackBlock(block: Uint8Array, into: Uint8Array): boolean {
   let at = 0;
   let out = 0;

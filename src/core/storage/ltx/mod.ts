@@ -1,4 +1,4 @@
-/** storage/ltx: files of changed pages in the format of Litestream: bytes to values and back. */
+/** storage/ltx: encodes and decodes LTX files, Litestream's format for changed pages. */
 export {
   type EntryMark,
   type LtxHeader,

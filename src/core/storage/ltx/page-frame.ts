@@ -1,7 +1,7 @@
 import type { Hasher } from "../../base/mod.ts";
 import { packBlock, packedBytesMax, unpackBlock } from "./lz4-block.ts";
 
-/** Number of a page, and flags. */
+/** Size of a frame's header: the page number and flags. */
 export const frameHeadBytes = 6;
 /** Size of a frame's first part, after which its length is known. */
 export const frameStartBytes = 17;
@@ -10,14 +10,14 @@ export const frameStartBytes = 17;
 const lz4Start = [0x04, 0x22, 0x4d, 0x18, 0x64, 0x40, 0xa7] as const;
 /** An empty block, and the checksum. */
 const lz4EndBytes = 8;
-/** Flag in a block's size: the page is not packed. */
+/** Flag in a block's size: the page is not compressed. */
 const plain = 2 ** 31;
 const at = { pgno: 0, flags: 4, content: 6, lz4BlockBytes: 13 } as const;
 
-/** Returns a size that the frame of any page fits into. */
+/** Returns the maximum size of a page's frame. */
 export const frameBytesMax = (pageSize: number): number => frameStartBytes + packedBytesMax(pageSize) + lz4EndBytes;
 
-/** Writes a page's frame at the start of `into`, which has room for `frameBytesMax`. Returns its size. */
+/** Writes a page's frame at the start of `into`, which must hold `frameBytesMax`. Returns its size. */
 export function encodeFrame(into: Uint8Array, pgno: number, page: Uint8Array, hasher: Hasher): number {
   const view = new DataView(into.buffer, into.byteOffset, into.length);
   view.setUint32(at.pgno, pgno);

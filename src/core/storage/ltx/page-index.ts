@@ -6,7 +6,7 @@ export const trailerBytes = 24;
 const indexEntryBytesMax = 24;
 const partBytes = 64 * 1024;
 
-/** Writes the place of a page's frame at `at`. Returns the position after it. */
+/** Writes the index entry for a page's frame at `at`. Returns the position after it. */
 function putIndexEntry(into: Uint8Array, at: number, pgno: number, position: number, bytes: number): number {
   return putVarint(into, putVarint(into, putVarint(into, at, pgno), position), bytes);
 }
@@ -26,7 +26,7 @@ export class PageIndexWriter {
   #part: Uint8Array<ArrayBuffer> = new Uint8Array(indexEntryBytesMax);
   #length = 0;
 
-  /** Adds the place of a page's frame. */
+  /** Adds the index entry for a page's frame. */
   add(pgno: number, position: number, bytes: number): void {
     if (this.#length + indexEntryBytesMax > this.#part.length) {
       this.#full.push(this.#part.subarray(0, this.#length));
@@ -45,7 +45,7 @@ export class PageIndexWriter {
 export type PageIndexRead =
   /** Numbers of all pages in the file, ascending. */
   | { readonly type: "pages"; readonly pgnos: Uint32Array }
-  /** The index is longer: read so many bytes of the file's end. */
+  /** The index is longer than the bytes given: read this many bytes from the file's end. */
   | { readonly type: "needs"; readonly tailBytes: number };
 
 /** Reads the page numbers in a file from its last bytes, at least `trailerBytes`. Checksums are not verified. */
@@ -83,7 +83,7 @@ export class PageIndexCheck {
   #length = 1;
   #foundLength = 0;
 
-  /** Adds the place of a page's frame. */
+  /** Adds the index entry for a page's frame. */
   add(pgno: number, position: number, bytes: number): void {
     const length = putIndexEntry(this.#entry, 0, pgno, position, bytes);
     this.#expected.add(this.#entry.subarray(0, length));
