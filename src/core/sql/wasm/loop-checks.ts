@@ -1,6 +1,6 @@
-// Neither Bun nor Deno can terminate a thread that is inside a WASM loop, and no runtime can terminate its main thread. So a
-// module gets a fuel counter before it is compiled. Each round of a loop uses fuel, and when none is left, the module calls a
-// function of the host, which may throw.
+// Neither Bun nor Deno can terminate a thread that is inside a WASM loop, and no runtime can terminate its main thread.
+// So a module is instrumented with a fuel counter before it is compiled. Each loop iteration uses fuel, and when none
+// is left, the module calls a host function, which may throw.
 
 import { assert, joinBytes, present } from "../../base/mod.ts";
 import { Instruction } from "./instructions.ts";
@@ -8,24 +8,24 @@ import { type FunctionBody, Kind, type Loop, type Parts, WasmModule, withLength 
 import { WasmReader } from "./wasm-reader.ts";
 import { functionType, number, Section, text } from "./wasm-writer.ts";
 
-/** Rounds of loops between two calls of the host: 0.02 to 2 ms. */
+/** Loop iterations between two calls of the host, which take 0.02 to 2 ms. */
 const fuelPerCheck = 20_000;
-/** Copying or filling 2^4 bytes uses as much fuel as one round. */
+/** Copying or filling 2^4 bytes uses as much fuel as one iteration. */
 const bytesPerFuelLog = 4;
-/** A function that returns after at most this many tallied rounds uses no fuel for them. */
+/** A function that returns after at most this many tallied iterations uses no fuel for them. */
 const freeRounds = 63;
 
-/** Names of two exported globals: the place of the host's function in the table, and the fuel that is left. */
+/** Names of two exported globals: the host function's index in the table, and the remaining fuel. */
 const checkExport = "quolite_check";
 const fuelExport = "quolite_fuel";
 
 /**
- * Cost of a round of a loop. `check`: it uses fuel. `tally`: it only counts in a local variable, which is charged at the
- * function's next check or return. That is cheaper, but the loop must end by itself. `free`: nothing.
+ * How a loop iteration is charged. `check`: it uses fuel. `tally`: it only counts in a local variable, which is charged
+ * at the function's next check or return. That is cheaper, but the loop must end by itself. `free`: not at all.
  */
 type LoopCost = "check" | "tally" | "free";
 
-/** The places at which a function gets checks. Null: it gets none. */
+/** Where a function gets checks. Null if it gets none. */
 type Plan = { readonly checksEntry: boolean; costOf(loop: Loop): LoopCost } | null;
 
 type Code = readonly number[];
@@ -154,7 +154,7 @@ export function withSqliteChecks(bytes: Uint8Array<ArrayBuffer>): Uint8Array<Arr
   });
 }
 
-/** Gives an instance its fuel, and the function that its checks call, as a place in its table. */
+/** Gives an instance its fuel, and the table index of the function that its checks call. */
 export function connectChecks(exports: object, pointer: number): void {
   const [check, fuel]: readonly unknown[] = [checkExport, fuelExport].map((name) => Reflect.get(exports, name));
   assert(check instanceof WebAssembly.Global && fuel instanceof WebAssembly.Global, "the module has checks");

@@ -82,7 +82,7 @@ function readFunction(bytes: Uint8Array, type: FunctionType): FunctionBody {
       const loop = blocks.pop();
       if (loop) loop.end = at;
     } else if (instruction === Instruction.growMemory)
-      // SQLite's allocator takes all memory behind its own, so both would give away the same bytes.
+      // SQLite's allocator claims all memory after its own, so two allocators would hand out the same bytes.
       throw new TypeError("it brings a malloc of its own. Link it with allocator.c (docs/extensions.md)");
   }
   if (reader.at !== bytes.length) throw new TypeError("a function's code can't be read");

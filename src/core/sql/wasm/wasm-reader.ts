@@ -1,4 +1,4 @@
-/** Reads the numbers and texts of WASM's binary format. */
+/** Reads the numbers and strings of WASM's binary format. */
 export class WasmReader {
   readonly #bytes: Uint8Array;
   at = 0;

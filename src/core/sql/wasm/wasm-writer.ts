@@ -1,4 +1,4 @@
-/** First bytes of a module: a mark and the format's version. */
+/** The first bytes of a module: the magic number and the format's version. */
 export const header: readonly number[] = [0, 0x61, 0x73, 0x6d, 1, 0, 0, 0];
 
 /** Numbers of a module's sections, which have this order. */
@@ -16,5 +16,5 @@ export function number(value: number): readonly number[] {
   }
 }
 
-/** Returns a text of less than 128 bytes, after its length. */
+/** Encodes a string of less than 128 bytes, prefixed with its length. */
 export const text = (value: string): readonly number[] => [value.length, ...new TextEncoder().encode(value)];
