@@ -9,8 +9,8 @@ const text = "'((?:[^']|'')*)'";
 const columns = String.raw`(?:\(\s*type\s*,\s*name\s*,\s*tbl_name\s*,\s*rootpage\s*,\s*sql\s*\)\s*)?`;
 
 /**
- * A virtual table. Its inner tables follow as ordinary ones. SQLite creates none with a name like its own tables, and
- * could never drop it.
+ * Matches a dump's INSERT of a virtual table into the schema. Its shadow tables follow as ordinary ones. Names that
+ * start with `sqlite_` are excluded, because SQLite never creates such a table, and could never drop it.
  */
 const virtualTable = new RegExp(
   String.raw`^INSERT INTO sqlite_(?:schema|master)\s*${columns}VALUES\s*\(\s*'table'\s*,\s*(?!'sqlite_)${text}\s*,\s*'\1'\s*,\s*0\s*,\s*'(CREATE VIRTUAL TABLE (?:[^']|'')*)'\s*\)$`,
@@ -33,7 +33,7 @@ const keepLastSequences =
 /** Errors of virtual tables that only this build can't use. */
 const notAvailable = /no such (?:module|tokenizer)/;
 
-/** First statement of an export by Cloudflare's D1. D1 runs the file as one transaction, which the file does not say. */
+/** The first statement of a Cloudflare D1 export. D1 runs the file as one transaction, although the file has no BEGIN. */
 const deferring = /^PRAGMA defer_foreign_keys\s*=\s*(?:TRUE|ON|1)$/i;
 /** Statements that only add, so foreign keys have nothing to cascade. */
 const adding = /^(?:$|CREATE\s|INSERT INTO\s|ANALYZE\b|DELETE FROM "?sqlite_sequence\b)/i;
@@ -47,9 +47,9 @@ const abandonedMessage =
   "database. To load what it could read, write COMMIT instead";
 
 /**
- * Runs what `sqlite3` writes into dumps and clients may not do otherwise. Dumps turn `writable_schema` on, add
- * virtual tables to the schema by INSERT and then fill their inner tables. This class runs exactly these statements and
- * no other change of the schema table.
+ * Runs the statements that `sqlite3` writes into dumps but that clients may not run otherwise. Dumps turn
+ * `writable_schema` on, INSERT virtual tables into the schema, and then fill their shadow tables. This class allows
+ * exactly these statements, and no other change to the schema table.
  */
 export class DumpLoad {
   readonly #connection: SqlConnection;
@@ -64,7 +64,7 @@ export class DumpLoad {
     this.#connection = connection;
   }
 
-  /** Begins the load. Leaves the foreign keys of an export by D1 to `finish`: children may come before their parents. */
+  /** Starts the load. For a D1 export, defers foreign key checks to `finish`, because children may come before their parents. */
   begin(sql: Uint8Array): void {
     if (!isDeferringExport(sql) || this.#connection.firstColumn("PRAGMA foreign_keys")[0] !== "1") return;
     const before = this.#column(violations);
@@ -90,10 +90,7 @@ export class DumpLoad {
     }
   }
 
-  /**
-   * Ends the load, outside of a transaction. Returns an error if the database is not sound. All changes must be undone
-   * then.
-   */
+  /** Ends the load, outside of a transaction. Returns an error if the database is inconsistent; the caller must then roll back. */
   finish(): string | null {
     const connection = this.#connection;
     if (this.#violationsBefore !== null) {
@@ -138,7 +135,7 @@ export class DumpLoad {
     return result.ok ? done(null) : result;
   }
 
-  /** Returns whether a virtual table has run this very CREATE TABLE. `.schema` lists it all the same. */
+  /** Whether a virtual table has already run this exact CREATE TABLE for a shadow table, which `.schema` lists anyway. */
   #isInnerDefinition(statement: string): boolean {
     const connection = this.#connection;
     const [name] = connection.firstColumn(`SELECT name FROM sqlite_schema WHERE sql = ${quotedText(statement)}`);

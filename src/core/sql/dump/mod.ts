@@ -1,4 +1,4 @@
-/** sql/dump: a database as SQL text, and such a text into a database. */
+/** sql/dump: dumps a database as SQL, and loads such dumps. */
 export { abandonedDump, DumpLoad } from "./dump-load.ts";
 export { SqlDump } from "./sql-dump.ts";
 export { quotedText } from "./sql-literal.ts";

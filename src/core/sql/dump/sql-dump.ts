@@ -49,9 +49,9 @@ const otherObjects =
   "SELECT sql, tbl_name FROM sqlite_schema WHERE sql NOT NULL AND type IN ('index', 'trigger', 'view') ORDER BY rowid";
 
 /**
- * SQL text of one snapshot of a connection's database, written in parts. The dump recreates virtual tables and fills
- * them by INSERT. It omits their inner tables, because SQL may not write to those. SQLite's own tables come last,
- * because creating the other tables creates them. A comment replaces what can't be read.
+ * Produces a SQL dump of one snapshot of a connection's database, in chunks. The dump recreates virtual tables and
+ * fills them with INSERT, omitting their shadow tables, which SQL may not write to. SQLite's own tables come last,
+ * because creating the other tables creates them. A comment replaces whatever can't be read.
  */
 export class SqlDump {
   /** Name of the virtual table that is being read, or null. Its rows may come from a view, which can take any time. */
@@ -154,8 +154,8 @@ export class SqlDump {
   }
 
   /**
-   * Writes a table of an extension into the schema, as `sqlite3` does. Its inner tables follow as ordinary ones, so the dump
-   * can be made and loaded without the extension.
+   * Writes an extension's virtual table as an INSERT into the schema, as `sqlite3` does. Its shadow tables follow as
+   * ordinary ones, so the dump can be made and loaded without the extension.
    */
   #writeExtensionTable(name: string, sql: string): void {
     const [table, definition] = [name, sql].map(quotedText);

@@ -6,7 +6,7 @@ const carriageReturn = 0x0d;
 const backslash = 0x5c;
 const hexDigits = new TextEncoder().encode("0123456789ABCDEF");
 
-/** Returns a text as an SQL literal. */
+/** Quotes a string as a SQL literal. */
 export const quotedText = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 
 /**
