@@ -6,7 +6,7 @@ import { checkLength, define, textAt } from "./define.ts";
 import { encodingOf } from "./encodings.ts";
 
 const none = new Uint8Array();
-/** Bytes that are hashed between two interrupt checks: some 10 ms. */
+/** Bytes that are hashed between two interrupt checks, which takes about 10 ms. */
 const bytesPerCheck = 1024 * 1024;
 
 const hashes = { blake3, md5, sha1, sha256, sha384, sha512 };

@@ -6,7 +6,7 @@ import {
   StorageClass,
 } from "../sqlite/mod.ts";
 
-/** Limit for the length of texts, in UTF-16 units. Texts are outside of the memory that `-sql-memory-max` limits. */
+/** Maximum string length in UTF-16 units, needed because JavaScript strings are not covered by `-sql-memory-max`. */
 const textLengthMax = 8 * 1024 * 1024;
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -52,12 +52,12 @@ export function integerAt(values: readonly SqlArgument[], at: number, name: stri
   return value.number;
 }
 
-/** Throws if a text with this many UTF-16 units would be too long. */
+/** Throws if a string of this many UTF-16 units would be too long. */
 export function checkLength(length: number): void {
   if (length > textLengthMax) throw new Error(`texts have a limit of ${textLengthMax / 2 ** 20} MiB`);
 }
 
-/** A text that grows up to the limit. */
+/** A string builder that enforces the length limit. */
 export class LimitedText {
   #text = "";
   #parts = 0;

@@ -1,7 +1,7 @@
-/** A way to write bytes as text. */
+/** A binary-to-text encoding. */
 interface Encoding {
   encode(bytes: Uint8Array): string;
-  /** Returns null for a text that is not in this encoding. */
+  /** Returns null if the string is not valid in this encoding. */
   decode(text: string): Uint8Array | null;
 }
 

@@ -1,4 +1,4 @@
-/** sql/extensions: functions beyond SQLite's own: packs that a flag turns on, and files of users. */
+/** sql/extensions: SQL functions beyond SQLite's own: built-in packs that a flag enables, and users' extension files. */
 export { type ModuleDescription, ModuleThread } from "./module-thread.ts";
 export {
   addedFunctions,
@@ -19,5 +19,5 @@ export type {
 export type { ScriptThreadData } from "./script-worker.ts";
 export { endChannel } from "./thread-channel.ts";
 
-// Only the threads for users' modules load this program.
+// Imported lazily, because only the threads that run users' modules need it.
 export const importScriptWorker = (): Promise<typeof import("./script-worker.ts")> => import("./script-worker.ts");

@@ -8,7 +8,7 @@ export const importMsMax = 30_000;
 /** The functions that a module registers. Null: it has no `register`. */
 export type ModuleDescription = Outcome<readonly ScriptSignature[] | null>;
 
-/** Imports users' modules in a thread of its own: an endless loop in a module would block this thread for ever. */
+/** Imports users' modules in a separate thread, because an endless loop in a module would block this thread forever. */
 export class ModuleThread {
   readonly #ports: Pick<RuntimePorts, "timers" | "workers">;
   readonly #stopping: AbortSignal;

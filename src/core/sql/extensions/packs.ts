@@ -30,9 +30,9 @@ export async function extensionFunctions(names: readonly ExtensionPack[]): Promi
   return (await Promise.all(names.map((name) => packs[name]()))).flat();
 }
 
-/** Runs functions in the thread of SQLite while another thread watches. */
+/** Runs user-defined functions in SQLite's own thread, while another thread monitors them. */
 export interface FunctionCalls {
-  /** Returns whether the function at this place in the list of all functions may run in SQLite's thread. */
+  /** Whether the function at this index in the list of all functions may run in SQLite's thread. */
   mayRun(place: number): boolean;
   run<Result>(place: number, call: () => Result): Result;
 }
@@ -41,13 +41,13 @@ export interface FunctionCalls {
 export interface ScriptThreads {
   /** Starts a thread that calls `runScripts`, and ends the previous thread. */
   start(data: ScriptThreadData): void;
-  /** Runs functions in SQLite's thread, which takes a tenth of the time. Null: that thread must never be ended. */
+  /** Runs functions in SQLite's thread, which is ten times as fast. Null if that thread must never be terminated. */
   readonly calls: FunctionCalls | null;
 }
 
 /**
- * Place in which functions of users' modules run. `here`: in the thread of SQLite, which an endless loop would block for ever.
- * `nowhere`: each call fails. Otherwise in another thread (`ScriptCaller`).
+ * Where user-defined functions run. `here`: in SQLite's thread, which an endless loop would block forever. `nowhere`:
+ * every call fails. Otherwise in another thread (`ScriptCaller`).
  */
 export type ScriptPlace = "here" | "nowhere" | ScriptThreads;
 
@@ -77,7 +77,7 @@ async function scriptFunctions(
   const runElsewhere: RunScript = (call, context) => caller.run(call, context);
   if (calls === null) return sqlFunctions(signatures, () => runElsewhere);
   let runHere: RunScript | null = null;
-  // The start does not wait for this import, because a module may take long. The other thread reports errors.
+  // Startup does not wait for this import, because a module may be slow to load. The other thread reports errors.
   loadScripts(urls).then(
     (functions) => {
       runHere = runnerFor(functions);

@@ -3,8 +3,8 @@ import { equalBytes } from "../../base/mod.ts";
 import type { FunctionContext, SqlArgument, SqlFunction } from "../sqlite/mod.ts";
 import { define, integerAt, LimitedText, textAt } from "./define.ts";
 
-// JavaScript's own regular expressions can take for ever: `(a+)+$` would stop a node. RE2 takes time in proportion to
-// the text's length and the pattern's size.
+// JavaScript's own regular expressions can backtrack exponentially: `(a+)+$` would stall a node. RE2 takes time
+// proportional to the text's length times the pattern's size.
 
 const patternLengthMax = 8192;
 /** Limit for the text's length times the pattern's size: a few seconds in the worst case. */
@@ -23,7 +23,7 @@ interface Search {
   readonly input: string;
 }
 
-/** Returns a String object that checks for an interrupt while RE2 reads it. RE2 has no other place for such a check. */
+/** Returns a String object that checks for an interrupt while RE2 reads it, because RE2 has no hook for such a check. */
 function checkedText(text: string, readsPerCheck: number, check: () => void): string {
   let reads = 0;
   const charCodeAt = (at: number): number => {
@@ -39,7 +39,7 @@ class Patterns {
   /** The last pattern. Most statements have only one, and comparing its bytes saves a fifth of a scan with short texts. */
   #last: { readonly bytes: Uint8Array; readonly compiled: RE2JS } | null = null;
 
-  /** Returns the pattern in an argument, and the text to give it. Throws if the pattern is wrong, or if the text is too long for it. */
+  /** Returns the compiled pattern in argument `at`, and the input to give it. Throws if it is invalid, or the text too long for it. */
   for(text: string, values: readonly SqlArgument[], at: number, context: FunctionContext): Search {
     const bytes = values[at]?.bytes ?? new Uint8Array();
     if (this.#last === null || !equalBytes(this.#last.bytes, bytes)) {
@@ -51,7 +51,7 @@ class Patterns {
     const size = compiled.programSize();
     if (text.length * size > workMax) throw new Error("the text is too long for this pattern");
     if (text.length * size <= checkedWorkMin) return { compiled, input: text };
-    // An interrupt leaves the pattern's automata halfway, so this search gets its own.
+    // An interrupt would leave the pattern's automata inconsistent, so this search compiles its own copy.
     const input = checkedText(text, Math.ceil(workPerCheck / size), context.checkInterrupt);
     return { compiled: RE2JS.compile(compiled.pattern()), input };
   }

@@ -9,8 +9,8 @@ import { createChannel, ThreadChannel, waitMs } from "./thread-channel.ts";
 const callMsMax = 5_000;
 
 /**
- * Calls functions of users' modules in a thread of their own, and waits for the results. An endless loop ends with that
- * thread, and the next call gets a new thread.
+ * Calls user-defined functions in a separate thread, and blocks for the results. An endless loop is ended by
+ * terminating that thread, and the next call gets a new one.
  */
 export class ScriptCaller {
   readonly #urls: readonly string[];
@@ -19,7 +19,7 @@ export class ScriptCaller {
   /** Null before the first call, and if the modules can't be imported. */
   #channel: ThreadChannel | null = null;
   #isLoaded = false;
-  /** Called during the wait for an answer. Throws to end the wait. */
+  /** Called periodically while waiting for a reply. Throws to end the wait. */
   #onWait: () => void = () => undefined;
 
   /** `startThread` starts a thread that calls `runScripts`, and ends the previous thread. */

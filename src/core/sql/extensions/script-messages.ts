@@ -2,10 +2,10 @@ import { Packr, Unpackr } from "msgpackr/pack";
 import type { SqlResult } from "../sqlite/mod.ts";
 import type { ScriptCall } from "./script.ts";
 
-/** A function's result, or the message of its exception. The first answer comes before any call: the modules are loaded. */
+/** A function's result, or its exception's message. The first reply precedes any call, and says that the modules are loaded. */
 export type ScriptReply = { readonly result: SqlResult } | { readonly error: string };
 
-// Without records it compiles no code at run time.
+// With records off, msgpackr generates no code at run time.
 const packr = new Packr({ useRecords: false });
 const unpackr = new Unpackr({ useRecords: false });
 

@@ -46,7 +46,10 @@ const idOf = ({ name, parameters }: ScriptSignature): string => `${name}/${param
 /** Runs a function, here or elsewhere. */
 export type RunScript = (call: ScriptCall, context: FunctionContext) => SqlResult;
 
-/** Returns functions for SQLite. `runnerOf` gets a function's place in `signatures`, before each call or each group of an aggregate. */
+/**
+ * Returns the functions to register with SQLite. `runnerOf` gets a function's index in `signatures`, before each call
+ * or each group of an aggregate.
+ */
 export function sqlFunctions(
   signatures: readonly ScriptSignature[],
   runnerOf: (place: number) => RunScript,
@@ -111,7 +114,7 @@ function resultOf(value: unknown): SqlResult {
     default:
       if (value === null || value instanceof Uint8Array) return value;
       if (value instanceof Promise) {
-        // A rejection would end the thread.
+        // An unhandled rejection would end the thread.
         value.catch(() => undefined);
         throw new TypeError("functions for SQL can't be async");
       }

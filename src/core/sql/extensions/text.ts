@@ -11,13 +11,13 @@ const lengthOf = (text: string): number => (surrogate.test(text) ? Array.from(te
 const slice = (text: string, from: number, to?: number): string =>
   surrogate.test(text) ? Array.from(text).slice(from, to).join("") : text.slice(from, to);
 
-/** Returns the 1-based position of a character, given the place of its first UTF-16 unit; 0 for -1. */
+/** Converts a UTF-16 offset to a 1-based character position, or -1 to 0. */
 const position = (text: string, place: number): bigint => BigInt(place < 0 ? 0 : lengthOf(text.slice(0, place)) + 1);
 
-/** Longest text that the runtime's own search gets. Its time can be the product of both lengths, and it can't be interrupted. */
+/** Longest needle for the runtime's own search, which can take the product of both lengths and can't be interrupted. */
 const nativeLengthMax = 16;
 
-/** Yields the places of `other`, which is not empty, in linear time (Knuth, Morris and Pratt). */
+/** Yields the offsets at which the non-empty `other` occurs, in linear time (Knuth, Morris and Pratt). */
 function* placesOf(text: string, other: string, mayOverlap = false): Generator<number, undefined> {
   const step = mayOverlap ? 1 : other.length;
   if (other.length <= nativeLengthMax) {

@@ -10,7 +10,7 @@ const headBytes = 12;
 const partBytesMax = 64 * 1024;
 /** Time between two calls of `onWait`. */
 export const waitMs = 20;
-/** Rounds of waiting without sleep. An exchange takes 1 µs instead of 15 if the other thread has a core of its own. */
+/** Spin iterations before sleeping. Spinning cuts an exchange from 15 µs to 1 if the other thread has its own core. */
 const roundsMin = 100;
 const roundsMax = 4_000;
 
@@ -23,7 +23,7 @@ export function endChannel(buffer: SharedArrayBuffer): void {
   Atomics.notify(head, 0);
 }
 
-/** One end of a channel between two threads, which send messages by turns. Each thread blocks until its turn. */
+/** One end of a channel between two threads that take turns sending messages. Each thread blocks until its turn. */
 export class ThreadChannel {
   readonly #head: Int32Array;
   readonly #part: Uint8Array;
