@@ -38,7 +38,7 @@ import { hasDeferredViolations, memoryUse } from "./status-counters.ts";
 import { textRows } from "./text-rows.ts";
 import type { Watchdog } from "./watchdog.ts";
 
-/** VM steps between two interrupt checks, which take about 20 to 50 µs. */
+/** VM steps between two interrupt checks. That is a check every 20 to 50 µs. */
 const stepsPerCheck = 2_000;
 /** The same on connections for short statements. */
 const stepsPerCheckOfShort = 100;

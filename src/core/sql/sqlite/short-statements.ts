@@ -7,7 +7,7 @@ import { Action } from "./codes.ts";
 // - triggers, because they may contain any of these;
 // - functions that may take more than linear time in their arguments, which are most.
 
-/** Length limit of the text. Shorter texts take at most a few ms to prepare, whatever indexes exist. */
+/** Maximum length of the SQL. Shorter statements take at most a few ms to prepare, whatever indexes exist. */
 const textBytesMax = 1024;
 /** Length limit of strings, blobs and rows. */
 export const shortValueBytesMax = 64 * 1024;

@@ -6,7 +6,7 @@ export interface CachedStatement {
 
 const statementsMax = 256;
 const bytesMax = 1024 * 1024;
-/** Limit for cached texts. Longer texts are seldom sent twice, and hashing them costs as much as preparing them. */
+/** Maximum length of cached SQL. Longer statements are seldom sent twice, and hashing one costs as much as preparing it. */
 export const cachedTextBytesMax = 8 * 1024;
 /**
  * After this many misses in a row, only SQL that is seen a second time is cached. Statements that pass through the

@@ -8,7 +8,7 @@ import { type FunctionBody, Kind, type Loop, type Parts, WasmModule, withLength 
 import { WasmReader } from "./wasm-reader.ts";
 import { functionType, number, Section, text } from "./wasm-writer.ts";
 
-/** Loop iterations between two calls of the host, which take 0.02 to 2 ms. */
+/** Loop iterations between two calls of the host. That is a call every 0.02 to 2 ms. */
 const fuelPerCheck = 20_000;
 /** Copying or filling 2^4 bytes uses as much fuel as one iteration. */
 const bytesPerFuelLog = 4;

@@ -1,10 +1,10 @@
 /**
  * The state of an erasure, in row 0 of `sqlite_sweeps`, which earlier releases ignore. A drop adds the row. Once the sweeps have
- * overwritten everything in the first database, the leader tells all nodes to erase their files, and then removes the row.
+ * overwritten everything in the default database, the leader tells all nodes to erase their files, and then removes the row.
  *
  * | `pgno` | meaning |
  * |---|---|
- * | above 0 | The first database is being scrubbed, from this page on |
+ * | above 0 | The default database is being scrubbed, from this page on |
  * | 0 | The nodes have to be told |
  * | -1 | The leader is telling them, and nothing was dropped since it began |
  */

@@ -4,11 +4,11 @@
  * | bytes | content |
  * |---|---|
  * | 0-1 | `start`, big-endian: length of the page's beginning |
- * | 2-3 | `end`, big-endian: where the page goes on. Bytes from `start` to `end` are zero |
+ * | 2-3 | `end`, big-endian: where the page continues. Bytes from `start` to `end` are zero |
  * | 4 … 3 + `start` | the beginning |
  * | the rest | the page from `end` on. Missing bytes at the page's end are zero |
  *
- * The zeros in the middle are the free room of a B-tree page. So a table with one short row takes some 20 bytes. Two bytes suffice
+ * The zeros in the middle are the free space of a B-tree page, so a table with one short row takes about 20 bytes. Two bytes suffice
  * for pages of 64 KiB, because `end` comes from a field of two bytes.
  */
 const headBytes = 4;

@@ -14,9 +14,11 @@ const batchBytes = 1024 * 1024;
 /**
  * Runs a checkpoint on the background thread, one at a time: copies pages from the log into the base file, sets its length, syncs
  * it, and saves the checkpoint record. Returns the file's size in bytes. After a crash, the next start completes or redoes it.
- * Throws FileError; the checkpoint may then be retried, unless a write or sync failed, which is fatal. The target index is saved
- * first, because once copying starts, earlier snapshots are no longer intact. Whole pages are copied unverified, because this
- * process verified each when it wrote or recovered it. At the end, the page hashes must match the rolling checksum.
+ * Throws FileError; the checkpoint may then be retried, unless a write or sync failed, which is fatal.
+ *
+ * The target index is saved first, because once copying starts, earlier snapshots are no longer intact. Whole pages are copied
+ * unverified, because this process verified each when it wrote or recovered it. At the end, the page hashes must match the rolling
+ * checksum.
  */
 export function runCheckpoint(files: Files, folder: string, hasher: Hasher, order: CheckpointOrder): number {
   return withReserve(files, folder, () => copyToBase(files, folder, hasher, order));

@@ -142,8 +142,9 @@ function sizeOf(files: Files, path: string): number | null {
 
 /**
  * Clears everything after the log's end. Deletes later segments, last first and syncing each deletion, so that an interruption
- * still looks like a torn write. Then overwrites anything after the end that looks like an entry, and writes the end mark. `last`
- * is the end of the last entry, which may be in the previous segment. `tail` is the rest of the segment. Throws FileError.
+ * still looks like a torn write. Then overwrites anything after the end that looks like an entry, and writes the end mark.
+ *
+ * `last` is the end of the last entry, which may be in the previous segment. `tail` is the rest of the segment. Throws FileError.
  */
 export function clearAfterEnd(
   files: Files,

@@ -212,10 +212,11 @@ export class Storage {
   }
 
   /**
-   * Appends the pending pages as one entry, or as several parts if they are large. Durable after `flush`. `answers` has the
-   * replies to store in the entry (`encodeAnswers`). `term` must not exceed the hard state's. Returns null if nothing
-   * changed. An error means that the disk is full or the row changes are incomplete, and that all pages are still pending.
-   * The caller must discard them, reopen the writer (whose cache has them), and fail the group with that error.
+   * Appends the pending pages as one entry, or as several parts if they are large. Durable after `flush`. `answers` has the replies
+   * to store in the entry (`encodeAnswers`). `term` must not exceed the hard state's. Returns null if nothing changed.
+   *
+   * An error means that the disk is full or the row changes are incomplete, and that all pages are still pending. The caller must
+   * discard them, reopen the writer (whose cache has them), and fail the group with that error.
    */
   appendPending(term: Term, answers: Uint8Array = noAnswers): Outcome<EntryFrames | null> {
     const room = this.room.checkPending();
@@ -286,10 +287,11 @@ export class Storage {
   }
 
   /**
-   * Appends replicated entries (`EntryBatch.bytes`) from `from` on, skipping earlier ones. Durable after `flush`. No
-   * pages may be pending, and the writer must be reopened before its next use. `images` must have a local file for
-   * every image entry. Throws if a transaction's pages don't produce its rolling checksum here, because the databases
-   * have then diverged. An error means that the bytes are unusable or the disk is full; nothing was appended.
+   * Appends replicated entries (`EntryBatch.bytes`) from `from` on, skipping earlier ones. Durable after `flush`. No pages may be
+   * pending, and the writer must be reopened before its next use. `images` must have a local file for every image entry.
+   *
+   * Throws if a transaction's pages don't produce its rolling checksum here, because the databases have then diverged. An error
+   * means that the bytes are unusable or the disk is full; nothing was appended.
    */
   appendEntries(
     bytes: Uint8Array,

@@ -54,7 +54,7 @@ export class WriterStore extends OverlaidPages implements DifferenceBases {
     else into.fill(0);
   }
 
-  /** Begins anew on the newest appended entry. */
+  /** Discards the pending pages, and starts a transaction on top of the newest appended entry. */
   restart(): void {
     const { index } = this.#versions;
     this.begin(index.shape(index.newest));

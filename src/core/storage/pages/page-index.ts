@@ -47,9 +47,10 @@ interface EntryShape {
 }
 
 /**
- * Maps a page number and a snapshot to the page version in the log, like SQLite's wal-index. Entries must be added in
- * ascending order. An entry that grows the database must contain all new pages, because otherwise a page that was
- * truncated and added again would show its old version.
+ * Maps a page number and a snapshot to the page version in the log, like SQLite's wal-index.
+ *
+ * Entries must be added in ascending order. An entry that grows the database must contain all new pages, because otherwise a page
+ * that was truncated and added again would show its old version.
  */
 export class PageIndex {
   /** Base files by ascending index: the checkpoint's, then one for each later image entry. */

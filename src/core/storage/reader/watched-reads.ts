@@ -21,7 +21,7 @@ const encoder = new TextEncoder();
 const tooLong = (): Uint8Array<ArrayBuffer> => encoder.encode(`{"error":"the result is longer than 1 MiB"}`);
 
 /**
- * Runs live queries, and finds the pages on which each result depends. The request's body is a JSON array of SQL texts.
+ * Runs live queries, and finds the pages on which each result depends. The request's body is a JSON array of SQL strings.
  * `options.dbTimeoutMs` limits each query.
  */
 export function runWatched(

@@ -10,13 +10,13 @@ import type { LogIndex } from "../../base/mod.ts";
  * |---|---|
  * | `table` | n number, flags, text name, n columns; for each: flags, n position in the key or 0, text name |
  * | `sql` | text |
- * | `database` | text name; empty for the first database |
- * | `reset` | one byte: the place of its reason in `resetReasons` |
+ * | `database` | text name; empty for the default database |
+ * | `reset` | one byte: the index of its reason in `resetReasons` |
  * | `insert`, `delete` | n table, z row ID, values of all columns but virtual ones |
  * | `update` | n table, z old row ID, z new row ID, old values, new values |
  *
  * Tables without row IDs have none here. A table is described before its first change, and again after a change of the
- * schema. The newest description of a number counts. Changes belong to the first database, until a record `database` names
+ * schema. The newest description of a number counts. Changes belong to the default database, until a record `database` names
  * another. That record and `reset` occur only in clusters whose members all have the ability `databases`.
  */
 export const rowsFormat = 1;

@@ -47,7 +47,7 @@ const entryBytesMax = 64 * 1024;
 /** Upper limit of `#writesBefore`. */
 const writesBeforeMax = 1024;
 /**
- * No lease is requested if the log has more page versions than this, which take tens of ms to index at the start of a
+ * No lease is requested if the log has more page versions than this, which take about 10 ms to index at the start of a
  * lease. Checkpoints normally keep the log smaller, but without them it can grow without bound.
  */
 const indexedPagesMax = 40_000;

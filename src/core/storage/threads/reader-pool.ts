@@ -26,10 +26,12 @@ const extraIdleMs = 30_000;
 type ReadOrder = (left: ReadJob, right: ReadJob) => number;
 
 /**
- * Distributes reads over the reader threads. Reads are queued until `dispatch` finds an idle thread, and are sent in
- * batches. If a long read blocks a thread, other threads take over the rest of its batch; if all are blocked, an extra
- * thread starts. Cancel tokens bound the queue. For fairness, a named database's long reads may occupy only as many
- * threads as remain free of long reads, and a long read avoids threads that hold sessions of other databases.
+ * Distributes reads over the reader threads. Reads are queued until `dispatch` finds an idle thread, and are sent in batches. If a
+ * long read blocks a thread, other threads take over the rest of its batch; if all are blocked, an extra thread starts. Cancel
+ * tokens bound the queue.
+ *
+ * For fairness, a named database's long reads may occupy only as many threads as remain free of long reads, and a long read avoids
+ * threads that hold sessions of other databases.
  */
 export class ReaderPool {
   readonly #timers: Timers;

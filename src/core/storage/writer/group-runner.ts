@@ -59,11 +59,12 @@ const foreignKeysFor = ({ request, body }: Job): boolean | null =>
   request.format === "databases" || request.format === "commit" ? false : foreignKeysOf(body);
 
 /**
- * Group commit: runs a group of requests on the writer, with the same results as if they had run one by one. A group is split
- * into stretches: either several requests in one outer transaction, or a single request on its own. Each stretch that changes
- * data becomes one log entry. A request that can't share a transaction (`Move`) ends its stretch; if it has already had an
- * effect, the stretch is rolled back and rerun without it. So a request runs at most once more than necessary. If SQLite crashes
- * or the watchdog aborts it, the stretch is rolled back too: the running request fails, and the others run again.
+ * Group commit: runs a group of requests on the writer, with the same results as if they had run one by one. A group is split into
+ * stretches: either several requests in one outer transaction, or a single request on its own. Each stretch that changes data
+ * becomes one log entry. A request that can't share a transaction (`Move`) ends its stretch; if it has already had an effect, the
+ * stretch is rolled back and rerun without it. So a request runs at most once more than necessary.
+ *
+ * If SQLite crashes or the watchdog aborts it, the stretch is rolled back too: the running request fails, and the others run again.
  */
 export class GroupRunner {
   readonly #writer: Writer;

@@ -102,7 +102,7 @@ export class InlineWriter {
   #isFull = false;
   #sqlite: Sqlite | null = null;
   #state: LeaseState | null = null;
-  /** The previous lease's page index. A new lease only adds newer entries, because indexing the whole log takes tens of ms. */
+  /** The previous lease's page index. A new lease only adds newer entries, because indexing the whole log takes about 10 ms. */
   #known: KnownVersions | null = null;
   readonly #reports: LogReports;
 

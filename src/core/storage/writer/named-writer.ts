@@ -91,6 +91,7 @@ export class NamedWriter {
     if (vacated === undefined) return;
     capture?.reset(vacated, "dropped");
     if (order.type !== "change" || order.newName === undefined) return;
+    // A rename records `dropped` twice, so that erasure can tell it from a drop (see `resetReasons`).
     capture?.reset(vacated, "dropped");
     capture?.reset(order.newName, "created");
   }
