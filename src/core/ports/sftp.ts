@@ -33,7 +33,7 @@ export interface ReceivedHostKey {
 /**
  * A connection. Each method is one request to the server, or a few, and rejects with `SftpError`. Too many requests at a time
  * wait for each other. A connection ends after a minute of silence. It does not keep the process running while no request is
- * open. Relative paths begin in the user's home folder.
+ * open. Relative paths begin in the user's home directory.
  */
 export interface SftpSession {
   /** False after the connection has ended. */
@@ -42,7 +42,7 @@ export interface SftpSession {
   open(path: string, mode: "read" | "write" | "create"): Promise<SftpFile>;
   /** Resolves to null if there is no such file. */
   describe(path: string): Promise<SftpEntry | null>;
-  /** Resolves to the files and folders in a folder, in any order. Empty if the folder is missing. */
+  /** Resolves to the entries of a directory, in any order. Empty if it is missing. */
   list(folder: string): Promise<readonly SftpEntry[]>;
   makeFolder(path: string): Promise<void>;
   remove(path: string): Promise<void>;
@@ -67,7 +67,7 @@ export interface SftpFile {
   close(): Promise<void>;
 }
 
-/** A file or folder on the server. */
+/** A file or directory on the server. */
 export interface SftpEntry {
   readonly name: string;
   readonly isFolder: boolean;
@@ -76,7 +76,7 @@ export interface SftpEntry {
 }
 
 export type SftpFault =
-  /** There is no such file or folder. */
+  /** There is no such file or directory. */
   | "missing"
   /** The server doesn't know the request. */
   | "unsupported"

@@ -76,7 +76,7 @@ export class MemoryGuard {
   readonly #piling = new Set<WebSocketPeer>();
   /** Credentials of the last waiting request that was admitted, so that another user can go next. */
   #lastCredentials: string | null = null;
-  #isLooking = false;
+  #isCheckScheduled = false;
   #isFull = false;
   #usedBytes = 0;
   #passedBytes = 0;
@@ -179,8 +179,8 @@ export class MemoryGuard {
   }
 
   #checkSoon(): void {
-    if (this.#isLooking) return;
-    this.#isLooking = true;
+    if (this.#isCheckScheduled) return;
+    this.#isCheckScheduled = true;
     this.#ports.timers.after(checkIntervalMs, () => this.#check());
   }
 
@@ -188,7 +188,7 @@ export class MemoryGuard {
   #check(): void {
     this.#checkFull();
     for (let begun = 0; begun < begunAtOnceMax && this.#settleFirst(); begun++);
-    this.#isLooking = false;
+    this.#isCheckScheduled = false;
     if (this.#waiting.length + this.#requests > 0) this.#checkSoon();
   }
 

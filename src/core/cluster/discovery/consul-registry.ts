@@ -121,7 +121,7 @@ function readTls(
   return done({ cert: cert.value, key: key.value, authorities: authorities.value, trustsAnyServer, serverName });
 }
 
-/** Returns the texts of all files in a folder that can be read. */
+/** Returns the concatenated contents of all readable files in a directory. */
 function readFolder(folder: string, { files }: SettingsPorts): Outcome<string> {
   try {
     const read = files.list(folder).map((name) => readNamedFile(files, `${folder}/${name}`));

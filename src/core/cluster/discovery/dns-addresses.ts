@@ -65,7 +65,7 @@ export class DnsAddresses implements JoinAddresses {
   /** All addresses, this node's own included. */
   #found: readonly string[] = [];
   #lastError: string | null = null;
-  /** Unix time. 0: no answer yet. */
+  /** Unix time, or 0 before the first successful lookup. */
   #lastContactMs = 0;
 
   constructor(settings: DnsSettings, config: Config, ports: DiscoveryPorts) {

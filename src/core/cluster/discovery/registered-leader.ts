@@ -20,7 +20,7 @@ export class RegisteredLeader implements JoinAddresses {
   readonly #ports: DiscoveryPorts;
   #leader: LeaderRecord | null = null;
   #lastError: string | null = null;
-  /** Unix time. 0: no answer yet. */
+  /** Unix time, or 0 before the first successful lookup. */
   #lastContactMs = 0;
 
   constructor(mode: string, registry: LeaderRegistry, self: LeaderRecord, ports: DiscoveryPorts) {

@@ -135,7 +135,7 @@ export class NodeHost implements RequestContext {
     const timing = { tickMs: raft.tickMs, stallTicks: raft.options.electionTimeoutTicks };
     this.#timers = new NodeTimers(ports, timing, config.checkpointIntervalMs, {
       passed: (type) => this.#lifeCycle.guard(() => this.#passed(type)),
-      checkRequests: () => this.#lookAfter(),
+      checkRequests: () => this.#checkRequests(),
       ticks: (count) =>
         this.#lifeCycle.guard(() => {
           for (let given = 0; given < count && !this.#lifeCycle.isOver; given++)
@@ -170,7 +170,7 @@ export class NodeHost implements RequestContext {
         toBackground: (message, transfer) => this.toBackground(message, transfer),
         readPages: (id, at, pages) => this.pool.readPages(id, at, pages),
         watch: () => this.#timers.startChecks(),
-        freeRoom: () => {
+        freeSpace: () => {
           this.dispatch({ type: "checkpoint", request: null });
           this.#threads.makeReserve();
         },
@@ -268,7 +268,7 @@ export class NodeHost implements RequestContext {
   }
 
   get roomBytes(): number {
-    return this.#space.roomForGrowth(this.node.logBytes);
+    return this.#space.spaceForGrowth(this.node.logBytes);
   }
 
   get databaseBytesMax(): number {
@@ -562,7 +562,7 @@ export class NodeHost implements RequestContext {
   }
 
   /** Periodic housekeeping for timeouts and disconnected clients. Returns whether it needs to run again. */
-  #lookAfter(): boolean {
+  #checkRequests(): boolean {
     this.#lifeCycle.guard(() => {
       const nowMs = this.nowMs();
       if (this.node.isBusy) this.dispatch({ type: "time-passed", nowMs });

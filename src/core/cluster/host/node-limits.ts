@@ -64,7 +64,7 @@ function affordableSegment(freeBytes: number): number {
 const queueBodiesMax = 2;
 
 /** A write orphaned by lost leadership waits about this many elections for its outcome. */
-const fateElections = 4;
+const outcomeWaitElections = 4;
 
 /** Derives the options of `ClusterNode` from the flags and sizes. */
 export function nodeOptions(
@@ -83,7 +83,7 @@ export function nodeOptions(
       queueBytesMax: queueBodiesMax * config.httpBodyBytesMax,
       // As in rqlite, 0 and negative values mean no limit.
       enqueueTimeoutMs: config.applyTimeoutMs > 0 ? config.applyTimeoutMs : Number.POSITIVE_INFINITY,
-      outcomeWaitMsMax: fateElections * (config.heartbeatTimeoutMs + config.electionTimeoutMs),
+      outcomeWaitMsMax: outcomeWaitElections * (config.heartbeatTimeoutMs + config.electionTimeoutMs),
     },
     checkpoints: {
       entries: config.checkpointEntries,

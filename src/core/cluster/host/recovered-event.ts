@@ -89,5 +89,5 @@ const atLeast = (committed: LogIndex, forced: LogIndex, last: LogIndex): LogInde
 
 /** Converts the columns that the engine sends to Raft's objects. */
 function termRuns({ firsts, terms }: RecoveredMessage["log"]["runs"]): readonly TermRun[] {
-  return Array.from(firsts, (first, place) => ({ first: logIndex(first), term: term(terms[place] ?? 0) }));
+  return Array.from(firsts, (first, position) => ({ first: logIndex(first), term: term(terms[position] ?? 0) }));
 }

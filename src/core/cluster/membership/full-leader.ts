@@ -101,17 +101,17 @@ export class FullLeader {
     // A voter that lacks part of the log could not take over in time, and needs its free space for that part.
     const following = host.node.raftStatus.peers.filter(({ state, isSilent }) => state === "replicate" && !isSilent);
     const asked = voters.filter(({ id }) => following.some((peer) => peer.id === id));
-    const others = await Promise.all(asked.map(async (one) => ({ id: one.id, roomBytes: await this.#roomOf(one) })));
+    const others = await Promise.all(asked.map(async (one) => ({ id: one.id, roomBytes: await this.#spaceOf(one) })));
     return this.#isFull ? chooseSuccessor(others, voters.length, host.roomBytes) : null;
   }
 
   /** Returns 0 if the voter is unreachable or too old to report it. */
-  async #roomOf({ address }: Member): Promise<number> {
+  async #spaceOf({ address }: Member): Promise<number> {
     const { network } = this.#node.host;
     const options = { timeoutMs: askMsMax, signal: this.#ports.signal };
     if (!(await hasAbility(network, address, needed, options))) return 0;
-    const room = await network.call(address, "disk-room", {}, options);
-    return room.type === "answered" ? room.value.roomBytes : 0;
+    const space = await network.call(address, "disk-room", {}, options);
+    return space.type === "answered" ? space.value.roomBytes : 0;
   }
 
   async #handOver(target: NodeId): Promise<void> {

@@ -63,18 +63,18 @@ export class MajoritySpace {
 
   /** Returns the largest database that enough followers can hold to make a majority with the leader. */
   async #ask(): Promise<number> {
-    const rooms = await Promise.all(this.#followers.map((member) => this.#roomOf(member)));
-    const bytesMax = rooms.toSorted((left, right) => left - right)[Math.floor(rooms.length / 2)] ?? noLimit;
+    const spaces = await Promise.all(this.#followers.map((member) => this.#spaceOf(member)));
+    const bytesMax = spaces.toSorted((left, right) => left - right)[Math.floor(spaces.length / 2)] ?? noLimit;
     return bytesMax - this.#host.databaseBytes < nearBytes ? bytesMax : noLimit;
   }
 
   /** A voter that is unreachable or too old to report its space imposes no limit. */
-  async #roomOf({ address }: Member): Promise<number> {
+  async #spaceOf({ address }: Member): Promise<number> {
     const { network } = this.#host;
     const options = { timeoutMs: askMsMax, signal: this.#signal };
     if (!(await hasAbility(network, address, needed, options))) return noLimit;
-    const room = await network.call(address, "database-room", {}, options);
-    return room.type === "answered" ? room.value.bytesMax : noLimit;
+    const space = await network.call(address, "database-room", {}, options);
+    return space.type === "answered" ? space.value.bytesMax : noLimit;
   }
 
   #limit(bytesMax: number): void {

@@ -5,10 +5,10 @@ import { faultOf, type JoinClient } from "./join-client.ts";
 export const redialMs = 1_000;
 const recordPauseMs = 1_000;
 /** Interval at which a leaderless member checks whether it was removed. */
-const askPauseMs = 5_000;
+const probePauseMs = 5_000;
 const askTimeoutMs = 2_000;
 /** Maximum rounds of membership probes at startup while no peer responds. Gives the others a minute to come up. */
-const askRoundsMax = 12;
+const probeRoundsMax = 12;
 
 /** Watches this node's own membership while the node runs. */
 export class OwnMembership {
@@ -76,7 +76,7 @@ export class OwnMembership {
     if (cluster.own !== null && !(await this.#wasRemoved)) isToJoin = false;
     let isTold = false;
     for (;;) {
-      await this.#joining.pauseWithLeader(askPauseMs);
+      await this.#joining.pauseWithLeader(probePauseMs);
       if (this.#joining.signal.aborted) return void unwatch();
       if (cluster.leader !== null) isTold = false;
       else if (isToJoin) await this.#joining.tryAddresses(false);
@@ -94,7 +94,7 @@ export class OwnMembership {
     const { node, self, hasAddresses } = this.#joining;
     if (node.cluster.own === null || !hasAddresses) return false;
     const founder = { ...self, nonce: node.nonce, clusterId: node.clusterId() };
-    for (let round = 0; round < askRoundsMax && node.cluster.leader === null; round++) {
+    for (let round = 0; round < probeRoundsMax && node.cluster.leader === null; round++) {
       const ends = await Promise.all(
         node.joinAddresses.known
           .filter((address) => address !== self.address)
@@ -102,7 +102,7 @@ export class OwnMembership {
       );
       if (ends.some((end) => end.type !== "answered" && faultOf(end).code === "has-cluster")) return true;
       if (ends.some(({ type }) => type === "answered") || this.#joining.signal.aborted) return false;
-      await this.#joining.pause(askPauseMs);
+      await this.#joining.pause(probePauseMs);
     }
     return false;
   }

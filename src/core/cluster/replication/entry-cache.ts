@@ -96,7 +96,7 @@ export class EntryCache {
 
   /** Returns the position in `#runs` of the run that holds this entry, or -1. */
   #findRun(index: LogIndex): number {
-    const found = partitionPoint(0, this.#runs.length, (place) => (this.#runs[place]?.last ?? 0) < index);
+    const found = partitionPoint(0, this.#runs.length, (position) => (this.#runs[position]?.last ?? 0) < index);
     return index >= (this.#runs[found]?.first ?? Number.POSITIVE_INFINITY) ? found : -1;
   }
 }

@@ -23,7 +23,7 @@ const diskPauses = 2;
 /** Cap on the pause that spares the disk, because a long measurement may only mean that the process was suspended. */
 const diskPauseMsMax = 1_000;
 /** Delay before a missing or damaged chunk is requested again. */
-const repeatMs = 200;
+const retryMs = 200;
 /** The download fails after this long without a chunk. The next attempt reuses the pages that have arrived. */
 const idleMsMax = 20_000;
 
@@ -66,7 +66,7 @@ export class ImageDownload {
         this.#request(current.id, current.job, message.ask);
         break;
       case "fetch-damaged":
-        this.#repeat(current.id, current.job, message.ask);
+        this.#retry(current.id, current.job, message.ask);
         break;
       case "fetch-done":
         this.#current = null;
@@ -86,7 +86,7 @@ export class ImageDownload {
     if (this.#current?.id !== id) return;
     const requestedMs = clock.monotonicMs();
     const bytes = await job.request(pages);
-    if (bytes === null) return this.#repeat(id, job, pages);
+    if (bytes === null) return this.#retry(id, job, pages);
     await delay(timers, Math.min(requestPauses * (clock.monotonicMs() - requestedMs), pauseMsMax));
     if (this.#current?.id !== id) return;
     this.#current.lastChunkMs = clock.monotonicMs();
@@ -94,9 +94,9 @@ export class ImageDownload {
   }
 
   /** Retries a missing or corrupt chunk, or fails the download if it has stalled. */
-  async #repeat(id: number, job: ImageJob, pages: PageRequest): Promise<void> {
+  async #retry(id: number, job: ImageJob, pages: PageRequest): Promise<void> {
     const { clock, timers } = this.#ports;
-    await delay(timers, repeatMs);
+    await delay(timers, retryMs);
     if (this.#current?.id !== id) return;
     if (clock.monotonicMs() - this.#current.lastChunkMs < idleMsMax) this.#request(id, job, pages);
     else {

@@ -19,7 +19,7 @@ export class NodeDisk {
    * Returns a safe estimate of how much the database can grow, or 0 if unknown. It subtracts the log's size, which a checkpoint may need
    * again, and twice the reserve, so that a nearly full disk reports none.
    */
-  roomForGrowth(logBytes: number): number {
+  spaceForGrowth(logBytes: number): number {
     const space = this.#space();
     return space === null ? 0 : asSize(space.freeBytes - logBytes - 2 * this.#keptBytes(space));
   }

@@ -89,7 +89,7 @@ interface ReplicationHost {
   /** Asks the host to call `check` periodically while a snapshot is in use. */
   watch(): void;
   /** Frees whatever disk space the node can spare. */
-  freeRoom(): void;
+  freeSpace(): void;
   /** Fails the node. */
   fail(reason: string): void;
 }
@@ -197,7 +197,7 @@ export class Replication {
       },
     );
     this.disk = new FullDisk(host, () => {
-      host.freeRoom();
+      host.freeSpace();
       host.toEngine({ type: "try-again" });
     });
     this.committedLog = new LogFeed(

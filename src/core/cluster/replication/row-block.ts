@@ -31,13 +31,13 @@ export class RowBlock {
   }
 
   /** Returns whether the block contains what follows this position. */
-  follows(place: RowPosition): boolean {
-    return !isBefore(place, this.after) && isBefore(place, this.end);
+  follows(position: RowPosition): boolean {
+    return !isBefore(position, this.after) && isBefore(position, this.end);
   }
 
   /** Returns the first change after a position, or null if the block has none. */
-  read(place: RowPosition): Exclude<RowRead, { type: "missing" | "end" }> | null {
-    const first = partitionPoint(0, this.#positions.length, (nth) => hasPiece(place, this.#pieceOf(nth)));
+  read(position: RowPosition): Exclude<RowRead, { type: "missing" | "end" }> | null {
+    const first = partitionPoint(0, this.#positions.length, (nth) => hasPiece(position, this.#pieceOf(nth)));
     for (let nth = first; nth < this.#positions.length; nth++) {
       const piece = this.#pieceOf(nth);
       const { type, index, timeMs, firstRow, changes } = piece;

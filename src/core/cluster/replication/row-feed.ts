@@ -74,19 +74,19 @@ export class RowFeed implements RowChanges {
 
   /** See `RowChanges`. */
   async read(after: RowPosition): Promise<RowRead> {
-    for (let place = after; ; ) {
+    for (let position = after; ; ) {
       const newest = this.#host.newest();
-      if (place.index >= newest) return { type: "end", index: newest };
-      const recent = this.#readRecent(place);
+      if (position.index >= newest) return { type: "end", index: newest };
+      const recent = this.#readRecent(position);
       if (recent !== null) return recent;
-      const block = this.#blocks.find((known) => known.follows(place)) ?? (await this.#readOnce(place));
+      const block = this.#blocks.find((known) => known.follows(position)) ?? (await this.#readOnce(position));
       if ("type" in block) return block;
-      const read = block.read(place);
+      const read = block.read(position);
       // Another member may be ahead of this node.
       if (read !== null) return read.index > newest ? { type: "end", index: newest } : read;
       // Only the first parts of the next transaction are committed.
-      if (!isBefore(place, block.end)) return { type: "end", index: place.index };
-      place = block.end;
+      if (!isBefore(position, block.end)) return { type: "end", index: position.index };
+      position = block.end;
     }
   }
 
@@ -165,9 +165,9 @@ export class RowFeed implements RowChanges {
   }
 
   /** Returns null if only the archive can have what follows. */
-  #readRecent(place: RowPosition): RowRead | null {
+  #readRecent(position: RowPosition): RowRead | null {
     const { capture } = this.#host.settings();
-    const next = capture === null || place.index < capture.since ? null : this.#recent.next(place);
+    const next = capture === null || position.index < capture.since ? null : this.#recent.next(position);
     if (next === null) return null;
     if (next === "none") return { type: "end", index: this.#host.newest() };
     const { index, timeMs, changes } = next;
@@ -200,17 +200,17 @@ export class RowFeed implements RowChanges {
   }
 
   /** Reads a block, sharing one read among concurrent callers. */
-  #readOnce(place: RowPosition): Promise<RowBlock | Missing> {
-    const key = `${place.index} ${place.row} ${this.#host.newest()}`;
+  #readOnce(position: RowPosition): Promise<RowBlock | Missing> {
+    const key = `${position.index} ${position.row} ${this.#host.newest()}`;
     const reading = this.#reading.get(key);
     if (reading !== undefined) return reading;
-    const block = this.#readBlock(place).finally(() => this.#reading.delete(key));
+    const block = this.#readBlock(position).finally(() => this.#reading.delete(key));
     this.#reading.set(key, block);
     return block;
   }
 
   /** Limits concurrency to `#readsMax`, because clients at many different old positions would otherwise exhaust memory. */
-  async #inTurn<T>(read: () => Promise<T>): Promise<T> {
+  async #withReadSlot<T>(read: () => Promise<T>): Promise<T> {
     if (this.#reads === this.#readsMax) await new Promise<void>((start) => this.#waiting.push(start));
     else this.#reads++;
     try {
@@ -222,13 +222,13 @@ export class RowFeed implements RowChanges {
     }
   }
 
-  async #readBlock(place: RowPosition): Promise<RowBlock | Missing> {
-    const own = await this.#inTurn(() => this.#readArchive(place));
+  async #readBlock(position: RowPosition): Promise<RowBlock | Missing> {
+    const own = await this.#withReadSlot(() => this.#readArchive(position));
     if (own instanceof RowBlock) return own;
     let oldest = own.after;
     const since = this.#host.settings().capture?.since ?? own.after;
-    for (let rounds = 0; place.index >= since && rounds < roundsMax; ) {
-      const found = await this.#inTurn(() => this.#askMembers(place));
+    for (let rounds = 0; position.index >= since && rounds < roundsMax; ) {
+      const found = await this.#withReadSlot(() => this.#askMembers(position));
       if (found instanceof RowBlock) return found;
       oldest = logIndex(Math.min(oldest, found.oldest));
       if (found.isSure) break;
@@ -238,13 +238,13 @@ export class RowFeed implements RowChanges {
     return { type: "missing", oldest: logIndex(oldest + 1), newest: this.#host.newest() };
   }
 
-  async #readArchive(place: RowPosition): Promise<RowBlock | Extract<Found, { type: "later" }>> {
-    const found = await this.#askArchive(place, blockBytesMax);
-    return found.type === "later" ? found : this.#keep(new RowBlock(place, found.end, found.bytes));
+  async #readArchive(position: RowPosition): Promise<RowBlock | Extract<Found, { type: "later" }>> {
+    const found = await this.#askArchive(position, blockBytesMax);
+    return found.type === "later" ? found : this.#keep(new RowBlock(position, found.end, found.bytes));
   }
 
   /** Asks the other members, the leader first. If no block is found, `isSure` tells whether all of them replied that they have none. */
-  async #askMembers(place: RowPosition): Promise<RowBlock | { readonly oldest: number; readonly isSure: boolean }> {
+  async #askMembers(position: RowPosition): Promise<RowBlock | { readonly oldest: number; readonly isSure: boolean }> {
     const { cluster, network } = this.#host;
     const hasher = await createHasher();
     let oldest = Number.POSITIVE_INFINITY;
@@ -253,7 +253,7 @@ export class RowFeed implements RowChanges {
       (a, b) => Number(b.id === cluster.leader) - Number(a.id === cluster.leader),
     );
     for (const { address } of members) {
-      const args = { after: place, bytesMax: blockBytesMax };
+      const args = { after: position, bytesMax: blockBytesMax };
       const answer = await network.call(address, "rows", args, { timeoutMs: callTimeoutMs });
       if (answer.type !== "answered") {
         isSure = false;
@@ -262,12 +262,12 @@ export class RowFeed implements RowChanges {
       const { value, body } = answer;
       if (value.type === "later") {
         // A lagging member has nothing after the position, which says nothing about the oldest available change.
-        if (value.after > place.index) oldest = Math.min(oldest, value.after);
+        if (value.after > position.index) oldest = Math.min(oldest, value.after);
         continue;
       }
       const bytes = body instanceof Uint8Array ? body : new Uint8Array(0);
-      const block = RowBlock.received(place, value.end, bytes, hasher);
-      if (block !== null && isBefore(place, block.end)) return this.#keep(block);
+      const block = RowBlock.received(position, value.end, bytes, hasher);
+      if (block !== null && isBefore(position, block.end)) return this.#keep(block);
       isSure = false;
     }
     return { oldest, isSure };

@@ -72,7 +72,7 @@ export class SharedSettings implements SettingsService {
     if (cluster.role !== "leader") return notLeader;
     const { term } = cluster;
     this.#needed();
-    const fault = await this.#inTurn(async () => {
+    const fault = await this.#serialized(async () => {
       const isOn = store.settings.isSettled && this.current.capture !== null;
       return isOn ? null : this.#change({ capture: true }, term);
     });
@@ -94,7 +94,7 @@ export class SharedSettings implements SettingsService {
     const { host, guard, local } = this.#context;
     const { role, term } = host.cluster;
     if (role !== "leader") return notLeader;
-    const fault = await this.#inTurn(async () => {
+    const fault = await this.#serialized(async () => {
       if (this.current.databases) return null;
       const end = await guard.whenAllCanRead(() => local.changeSettings({ databases: true }, term), "databases");
       if (end === null)
@@ -106,7 +106,7 @@ export class SharedSettings implements SettingsService {
 
   /** See `SettingsService`. */
   async saveWebhook(webhook: WebhookPosition | null, term: Term): Promise<boolean> {
-    const fault = await this.#inTurn(() => this.#change({ webhook }, term));
+    const fault = await this.#serialized(() => this.#change({ webhook }, term));
     if (fault === null) this.#needed();
     return fault === null;
   }
@@ -114,7 +114,7 @@ export class SharedSettings implements SettingsService {
   /** Tells all nodes to erase their files, if this node leads. Returns whether that is committed. */
   async announceErasure(): Promise<boolean> {
     const { term } = this.#context.host.cluster;
-    return (await this.#inTurn(() => this.#change({ erasure: true }, term))) === null;
+    return (await this.#serialized(() => this.#change({ erasure: true }, term))) === null;
   }
 
   /** As of the latest settings in the log, committed or not. */
@@ -125,7 +125,7 @@ export class SharedSettings implements SettingsService {
   /** Commits the leader's `KeysOff` unless the log already has it. If that fails, it applies only while this node leads. */
   async shareKeysOff(current: () => KeysOff | null): Promise<void> {
     const { term } = this.#context.host.cluster;
-    const fault = await this.#inTurn(async () => {
+    const fault = await this.#serialized(async () => {
       const keysOff = current();
       const { untilMs, databases } = this.keysOff ?? {};
       const isSame = keysOff?.untilMs === untilMs && String(keysOff?.databases) === String(databases);
@@ -145,7 +145,7 @@ export class SharedSettings implements SettingsService {
   }
 
   /** Serializes changes, so that each sees the result of the previous one. */
-  #inTurn<T>(change: () => Promise<T>): Promise<T> {
+  #serialized<T>(change: () => Promise<T>): Promise<T> {
     const next = this.#changed.then(change);
     this.#changed = next.catch(() => undefined);
     return next;
@@ -184,7 +184,7 @@ export class SharedSettings implements SettingsService {
   #checkAfter(delayMs: number): void {
     this.#cancelTimer ??= this.#ports.timers.after(delayMs, () => {
       this.#cancelTimer = null;
-      void this.#inTurn(() => this.#check());
+      void this.#serialized(() => this.#check());
     });
   }
 

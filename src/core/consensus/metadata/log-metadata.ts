@@ -166,7 +166,7 @@ export class TermHistory {
 
   /** Returns the position of the run that contains `index`, or -1 for the base and before. */
   #runAt(index: LogIndex): number {
-    return partitionPoint(0, this.#runs.length, (place) => (this.#runs[place]?.first ?? 0) <= index) - 1;
+    return partitionPoint(0, this.#runs.length, (position) => (this.#runs[position]?.first ?? 0) <= index) - 1;
   }
 }
 

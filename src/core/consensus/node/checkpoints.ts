@@ -217,9 +217,9 @@ export class Checkpoints {
 
   /** Drops the request of a disconnected client. Returns false unless it was waiting for the next checkpoint. */
   cancel(request: RequestId): boolean {
-    const place = this.#lateWaiters.indexOf(request);
-    if (place >= 0) this.#lateWaiters.splice(place, 1);
-    return place >= 0;
+    const position = this.#lateWaiters.indexOf(request);
+    if (position >= 0) this.#lateWaiters.splice(position, 1);
+    return position >= 0;
   }
 
   #start(effects: NodeEffect[]): void {

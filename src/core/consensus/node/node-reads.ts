@@ -67,9 +67,9 @@ export class WaitingReads {
 
   /** Returns false if the read isn't waiting. */
   remove(request: RequestId): boolean {
-    const place = this.#waiting.findIndex((waiting) => waiting.request === request);
-    if (place >= 0) this.#waiting.splice(place, 1);
-    return place >= 0;
+    const position = this.#waiting.findIndex((waiting) => waiting.request === request);
+    if (position >= 0) this.#waiting.splice(position, 1);
+    return position >= 0;
   }
 
   /** Removes and returns all reads. */

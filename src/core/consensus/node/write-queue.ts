@@ -66,10 +66,10 @@ export class WriteQueue {
 
   /** Removes a request. Returns false if it isn't waiting. */
   remove(request: RequestId): boolean {
-    const place = this.#waiting.findIndex((write, at) => at >= this.#head && write.request === request);
-    if (place < 0) return false;
-    this.#bodyBytes -= this.#waiting[place]?.bodyBytes ?? 0;
-    this.#waiting.splice(place, 1);
+    const position = this.#waiting.findIndex((write, at) => at >= this.#head && write.request === request);
+    if (position < 0) return false;
+    this.#bodyBytes -= this.#waiting[position]?.bodyBytes ?? 0;
+    this.#waiting.splice(position, 1);
     return true;
   }
 

@@ -71,8 +71,8 @@ const contestTicks = 3;
  * Handles a rival candidate in the same term, which suggests a split vote. The candidate with the lower ID retries early while the other
  * waits out its election timeout, so that they don't split the vote again.
  */
-function meetRival(server: Server, rival: NodeId): void {
-  if (server.id < rival) server.hastenElection(contestTicks + server.options.heartbeatTicks);
+function handleRivalCandidate(server: Server, rival: NodeId): void {
+  if (server.id < rival) server.scheduleEarlyElection(contestTicks + server.options.heartbeatTicks);
 }
 
 /** Handles RequestVote (Figure 2, receiver implementation 2). The response waits until the vote is on disk. */
@@ -84,7 +84,7 @@ export function receiveRequestVote(server: Server, message: RequestVote): void {
     if (server.role.name === "pre-candidate") becomeFollower(server, server.currentTerm, null);
     // A granted vote restarts the timer: "If election timeout elapses without … granting vote to candidate" (Figure 2).
     server.resetElectionTimer(server.options.electionTimeoutTicks);
-  } else if (server.role.name === "candidate") meetRival(server, message.from);
+  } else if (server.role.name === "candidate") handleRivalCandidate(server, message.from);
   server.send(message.from, { type: "request-vote-response", voteGranted });
 }
 

@@ -54,5 +54,5 @@ export function leaderGone(server: Server, leader: NodeId): void {
   // All followers notice at the same moment, so stagger their elections by ID to avoid a split vote.
   const before = server.voters.filter((id) => id !== leader && id < server.id).length;
   server.leader = null;
-  server.hastenElection(1 + before * staggerTicks);
+  server.scheduleEarlyElection(1 + before * staggerTicks);
 }

@@ -5,7 +5,7 @@ import { advanceJoining, configurationCommitted, tickJoining, trackMembers } fro
 import type { AppendEntriesResponse } from "./messages.ts";
 import { hasMajority, heldByMajority, type Progress, ReadQueue, ReadQuorum } from "./progress.ts";
 import { advanceReads, tickReads } from "./reads.ts";
-import { heartbeat, heartbeatAhead, offerSnapshot, repeatOffer, replicate } from "./replication.ts";
+import { heartbeat, heartbeatAhead, offerSnapshot, replicate, resendOffer } from "./replication.ts";
 import type { Leader, Server } from "./state.ts";
 import { advanceTransfer, resolveTransfer, tickTransfer } from "./transfer.ts";
 
@@ -69,7 +69,7 @@ export function tickLeader(server: Server, leader: Leader): void {
   }
   for (const [id, progress] of leader.progress) {
     if (progress.state === "snapshot" && nowTick - progress.offerTick >= options.snapshotRetryTicks) {
-      repeatOffer(server, leader, id);
+      resendOffer(server, leader, id);
     }
     if (nowTick >= heartbeatTick(server, progress)) heartbeat(server, leader, id);
     if (nowTick >= nextAheadTick(server, progress)) heartbeatAhead(server, leader, id);

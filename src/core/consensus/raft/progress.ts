@@ -234,7 +234,7 @@ export class ReadQueue {
     return true;
   }
 
-  /** Begins a round for all waiting reads. They are served at `readIndex` once a majority has answered. */
+  /** Begins a round for all waiting reads. They are served at `readIndex` once a majority has responded. */
   beginRound(readIndex: LogIndex, nowTick: number): void {
     this.#roundStartTick = nowTick;
     this.#roundRequests = this.#waiting;
@@ -285,7 +285,7 @@ export class ReadQuorum {
     return this.#fastest;
   }
 
-  /** Records the first voters that answered, if the round asked all of them. */
+  /** Records the first voters that responded, if the round asked all of them. */
   endRound(first: () => readonly NodeId[], voters: readonly NodeId[]): void {
     if (!this.#includesAll) return;
     this.#voters = voters;

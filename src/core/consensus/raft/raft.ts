@@ -120,7 +120,7 @@ function receive(server: Server, message: Message, bodies: unknown): void {
   // The bootstrap entry is still being written, so the message would be checked against an incomplete log.
   if (server.bootstrapping !== null) return;
   if (message.term > server.currentTerm) becomeFollower(server, message.term, null);
-  if (message.term < server.currentTerm) answerStale(server, message);
+  if (message.term < server.currentTerm) rejectStale(server, message);
   else apply(server, message, bodies);
 }
 
@@ -169,7 +169,7 @@ function isDisruptive(server: Server, message: Message): boolean {
 }
 
 /** Rejects a request from an older term, so that the sender learns the current term. Stale responses are ignored (§5.1). */
-function answerStale(server: Server, message: Message): void {
+function rejectStale(server: Server, message: Message): void {
   const { from } = message;
   switch (message.type) {
     case "append-entries":

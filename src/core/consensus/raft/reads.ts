@@ -25,10 +25,10 @@ export function requestRead(server: Server, request: RequestId, requester: ReadR
  */
 export function advanceReads(server: Server, leader: Leader): void {
   for (;;) {
-    const { reads, readQuorum: respondents } = leader;
+    const { reads, readQuorum } = leader;
     const hasConfirmed = roundConfirmation(server, leader);
     if (reads.hasOpenRound && hasMajority(server.voters, hasConfirmed)) {
-      respondents.endRound(() => server.voters.filter(hasConfirmed), server.voters);
+      readQuorum.endRound(() => server.voters.filter(hasConfirmed), server.voters);
       const served = reads.endRound();
       for (const request of served?.requests ?? []) {
         server.outbox.push({ type: "readable", request, index: served?.index ?? server.commitIndex });
@@ -36,8 +36,7 @@ export function advanceReads(server: Server, leader: Leader): void {
     }
     if (!reads.needsRound || !server.hasCommittedInTerm) return;
     reads.beginRound(server.commitIndex, server.nowTick);
-    for (const voter of respondents.startRound(server.voters))
-      if (voter !== server.id) heartbeat(server, leader, voter);
+    for (const voter of readQuorum.startRound(server.voters)) if (voter !== server.id) heartbeat(server, leader, voter);
   }
 }
 
@@ -46,9 +45,9 @@ const retryTicks = 2;
 
 /** Extends a round to all voters once it has lasted a full tick, because the chosen ones may have failed. */
 export function tickReads(server: Server, leader: Leader): void {
-  const { reads, readQuorum: respondents } = leader;
+  const { reads, readQuorum } = leader;
   if (!reads.hasOpenRound || server.nowTick - reads.roundStartTick !== retryTicks) return;
-  respondents.includeAll();
+  readQuorum.includeAll();
   const hasConfirmed = roundConfirmation(server, leader);
   for (const voter of server.voters) if (!hasConfirmed(voter)) heartbeat(server, leader, voter);
 }

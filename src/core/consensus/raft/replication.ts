@@ -70,7 +70,7 @@ export function offerSnapshot(server: Server, leader: Leader, to: NodeId): void 
 }
 
 /** Resends InstallSnapshot, in case the request or its response was lost. */
-export function repeatOffer(server: Server, leader: Leader, to: NodeId): void {
+export function resendOffer(server: Server, leader: Leader, to: NodeId): void {
   const progress = progressOf(leader, to);
   const snapshot = present(progress.offer, "an offer is out");
   progress.offerSent(server.nowTick);

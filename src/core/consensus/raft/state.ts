@@ -264,7 +264,7 @@ export class Server {
   }
 
   /** Starts the next election after `delayTicks` at the latest. */
-  hastenElection(delayTicks: number): void {
+  scheduleEarlyElection(delayTicks: number): void {
     const deadlineTick = this.nowTick + delayTicks;
     if (deadlineTick < this.electionDeadlineTick) this.electionDeadlineTick = deadlineTick;
   }

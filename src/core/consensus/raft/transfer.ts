@@ -72,7 +72,7 @@ export function tickTransferTarget(server: Server): void {
   server.outbox.push({ type: "undecided", request: transferTarget.request });
 }
 
-/** Returns the voter with the highest matchIndex among those that answered recently, or null if there is none. */
+/** Returns the voter with the highest matchIndex among those that responded recently, or null if there is none. */
 export function bestVoter(server: Server, leader: Leader): NodeId | null {
   let best: NodeId | null = null;
   let bestMatch = -1;

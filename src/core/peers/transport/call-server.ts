@@ -29,7 +29,7 @@ import { collectedBytesMax, formOf } from "./outgoing-call.ts";
 import type { PeerConnection } from "./peer-connection.ts";
 
 /** Batches small replies to statement calls that become ready in the same event loop iteration. */
-class AnswerBatcher {
+class ReplyBatcher {
   readonly #write: (frame: GroupFrame<never>, bodies: Uint8Array) => void;
   #answers: GroupedReply[] = [];
   #bodies: Uint8Array[] = [];
@@ -137,7 +137,7 @@ export class CallServer {
   readonly #handler: CallHandler;
   readonly #calls = new Map<number, ActiveCall>();
   /** Holds small replies until the next flush. */
-  readonly #batcher = new AnswerBatcher((frame, bodies) => this.#send(frame, bodies));
+  readonly #batcher = new ReplyBatcher((frame, bodies) => this.#send(frame, bodies));
   #bodyBytes = 0;
   #lastId = 0;
 

@@ -91,7 +91,7 @@ export class InboundConnections {
     this.#ports.counters.accepted++;
     connection.attach(socket);
     if (this.#isClosed) inbound.end("the node is stopping");
-    else if (this.#open.size > connectionsMax) this.#makeRoom(inbound);
+    else if (this.#open.size > connectionsMax) this.#evictOne(inbound);
     return connection;
   }
 
@@ -111,7 +111,7 @@ export class InboundConnections {
   }
 
   /** Evicts the oldest connection that has not sent its hello, or the newest connection if all have. */
-  #makeRoom(newest: InboundConnection): void {
+  #evictOne(newest: InboundConnection): void {
     let silent = newest;
     for (const inbound of this.#open) {
       if (inbound.peer !== null) continue;

@@ -42,7 +42,7 @@ export function unpackCalls(packed: Uint8Array, tailBytes: number): Outcome<read
   }));
 }
 
-/** Uses 17 bytes for each answer. */
+/** Uses 17 bytes for each reply. */
 export function packAnswers(answers: readonly GroupedReply[]): Uint8Array {
   const view = new DataView(new ArrayBuffer(answers.length * answerBytes));
   let at = 0;

@@ -39,7 +39,7 @@ export class FrameWriter {
       this.#addPart(part);
       return bytes;
     }
-    if (this.#used + bytes > this.#scratch.length) this.#makeRoom(bytes);
+    if (this.#used + bytes > this.#scratch.length) this.#grow(bytes);
     writeFrame(this.#view, this.#used, packed, tail, this.#hasher);
     this.#used += bytes;
     return bytes;
@@ -54,7 +54,7 @@ export class FrameWriter {
     return parts;
   }
 
-  #makeRoom(bytes: number): void {
+  #grow(bytes: number): void {
     if (this.#used + bytes > scratchBytesMax) this.#endPart();
     let size = Math.max(this.#scratch.length, scratchBytesMin);
     while (size < this.#used + bytes) size *= 2;

@@ -90,7 +90,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
       // The transport copies small bodies itself.
       body: isShort(body) ? body : body.slice(),
       // The next leader deduplicates a write by its key.
-      isRepeatable: write !== null || mapping.isRepeatable,
+      isRetryable: write !== null || mapping.isRetryable,
     };
     this.#countAttempt();
     client.send(leader, call, timeoutMs, signal, (result) => {

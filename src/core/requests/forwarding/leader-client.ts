@@ -54,14 +54,14 @@ export class LeaderClient {
   readonly host: ForwardingHost;
   readonly watch: LeaderWatch;
   /** Retryable calls in flight. They are cancelled as soon as another node leads, so that they can be retried there. */
-  readonly #repeatable = new Set<{ readonly leader: NodeId; readonly stop: StopSwitch }>();
+  readonly #retryable = new Set<{ readonly leader: NodeId; readonly stop: StopSwitch }>();
 
   constructor(host: ForwardingHost, watch: LeaderWatch) {
     this.host = host;
     this.watch = watch;
     host.cluster.watch(() => {
       const { leader } = host.cluster;
-      for (const call of [...this.#repeatable]) if (leader !== null && call.leader !== leader) call.stop.stop();
+      for (const call of [...this.#retryable]) if (leader !== null && call.leader !== leader) call.stop.stop();
     });
   }
 
@@ -92,25 +92,25 @@ export class LeaderClient {
     timeoutMs: number,
     signal: StopSignal,
   ): Promise<Attempt<T>> {
-    const sent = { ...call, isRepeatable: mapping.isRepeatable };
+    const sent = { ...call, isRetryable: mapping.isRetryable };
     return new Promise((resolve) =>
       this.send(leader, sent, timeoutMs, signal, (result) => resolve(attemptOf(result, mapping, leader))),
     );
   }
 
-  /** Makes one call. `isRepeatable` means that it is safe to retry. May call `settle` synchronously. */
+  /** Makes one call. `isRetryable` means that it is safe to retry. May call `settle` synchronously. */
   send<N extends CallName>(
     { id, address }: NodeAddress,
-    { name, args, authorization, body = null, isRepeatable }: LeaderCall<N> & { readonly isRepeatable: boolean },
+    { name, args, authorization, body = null, isRetryable }: LeaderCall<N> & { readonly isRetryable: boolean },
     timeoutMs: number,
     signal: StopSignal,
     settle: (result: CallResult<N>) => void,
   ): void {
     const call = { leader: id, stop: new StopSwitch() };
     signal.addEventListener("abort", call.stop.stop);
-    if (isRepeatable) this.#repeatable.add(call);
+    if (isRetryable) this.#retryable.add(call);
     const ended = (result: CallResult<N>): void => {
-      this.#repeatable.delete(call);
+      this.#retryable.delete(call);
       signal.removeEventListener("abort", call.stop.stop);
       const isLost = result.type === "unsent" || result.type === "unanswered";
       settle(isLost && call.stop.aborted && !signal.aborted ? { ...result, reason: "not leader" } : result);

@@ -21,7 +21,7 @@ export interface ReplyMapping<T, N extends CallName> {
   refused(message: string, code?: ReasonCode): T;
   readonly unauthorized: T;
   /** Whether the call is safe to retry after a lost reply. */
-  readonly isRepeatable: boolean;
+  readonly isRetryable: boolean;
 }
 
 /** Returns the outcome of a call to the leader. */
@@ -36,7 +36,7 @@ export function attemptOf<T, N extends CallName>(
     case "unsent":
       return refusedAttempt(result.reason);
     case "unanswered":
-      if (mapping.isRepeatable) return refusedAttempt(result.reason);
+      if (mapping.isRetryable) return refusedAttempt(result.reason);
       return { type: "done", value: mapping.refused(unknownOutcome(result.reason)) };
     case "failed":
       break;
@@ -79,7 +79,7 @@ const statementMapping = (operation: string): ReplyMapping<Reply, "statements"> 
   },
   refused: errorReply,
   unauthorized: notAuthorized(operation),
-  isRepeatable: operation === "query",
+  isRetryable: operation === "query",
 });
 
 export const statementMappings = {
@@ -102,7 +102,7 @@ export const transactionMapping: ReplyMapping<Reply, "statements"> = {
     return statementMappings.request.answered(value, body, leader);
   },
   refused: unknownReply,
-  isRepeatable: true,
+  isRetryable: true,
 };
 
 /** Maps a refusal that follows a lost reply to an unknown outcome, because the earlier attempt may have succeeded. */
@@ -124,21 +124,21 @@ export const loadMapping: ReplyMapping<LoadFileReply, "load"> = {
       ? unsoundReply(message)
       : (declinedReply(message, code) ?? textError(`remote node failed to load: ${message}`)),
   unauthorized: notAuthorized("load"),
-  isRepeatable: false,
+  isRetryable: false,
 };
 
 export const indexMapping: ReplyMapping<LogIndex | null | Reply, "read-index"> = {
   answered: ({ index }) => index,
   refused: errorReply,
   unauthorized: notAuthorized("query"),
-  isRepeatable: true,
+  isRetryable: true,
 };
 
 export const backupMapping: ReplyMapping<BackupReply, "backup"> = {
   answered: (_value, body, { address }) => ({ type: "stream", body: streamOf(body), servedBy: address }),
   refused: (message, code) => declinedReply(message, code) ?? textError(message),
   unauthorized: notAuthorized("backup"),
-  isRepeatable: true,
+  isRetryable: true,
 };
 
 /** Returns the mapping for a call that a member makes on its own behalf. Errors are plain strings. */
@@ -146,7 +146,7 @@ const memberMapping = <T, N extends CallName>(answered: (value: CallValues[N]) =
   answered,
   refused: (message) => message,
   unauthorized: "the leader takes this node for no member",
-  isRepeatable: true,
+  isRetryable: true,
 });
 
 export const captureMapping = memberMapping<CaptureReply, "keep-capturing">(({ since }) => ({ since }));
@@ -158,7 +158,7 @@ export const actionMapping = (operation: string): ReplyMapping<ActionReply, "rem
   answered: (_value, _body, { address }) => ({ type: "done", servedBy: address }),
   refused: textError,
   unauthorized: notAuthorized(operation),
-  isRepeatable: false,
+  isRetryable: false,
 });
 
 const streamOf = (body: CallBody | null): ReadableStream<Uint8Array> =>

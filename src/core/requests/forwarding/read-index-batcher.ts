@@ -13,7 +13,7 @@ type IndexCall<T> = (limitMs: number) => Promise<Attempt<T>>;
 
 /**
  * Batches a follower's ReadIndex calls: one call serves all reads that arrived before it was sent, and later reads share the next. This
- * adds no latency, since the leader would make them wait for its next round anyway (`ReadQueue`).
+ * costs little, since the leader would make them wait for its next round anyway (`ReadQueue`).
  */
 export class ReadIndexBatcher<T> {
   readonly #timers: Timers;

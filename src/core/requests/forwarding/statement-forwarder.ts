@@ -8,7 +8,7 @@ import {
   forSession,
   impatient,
   isOfStream,
-  isRepeatable,
+  isRetryable,
   mustMove,
   needsSession,
   summaryOfWork,
@@ -78,7 +78,7 @@ export class StatementForwarder {
     const summary = summaryOfWork(asked);
     const isQuery = asked.endpoint === "query";
     const isOpen = needsSession(asked, summary);
-    const hasBaton = isOpen && isRepeatable(asked, summary);
+    const hasBaton = isOpen && isRetryable(asked, summary);
     const call = isOpen && !hasBaton ? forSession(asked) : asked;
     const caller = isOpen && !isQuery ? { ...impatient(asker), authorization: asker.authorization } : asker;
     const write = isQuery || isOpen ? null : this.newWrite();

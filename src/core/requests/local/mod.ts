@@ -28,7 +28,7 @@ export {
   internalOptions,
   isOfStream,
   isPlainRead,
-  isRepeatable,
+  isRetryable,
   isTransactional,
   mustMove,
   needsSession,

@@ -56,7 +56,7 @@ export const needsSession = (work: StatementWork, { baton, leavesOpen, isTempora
   baton !== null || leavesOpen !== null || isTemporary || isForSession(work);
 
 /** Returns whether a session request may be retried after an unknown outcome. The next leader recognizes a retry by its baton. */
-export const isRepeatable = (work: StatementWork, { baton, commits, isPartial }: RequestSummary): boolean =>
+export const isRetryable = (work: StatementWork, { baton, commits, isPartial }: RequestSummary): boolean =>
   baton !== null || (commits === "never" && !isPartial && !isForSession(work));
 
 /**

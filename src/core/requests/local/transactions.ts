@@ -199,7 +199,7 @@ export class Transactions {
     if (this.#drains.size > 0) return this.#postponed();
     if (this.#open.size >= this.#limits.openMax) return failedReply(tooMany);
     const { database = null } = work.requestOptions.options;
-    if (database !== null && !this.#hasRoomFor(database)) return failedReply(tooManyInOne);
+    if (database !== null && !this.#hasSpaceFor(database)) return failedReply(tooManyInOne);
     const { term } = this.#host.cluster;
     const transaction = new OpenTransaction(
       {
@@ -261,7 +261,7 @@ export class Transactions {
   }
 
   /** Returns whether a named database may open another stream. Its streams count double, so it can take a third of the slots. */
-  #hasRoomFor(database: string): boolean {
+  #hasSpaceFor(database: string): boolean {
     let own = 0;
     for (const stream of this.#open.values()) if (stream.database === database) own++;
     return mayTakeMore(2 * own, this.#limits.openMax - this.#open.size);

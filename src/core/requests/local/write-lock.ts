@@ -63,12 +63,12 @@ export class WriteLock {
     const turn = new WriteTurn(passed, () => {
       for (const leave of leaves) leave();
     });
-    const next = (place: number): void => {
-      const name = names[place];
+    const next = (position: number): void => {
+      const name = names[position];
       if (name === undefined) turn.start();
       if (name === undefined || turn.hasLeft) return;
       const lockQueue = name === null ? this.#first : this.#queueOf(name);
-      const own = queue(lockQueue, () => next(place + 1));
+      const own = queue(lockQueue, () => next(position + 1));
       const leave = (): void => {
         own.leave();
         if (name !== null && lockQueue.isIdle && this.#named.get(name) === lockQueue) this.#named.delete(name);

@@ -56,15 +56,16 @@ export class BatchWriter {
     do {
       const end = await this.#writeTurn(batch, left, signal);
       if (end.type === "lost") return end;
-      for (const [message, places] of end.faults) faults.set(message, [...(faults.get(message) ?? []), ...places]);
+      for (const [message, positions] of end.faults)
+        faults.set(message, [...(faults.get(message) ?? []), ...positions]);
       left = faults.get(notBegun);
     } while (faults.delete(notBegun));
     return { type: "written", faults };
   }
 
   /** Retries the writes at the given positions, or all if undefined, until the leader replies. */
-  async #writeTurn(batch: Batch, places: readonly number[] | undefined, signal: AbortSignal): Promise<BatchEnd> {
-    const call = callOf(batch, places);
+  async #writeTurn(batch: Batch, positions: readonly number[] | undefined, signal: AbortSignal): Promise<BatchEnd> {
+    const call = callOf(batch, positions);
     let write = this.#forwarder.newWrite();
     let loggedReason = "";
     let pauseMs = pauseMsMin;
@@ -80,7 +81,7 @@ export class BatchWriter {
       if (counter !== null) this.#counters[counter]++;
       // A permanent error: retrying would block the queue forever.
       if (end.type === "done" && end.value.type === "text" && end.value.status < 500)
-        return { type: "written", faults: new Map([[reason, places ?? [...bodiesOf(batch).keys()]]]) };
+        return { type: "written", faults: new Map([[reason, positions ?? [...bodiesOf(batch).keys()]]]) };
       if (signal.aborted || (end.type === "unknown" && end.code === "forgotten")) return { type: "lost", reason };
       if (reason !== loggedReason) {
         loggedReason = reason;
@@ -111,10 +112,11 @@ function reasonOf(reply: Reply): string {
 
 const bodiesOf = ({ body }: Batch): readonly Uint8Array[] => splitBatch(body) ?? [];
 
-function callOf(batch: Batch, places: readonly number[] | undefined): StatementCall {
+function callOf(batch: Batch, positions: readonly number[] | undefined): StatementCall {
   const { transaction } = batch;
   // Replace the finished writes with empty bodies, so that the others keep their positions.
-  const kept = places && bodiesOf(batch).map((one, place) => (places.includes(place) ? one : new Uint8Array(0)));
+  const kept =
+    positions && bodiesOf(batch).map((one, position) => (positions.includes(position) ? one : new Uint8Array(0)));
   const body = kept === undefined ? batch.body : joinBatch(kept);
   const limits = { linearizableTimeoutMs: 0, timeoutMs: attemptsMsMax, redirect: false };
   const requestOptions = {

@@ -35,11 +35,11 @@ interface QueueItem {
 interface WaitingWrite {
   readonly write: AddedWrite;
   /** Ends the wait. */
-  settle(hasRoom: boolean): void;
+  settle(hasSpace: boolean): void;
 }
 
 /** Queue space used by one database, or by all together. */
-class Room {
+class Usage {
   writes = 0;
   bytes = 0;
   /** Bytes of the writes that wait for space. */
@@ -47,7 +47,7 @@ class Room {
 }
 
 /** The writes of one database. A lane exists only while it has writes. */
-class Lane extends Room {
+class Lane extends Usage {
   readonly database: string | undefined;
   readonly items: QueueItem[] = [];
   /** Writes that wait for space, oldest first. */
@@ -67,7 +67,7 @@ class Lane extends Room {
 type QueuePorts = Pick<RuntimePorts, "clock" | "timers">;
 type QueueMetrics = Pick<Metrics, "http" | "queue">;
 
-const noRoom = new Room();
+const noUsage = new Usage();
 
 /** Bounds of the byte limit, which applies to queued bodies and again to those waiting for space. A single body may exceed it. */
 const bodyBytesMax = 64 * 1024 * 1024;
@@ -101,7 +101,7 @@ export class QueuedWrites {
   readonly #lanes = new Map<string | undefined, Lane>();
   /** Lanes with writes that wait for space, in round-robin order. */
   readonly #crowded = new Set<Lane>();
-  readonly #used = new Room();
+  readonly #used = new Usage();
   #lastSequenceNumber: bigint;
   #highestWritten = 0n;
   #state: "open" | "flushing" | "closed" = "open";
@@ -152,8 +152,8 @@ export class QueuedWrites {
       if (identity !== undefined) write.identity = identity;
       if (lane.items.length > 0) this.#continue(lane);
     });
-    if (lane.waiting.size === 0 && this.#hasRoomFor(lane, write)) return this.#admit(lane, write);
-    const reply = this.#waitForRoom(lane, write);
+    if (lane.waiting.size === 0 && this.#hasSpaceFor(lane, write)) return this.#admit(lane, write);
+    const reply = this.#waitForSpace(lane, write);
     // Partial batches may be holding the space, so send them.
     if (lane.taken.length === 0) this.#continueAll();
     return reply;
@@ -180,8 +180,8 @@ export class QueuedWrites {
   }
 
   /** Returns the space that a lane must leave free for others: as much as it uses. The default database may fill the queue if alone. */
-  #reserveOf(lane: Lane): Room {
-    return lane.database === undefined && this.#lanes.size === 1 ? noRoom : lane;
+  #reserveOf(lane: Lane): Usage {
+    return lane.database === undefined && this.#lanes.size === 1 ? noUsage : lane;
   }
 
   /** Returns the bytes charged for a write, capped so that one body for a named database never fills the queue. */
@@ -189,7 +189,7 @@ export class QueuedWrites {
     return database === undefined ? body.length : Math.min(body.length, this.#bodyBytesMax >> 1);
   }
 
-  #hasRoomFor(lane: Lane, write: QueuedWrite): boolean {
+  #hasSpaceFor(lane: Lane, write: QueuedWrite): boolean {
     const { writes, bytes } = this.#used;
     if (writes === 0) return true;
     // A body for the default database may exceed the byte limit, and must not have to wait until all other lanes are idle.
@@ -230,21 +230,21 @@ export class QueuedWrites {
     };
   }
 
-  #waitForRoom(lane: Lane, write: AddedWrite): Promise<QueueReply> {
+  #waitForSpace(lane: Lane, write: AddedWrite): Promise<QueueReply> {
     const full = text(503, "the write queue is full");
     const bytes = this.#bytesOf(write);
     const othersBytes = this.#used.waitingBytes + this.#reserveOf(lane).waitingBytes;
     if (othersBytes > 0 && othersBytes + bytes > this.#bodyBytesMax) return Promise.resolve(full);
-    for (const room of [lane, this.#used]) room.waitingBytes += bytes;
+    for (const usage of [lane, this.#used]) usage.waitingBytes += bytes;
     return new Promise((resolve) => {
-      const settle = (hasRoom: boolean): void => {
+      const settle = (hasSpace: boolean): void => {
         cancel();
         lane.waiting.delete(waiting);
-        for (const room of [lane, this.#used]) room.waitingBytes -= bytes;
+        for (const usage of [lane, this.#used]) usage.waitingBytes -= bytes;
         this.#crowded.delete(lane);
         if (lane.waiting.size > 0) this.#crowded.add(lane);
         // A client that has disconnected got no response, so the write may be dropped.
-        resolve(hasRoom && !write.caller.isClosed() ? this.#admit(lane, write) : full);
+        resolve(hasSpace && !write.caller.isClosed() ? this.#admit(lane, write) : full);
         this.#continue(lane);
       };
       const waiting = { write, settle };
@@ -264,7 +264,7 @@ export class QueuedWrites {
     for (const crowded of this.#crowded) {
       if (this.#used.writes >= this.#itemsMax) break;
       const [oldest] = crowded.waiting;
-      if (oldest !== undefined && this.#hasRoomFor(crowded, oldest.write)) oldest.settle(true);
+      if (oldest !== undefined && this.#hasSpaceFor(crowded, oldest.write)) oldest.settle(true);
     }
   }
 
@@ -360,11 +360,11 @@ export class QueuedWrites {
       return;
     }
     const faults: (string | undefined)[] = [];
-    for (const [message, places] of end.faults) for (const place of places) faults[place] = message;
+    for (const [message, positions] of end.faults) for (const position of positions) faults[position] = message;
     this.#logFaults(taken, end.faults);
-    for (const [place, { sequenceNumber, ended }] of taken.entries()) {
+    for (const [position, { sequenceNumber, ended }] of taken.entries()) {
       if (sequenceNumber > this.#highestWritten) this.#highestWritten = sequenceNumber;
-      ended?.({ type: "queued", sequenceNumber, error: faults[place] ?? null });
+      ended?.({ type: "queued", sequenceNumber, error: faults[position] ?? null });
     }
   }
 
@@ -378,9 +378,9 @@ export class QueuedWrites {
     }
     const nowMs = this.#ports.clock.monotonicMs();
     if (nowMs < this.#nextLogMs) return;
-    const [message, places] = first;
+    const [message, positions] = first;
     const others = this.#unloggedFailures === 1 ? "" : `, and ${this.#unloggedFailures - 1} others failed`;
-    this.#log.log("queue", `queued write ${taken[places[0] ?? 0]?.sequenceNumber} failed: ${message}${others}`);
+    this.#log.log("queue", `queued write ${taken[positions[0] ?? 0]?.sequenceNumber} failed: ${message}${others}`);
     this.#unloggedFailures = 0;
     this.#nextLogMs = nowMs + logIntervalMs;
   }

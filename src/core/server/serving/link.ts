@@ -10,7 +10,7 @@ const fieldsMax = 30;
  * Delta encoding for one method's arguments, or for results. Both ends remember the last value, and most properties repeat. Sending only
  * the changed ones as a flat list saves the main thread a quarter of its time per write.
  */
-class RepeatedValue {
+class DeltaCodec {
   #keys: readonly string[] = [];
   #last: Record<string, unknown> = {};
 
@@ -101,7 +101,7 @@ type Message =
 
 /** All messages of one event loop iteration, and their concatenated bodies. */
 interface Batch {
-  /** Each is a `Message`, or several items: the method or null for a result, the id, and a `RepeatedValue`. */
+  /** Each is a `Message`, or several items: the method or null for a result, the id, and a `DeltaCodec`. */
   readonly items: readonly unknown[];
   readonly bytes: Uint8Array<ArrayBuffer> | null;
 }
@@ -129,8 +129,8 @@ class RemoteClient implements Closing {
 const checkIntervalMs = 50;
 const ignore = (): void => undefined;
 
-function repeatedOf(known: Map<string | null, RepeatedValue>, method: string | null): RepeatedValue {
-  const value = known.get(method) ?? new RepeatedValue();
+function codecOf(known: Map<string | null, DeltaCodec>, method: string | null): DeltaCodec {
+  const value = known.get(method) ?? new DeltaCodec();
   if (!known.has(method)) known.set(method, value);
   return value;
 }
@@ -145,8 +145,8 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
   readonly #methods: Own;
   #items: unknown[] = [];
   /** The last arguments in each direction, by method. The key null is for results. */
-  readonly #sent = new Map<string | null, RepeatedValue>();
-  readonly #received = new Map<string | null, RepeatedValue>();
+  readonly #sent = new Map<string | null, DeltaCodec>();
+  readonly #received = new Map<string | null, DeltaCodec>();
   #bodies: Uint8Array[] = [];
   readonly #calls = new IdMap<number, OwnCall>();
   /** The clients of the other side's calls. */
@@ -188,9 +188,9 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
   /** Handles a batch that the other side has posted. */
   receive(batch: unknown): void {
     const { items, bytes } = batch as Batch;
-    let place = 0;
-    const next = (): unknown => items[place++];
-    for (let at = 0; place < items.length; ) {
+    let position = 0;
+    const next = (): unknown => items[position++];
+    for (let at = 0; position < items.length; ) {
       const message = this.#nextMessage(next);
       const value = "value" in message ? message.value : undefined;
       if (typeof value?.body === "number") {
@@ -219,7 +219,7 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
     const first = next() as Message | string | null;
     if (first !== null && typeof first === "object") return first;
     const id = next() as number;
-    const value = repeatedOf(this.#received, first).unpack(next);
+    const value = codecOf(this.#received, first).unpack(next);
     return first === null ? { type: "result", id, value } : { type: "call", id, method: first, value };
   }
 
@@ -381,7 +381,7 @@ export class Link<Own extends Methods<Own>, Other extends Methods<Other>> {
     if ((message.type === "call" || message.type === "result") && typeof message.value?.body === "number") {
       const method = message.type === "call" ? message.method : null;
       items.push(method, message.id);
-      repeatedOf(this.#sent, method).pack(message.value, items);
+      codecOf(this.#sent, method).pack(message.value, items);
     } else items.push(message);
   }
 

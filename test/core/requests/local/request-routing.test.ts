@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import {
   forSession,
-  isRepeatable,
+  isRetryable,
   mayArriveAgain,
   summaryOfWork,
 } from "../../../../src/core/requests/local/request-routing.ts";
@@ -80,11 +80,11 @@ test("a request that some node may send again commits nothing before its BEGIN",
   const body = new TextEncoder().encode(JSON.stringify({ requests: [execute("DELETE FROM t"), execute("BEGIN")] }));
   const own = { ...workOf(""), body };
   const summary = summaryOfWork(own);
-  expect([isRepeatable(own, summary), mayArriveAgain(own, summary)]).toEqual([false, false]);
+  expect([isRetryable(own, summary), mayArriveAgain(own, summary)]).toEqual([false, false]);
   // A follower of an earlier release repeats it, and ours says that it does not.
   const forwarded = { ...own, isForwarded: true };
   expect([mayArriveAgain(forwarded, summary), mayArriveAgain(forSession(forwarded), summary)]).toEqual([true, false]);
   const begin = workOf("BEGIN");
   const works = [begin, forSession(begin), workOf(`BEGIN ${" ".repeat(70_000)}`)];
-  expect(works.map((work) => isRepeatable(work, summaryOfWork(work)))).toEqual([true, false, false]);
+  expect(works.map((work) => isRetryable(work, summaryOfWork(work)))).toEqual([true, false, false]);
 });
