@@ -1,8 +1,8 @@
 /** Small functions on arrays. */
 
 /**
- * Returns the first place from `from` on that is not `isBefore` what is sought, or `end`. Searches by halves, so the places
- * before it must come first.
+ * Returns the first index in [`from`, `end`) for which `isBefore` is false, or `end`. This is a binary search, so all indexes for which it
+ * is true must come first.
  */
 export function partitionPoint(from: number, end: number, isBefore: (place: number) => boolean): number {
   let low = from;
@@ -22,7 +22,7 @@ export function takeOut<T>(list: T[], one: T): boolean {
   return place >= 0;
 }
 
-/** Copies the values of a typed array to the start of a larger one, and returns that. */
+/** Copies a typed array to the start of a larger one, and returns the larger one. */
 export function widen<T extends ArrayBufferView>(column: ArrayBufferView, wider: T): T {
   new Uint8Array(wider.buffer, wider.byteOffset, wider.byteLength).set(
     new Uint8Array(column.buffer, column.byteOffset, column.byteLength),

@@ -1,4 +1,4 @@
-/** A number or string that cannot take another kind's place: a `Term` is not a `LogIndex`. */
+/** A number or string that the compiler keeps apart from other kinds: a `Term` is not a `LogIndex`. */
 declare const brand: unique symbol;
 export type Brand<T, Name extends string> = T & { readonly [brand]: Name };
 

@@ -4,13 +4,13 @@ export interface ProcessMemory {
   allows(bytes: number, heldBytes: number): boolean;
 }
 
-/** Bytes that a database may hold of each budget, however short the process is of memory. */
+/** Bytes of each budget that a database may hold even when the process is short of memory. */
 export const modestBytes = 512 * 1024;
 
 interface BudgetOptions {
-  /** Default: only the budget's own size limits it. */
+  /** If absent, only the budget's own size limits it. */
   readonly processMemory?: ProcessMemory | undefined;
-  /** Up to this size a database's share counts as none for `processMemory`, so that it also gets the last memory. */
+  /** `processMemory` treats a share of up to this size as zero, so that light users are the last to be refused. */
   readonly ordinaryBytes?: number;
   readonly headroomBytes?: number;
 }
@@ -27,7 +27,7 @@ export class Budget {
   readonly #processMemory: ProcessMemory | undefined;
   readonly #ordinaryBytes: number;
   #takenBytes = 0;
-  /** Reserved bytes by database. The key of the first database is null. */
+  /** Reserved bytes by database. The default database's key is null. */
   readonly #shares = new Map<string | null, number>();
 
   constructor(
@@ -40,7 +40,7 @@ export class Budget {
     this.#headroomBytes = headroomBytes;
   }
 
-  /** Returns false, and reserves nothing, if the database's share is exhausted or the process has no room. */
+  /** Returns false, and reserves nothing, if the database's share is exhausted or the process is out of memory. */
   reserve(bytes: number, database: string | null = null): boolean {
     const excessBytes = this.#takenBytes + bytes - this.bytesMax;
     const heldBytes = this.heldBy(database) + bytes;
@@ -64,7 +64,7 @@ export class Budget {
   }
 }
 
-/** The bytes that one request, connection or file holds of a budget. End it with `resize(0)`. */
+/** The part of a budget that one request, connection or file holds. Release it with `resize(0)`. */
 export class Reservation {
   readonly #budget: Budget;
   readonly #database: string | null;
@@ -79,7 +79,7 @@ export class Reservation {
     return this.#bytes;
   }
 
-  /** All that its database holds of the budget. */
+  /** The total that this reservation's database holds of the budget. */
   get databaseBytes(): number {
     return this.#budget.heldBy(this.#database);
   }
@@ -104,20 +104,20 @@ export class Reservation {
 }
 
 /**
- * Returns whether a named database may take one more of the places that all databases share. It may have as many as it leaves
- * free. `own`: the places that it has.
+ * Returns whether a named database that holds `own` shared slots may take another. It may hold at most as many as it leaves free, so that
+ * it can't starve the others.
  */
 export const mayTakeMore = (own: number, free: number): boolean => own < free;
 
 const mebibyte = 1024 * 1024;
-/** Memory that the program itself takes, before any client comes. */
+/** The memory that an idle node uses. */
 const programBytes = 112 * mebibyte;
-/** From here on a node's limits don't grow any more. */
+/** Above this much memory, a node's limits stop growing. */
 const amplyBytes = 2048 * mebibyte;
 
 /**
- * Returns a limit for a node with this much memory: `most` with 2 GiB and more. Below it shrinks with the memory that the
- * program leaves, but not below `least`.
+ * Scales a limit to the node's memory. The result is `most` from 2 GiB up. Below that it shrinks in proportion to the memory left after
+ * `programBytes`, but never below `least`.
  */
 export function memoryShare(nodeBytes: number, most: number, least: number): number {
   const left = Math.min(1, (nodeBytes - programBytes) / (amplyBytes - programBytes));

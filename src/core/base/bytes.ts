@@ -4,7 +4,7 @@
 export function equalBytes(one: Uint8Array, other: Uint8Array): boolean {
   if (one.length !== other.length) return false;
   let at = 0;
-  // Pages are compared in words, which takes a quarter of the steps.
+  // Compare pages by 32-bit words, which takes a quarter of the iterations.
   if (one.length >= 512 && ((one.byteOffset | other.byteOffset) & 3) === 0) {
     const words = new Int32Array(one.buffer, one.byteOffset, one.length >> 2);
     const otherWords = new Int32Array(other.buffer, other.byteOffset, words.length);
@@ -29,7 +29,7 @@ export function joinBytes(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer>
 export const hexOf = (bytes: Uint8Array): string =>
   Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 
-/** Returns whether the texts are equal. The time does not depend on where they differ, so it reveals nothing. */
+/** Compares two strings in constant time, so that timing does not reveal where they differ. */
 export function sameSecret(one: string, other: string): boolean {
   let difference = one.length ^ other.length;
   for (let at = 0; at < one.length; at++) difference |= one.charCodeAt(at) ^ (other.charCodeAt(at) || 0);

@@ -3,7 +3,7 @@ import xxhash from "xxhash-wasm";
 /** The hash functions XXH64 and XXH32. They detect torn writes and bit rot, not forgery. */
 export interface Hasher {
   hash64(bytes: Uint8Array, seed?: bigint): bigint;
-  /** Only for formats that demand it. */
+  /** Only for file formats that require it. */
   hash32(bytes: Uint8Array): number;
 }
 

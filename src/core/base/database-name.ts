@@ -2,13 +2,13 @@ import type { Brand } from "./brand.ts";
 
 const namePattern = /^[a-z0-9_-]{1,64}$/;
 
-/** Returns the reason why a text is no name of a database, or null if it is one. */
+/** Returns why a string is not a valid database name, or null if it is valid. */
 export const databaseNameFault = (name: string): string | null =>
   namePattern.test(name) ? null : "a database's name has 1 to 64 characters: a-z, 0-9, - and _";
 
 /**
- * Tells a database from earlier and later ones with the same name: a random number of up to 48 bits, which loads and renames keep.
- * A database that an earlier release has created has 0, and a negative number once it is renamed.
+ * Distinguishes a database from earlier and later ones with the same name. It is a random number of up to 48 bits that survives loads and
+ * renames. A database created by an earlier release has 0, or a negative number once it is renamed.
  */
 export type DatabaseIdentity = Brand<number, "DatabaseIdentity">;
 

@@ -1,6 +1,6 @@
 /** Errors: assertions, results that can fail, and the messages of thrown values. */
 
-/** A broken invariant. The process must stop instead of continuing with wrong data, so nothing catches this to continue. */
+/** A broken invariant. Never catch it to carry on, because the process must stop rather than work with wrong data. */
 export class AssertionError extends Error {
   override readonly name = "AssertionError";
 }
@@ -21,12 +21,12 @@ export function present<T>(value: T | undefined | null, message: string): T {
   return value;
 }
 
-/** A fault in what the user has configured, found late. The message says all, so logs omit the stack. */
+/** A configuration error that is detected late. The message is self-explanatory, so logs omit the stack. */
 export class ConfigurationError extends Error {
   override readonly name = "ConfigurationError";
 }
 
-/** The result of an operation that may fail as expected. Thrown errors are for broken invariants and for runtimes. */
+/** The result of an operation whose failure is expected. Exceptions are reserved for broken invariants and runtime errors. */
 export type Outcome<T, E = string> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly error: E };
@@ -35,8 +35,8 @@ export const done = <T>(value: T): { readonly ok: true; readonly value: T } => (
 export const failed = <E>(error: E): { readonly ok: false; readonly error: E } => ({ ok: false, error });
 
 /**
- * Returns whether a value is an error. `instanceof` does not know those of Node's own modules if the program runs in a `vm` context,
- * as with Jest.
+ * Returns whether a value is an error. `instanceof` misses errors from Node's built-in modules when the application runs in a `vm` context,
+ * as it does under Jest.
  */
 export const isError = (value: unknown): value is Error =>
   value instanceof Error || Object.prototype.toString.call(value) === "[object Error]";
@@ -44,10 +44,10 @@ export const isError = (value: unknown): value is Error =>
 /** Returns an error's message, or the text of another value. */
 export const messageOf = (error: unknown): string => (isError(error) ? error.message : String(error));
 
-/** Returns the code of a system or library error. Empty if there is none. */
+/** Returns the `code` of an error from the system or a package, or an empty string. */
 export const codeOf = (error: unknown): string =>
   isError(error) && "code" in error && typeof error.code === "string" ? error.code : "";
 
-/** Converts an error message for libSQL's clients to the form for rqlite's: SQLite's own words. */
+/** Converts an error message for libSQL's clients into the plain SQLite message that rqlite's clients expect. */
 export const plainMessage = ({ message }: { readonly message: string }): string =>
   message.replace(/^SQLite error: |^SQL input error: (.*) \(at offset \d+\)$/s, "$1");

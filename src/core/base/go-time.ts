@@ -1,4 +1,4 @@
-/** Durations and times as Go writes them, which rqlite's flags and answers require. */
+/** Durations and times in Go's notation, as rqlite's flags and responses require. */
 import { done, failed, type Outcome } from "./errors.ts";
 
 const unitNs: Readonly<Record<string, bigint>> = {

@@ -1,8 +1,8 @@
 import { assert } from "./errors.ts";
 
 /**
- * A map for entries that soon leave, with rising IDs. A busy `Map` keeps replacing its table, and each old table points to the next
- * one. Until a full collection that chain keeps most deleted values alive, and they are copied to the old generation.
+ * A map for short-lived entries with increasing IDs. A busy `Map` keeps replacing its hash table, and each old table points to the next.
+ * Until a full collection, that chain keeps most deleted values alive, so they get promoted to the old generation.
  */
 export class IdMap<Id extends number, Value extends object> {
   readonly #ids: (Id | undefined)[];
@@ -12,7 +12,7 @@ export class IdMap<Id extends number, Value extends object> {
   readonly #older = new Map<Id, Value>();
   #size = 0;
 
-  /** `slots` is a power of two. An entry is cheap until so many later IDs have come. */
+  /** `slots` must be a power of two. An entry stays cheap until that many later IDs have been added. */
   constructor(slots = 1024) {
     this.#ids = new Array(slots).fill(undefined);
     this.#values = new Array(slots).fill(undefined);
@@ -28,7 +28,7 @@ export class IdMap<Id extends number, Value extends object> {
     return this.#ids[slot] === id ? this.#values[slot] : this.#older.get(id);
   }
 
-  /** Adds an entry whose ID the map does not have. */
+  /** Adds an entry. Its ID must not be in the map yet. */
   add(id: Id, value: Value): void {
     assert(this.get(id) === undefined, "an ID is added once");
     const slot = id & this.#mask;
@@ -50,7 +50,7 @@ export class IdMap<Id extends number, Value extends object> {
     return true;
   }
 
-  /** Yields the present entries by rising ID, except those that are deleted meanwhile. */
+  /** Yields the current entries in order of ID, skipping those deleted during the iteration. */
   *entries(): Generator<readonly [Id, Value]> {
     if (this.#size === 0) return;
     const ids = [...this.#older.keys(), ...this.#ids.filter((id) => id !== undefined)];

@@ -1,6 +1,6 @@
 /**
- * Returns the candidate that `word` probably misspells: the one with the fewest different letters. Null if more than two
- * letters, or more than half of the shorter word, are different.
+ * Returns the candidate with the smallest edit distance from `word`, as a suggestion for a typo. Returns null if the distance exceeds two,
+ * or half the length of the shorter word.
  */
 export function nearest(word: string, candidates: readonly string[]): string | null {
   let best: string | null = null;

@@ -6,7 +6,7 @@ export type JsonObject = { readonly [name: string]: unknown };
 export const isJsonObject = (value: unknown): value is JsonObject =>
   typeof value === "object" && value !== null && !Array.isArray(value);
 
-/** Parses a file that a user has written. The error names the place of the first fault, and repeats none of the text. */
+/** Parses a user's file. The error gives the position of the first syntax error without quoting the file. */
 export function parseJson(text: string): Outcome<unknown> {
   try {
     return done(JSON.parse(text));
@@ -23,7 +23,7 @@ const space = /[ \t\r\n]*/y;
 
 type Wanted = "value" | "item or end" | "key" | "key or end" | "colon" | "comma or end" | "nothing";
 
-/** Returns the position of the first token that is wrong, or the text's length if something is missing. */
+/** Returns the position of the first invalid token, or the string's length if the input ends too early. */
 function faultAt(text: string): number {
   const open: string[] = [];
   let wanted: Wanted = "value";

@@ -1,2 +1,2 @@
-/** Greatest value of `rows_max` and `value_max`. A call between nodes carries both in one double. */
+/** The maximum for `rows_max` and `value_max`, because calls between nodes pack both into one double. */
 export const resultLimitMax = 50_000_000;

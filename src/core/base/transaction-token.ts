@@ -1,8 +1,8 @@
 import { joinBytes } from "./bytes.ts";
 
-/** A body of rqlite's API for an open transaction. */
+/** A request body of rqlite's API that continues an open transaction. */
 export interface Continuation {
-  /** It has the token and the request's number. */
+  /** Combines the transaction's token with the request's sequence number. */
   readonly baton: string;
   readonly format: "json" | "text";
   readonly body: Uint8Array<ArrayBuffer>;
@@ -15,13 +15,13 @@ const headBytesMax = 80;
 const lineFeed = 0x0a;
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
-/** Returns the token that stands for a transaction in all of its requests. Null: the baton belongs to no transaction. */
+/** Returns the token that identifies a transaction across its requests, or null if the baton belongs to none. */
 export function tokenOf(baton: string): string | null {
   const [, id, since] = batonPattern.exec(baton) ?? [];
   return id === undefined || since === undefined ? null : `${id}.${since}`;
 }
 
-/** Returns the baton for the request with the number `seq`. Null: the text is no token. */
+/** Returns the baton for request number `seq`, or null if the token is malformed. */
 export function batonOf(token: string, seq: number): string | null {
   const [id, since] = token.split(".");
   return tokenPattern.test(token) ? `1.${id}.${seq}.${since}` : null;

@@ -1,2 +1,2 @@
-/** Start of the names of tables in which the rows of a large import wait for their commit. Streams of changes leave them out. */
+/** Name prefix of the staging tables that hold a large import until it commits. Change streams omit these tables. */
 export const waitingPrefix = "_quolite_import_";

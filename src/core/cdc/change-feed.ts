@@ -4,16 +4,16 @@ import type { ChangedTable, ResetReason } from "../storage/rows/mod.ts";
 import { ChangeReader, type ChangeSelection, CommitWriter } from "./commit-writer.ts";
 import { type EventFormat, encodeEvent, eventId } from "./event-text.ts";
 
-/** Limits of one part of a commit, and of all events that a client gets at once. */
+/** Size limits for one part of a commit, and for one batch of events sent to a client. */
 const partLimits = { rowsMax: 1_000, bytesMax: 256 * 1024 };
-/** Entries and parts that are read for one batch, wanted or not, and the size of their changes. */
+/** Limits on the entries and parts read for one batch, and on the size of their changes, including filtered-out ones. */
 const readsMax = 1_000;
 const readBytesMax = 1024 * 1024;
-/** Pieces of which a part was written. Each has about 1 MiB. */
+/** Maximum number of partly sent pieces to keep in memory, at about 1 MiB each. */
 const begunPiecesMax = 8;
 const batchesMax = 1_000;
 
-/** Changes and form that a client has asked for. */
+/** The changes that a client has asked for, and their format. */
 export class FeedForm implements ChangeSelection {
   readonly hasSchema = true;
   readonly rowIdsOnly: boolean;
@@ -50,57 +50,57 @@ export interface FeedNode {
   readonly clusterId: string;
 }
 
-/** A client's place. */
+/** A client's position in the feed. */
 export interface FeedPlace extends RowPosition {
-  /** Whether the client has a part of the next commit, and waits for the last one. */
+  /** Whether the client has received part of the next commit and is waiting for its final part. */
   readonly isBegun: boolean;
 }
 
-/** The events behind a place. */
+/** The events that follow a position. */
 export interface FeedBatch {
   /** May be empty. */
   readonly events: Uint8Array<ArrayBuffer>;
   readonly next: FeedPlace;
-  /** Whether nothing followed `next` at that time. */
+  /** Whether `next` was the end of the feed when the batch was read. */
   readonly isNewest: boolean;
-  /** Present if the events end with the reset of a database that has lost its name. */
+  /** Present if the events end with a reset because the database was dropped or renamed. */
   readonly isDropped?: true;
 }
 
 const encoder = new TextEncoder();
 const keyOf = ({ index, row }: RowPosition): string => `${index}.${row}`;
 
-/** Writes the events of `/db/changes`. Clients with the same place and form share them. */
+/** Encodes the events of `/db/changes`. Clients with the same position and format share the encoded bytes. */
 export class ChangeFeed {
   readonly #node: FeedNode;
   readonly #bytesMax: number;
   readonly #writer = new CommitWriter();
-  /** Batches in progress, by place and form. They may lack what was committed meanwhile. */
+  /** Batches being read, by position and format. They may miss commits that arrive during the read. */
   readonly #running = new Map<string, Promise<FeedBatch>>();
-  /** The newest batches, which other clients may need, too. */
+  /** A cache of the newest batches, which other clients are likely to need. */
   readonly #made = new Map<string, FeedBatch>();
   #madeBytes = 0;
   readonly #begunPieces = new Map<string, ChangeReader>();
 
-  /** `bytesMax`: memory for batches that are kept. */
+  /** `bytesMax` is the memory limit for cached batches. */
   constructor(node: FeedNode, bytesMax: number) {
     this.#node = node;
     this.#bytesMax = bytesMax;
   }
 
-  /** Must be called after each commit, before anybody reads. */
+  /** Must be called after each commit, before the next `read`. */
   committed(): void {
     this.#running.clear();
   }
 
-  /** Releases the memory for events, because there are no clients. */
+  /** Frees the cached events. Called when the last client has left. */
   release(): void {
     this.#made.clear();
     this.#madeBytes = 0;
     this.#begunPieces.clear();
   }
 
-  /** Returns what follows the place. */
+  /** Returns the events that follow `place`. */
   read(place: FeedPlace, form: FeedForm): Promise<FeedBatch> {
     const key = `${keyOf(place)} ${place.isBegun} ${form.key}`;
     const made = this.#made.get(key);
@@ -118,7 +118,7 @@ export class ChangeFeed {
     return batch;
   }
 
-  /** Returns the event that tells a client its place. */
+  /** Returns the event that reports a client's current position. */
   position(place: RowPosition, { format }: FeedForm): Uint8Array<ArrayBuffer> {
     return this.#event(format, "position", place, { index: place.index });
   }
@@ -190,7 +190,7 @@ export class ChangeFeed {
     return { events: joinBytes(events), next: place, isNewest };
   }
 
-  /** Returns the rest of a piece whose beginning was written. */
+  /** Returns a reader for the rest of a partly sent piece. */
   #takeBegun(place: RowPosition): ChangeReader | null {
     const key = keyOf(place);
     const reader = this.#begunPieces.get(key) ?? null;

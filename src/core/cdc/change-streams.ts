@@ -8,7 +8,7 @@ import type { EventStreams } from "./event-streams.ts";
 import { placeOf } from "./event-text.ts";
 import { FollowingClient, type StreamStart } from "./following-client.ts";
 
-/** Work after which the node's other requests get a turn. An entry counts with its changes and this overhead. */
+/** Bytes to scan before yielding to other requests. Each entry counts as its changes plus the overhead below. */
 const sliceBytes = 256 * 1024;
 const entryBytes = 256;
 
@@ -16,13 +16,13 @@ const entryBytes = 256;
 interface HistoryWish {
   readonly database: string;
   readonly caller: Pick<Caller, "isClosed">;
-  /** The newest entry. The stream itself notices later changes of the name. */
+  /** The last entry to search. The stream itself detects later drops and renames. */
   readonly through: LogIndex;
 }
 
 /**
- * Returns where the history of the database that has a name now begins: at `start`, or behind the last entry in which the name has
- * changed hands. Earlier changes under that name belong to somebody else.
+ * Returns where the history of the database with this name begins: at `start`, or after the last entry in which the name passed to another
+ * database. Earlier changes under the same name belong to a different tenant.
  */
 async function historyStart(
   start: StreamStart,
@@ -35,7 +35,7 @@ async function historyStart(
   for (let place: RowPosition = start.place; place.index < through && !caller.isClosed(); ) {
     const read = await rowChanges.read(place);
     if (read.type === "end") break;
-    // The name may have changed hands in the missing entries.
+    // The name may have passed to another database in the missing entries.
     if (read.type === "missing")
       return { place: { index: read.newest, row: 0 }, reset: { reason: "gap", oldest: read.oldest } };
     const behind = { index: read.index, row: 0 };
@@ -60,9 +60,9 @@ interface ChangingNode extends FeedNode {
   readonly settings: SettingsService;
   /** Index of the newest committed entry on this node. */
   readonly commitIndex: LogIndex;
-  /** Interval between calls of `keepCapturing`. Row changes are recorded for much longer, so that clients can come back. */
+  /** Interval between calls of `keepCapturing`. Recording lasts much longer, so that clients can reconnect. */
   readonly renewMs: number;
-  /** Resolves once this node has everything that was committed before the call. False: no leader has answered. */
+  /** Resolves once this node has everything committed before the call, or to false if no leader responded. */
   catchUp(client: Caller): Promise<boolean>;
 }
 
@@ -76,7 +76,7 @@ export class ChangeStreams {
   readonly #clients = new Set<FollowingClient>();
   #endFollowing: (() => void) | null = null;
 
-  /** `batchBytesMax`: memory for events that several clients need. */
+  /** `batchBytesMax` is the memory limit for events cached for several clients. */
   constructor(
     node: ChangingNode,
     { timers, log }: { readonly timers: Timers; readonly log: Logger },
@@ -96,7 +96,7 @@ export class ChangeStreams {
     if (early !== null) return this.#streams.refuse(call.format, early);
     const capture = await this.#node.settings.keepCapturing();
     const start = typeof capture === "string" ? capture : await this.#start(call, caller);
-    // The last free place may be taken by now.
+    // Another client may have taken the last free slot in the meantime.
     const refusal = this.#streams.refusal(call.database);
     if (refusal !== null) return this.#streams.refuse(call.format, refusal);
     if (typeof start === "string") return this.#streams.refuse(call.format, "unavailable", start);
@@ -124,7 +124,7 @@ export class ChangeStreams {
     return { type: "stream", body: stream.body };
   }
 
-  /** Returns the reason if the stream can't begin now. */
+  /** Returns the reason for refusing the stream, if it can't start now. */
   async #start(call: ChangesCall, caller: Caller): Promise<StreamStart | string> {
     const { database } = call;
     const node = this.#node;
@@ -143,7 +143,7 @@ export class ChangeStreams {
     return { place: place ?? newest, reset: place === null ? { reason: "cluster" } : null };
   }
 
-  /** A client may have seen more than this node. If it has seen more than the leader, its place does not exist. */
+  /** A client may be ahead of this node. If it is also ahead of the leader, its position is invalid. */
   async #checkFuture(client: FollowingClient, caller: Caller): Promise<void> {
     while (client.isAhead) {
       if (await this.#node.catchUp(caller)) {
@@ -169,7 +169,7 @@ export class ChangeStreams {
     };
   }
 
-  /** Keeps row changes recorded while there are clients. Returns the function that ends this. */
+  /** Keeps the recording of row changes on while there are clients. Returns a function that cancels the renewal. */
   #renewLater(): () => void {
     let cancel = (): void => undefined;
     const plan = (): void => {

@@ -4,14 +4,14 @@ import type { CommittedEntry } from "../service/mod.ts";
 /** Beyond this number all pages count as changed. */
 const pagesMax = 262_144;
 
-/** Pages that were changed since `clear`, with the newest entry that changed each. */
+/** The pages changed since `clear`, each with the index of the newest entry that changed it. */
 export class ChangedPages {
   readonly #indexes = new Map<number, LogIndex>();
   /** All pages count as changed by this entry. */
   #allIndex = logIndex(0);
   #firstPageIndex = logIndex(0);
 
-  /** The newest entry that changed page 1, which most commits leave alone. */
+  /** The newest entry that changed page 1, which most commits don't touch. */
   get firstPageIndex(): LogIndex {
     return this.#firstPageIndex;
   }
@@ -49,7 +49,7 @@ export class ChangedPages {
   }
 }
 
-/** Searches an ascending list. */
+/** Searches a list that is sorted in ascending order. */
 function hasPage(pages: Uint32Array, page: number): boolean {
   return pages[partitionPoint(0, pages.length, (place) => (pages[place] ?? 0) < page)] === page;
 }

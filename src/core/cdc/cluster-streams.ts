@@ -6,12 +6,12 @@ import { encodeEvent } from "./event-text.ts";
 const intervalMs = 1_000;
 const encoder = new TextEncoder();
 
-/** Streams of `/cluster`. All clients share one round of calls a second. A slow client gets only the newest report. */
+/** Streams of `/cluster`. All clients share one poll of the members per second, and a slow client skips old reports. */
 export class ClusterStreams {
   readonly #reports: ClusterReports;
   readonly #timers: Timers;
   readonly #streams: EventStreams;
-  /** A function for each client, which sends the report. */
+  /** One callback per client, which sends it the report. */
   readonly #clients = new Set<() => void>();
   #isAsking = false;
 

@@ -11,16 +11,16 @@ import {
   type SchemaChange,
 } from "../storage/rows/mod.ts";
 
-/** The changes that a receiver wants, and their form. */
+/** Which changes a receiver wants, and in what format. */
 export interface ChangeSelection {
-  /** Null stands for the first database. */
+  /** Null stands for the default database. */
   hasDatabase(name: string | null): boolean;
   hasTable(table: ChangedTable): boolean;
-  /** Whether statements that change the schema are included, and resets of a named database. */
+  /** Whether to include schema changes and resets of named databases. */
   readonly hasSchema: boolean;
-  /** Leaves out the values, except for the keys of tables without row IDs. */
+  /** Omits column values, except for the primary keys of tables without row IDs. */
   readonly rowIdsOnly: boolean;
-  /** Writes each value so that its type survives. */
+  /** Encodes values so that their SQLite types are preserved. */
   readonly exact: boolean;
 }
 
@@ -32,7 +32,7 @@ export interface PartLimits {
 
 /** A commit as JSON, or a part of it. */
 export interface CommitPart {
-  /** Null: it has nothing that the receiver wants. */
+  /** Null if nothing in it matches the receiver's selection. */
   readonly json: Uint8Array<ArrayBuffer> | null;
   readonly next: RowPosition;
   /** Whether more of this commit follows. */
@@ -44,7 +44,7 @@ export interface CommitPart {
 const encoder = new TextEncoder();
 const ops = { insert: "INSERT", update: "UPDATE", delete: "DELETE" } as const;
 
-/** The changes of one piece, from a row on. */
+/** Iterates over the changes in one piece, starting at a given row. */
 export class ChangeReader {
   readonly type = "rows";
   readonly piece: RowPiece;
@@ -72,12 +72,12 @@ export class ChangeReader {
     return this.#changes.isAtEnd;
   }
 
-  /** The place behind the last change that was read. */
+  /** The position after the last change that was read. */
   get place(): RowPosition {
     return this.isAtEnd ? this.piece.next : { index: logIndex(this.piece.index - 1), row: this.#row };
   }
 
-  /** Returns null at the end. Throws if the bytes are damaged: they were checked on their way. */
+  /** Returns null at the end. Corrupt bytes throw, because they have already passed a checksum. */
   next(): RowChange | SchemaChange | DatabaseReset | null {
     const change = this.#changes.next();
     if (this.#changes.fault !== null) throw new Error(`entry ${this.piece.index}: ${this.#changes.fault}`);
@@ -91,8 +91,8 @@ export class CommitWriter {
   readonly #output = new JsonOutput();
 
   /**
-   * Writes the reader's next changes. `isBegun`: the receiver has an earlier part of this commit, so it needs the last one
-   * even if that is empty.
+   * Writes the reader's next changes. `isBegun` means that the receiver already has an earlier part of this commit, and therefore needs the
+   * final part even if it is empty.
    */
   write(reader: ChangeReader, selection: ChangeSelection, limits: PartLimits, isBegun: boolean): CommitPart {
     const { index, timeMs, isLast } = reader.piece;
@@ -174,7 +174,7 @@ export class CommitWriter {
     output.text("the row is too big for JSON");
   }
 
-  /** Returns false if they are too big. */
+  /** Returns false if the values are too large. */
   #values(
     name: "before" | "after",
     values: readonly RowValue[],
@@ -230,7 +230,7 @@ export class CommitWriter {
 
 /** A column whose values are in the changes. */
 interface StoredColumn {
-  /** Place of its value. */
+  /** Index of the column's value in a row. */
   readonly nth: number;
   readonly quotedName: Uint8Array;
   readonly isKey: boolean;

@@ -2,8 +2,8 @@ import type { Timers } from "../ports/mod.ts";
 import { type EventFormat, encodeEvent, streamHead } from "./event-text.ts";
 
 /**
- * Interval at which a stream checks its client and sends its position, however much there is to send. Proxies and browsers
- * close silent connections after a minute or so.
+ * Interval at which a stream checks its client and sends its position, whether it is busy or idle. Proxies and browsers close silent
+ * connections after about a minute.
  */
 const heartbeatMs = 15_000;
 
@@ -14,9 +14,9 @@ export type EndReason = "stopping" | "busy" | "denied" | "unavailable";
 
 /** Source of one client's events. */
 export interface EventSource {
-  /** Returns everything that the client should have by now. Null: it has everything. */
+  /** Returns the events that the client has not received yet, or null if it is up to date. */
   next(): Uint8Array<ArrayBuffer> | null;
-  /** Returns the event with the client's position. Null: the position is not known yet. */
+  /** Returns the event that reports the client's position, or null if the position is not known yet. */
   position(): Uint8Array<ArrayBuffer> | null;
   /** Whether the client may still receive events. Checked with each heartbeat. */
   isAllowed(): Promise<boolean>;
@@ -26,7 +26,7 @@ export interface EventSource {
   closed(): void;
 }
 
-/** A response's body with events. It asks its source only when the client has taken the last bytes. */
+/** A response body of events. For backpressure, it pulls from its source only after the client has read the previous bytes. */
 export class EventStream {
   readonly body: ReadableStream<Uint8Array>;
   readonly #format: EventFormat;
@@ -40,7 +40,7 @@ export class EventStream {
   #isClosed = false;
   #cancelHeartbeat = (): void => {};
 
-  /** `closed` is called at the end of the stream, after that of the source. */
+  /** `closed` is called when the stream ends, after the source's own `closed`. */
   constructor(format: EventFormat, source: EventSource, timers: Timers, closed = (): void => {}) {
     this.#format = format;
     this.#source = source;
@@ -69,7 +69,7 @@ export class EventStream {
     else if (this.#end !== null) this.#finish(this.#controller, this.#end);
   }
 
-  /** Ends the stream after everything that its source still has to send. `message`: for people. */
+  /** Ends the stream once the source's pending events are sent. `message` is a human-readable explanation. */
   end(reason: EndReason, message?: string): void {
     const data = encoder.encode(JSON.stringify({ reason, message }));
     this.#end ??= encodeEvent(this.#format, { type: "end", id: null, data });

@@ -4,7 +4,7 @@ import type { EventsReply } from "../service/mod.ts";
 import { type EndReason, type EventSource, EventStream } from "./event-stream.ts";
 import type { EventFormat } from "./event-text.ts";
 
-/** The source of a stream that only ends. */
+/** The source for a stream that ends without sending any events. */
 const silence: EventSource = {
   next: () => null,
   position: () => null,
@@ -20,12 +20,12 @@ const messages: Readonly<Record<EndReason, string>> = {
   unavailable: "row changes are not available",
 };
 
-/** All streams of events of a node, which share one limit. */
+/** All event streams of a node, which share one limit on their number. */
 export class EventStreams {
   readonly #streamsMax: number;
   readonly #timers: Timers;
   readonly #streams = new Set<EventStream>();
-  /** Numbers of streams of the named databases that have some. */
+  /** The number of open streams of each named database that has any. */
   readonly #counts = new Map<string, number>();
   readonly #stopping = new AbortController();
 
@@ -34,7 +34,7 @@ export class EventStreams {
     this.#timers = timers;
   }
 
-  /** Returns the reason why no stream can begin now, or null. A named database may have as many as it leaves to the others. */
+  /** Returns why no stream can start now, or null. A named database may use at most as many slots as it leaves free. */
   refusal(database?: string): EndReason | null {
     if (this.stopping.aborted) return "stopping";
     const own = database === undefined ? 0 : (this.#counts.get(database) ?? 0);
@@ -62,7 +62,7 @@ export class EventStreams {
     else this.#counts.set(database, count);
   }
 
-  /** Browsers never come back after an error status, so they get a stream that ends at once. */
+  /** Returns a stream that ends immediately, because browsers never reconnect after an error status. */
   refuse(format: EventFormat, reason: EndReason, message?: string): EventsReply {
     if (format === "ndjson") return { type: "text", status: 503, message: message ?? messages[reason] };
     const stream = new EventStream(format, silence, this.#timers);

@@ -4,25 +4,25 @@ import type { ChangesCall, RowPosition } from "../service/mod.ts";
 import { type ChangeFeed, FeedForm, type FeedPlace } from "./change-feed.ts";
 import type { EventSource } from "./event-stream.ts";
 
-/** Called by a client of `/db/changes`. */
+/** The callbacks that a client of `/db/changes` uses. */
 export interface FollowingClientEvents {
   /** Returns the newest committed entry on this node. */
   index(): LogIndex;
   /** There may be something to send. */
   changed(): void;
   failed(error: unknown): void;
-  /** The database of a bound user has lost its name. */
+  /** The database to which the user is restricted was dropped or renamed. */
   dropped(): void;
   closed(): void;
 }
 
-/** Beginning of a stream. `reset`: why the client's copy is wrong, or null. */
+/** Where a stream starts. `reset` is the reason why the client's copy is invalid, or null. */
 export interface StreamStart {
   readonly place: RowPosition;
   readonly reset: Parameters<ChangeFeed["reset"]>[2] | null;
 }
 
-/** One client of `/db/changes`. It holds one batch of events at most, and reads the next when the client has taken that. */
+/** One client of `/db/changes`. It buffers at most one batch, and reads the next only after the client has consumed it. */
 export class FollowingClient implements EventSource {
   readonly #call: ChangesCall;
   readonly #connection: ConnectionInfo;
@@ -31,14 +31,14 @@ export class FollowingClient implements EventSource {
   readonly #timers: Timers;
   readonly #events: FollowingClientEvents;
   #place: FeedPlace;
-  /** The first event of a client whose copy is wrong. */
+  /** The reset event, which is sent first if the client's copy is invalid. */
   #reset: Uint8Array<ArrayBuffer>;
-  /** Events that wait for the client. */
+  /** Events that are ready to be sent. */
   #ready: Uint8Array<ArrayBuffer> | null = null;
   #hasBegun = false;
   #isReading = false;
   #isClosed = false;
-  /** Whether something was committed since the read in progress has begun. */
+  /** Whether anything was committed since the current read began. */
   #isStale = false;
 
   constructor(
@@ -54,17 +54,17 @@ export class FollowingClient implements EventSource {
     this.#form = new FeedForm(call);
     this.#timers = timers;
     this.#events = events;
-    // With an ID of a row, the client has the part before it.
+    // An ID that points into a commit means that the client already has the earlier parts.
     this.#place = { ...place, isBegun: place.row > 0 };
     this.#reset = reset === null ? new Uint8Array(0) : feed.reset(place, this.#form, reset);
   }
 
-  /** Whether this node lacks the entry after which the client's changes begin. */
+  /** Whether the client's position is ahead of this node's log. */
   get isAhead(): boolean {
     return !this.#hasBegun && !this.#isClosed && this.#place.index > this.#events.index();
   }
 
-  /** The client's place does not exist, so it begins at the newest entry. */
+  /** Restarts at the newest entry, because the client's position is invalid. */
   restart(): void {
     const index = this.#events.index();
     this.#place = { index, row: 0, isBegun: false };
@@ -91,7 +91,7 @@ export class FollowingClient implements EventSource {
     return events;
   }
 
-  /** See `EventSource`. The place is already behind events that wait, and a client that had it would miss them. */
+  /** See `EventSource`. `#place` is already past any buffered events, so a client resuming from it would miss them. */
   position(): Uint8Array<ArrayBuffer> | null {
     return this.#hasBegun && this.#ready === null ? this.#feed.position(this.#place, this.#form) : null;
   }
@@ -109,7 +109,7 @@ export class FollowingClient implements EventSource {
     this.#events.closed();
   }
 
-  /** Reads until there is an event, or nothing more. */
+  /** Reads until there is an event to send or the feed is exhausted. */
   async #read(): Promise<void> {
     if (this.#isReading) return;
     this.#isReading = true;
@@ -119,10 +119,10 @@ export class FollowingClient implements EventSource {
         const batch = await this.#feed.read(this.#place, this.#form);
         this.#place = batch.next;
         if (batch.events.length > 0) this.#ready = batch.events;
-        // It stays in the state of reading, so that it gets nothing of the next database with that name.
+        // Stay in the reading state, so that the client never sees a later database with the same name.
         if (batch.isDropped && this.#call.isConfined) return this.#events.dropped();
         isNewest = batch.isNewest && !this.#isStale;
-        // The node's other work runs between two batches while a client catches up.
+        // While a client catches up, yield to other work between batches.
         if (!batch.isNewest) await endOfTurn(this.#timers);
       }
       this.#isReading = false;

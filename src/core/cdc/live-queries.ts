@@ -15,14 +15,14 @@ import type { EventStreams } from "./event-streams.ts";
 import { LiveQuery } from "./live-query.ts";
 import { WatchingClient } from "./watching-client.ts";
 
-/** Longest run of one query. */
+/** Timeout for one run of a query. */
 const runMsMax = 5_000;
-/** Time between two comparisons of changed pages with those of the queries. */
+/** Minimum interval between checks of the changed pages against the pages that queries have read. */
 const checkMs = 10;
-/** Pause after a run that failed as a whole, such as on an overloaded node. */
+/** Retry delay after a run has failed as a whole, for example on an overloaded node. */
 const retryMs = 1_000;
 
-/** Memory by which results may grow once no more clients are admitted. */
+/** Extra memory that lets existing results grow once new clients are being refused. */
 const growthBytes = 4 * 1024 * 1024;
 
 /** The node whose database is watched. */
@@ -39,10 +39,7 @@ export interface LiveQueriesPorts {
   readonly hasher: Hasher;
 }
 
-/**
- * Runs the queries of `/db/watch` again when a commit has changed a page that they read. Equal queries run once for all
- * clients.
- */
+/** Reruns a query of `/db/watch` when a commit changes a page that it has read. Identical queries run once for all clients. */
 export class LiveQueries {
   readonly #node: LiveQueriesNode;
   readonly #ports: LiveQueriesPorts;
@@ -63,7 +60,7 @@ export class LiveQueries {
   #plannedMs = Number.POSITIVE_INFINITY;
   #cancelPlan = (): void => {};
 
-  /** `resultBytesMax`: memory for the newest results of all clients together. */
+  /** `resultBytesMax` is the memory limit for the latest results of all clients together. */
   constructor(node: LiveQueriesNode, ports: LiveQueriesPorts, streams: EventStreams, resultBytesMax: number) {
     this.#node = node;
     this.#ports = ports;
@@ -72,7 +69,7 @@ export class LiveQueries {
     this.#memory = new Budget(resultBytesMax + growthBytes);
   }
 
-  /** Resolves once all queries have a result. Refuses texts that are no queries. */
+  /** Resolves once every query has a result. Refuses statements that are not queries. */
   async watch(call: WatchCall, connection: ConnectionInfo): Promise<EventsReply> {
     const { database } = call.options;
     const refusal = this.#streams.refusal(database) ?? (this.#isFullFor(database ?? null) ? "busy" : null);
@@ -124,7 +121,7 @@ export class LiveQueries {
 
   // Changes
 
-  /** Follows the log from now on. Queries that run later see everything before. */
+  /** Subscribes to the log from now on. Queries that run later see all earlier commits anyway. */
   #follow(): void {
     const { committedLog, snapshots } = this.#node;
     while (this.#subscription === null) {
@@ -156,7 +153,7 @@ export class LiveQueries {
     this.#plan(0);
   }
 
-  /** Calls `#check` at this time, unless that happens earlier. */
+  /** Schedules `#check` for this time, unless an earlier check is already scheduled. */
   #plan(atMs: number): void {
     if (atMs >= this.#plannedMs) return;
     this.#cancelPlan();
@@ -173,7 +170,7 @@ export class LiveQueries {
     this.#checkedMs = nowMs;
     const queries = [...this.#queries.values()];
     for (const query of queries) if (!query.isRunning) query.check(this.#changed);
-    // Queries that run are compared when they have ended.
+    // Running queries are checked after they finish, so keep the changed pages until then.
     if (this.#runs === 0) this.#changed.clear();
     if (nowMs < this.#pausedUntilMs) {
       this.#plan(this.#pausedUntilMs);
@@ -192,7 +189,7 @@ export class LiveQueries {
     this.#plan(Math.min(...queries.map((query) => query.dueMs)));
   }
 
-  /** Runs queries with these options, all at one index. */
+  /** Runs the queries with these options, all on the same snapshot. */
   async #run(queries: readonly LiveQuery[], options: RequestOptions["options"]): Promise<void> {
     this.#runs++;
     for (const query of queries) query.isRunning = true;

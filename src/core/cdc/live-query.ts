@@ -3,20 +3,20 @@ import type { RequestOptions, WatchedResult } from "../service/mod.ts";
 import type { ChangedPages } from "./changed-pages.ts";
 import { QueryResult } from "./query-result.ts";
 
-/** A query rests this many times as long as its last run took. So each takes a fifth of a thread at most. */
+/** A query waits this many times its last run's duration before it runs again, so it uses at most a fifth of a thread. */
 const restFactor = 4;
-/** Queries that took longer run by themselves, so that short ones do not wait for them. */
+/** Slower queries run separately, so that they don't delay quick ones. */
 const shortMsMax = 20;
 
 const noMemory = new TextEncoder().encode('{"error":"not enough memory for the results of live queries"}');
 
 /** A client of a live query. */
 export interface Watcher {
-  /** Shortest time between two runs. */
+  /** Minimum interval between two runs. */
   readonly intervalMs: number;
-  /** Time after which the query runs without a commit, too. Infinity: never. */
+  /** Interval at which the query reruns even without a commit, or Infinity for never. */
   readonly refreshMs: number;
-  /** There is another result. */
+  /** Called when the result has changed. */
   changed(): void;
 }
 
@@ -25,14 +25,14 @@ export class LiveQuery {
   readonly sql: string;
   readonly options: RequestOptions["options"];
   readonly watchers = new Set<Watcher>();
-  /** Null: it has not run yet. */
+  /** Null until the first run. */
   result: QueryResult | null = null;
-  /** The error of a text that SQLite does not run as a query. */
+  /** True if the result is an error because SQLite does not run the statement as a query. */
   isRefused = false;
   isRunning = false;
-  /** Whether the result may be another one by now. */
+  /** Whether the result may be out of date. */
   isStale = true;
-  /** Pays for the result and its pages. */
+  /** The memory reserved for the result and its list of pages. */
   readonly memory: Reservation;
   readonly #hasher: Hasher;
   #index = logIndex(0);
@@ -52,7 +52,7 @@ export class LiveQuery {
     return this.#tookMs <= shortMsMax;
   }
 
-  /** Time of the next run. Infinity: only a commit makes one necessary. */
+  /** Time of the next run, or Infinity if only a commit can trigger one. */
   get dueMs(): number {
     if (this.isRunning) return Number.POSITIVE_INFINITY;
     const intervalMs = this.#least((watcher) => watcher.intervalMs);
@@ -60,7 +60,7 @@ export class LiveQuery {
     return this.#endedMs + Math.max(intervalMs, restFactor * this.#tookMs, refreshMs);
   }
 
-  /** Compares the pages that it read with those that have changed since. */
+  /** Marks the query as stale if a page that it read has changed since. */
   check(changed: ChangedPages): void {
     this.isStale ||= changed.includesAny(this.#pages, this.#index);
   }
@@ -70,7 +70,7 @@ export class LiveQuery {
     this.isStale ||= index > this.#index && firstPage !== this.#firstPage;
   }
 
-  /** Takes the outcome of a run. */
+  /** Records the outcome of a run. */
   ran({ entry, pages, isRefused, tookMs }: WatchedResult, index: LogIndex, firstPage: bigint, nowMs: number): void {
     this.#index = index;
     this.#firstPage = firstPage;

@@ -1,4 +1,4 @@
-/** cdc: changes of the database for clients that follow them. */
+/** cdc: change data capture: change streams, live queries and the webhook. */
 export { ChangeStreams } from "./change-streams.ts";
 export { ClusterStreams } from "./cluster-streams.ts";
 export { EventStreams } from "./event-streams.ts";

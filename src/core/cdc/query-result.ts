@@ -9,16 +9,16 @@ const quote = '"'.charCodeAt(0);
 const backslash = "\\".charCodeAt(0);
 const opening: ReadonlySet<number> = new Set(Array.from("[{", (character) => character.charCodeAt(0)));
 const closing: ReadonlySet<number> = new Set(Array.from("]}", (character) => character.charCodeAt(0)));
-/** Names of the member with the rows: by default, and with `associative`. */
+/** The JSON key under which the rows appear, by default and with `associative`. */
 const rowsNames = [`"values":[`, `"rows":[`].map((name) => encoder.encode(name));
 
-/** A part of the entry, in bytes. `to` is exclusive. */
+/** A byte range of the entry. `to` is exclusive. */
 interface Range {
   readonly from: number;
   readonly to: number;
 }
 
-/** The rows of an entry: each one's place, the end of what stands before them, and the start of what follows. */
+/** The byte range of each row in an entry, and where the text around the rows ends and resumes. */
 interface Rows {
   readonly headEnd: number;
   readonly tailStart: number;
@@ -46,7 +46,7 @@ export class QueryResult {
     return this.#entry.length;
   }
 
-  /** The message of a failed query. Empty: it has not failed. */
+  /** The error message of a failed query, or an empty string if it succeeded. */
   get errorText(): string {
     return this.#isError ? JSON.parse(new TextDecoder().decode(this.#entry)).error : "";
   }
@@ -59,12 +59,12 @@ export class QueryResult {
     return other !== null && this.#hash === other.#hash;
   }
 
-  /** Returns whether the event ID of a client that comes again stands for this result. `number`: of the query in its URL. */
+  /** Returns whether a reconnecting client's event ID identifies this result. `number` is the query's position in the URL. */
   isIdentifiedBy(eventId: string, number: number): boolean {
     return eventId.endsWith(`-${this.#name(number)}`);
   }
 
-  /** Returns the event for a client that has `last`, or nothing yet. With `patch` only the difference, if it is short. */
+  /** Returns the event for a client whose previous result is `last`, if any. With `patch`, sends just the difference if it is short. */
   event({ format, patch, hasPositions }: WatchCall, number: number, last: QueryResult | null): Uint8Array<ArrayBuffer> {
     const key = `${format} ${hasPositions} ${number} ${patch && last !== null ? last.#hash : ""}`;
     const known = this.#events.get(key);
@@ -88,11 +88,11 @@ export class QueryResult {
     return this.#hasher.hash64(this.#entry, BigInt(number)).toString(16).padStart(16, "0");
   }
 
-  /** Cuts off equal rows at both ends. Null: the whole result is better. */
+  /** Trims the rows that are equal at both ends. Returns null if sending the whole result is better. */
   #differenceFrom(last: QueryResult): readonly Uint8Array[] | null {
     const [now, before] = [this.#split(), last.#split()];
     if (now === null || before === null || !equalBytes(this.#head(now), last.#head(before))) return null;
-    // A patch can't tell that `more` has changed.
+    // A patch can't express a change of `more`.
     if (!equalBytes(this.#entry.subarray(now.tailStart), last.#entry.subarray(before.tailStart))) return null;
     const sharedMax = Math.min(now.rows.length, before.rows.length);
     let start = 0;
@@ -125,7 +125,7 @@ export class QueryResult {
   }
 }
 
-/** Finds the rows of an entry. Null: it has none, or is an error. */
+/** Locates the rows in an entry. Returns null if it has none or is an error. */
 function splitRows(entry: Uint8Array): Rows | null {
   const rows: Range[] = [];
   let headEnd = 0;

@@ -8,7 +8,7 @@ import type { QueryResult } from "./query-result.ts";
 
 const encoder = new TextEncoder();
 
-/** Called by a client, and by its queries. */
+/** The callbacks that a client and its queries use. */
 export interface WatchingClientEvents {
   /** Returns the newest committed entry on this node. */
   index(): LogIndex;
@@ -17,7 +17,7 @@ export interface WatchingClientEvents {
   closed(): void;
 }
 
-/** One client of `/db/watch`, with the results that it has. A slow client gets only the newest ones. */
+/** One client of `/db/watch`, with the results last sent to it. A slow client skips intermediate results. */
 export class WatchingClient implements EventSource, Watcher {
   readonly intervalMs: number;
   readonly refreshMs: number;
@@ -56,7 +56,7 @@ export class WatchingClient implements EventSource, Watcher {
     this.#events.changed();
   }
 
-  /** See `EventSource`. Results that the client has from an earlier stream are left out. */
+  /** See `EventSource`. Skips results that the client already received on an earlier stream. */
   next(): Uint8Array<ArrayBuffer> | null {
     const { lastEventId } = this.#call;
     const events: Uint8Array[] = [];

@@ -8,20 +8,20 @@ import type { WebhookPlan } from "./webhook-plan.ts";
 /** Changes for one request. */
 export interface WebhookBatch {
   readonly body: Uint8Array<ArrayBuffer>;
-  /** Items of the payload. */
+  /** Number of items in the payload. */
   readonly events: number;
 }
 
 /** A larger commit becomes several items, and a larger batch several requests. */
 const bytesMax = 1024 * 1024;
 const partLimits = { rowsMax: Number.POSITIVE_INFINITY, bytesMax };
-/** Time after which a wait begins anew. */
+/** Maximum duration of one wait, after which it is restarted. */
 const idleMsMax = 60_000;
 const encoder = new TextEncoder();
 const comma = encoder.encode(",");
 const tail = encoder.encode("]}");
 
-/** Collects committed changes into batches, from a place on. */
+/** Collects committed changes into batches, starting at a given position. */
 export class WebhookBatches {
   readonly #rows: RowChanges;
   readonly #ports: { readonly clock: Clock; readonly timers: Timers };
@@ -32,13 +32,13 @@ export class WebhookBatches {
   /** Called if changes are missing. */
   readonly #lost: (oldest: LogIndex) => void;
   #place: { readonly index: LogIndex; readonly row: number; readonly isBegun: boolean };
-  /** The piece of which a part was written. */
+  /** The reader of a partly written piece. */
   #reader: ChangeReader | null = null;
-  /** The last entry that has changed rows, of those that were read. */
+  /** The last entry read so far that changed rows. */
   #throughIndex: LogIndex;
   #confirmedIndex: LogIndex;
 
-  /** `nodeId`: of the leader, which sends them. */
+  /** `nodeId` identifies the leader that sends the batches. */
   constructor(
     plan: WebhookPlan,
     nodeId: string,
@@ -66,22 +66,22 @@ export class WebhookBatches {
     this.#confirmedIndex = after;
   }
 
-  /** As `confirmedIndex`, but also behind entries that have changed no rows. */
+  /** Like `confirmedIndex`, but also advances past entries that changed no rows. */
   get doneIndex(): LogIndex {
     return this.#confirmedIndex === this.#throughIndex ? this.#place.index : this.#confirmedIndex;
   }
 
-  /** Everything up to this entry was confirmed, or is not wanted. */
+  /** Everything up to this entry has been acknowledged or filtered out. */
   get confirmedIndex(): LogIndex {
     return this.#confirmedIndex;
   }
 
-  /** Called when the last batch was answered. */
+  /** Called when the receiver has acknowledged the last batch. */
   confirm(): void {
     this.#confirmedIndex = this.#throughIndex;
   }
 
-  /** Resolves once a batch is full, or its first change has waited long enough. Null: the signal has aborted. */
+  /** Resolves once a batch is full or its first change has waited long enough, or to null if the signal aborts. */
   async next(signal: AbortSignal): Promise<WebhookBatch | null> {
     let idle = new AbortController();
     const wake = (): void => idle.abort();
@@ -101,7 +101,7 @@ export class WebhookBatches {
           await delay(timers, waitMs, idle.signal);
         } else if (item === null) {
           if (items.length === 0) this.confirm();
-          // Other work of the node goes on while nothing is wanted.
+          // Yield to other work while skipping filtered-out changes.
           await endOfTurn(timers);
         } else {
           if (items.length === 0) endMs = clock.monotonicMs() + batchDelayMs;
@@ -117,7 +117,7 @@ export class WebhookBatches {
     }
   }
 
-  /** Returns the next item. Null: the next changes are not wanted. "end": there are none. */
+  /** Returns the next item, null if the next changes are filtered out, or "end" if there are no more. */
   async #item(): Promise<Uint8Array | "end" | null> {
     const read = this.#reader ?? (await this.#rows.read(this.#place));
     this.#reader = null;

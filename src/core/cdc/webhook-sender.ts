@@ -17,7 +17,7 @@ export interface WebhookPorts {
   readonly timers: Timers;
   readonly httpClient: HttpClient;
   readonly log: Logger;
-  /** Writes to the standard output. False: nobody reads it. */
+  /** Writes to standard output. Returns false if its reader has gone. */
   writeOut(text: string): boolean;
 }
 
@@ -33,13 +33,13 @@ export interface WebhookCounters {
 }
 
 export const logModule = "cdc-service";
-/** Longer answers are cut off, and their connection with them. */
+/** Longer responses are truncated, which closes their connection. */
 const answerBytesMax = 64 * 1024;
 const confirmingStatuses: readonly number[] = [200, 202];
 
-/** Sends batches to the receiver, and again until it confirms them. */
+/** Sends batches to the receiver, and retries until it acknowledges them. */
 export class WebhookSender {
-  /** Reason why the last request failed. Null: it was confirmed. */
+  /** Why the last request failed, or null if it was acknowledged. */
   fault: string | null = null;
   readonly #endpoint: WebhookEndpoint;
   readonly #retries: RetryPlan;
@@ -54,8 +54,8 @@ export class WebhookSender {
   }
 
   /**
-   * Resolves to true once the receiver has confirmed the batch, or it was dropped. The retries stop when `going` aborts.
-   * `signal`: its end ends the request under way, too.
+   * Resolves to true once the batch has been acknowledged or dropped. Aborting `going` stops the retries, and aborting `signal` also
+   * cancels the request in flight.
    */
   async send({ body, events }: WebhookBatch, going: AbortSignal, signal: AbortSignal): Promise<boolean> {
     const { timers, log } = this.#ports;
@@ -100,7 +100,7 @@ export class WebhookSender {
       return await withTimeLimit(this.#ports.timers, this.#retries.timeoutMs, async (limit) => {
         const request = { method: "POST", url, headers, body, tls, usesProxy: true };
         const response = await this.#ports.httpClient.request(request, AbortSignal.any([limit, ending]));
-        // The status counts. The answer is read only so that its connection can be used again.
+        // Only the status matters. The body is read so that the connection can be reused.
         await readResponse(response, answerBytesMax).catch(() => undefined);
         const { status, statusText } = response;
         return confirmingStatuses.includes(status) ? null : `the answer is ${status} ${statusText}`.trimEnd();

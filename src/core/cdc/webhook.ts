@@ -11,33 +11,33 @@ export interface WebhookNode {
   readonly rowChanges: RowChanges;
   readonly settings: SettingsService;
   readonly commitIndex: LogIndex;
-  /** The term in which this node leads. Null: it does not. */
+  /** The term in which this node is the leader, or null if it isn't. */
   readonly leadingTerm: Term | null;
   /** Interval between calls of `keepCapturing`. */
   readonly renewMs: number;
-  /** Asks a majority whether this node leads. Afterwards the node has everything that was committed before. */
+  /** Confirms leadership with a majority. Afterwards the node has everything committed before the call. */
   confirmLeadership(): Promise<boolean>;
-  /** Calls `changed` whenever another node may lead. Returns the function that ends this. */
+  /** Calls `changed` whenever the leader may have changed. Returns a function that unsubscribes. */
   onLeaderChange(changed: () => void): () => void;
 }
 
-/** Pause after a failure of this cluster. */
+/** Retry delay after a failure within the cluster, as opposed to at the receiver. */
 const retryMs = 1_000;
 
-/** Time after which a wait begins anew. */
+/** Maximum duration of one wait, after which it is restarted. */
 const idleMsMax = 3_600_000;
 
-/** Sends every change of a row to one receiver while this node leads, at least once and in order. */
+/** Delivers every row change to one receiver, in order and at least once, while this node is the leader. */
 export class Webhook {
   readonly #plan: WebhookPlan;
   readonly #node: WebhookNode;
   readonly #ports: WebhookPorts;
   readonly #counters: WebhookCounters;
   readonly #sender: WebhookSender;
-  /** Aborted when no further batch may begin, and when all calls have to end. */
+  /** The two stages of shutdown: the first signal prevents new batches, and the second cancels all calls. */
   readonly #finishing = new AbortController();
   readonly #closing = new AbortController();
-  /** Null: this node does not send. */
+  /** Null while this node is not sending. */
   #batches: WebhookBatches | null = null;
   #running: Promise<void> = Promise.resolve();
   /** Whether the cluster has refused to record changes. */
@@ -57,7 +57,7 @@ export class Webhook {
     this.#running = this.#run();
   }
 
-  /** Waits for the answer to the last request, saves the position and ends. Takes `limitMs` at most. */
+  /** Waits up to `limitMs` for the last response, saves the position, and stops. */
   async finish(limitMs: number): Promise<void> {
     this.#finishing.abort();
     const cancel = this.#ports.timers.after(limitMs, () => this.#closing.abort());
@@ -65,17 +65,17 @@ export class Webhook {
     cancel();
   }
 
-  /** True while this node leads and changes are not recorded yet. What is written now is never sent. */
+  /** True while this node is the leader but recording has not started. Writes made now are never delivered. */
   get isBeginning(): boolean {
     return this.#node.leadingTerm !== null && this.#node.settings.current.capture === null && !this.#isRefused;
   }
 
-  /** Entries behind the confirmed position. Null: another node sends. */
+  /** Number of entries after the acknowledged position, or null if another node is sending. */
   get lagEntries(): number | null {
     return this.#batches && this.#node.commitIndex - this.#batches.doneIndex;
   }
 
-  /** `cdc` of `/status`. */
+  /** The `cdc` section of `/status`. */
   get status(): PlainObject {
     const { id, settings } = this.#node;
     const { serviceId, endpoint } = this.#plan;
@@ -106,7 +106,7 @@ export class Webhook {
     }
   }
 
-  /** Sends until this node has to finish, or the signal aborts because it no longer leads. */
+  /** Sends batches until this node shuts down, or until the signal aborts because it has lost the leadership. */
   async #lead(term: Term, signal: AbortSignal): Promise<void> {
     const failed = new AbortController();
     const going = AbortSignal.any([signal, this.#finishing.signal, failed.signal]);
@@ -131,7 +131,7 @@ export class Webhook {
     }
   }
 
-  /** Returns the entry after which to go on, once changes are recorded. Null: the signal has aborted. */
+  /** Waits until changes are recorded, and returns the entry after which to resume, or null if the signal aborts. */
   async #begin(signal: AbortSignal): Promise<LogIndex | null> {
     const { settings } = this.#node;
     for (let told = ""; !signal.aborted; ) {

@@ -5,7 +5,7 @@ import { printed } from "./printf.ts";
 import type { CalledFromC } from "./typed-functions.ts";
 
 const [ok, noMemory, misuse] = [0, 7, 21];
-/** Another order would damage the indexes of a node without the extension. */
+/** Redefining these would corrupt indexes for nodes that lack the extension. */
 const builtInCollations: ReadonlySet<string> = new Set(["BINARY", "NOCASE", "RTRIM"]);
 const constraintSupport = 1;
 /** `SQLITE_TRANSIENT`. */
@@ -14,8 +14,8 @@ const transient = -1;
 const utf8 = 1;
 
 /**
- * Functions that would change quolite's own settings of a connection, or open other connections. Extensions get an error from them. All functions that the
- * build lacks fail, too.
+ * Functions that would change quolite's connection settings or open other connections. They return an error to extensions, as do all
+ * functions that the build lacks.
  */
 export const refusedFunctions: ReadonlySet<string> = new Set(
   (
@@ -28,8 +28,8 @@ export const refusedFunctions: ReadonlySet<string> = new Set(
 );
 
 /**
- * Returns the function that a connection for short statements gets in place of an extension's; null on all others. It gets
- * neither modules nor collations, so that it can't prepare statements that need them.
+ * On a connection for inline statements, returns the stub that replaces an extension's function, and otherwise null. Such a connection gets
+ * no modules or collations either, so statements that need them fail to prepare there.
  */
 export type Refusal = () => number | null;
 
@@ -190,7 +190,7 @@ export function apiFunctions(heap: Heap, guards: Guards, refusal: Refusal): Read
       build.sqlite3_bind_zeroblob(statement, index, Number(length)),
     sqlite3_value_encoding: () => utf8,
 
-    // One thread: there is nothing to lock.
+    // There is only one thread, so mutexes do nothing.
     sqlite3_mutex_alloc: () => 8,
     sqlite3_mutex_free: () => undefined,
     sqlite3_mutex_enter: () => undefined,

@@ -11,7 +11,7 @@ interface OpenBlob {
   readonly database: number;
   readonly select: number;
   readonly selectSql: string;
-  /** Null: open for reading only. */
+  /** Null if the BLOB is open read-only. */
   readonly updateSql: string | null;
   row: bigint;
   start: number;
@@ -28,11 +28,11 @@ export class Blobs {
   readonly #out: number;
   readonly #shouldInterrupt: () => boolean;
   readonly #open = new Map<number, OpenBlob>();
-  /** Idle statements by database and text. */
+  /** Idle statements by database and SQL. */
   readonly #idle = new Map<number, Map<string, number[]>>();
   #handles = 0;
 
-  /** `out` is a place for one pointer. */
+  /** `out` is scratch memory for one pointer. */
   constructor(heap: Heap, out: number, shouldInterrupt: () => boolean) {
     this.#heap = heap;
     this.#build = buildOf(heap);
@@ -97,7 +97,7 @@ export class Blobs {
       this.#keep(database, selectSql, one.select);
       return found;
     }
-    // Extensions only pass it back. Like a pointer, it is never 0.
+    // The handle is opaque to extensions. Like a pointer, it is never 0.
     this.#handles += 8;
     this.#open.set(this.#handles, one);
     this.#heap.setWord(into, this.#handles);

@@ -30,7 +30,7 @@ export interface BuildFunctions {
 
 export type BuildExports = BuildFunctions & Heap["exports"];
 
-/** The package's types name only some of the functions that are there. */
+/** The package's types declare only some of the exported functions. */
 export const buildOf = (heap: Heap): BuildExports => heap.exports as BuildExports;
 
 /** Returns a function that an instance exports, or null. */
@@ -41,7 +41,7 @@ export function functionNamed(exports: object, name: string): WasmFunction | nul
 
 const encoder = new TextEncoder();
 
-/** Returns a new C string, which `sqlite3_free` frees; 0 if there is no memory. */
+/** Returns a new C string that must be freed with `sqlite3_free`, or 0 if out of memory. */
 export function newString(heap: Heap, text: string | Uint8Array): number {
   const bytes = typeof text === "string" ? encoder.encode(text) : text;
   const pointer = heap.allocate(bytes.length + 1);

@@ -2,18 +2,18 @@ import type { Heap } from "../sql/sqlite/mod.ts";
 import { printed } from "./printf.ts";
 import type { TypedFunction, WasmFunction } from "./typed-functions.ts";
 
-/** Functions of the build that C's library is made of. */
+/** The functions of SQLite's build on which our libc is built. */
 export interface Allocator {
   malloc(bytes: number): number;
   free(pointer: number): void;
   realloc(pointer: number, bytes: number): number;
 }
 
-/** Services of the C library. */
+/** The services that our libc needs. */
 export interface LibraryPorts extends Allocator {
   readonly heap: Heap;
   nowMs(): number;
-  /** Returns a function of C's by its pointer. */
+  /** Returns the C function that a function pointer refers to. */
   functionAt(pointer: number): WasmFunction;
 }
 
@@ -28,7 +28,7 @@ const giveUp = (why: string): never => {
   throw new Error(why);
 };
 
-/** Returns the functions of C's library for a module that has no such library: memory, texts, numbers, sorting, time, mathematics. */
+/** Returns a minimal libc for modules that don't bring their own: memory, strings, numbers, sorting, time and math. */
 export function cLibrary(ports: LibraryPorts): ReadonlyMap<string, TypedFunction> {
   const { heap, malloc, free, realloc } = ports;
   const functions = new Map<string, TypedFunction>();
@@ -166,7 +166,7 @@ export function cLibrary(ports: LibraryPorts): ReadonlyMap<string, TypedFunction
   add("strtod", "dpp", parseReal);
   add("atof", "dp", (at: number) => parseReal(at, 0));
 
-  // A heap sort needs no memory but one element.
+  // Heapsort needs scratch memory for only one element.
   add("qsort", "vpiip", (base: number, count: number, size: number, by: number): void => {
     const order = ports.functionAt(by);
     const spare = malloc(size);
@@ -216,7 +216,7 @@ export function cLibrary(ports: LibraryPorts): ReadonlyMap<string, TypedFunction
     }
     return bytes.length;
   };
-  // Emscripten's names with an `i` are for formats without fractions.
+  // Emscripten's variants with an `i` are for formats without floating-point conversions.
   add("snprintf vsnprintf sniprintf", "ipipp", print);
   add("sprintf vsprintf siprintf", "ippp", (into: number, format: number, given: number) =>
     print(into, -1, format, given),

@@ -4,7 +4,7 @@ import type { Files } from "../ports/mod.ts";
 import type { ExtensionFile } from "../sql/extensions/mod.ts";
 import { compileExtension, isLibrary } from "./side-module.ts";
 
-/** Limit for all files of an archive together. */
+/** Limit on the total size of an archive's files. */
 const unpackedBytesMax = 256 * 1024 * 1024;
 
 /** Fields of a tar header, which has 512 bytes. */
@@ -12,7 +12,7 @@ const tar = { block: 512, name: 100, size: 124, sizeEnd: 136, type: 156 } as con
 
 const decoder = new TextDecoder();
 
-/** Returns the files of a zip archive by their names. Throws if it has folders. */
+/** Returns the files of a zip archive by name. Throws if it contains directories. */
 function unzip(bytes: Uint8Array): ReadonlyMap<string, Uint8Array> {
   let sum = 0;
   const found = unzipSync(bytes, {
@@ -26,7 +26,7 @@ function unzip(bytes: Uint8Array): ReadonlyMap<string, Uint8Array> {
   return new Map(Object.entries(found));
 }
 
-/** The same for a tar archive packed by gzip. */
+/** The same for a gzipped tar archive. */
 function untar(packed: Uint8Array): ReadonlyMap<string, Uint8Array> {
   const sizeBytes = new DataView(packed.buffer, packed.byteOffset + packed.length - 4, 4).getUint32(0, true);
   if (sizeBytes > unpackedBytesMax) throw new TypeError("the tar.gz file's content is too big");
@@ -59,7 +59,7 @@ function readBytes(files: Files, path: string): Uint8Array {
   }
 }
 
-/** JavaScript and TypeScript are imported by their path: they may import other files. */
+/** JavaScript and TypeScript files are imported by path, because they may import other files. */
 const script = /\.[cm]?[jt]s$/;
 
 /** Returns a file's bytes, or the path of a script. */
@@ -69,13 +69,13 @@ const contentOf = (files: Files, path: string): Uint8Array | string =>
 const baseName = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 const startsWith = (bytes: Uint8Array, start: readonly number[]): boolean =>
   start.every((byte, at) => bytes[at] === byte);
-/** First bytes of archives. */
+/** The magic numbers of archives. */
 const [zip, gzip] = [
   [0x50, 0x4b, 3, 4],
   [0x1f, 0x8b],
 ];
 
-/** Returns the names of a folder's visible files, or null if the path is no folder. */
+/** Returns the names of a directory's non-hidden files, or null if the path is not a directory. */
 function listFolder(files: Files, path: string): readonly string[] | null {
   try {
     return files.list(path).filter((name) => !name.startsWith("."));
@@ -87,7 +87,7 @@ function listFolder(files: Files, path: string): readonly string[] | null {
 
 const fromFolder = "extensions from directory";
 
-/** Returns whether a file in a folder may be an extension. A README or `package.json` may lie beside them. */
+/** Returns whether a file in a directory may be an extension, as opposed to a README or `package.json`. */
 const mayBeExtension = ([name, content]: readonly [string, Uint8Array | string]): boolean =>
   typeof content === "string" || name.endsWith(".wasm") || isLibrary(content);
 
@@ -107,9 +107,9 @@ function open(files: Files, path: string): readonly [string, () => ReadonlyMap<s
 }
 
 /**
- * Reads and compiles the extensions at the paths: files, zip and tar.gz archives, folders. Of two files with one name, the
- * later wins. `importScript` gets the paths of JavaScript modules. It returns the module's value for `ExtensionFile`, or null for
- * a module without `register`. In a folder, other modules may import such a module.
+ * Reads and compiles the extensions at these paths, which may be files, directories, or zip and tar.gz archives. If two files have the same
+ * name, the later one wins. `importScript` is called with the path of each JavaScript module. It returns the value for `ExtensionFile`, or
+ * null for a module without `register`, which may be a helper for other modules in its directory.
  */
 export async function readExtensionFiles(
   files: Files,

@@ -12,13 +12,13 @@ import { needsOf } from "./side-module.ts";
 import { stringBuilders } from "./string-builders.ts";
 import { type TypedFunction, typedFunction, type WasmFunction } from "./typed-functions.ts";
 
-/** C's stack of all extensions. SQLite's own pointer can't be shared, and calls nest. */
+/** Size of the C stack that all extensions share. They can't use SQLite's stack pointer, and calls nest. */
 const stackBytes = 1024 * 1024;
 const alignment = 16;
 const errorCode = 1;
 /** `SQLITE_OK` and `SQLITE_OK_LOAD_PERMANENTLY`. */
 const successes = [0, 256];
-/** `ENOSYS`, for all functions of WASI but a few. */
+/** `ENOSYS`, which all but a few WASI functions return. */
 const notThere = 52;
 const initName = /^sqlite3_\w+_init$/;
 
@@ -38,16 +38,16 @@ export class ExtensionHost implements ExtensionLoader {
   readonly #stack: WebAssembly.Global;
   readonly #out: number;
   readonly #guards: Guards;
-  /** Place of the function that loops call from time to time. */
+  /** Table index of the interrupt check that loops call periodically. */
   readonly #check: number;
   readonly #blobs: Blobs;
-  /** Functions in TypeScript by their C names. */
+  /** Functions implemented in TypeScript, by their C names. */
   readonly #functions: ReadonlyMap<string, TypedFunction>;
   readonly #wasi: Readonly<Record<string, (...values: never[]) => number>>;
   readonly #pointers = new Map<string, number>();
   readonly #routines: number;
   readonly #started: readonly Started[];
-  /** Set while a connection for short statements is opened. */
+  /** Set while a connection for inline statements is being opened. */
   #refusing: number | null = null;
 
   /** Starts the files in this order. Throws if one can't be started. */
@@ -140,7 +140,7 @@ export class ExtensionHost implements ExtensionLoader {
       own.map(({ name, types }) => [name, typedFunction(this.#functions.get(name) ?? { types, call: refuse(types) })]),
     );
     const first = this.#table.grow(apiSlots.length);
-    // Newer versions of SQLite append functions. Room for them keeps a call from reading foreign memory.
+    // Newer SQLite versions append functions. Leave space for them, so that such a call doesn't read unrelated memory.
     const routines = this.#allocate((apiSlots.length + 32) * 4, alignment);
     for (const [at, { name }] of apiSlots.entries()) {
       const found = functions.get(name) ?? functionNamed(this.#heap.exports, name);
@@ -152,12 +152,12 @@ export class ExtensionHost implements ExtensionLoader {
     return routines;
   }
 
-  /** Returns a function for the imports of a module, or null if there is none of this name. */
+  /** Resolves a module's import. Returns null if there is no function with this name. */
   #function(name: string): WasmFunction | TypedFunction["call"] | null {
     return this.#functions.get(name)?.call ?? functionNamed(this.#heap.exports, name);
   }
 
-  /** Returns a function's place in the table; 0: there is none of this name. */
+  /** Returns a function's index in the table, or 0 if there is no function with this name. */
   #pointer(name: string): number {
     const known = this.#pointers.get(name);
     if (known !== undefined) return known;
@@ -240,7 +240,7 @@ export class ExtensionHost implements ExtensionLoader {
   }
 }
 
-/** Returns a function of these types that fails. A call of a missing function would be a trap. */
+/** Returns a stub with this signature that reports an error, because calling a missing function would trap. */
 function refuse(types: string): TypedFunction["call"] {
   const result = types.startsWith("j") ? 0n : types.startsWith("i") ? errorCode : types.startsWith("v") ? undefined : 0;
   return () => result;

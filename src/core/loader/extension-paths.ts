@@ -5,7 +5,7 @@ import { readExtensionFiles } from "./extension-files.ts";
 
 const urlOf = (absolutePath: string): string => `file://${absolutePath.split("/").map(encodeURIComponent).join("/")}`;
 
-/** Reads the files of `-extensions-path`, and tries them out. Ends with an error once `stopping` aborts. */
+/** Reads and test-loads the files in `-extensions-path`. Fails if `stopping` aborts. */
 export async function readExtensions(
   { process: system, ...ports }: Pick<RuntimePorts, "files" | "process" | "timers" | "workers">,
   paths: readonly string[],

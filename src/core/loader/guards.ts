@@ -6,9 +6,9 @@ import { type CalledFromC, typedFunction, type WasmFunction } from "./typed-func
 const errorCode = 1;
 const interruptCode = 9;
 const moduleWords = 25;
-/** Place of `zErrMsg` in a `sqlite3_vtab`. */
+/** Offset of `zErrMsg` in a `sqlite3_vtab`. */
 const messageAt = 8;
-/** Places of methods in a `sqlite3_module` that each version has. */
+/** Number of method slots in each version of `sqlite3_module`. */
 const methodsOfVersion = [19, 19, 22, 23, 24];
 
 /** Types of the methods in a `sqlite3_module`, which begins with its version. */
@@ -31,8 +31,8 @@ const ofCursor: readonly number[] = [7, 8, 9, 10, 11, 12];
 type Call = (...values: readonly (number | bigint)[]) => number;
 
 /**
- * Calls functions of extensions so that a crash is an error of the statement. Otherwise the exception would unwind SQLite's stack frames, and
- * the thread would have to end.
+ * Wraps the functions of extensions so that a crash only fails the statement. Otherwise the exception would unwind SQLite's stack frames,
+ * and the thread would have to exit.
  */
 export class Guards {
   readonly #heap: Heap;
@@ -42,10 +42,10 @@ export class Guards {
   readonly #guarded = new Map<string, number>();
   /** Guarded modules by their names in lower case. */
   readonly #modules = new Map<string, number>();
-  /** Cursors whose end could not be asked for, with the error for the next method. */
+  /** Cursors whose `xEof` has crashed, with the error that their next method reports. */
   readonly #broken = new Map<number, number>();
   readonly #shouldInterrupt: () => boolean;
-  /** Set while a function runs that was told to stop. Extensions often report that as another error. */
+  /** Set while an interrupted function is running, because extensions often report an interrupt as a different error. */
   #isInterrupted = false;
 
   /** `stack` is the pointer of the extensions' own stack. */
@@ -62,7 +62,7 @@ export class Guards {
     return this.#isInterrupted;
   }
 
-  /** Ends the extension's function by an exception if it has to stop. */
+  /** Throws out of the extension's function if it has to stop. */
   check(): void {
     if (this.mustStop()) throw new Error("it was interrupted");
   }
@@ -75,7 +75,7 @@ export class Guards {
     try {
       return call();
     } catch (error) {
-      // The extension had called SQLite, which did not return: its state is unknown.
+      // The extension had called into SQLite, which did not return, so SQLite's state is unknown.
       const reason = `an extension crashed: ${messageOf(error)}`;
       if (exports.emscripten_stack_get_current() !== sqliteTop || error instanceof StatementAborted)
         throw this.#heap.markBroken(error instanceof SqliteCrash ? error : new SqliteCrash(reason, { cause: error }));
@@ -103,7 +103,7 @@ export class Guards {
     });
   }
 
-  /** Guards a function that frees what belongs to a function, a collation or a module. */
+  /** Guards the destructor of a function, a collation or a module. */
   ofDestructor(pointer: number): number {
     return this.#guard(
       pointer,
@@ -118,8 +118,8 @@ export class Guards {
   }
 
   /**
-   * Guards a comparison of two texts. It can't report an error, and a wrong result would damage an index. So a crash
-   * breaks the instance, which then writes nothing.
+   * Guards a collation. A comparison can't report an error, and a wrong result would corrupt an index, so a crash marks the whole instance
+   * as broken and it writes nothing more.
    */
   ofCollation(pointer: number): number {
     return this.#guard(
@@ -137,7 +137,7 @@ export class Guards {
     );
   }
 
-  /** Returns whether tables of a module keep content in inner tables with this ending (`xShadowName`). Null: any module. */
+  /** Returns whether a module has shadow tables with this suffix (`xShadowName`). A null module stands for any module. */
   isShadowName(module: string | null, ending: string): boolean {
     if (module === null) return [...this.#modules.keys()].some((name) => this.isShadowName(name, ending));
     const heap = this.#heap;
@@ -150,7 +150,7 @@ export class Guards {
     return isShadow;
   }
 
-  /** Returns a copy of a `sqlite3_module` with guarded methods; 0 if there is no memory. */
+  /** Returns a copy of a `sqlite3_module` with guarded methods, or 0 if out of memory. */
   ofModule(pointer: number, name: string): number {
     const copy = this.#guarded.get(`module ${pointer}`) ?? this.#copyModule(pointer);
     if (copy !== 0) this.#modules.set(name.toLowerCase(), copy);
@@ -173,7 +173,7 @@ export class Guards {
         this.#guard(original, types, (call) => this.#method(at, call), `method ${at}`),
       );
     }
-    // SQLite compares these two: a table that exists without CREATE VIRTUAL TABLE has the same function for both.
+    // SQLite compares these two pointers: an eponymous virtual table uses the same function for both.
     if (heap.word(pointer + method.create * 4) === heap.word(pointer + method.connect * 4))
       heap.setWord(copy + method.create * 4, heap.word(copy + method.connect * 4));
     this.#guarded.set(`module ${pointer}`, copy);
@@ -210,7 +210,7 @@ export class Guards {
     heap.exports.sqlite3_free(heap.word(place));
     heap.setWord(place, newString(heap, reason));
     if (at !== method.eof) return errorCode;
-    // This method has no errors. The next method called for the cursor reports it.
+    // This method can't return an error, so the cursor's next method reports it.
     this.#broken.set(first, this.#isInterrupted ? interruptCode : errorCode);
     return 0;
   }

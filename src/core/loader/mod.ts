@@ -1,4 +1,4 @@
-/** loader: reads the files of extensions, and starts those in C, compiled as position-independent WASM, in SQLite's WASM build. */
+/** loader: reads extension files, and links C extensions, compiled as position-independent WASM, into SQLite's WASM build. */
 
 export { ExtensionHost } from "./extension-host.ts";
 export { readExtensions } from "./extension-paths.ts";

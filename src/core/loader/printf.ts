@@ -1,7 +1,7 @@
 import { joinBytes } from "../base/mod.ts";
 import type { Heap } from "../sql/sqlite/mod.ts";
 
-/** A number's digits without its point, and the power of ten of the first one. */
+/** A number's digits without the decimal point, and the decimal exponent of the first digit. */
 interface Digits {
   readonly digits: string;
   readonly exponent: number;
@@ -20,7 +20,7 @@ function scientific(value: number, places: number, significant: number): string 
 }
 
 function positional(value: number, places: number, significant: number): string {
-  // Rounded once: to the digits that are shown or to those that count, whichever are fewer.
+  // Round only once, to the displayed digits or the significant digits, whichever are fewer.
   const kept = places + 1 + digitsOf(value, significant).exponent;
   if (kept < 1) return value.toFixed(Math.min(places, 100)).padEnd(places > 0 ? places + 2 : 1, "0");
   const { digits, exponent } = digitsOf(value, Math.min(kept, significant));
@@ -30,8 +30,8 @@ function positional(value: number, places: number, significant: number): string 
 }
 
 /**
- * Returns a number that is not negative as SQLite's printf writes it for `%f`, `%e` or `%g`. Only the first `significant` digits count, zeros
- * follow. `trims` removes zeros at the end.
+ * Formats a non-negative number as SQLite's printf does for `%f`, `%e` or `%g`. Digits after the first `significant` ones are zeros, and
+ * `trims` removes trailing zeros.
  */
 function decimal(value: number, kind: "f" | "e" | "g", precision: number, significant: number, trims: boolean): string {
   let [style, places] = [kind, precision];
@@ -45,7 +45,7 @@ function decimal(value: number, kind: "f" | "e" | "g", precision: number, signif
   return trims ? text.replace(/(\.\d*?)0+(?=$|e)/, "$1").replace(/\.(?=$|e)/, "") : text;
 }
 
-/** The arguments of a C function behind `...`. Clang puts them into memory, each aligned to its size. */
+/** The variadic arguments of a C function. Clang stores them in memory, each aligned to its size. */
 class VariableArguments {
   readonly #heap: Heap;
   #at: number;
@@ -86,7 +86,7 @@ const widthMax = 1_000_000;
 interface Conversion {
   readonly flags: string;
   readonly width: number;
-  /** Null: not given. */
+  /** Null if not specified. */
   readonly precision: number | null;
   readonly isLong: boolean;
   readonly kind: string;
@@ -139,7 +139,7 @@ function cut(bytes: Uint8Array, count: number, byCharacters: boolean): Uint8Arra
   return bytes.subarray(0, end);
 }
 
-/** Doubles the quotes for SQL: `%q` and `%Q` those of strings, `%w` those of names. */
+/** Escapes quotes for SQL by doubling them: `%q` and `%Q` for strings, `%w` for identifiers. */
 function quoted(bytes: Uint8Array, kind: string): Uint8Array {
   const quote = kind === "w" ? 0x22 : 0x27;
   const doubled = Array.from(bytes, (byte) => (byte === quote ? [byte, byte] : [byte])).flat();
@@ -158,10 +158,7 @@ function character({ precision }: Conversion, code: number): Uint8Array {
   return encoder.encode(String.fromCodePoint(Math.min(code >>> 0, 0x10_ffff)).repeat(Math.max(1, precision ?? 1)));
 }
 
-/**
- * Returns the text that SQLite's printf makes of a format and its arguments, both in C's memory. An unknown conversion ends it, as in
- * SQLite.
- */
+/** Formats like SQLite's printf, with the format and its arguments in WASM memory. As in SQLite, an unknown conversion ends the output. */
 export function printed(heap: Heap, format: number, from: number): Uint8Array {
   const source = heap.text(format).slice();
   const given = new VariableArguments(heap, from);

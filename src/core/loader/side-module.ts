@@ -1,6 +1,6 @@
 import { WasmReader, withExtensionChecks } from "../sql/wasm/mod.ts";
 
-/** Needs of a position-independent module, from its section "dylink.0" (WebAssembly's tool conventions). */
+/** The requirements of a position-independent module, from its "dylink.0" section (WebAssembly tool conventions). */
 export interface ModuleNeeds {
   readonly memoryBytes: number;
   readonly memoryAlignment: number;
@@ -49,7 +49,7 @@ export function needsOf(module: WebAssembly.Module): ModuleNeeds | null {
 }
 
 const wasm = "\0asm";
-/** First bytes of native libraries: Linux, Windows, macOS. */
+/** The magic numbers of native libraries on Linux, Windows and macOS. */
 const native = /^(?:\x7fELF|MZ|[\xca-\xcf]\xfa\xed\xfe|\xca\xfe\xba\xbe)/;
 const compile = "emcc -O2 -sSIDE_MODULE=1 -sWASM_BIGINT -I sqlite extension.c -o extension.wasm (docs/extensions.md)";
 

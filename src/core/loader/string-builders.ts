@@ -12,7 +12,7 @@ interface Builder {
   error: number;
 }
 
-/** Returns `sqlite3_str_…`, which the build does not export. Their texts are in C's memory, as callers expect. */
+/** Implements `sqlite3_str_…`, which the build does not export. The strings live in WASM memory, as callers expect. */
 export function stringBuilders(heap: Heap): Readonly<Record<string, CalledFromC>> {
   const build = buildOf(heap);
   const builders = new Map<number, Builder>();

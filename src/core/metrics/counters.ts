@@ -1,7 +1,4 @@
-/**
- * All counters of `/debug/vars`, by map. The names are rqlite's. So a counter exists even if nothing here
- * increments it.
- */
+/** All counters of `/debug/vars`, by map. The names are rqlite's, so a counter exists even if quolite never increments it. */
 export const counterNames = {
   "cdc.service": [
     "batcher_events_write",

@@ -25,7 +25,7 @@ export type MetricChanges = readonly (readonly [map: string, counter: string, ch
 
 type Counters = Record<string, Record<string, number>>;
 
-/** Returns the counters that are not 0, and sets them to 0. */
+/** Returns the non-zero counters and resets them. */
 export function takeChanges(metrics: Metrics): MetricChanges {
   return Object.entries(metrics as Counters).flatMap(([map, counters]) => {
     const changed = Object.entries(counters).filter(([, change]) => change !== 0);

@@ -1,11 +1,11 @@
 import { assert } from "../base/mod.ts";
 
-/** Upper bounds for durations in seconds, from a read in memory to a request that has timed out. */
+/** Bucket bounds for durations in seconds, ranging from an in-memory read to a request that times out. */
 export const secondsBounds: readonly number[] = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ];
 
-/** Counts values by size. `observe` creates no objects. */
+/** A histogram whose `observe` allocates nothing. */
 export class Histogram {
   /** Ascending upper bounds of the buckets. The last bucket has none. */
   readonly bounds: Float64Array;
@@ -25,7 +25,7 @@ export class Histogram {
     this.#sum += value;
   }
 
-  /** Returns its values, and forgets them. */
+  /** Returns the recorded values and resets the histogram. */
   take(): Pick<Histogram, "counts" | "sum"> {
     const taken = { counts: this.counts, sum: this.#sum };
     this.#counts.fill(0);
@@ -72,7 +72,7 @@ export interface HistogramSeries {
 export type HistogramCounts = Pick<Histogram, "counts" | "sum"> & { readonly name: string; readonly labels: Labels };
 
 interface FamilyHeader {
-  /** By Prometheus' conventions: `quolite_…`, base units, `_total` for counters. */
+  /** Follows Prometheus' conventions: `quolite_…`, base units, `_total` for counters. */
   readonly name: string;
   /** One sentence, without a full stop. */
   readonly help: string;
@@ -83,7 +83,7 @@ export type Family =
   | (FamilyHeader & { readonly type: "counter" | "gauge"; readonly samples: readonly Sample[] })
   | (FamilyHeader & { readonly type: "histogram"; readonly series: readonly HistogramSeries[] });
 
-/** One value, or one for each series; null: none at the moment. */
+/** A single value, one value per series, or null if there is currently none. */
 export type Reading = number | null | readonly Sample[];
 
 /** Histograms with one name. */
@@ -99,7 +99,7 @@ class HistogramFamily {
     return [...this.#series.values()];
   }
 
-  /** Returns the histogram with these labels, and creates it the first time. Keep it, since the search is slow. */
+  /** Returns the histogram with these labels, creating it if needed. The lookup is slow, so keep the result. */
   with(labels: Labels): Histogram {
     const key = JSON.stringify(Object.entries(labels).sort());
     const series = this.#series.get(key) ?? { labels, histogram: new Histogram(this.#bounds) };
@@ -139,7 +139,7 @@ export class Registry {
     return names.flatMap((name) => this.#families.get(name)?.() ?? []);
   }
 
-  /** Returns the values of all histograms, and forgets them. */
+  /** Returns the values of all histograms and resets them. */
   takeCounts(): readonly HistogramCounts[] {
     return [...this.#histograms].flatMap(([name, { series }]) =>
       series.map(({ labels, histogram }) => ({ name, labels, ...histogram.take() })),

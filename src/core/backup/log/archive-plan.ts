@@ -2,32 +2,32 @@ import { type Txid, type TxidRange, txid } from "../../storage/ltx/mod.ts";
 import { PageSet } from "./page-set.ts";
 import { isRestorable, newestOf, type ReplicaFile, snapshotLevel } from "./replica-files.ts";
 
-/** Levels into which the leader compacts, and when. Restores would need too many files without them. */
+/** The compaction levels and their schedule. Without compaction, a restore would need too many files. */
 const schedule = [
   { level: 2, intervalMs: 5 * 60_000, filesMax: 300 },
   { level: 3, intervalMs: 60 * 60_000, filesMax: Number.POSITIVE_INFINITY },
 ];
 
-/** The next file or step beside level 0. */
+/** The next background task for the levels above 0. */
 export type ArchiveTask =
   /** Write the pages that the files from `first` on have changed, as of the newest one. */
   | { readonly type: "compact"; readonly level: number; readonly first: Txid; readonly pages: PageSet }
-  /** Write the whole database, as of the newest file. `isFresh`: later states can't be restored from earlier files. */
+  /** Write the whole database as of the newest file. `isFresh` means that later states can't be restored from earlier files. */
   | { readonly type: "snapshot"; readonly isFresh: boolean }
-  /** Read which pages these files have changed: another leader has written them. */
+  /** Read which pages these files changed, because another leader wrote them. */
   | { readonly type: "learn"; readonly level: number; readonly range: TxidRange };
 
 /** The changes since the last file of one level. */
 class LevelChanges {
   readonly level: number;
-  /** 0: the level has no file. */
+  /** 0 if the level has no file. */
   last: Txid | 0;
   /** Unix time of the last file, or of the oldest change since then. */
   lastMs: number;
-  /** Last file whose pages are missing in `pages`. 0: none is. */
+  /** The last file whose pages are missing from `pages`, or 0 if there is none. */
   unknownThrough: Txid | 0;
   pages = new PageSet();
-  /** The part of the changes that a file in progress contains. */
+  /** The changes covered by the file that is being written. */
   #taken = new PageSet();
 
   constructor(level: number, files: readonly ReplicaFile[], newest: Txid | 0, nowMs: number) {
@@ -63,19 +63,19 @@ class LevelChanges {
   }
 }
 
-/** Decides when the leader compacts files and makes snapshots. One task runs at a time, beside the files of level 0. */
+/** Schedules compactions and snapshots on the leader. One task runs at a time, concurrently with level 0 uploads. */
 export class ArchivePlan {
   readonly #snapshotIntervalMs: number;
   readonly #levels: readonly LevelChanges[];
-  /** 0: there is no file. */
+  /** 0 if there is no file. */
   #newest: Txid | 0;
   #snapshot: Txid | 0;
   #snapshotMs: number;
   #needsSnapshot: boolean;
 
   /**
-   * `files`: all of the replica. `isBroken`: the newest snapshot has another page size than what follows. Times are Unix
-   * times.
+   * `files` lists the whole backup replica. `isBroken` means that the newest snapshot has a different page size than the files after it.
+   * All times are Unix times.
    */
   constructor(
     files: readonly ReplicaFile[],
@@ -94,8 +94,8 @@ export class ArchivePlan {
   }
 
   /**
-   * Called when the next file of level 0 is stored. `isFresh`: it has all pages because the one before is of no use to it,
-   * so a snapshot has to follow.
+   * Called when the next level 0 file is stored. `isFresh` means that it has all pages because it can't build on the previous file, so a
+   * snapshot has to follow.
    */
   added(newest: Txid, pages: PageSet, isFresh: boolean): void {
     this.#newest = newest;
@@ -125,7 +125,7 @@ export class ArchivePlan {
     return isSnapshotDue ? { type: "snapshot", isFresh: false } : null;
   }
 
-  /** Called before the task is carried out. From now on changes count for the file after it. */
+  /** Called before the task runs. Changes from now on belong to the following file. */
   begin(task: ArchiveTask): void {
     if (task.type === "snapshot") this.#needsSnapshot = false;
     for (const level of this.#concerned(task)) level.take();
@@ -144,7 +144,7 @@ export class ArchivePlan {
     for (const level of this.#concerned(task)) level.giveBack();
   }
 
-  /** Called with the pages of a task "learn". Null: a file is missing, so that all pages may have changed. */
+  /** Called with the result of a "learn" task. Null means that a file is missing, so any page may have changed. */
   learned({ level: number }: Extract<ArchiveTask, { type: "learn" }>, pages: PageSet | null): void {
     const level = this.#levels.find(({ level }) => level === number);
     if (level === undefined) return;
@@ -153,7 +153,7 @@ export class ArchivePlan {
     level.unknownThrough = 0;
   }
 
-  /** Returns the levels that begin anew after the task's file. */
+  /** Returns the levels that start over once the task's file is stored. */
   #concerned(task: ArchiveTask): readonly LevelChanges[] {
     if (task.type === "snapshot") return task.isFresh ? this.#levels : [];
     return task.type === "compact" ? this.#levels.filter(({ level }) => level === task.level) : [];

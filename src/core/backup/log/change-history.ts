@@ -2,18 +2,18 @@ import { widen } from "../../base/mod.ts";
 import type { CommittedEntry, DatabaseVersion } from "../../service/mod.ts";
 import { PageSet } from "./page-set.ts";
 
-/** Entries of this time share one set of pages. */
+/** Entries within one period of this length share a set of pages. */
 const periodMs = 10_000;
-/** Entries after which a period ends early, so that the oldest can be forgotten piece by piece. */
+/** A period ends early after this many entries, so that old history can be dropped in small steps. */
 const periodEntriesMax = 32_768;
 
 /** A database version with its time. */
 export interface TimedVersion extends DatabaseVersion {
-  /** Unix time at the leader; null: unknown. */
+  /** Unix time on the leader, or null if unknown. */
   readonly timeMs: number | null;
 }
 
-/** The entries of some seconds: the database's checksum after each, and the pages that they changed together. */
+/** A few seconds of entries: the database's checksum after each, and the union of the pages that they changed. */
 class Period {
   readonly beganMs: number;
   readonly pages = new PageSet();
@@ -24,7 +24,7 @@ class Period {
     this.beganMs = beganMs;
   }
 
-  /** After a loaded database another period begins, which may have changed few pages. */
+  /** A load ends the period, because the entries after it may change only a few pages. */
   get isFull(): boolean {
     return this.#length >= periodEntriesMax || this.pages.isAll;
   }
@@ -33,7 +33,7 @@ class Period {
     return this.#checksums.byteLength + this.pages.memoryBytes;
   }
 
-  /** Of the database after the last entry. */
+  /** The database's checksum after the last entry. */
   get lastChecksum(): bigint {
     return this.#checksums[this.#length - 1] ?? 0n;
   }
@@ -45,7 +45,7 @@ class Period {
     this.pages.add(pages);
   }
 
-  /** Returns the number of entries after the database last had this checksum. Null: it had another all the time. */
+  /** Returns the number of entries since the database last had this checksum, or null if it never had it in this period. */
   entriesSince(checksum: bigint): number | null {
     const found = this.#length === 0 ? -1 : this.#checksums.lastIndexOf(checksum, this.#length - 1);
     return found === -1 ? null : this.#length - 1 - found;
@@ -53,12 +53,12 @@ class Period {
 }
 
 /**
- * Memory of the newest committed changes, kept by every node: if it becomes the leader, it goes on where the last one has
- * stopped. Reaches back as far as `memoryBytesMax` allows.
+ * The recent committed changes, as far back as `memoryBytesMax` allows. Every node keeps them, so that a new leader can resume shipping
+ * where the previous one stopped.
  */
 export class ChangeHistory {
   readonly #memoryBytesMax: number;
-  /** Of the database before the first period. */
+  /** The database's checksum before the first period. */
   #startChecksum: bigint;
   #newest: TimedVersion;
   #periods: Period[] = [];
@@ -74,7 +74,7 @@ export class ChangeHistory {
     return this.#newest;
   }
 
-  /** Adds the next entry. `nowMs`: any clock that does not jump. */
+  /** Adds the next entry. `nowMs` may come from any monotonic clock. */
   add(entry: CommittedEntry, nowMs: number): void {
     let period = this.#periods.at(-1);
     if (period === undefined || nowMs - period.beganMs >= periodMs || period.isFull) {
@@ -87,10 +87,7 @@ export class ChangeHistory {
     this.#newest = { index, pageSize, pageCount, checksum, timeMs };
   }
 
-  /**
-   * Returns the pages that have changed since the database had this checksum, and perhaps some more. Null: it never had, as
-   * far as is remembered.
-   */
+  /** Returns a superset of the pages changed since the database had this checksum, or null if the checksum is not in the history. */
   since(checksum: bigint): PageSet | null {
     const changed = new PageSet();
     for (const period of this.#periods.toReversed()) {

@@ -2,34 +2,31 @@ import { done, failed, type Hasher, type Outcome } from "../../base/mod.ts";
 import type { FileHandle } from "../../ports/mod.ts";
 import { type LtxHeader, type LtxPage, LtxReader, lockPage } from "../../storage/ltx/mod.ts";
 
-/** Neighbouring pages are written together. */
+/** Adjacent pages are combined into writes of up to this size. */
 const writeBytes = 256 * 1024;
 
-/** A database that grows out of the files of a replica. Throws FileError. */
+/** A database file that is being restored from the files of a backup replica. Throws FileError. */
 export class DatabaseFile {
   readonly #file: FileHandle;
   readonly #hasher: Hasher;
   #header: LtxHeader | null = null;
-  /** Neighbouring pages that are not written yet. */
+  /** Adjacent pages that have not been written yet. */
   readonly #pages = new Uint8Array(writeBytes);
   #pagesAt = 0;
   #length = 0;
 
-  /** `file` is empty. */
+  /** `file` must be empty. */
   constructor(file: FileHandle, hasher: Hasher) {
     this.#file = file;
     this.#hasher = hasher;
   }
 
-  /** The header of the last file. Null: there was none. */
+  /** The header of the last file applied, or null if there was none. */
   get header(): LtxHeader | null {
     return this.#header;
   }
 
-  /**
-   * Writes the pages of the next file. After an error, which continues the sentence "the file …", the database is of no use.
-   * `chunks` are its bytes.
-   */
+  /** Applies the next file, whose bytes are `chunks`. An error completes the sentence "the file …", and leaves the database unusable. */
   async apply(chunks: AsyncIterable<Uint8Array>): Promise<Outcome<null>> {
     const reader = new LtxReader(this.#hasher);
     let growth = 0;
@@ -48,7 +45,7 @@ export class DatabaseFile {
     return this.#finish(reader.header, growth);
   }
 
-  /** Returns the number of pages that the next file may leave out. A new page size makes all pages new. */
+  /** Returns the number of existing pages, which the next file may omit. If the page size changes, all pages are new. */
   #pageCountBefore(next: LtxHeader | null): number {
     return this.#header !== null && this.#header.pageSize === next?.pageSize ? this.#header.pageCount : 0;
   }

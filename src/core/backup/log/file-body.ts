@@ -4,12 +4,12 @@ import type { PageSet } from "./page-set.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-/** Packs files of pages in another thread. */
+/** Encodes LTX files in another thread. */
 export interface FilePacker {
   begin(header: LtxHeader): PackedFile;
 }
 
-/** A file in progress. Each call waits for the one before. */
+/** A file that is being encoded. Each call waits for the previous one. */
 export interface PackedFile {
   /** Returns the first bytes. */
   begin(): Promise<Bytes>;
@@ -17,7 +17,7 @@ export interface PackedFile {
   add(pgnos: Uint32Array<ArrayBuffer>, pages: Bytes): Promise<Bytes>;
   /** Returns the last bytes. */
   end(): Promise<Bytes>;
-  /** Ends the file before its time. */
+  /** Abandons the file. */
   drop(): void;
 }
 
@@ -25,9 +25,9 @@ export interface PackedFile {
 const batchBytes = 256 * 1024;
 
 export interface FileBodyOptions {
-  /** The pages that the file contains, if the database still has them. */
+  /** The pages to include, except for those beyond the end of the database. */
   readonly pages: PageSet;
-  /** Called before each read. Its error ends the file. */
+  /** Called before each read. Throwing aborts the file. */
   check(): void;
   /** Called with the number of bytes that are about to be stored. */
   added(bytes: number): void;
@@ -35,7 +35,7 @@ export interface FileBodyOptions {
   done(): void;
 }
 
-/** Returns a file as a stream that reads the snapshot while it is read. */
+/** Returns a file as a stream that reads from the snapshot on demand. */
 export function fileBody(
   packer: FilePacker,
   snapshot: Snapshot,
@@ -63,7 +63,7 @@ export function fileBody(
   return new ReadableStream<Uint8Array>(
     {
       async pull(controller) {
-        // One batch is read while the one before is packed.
+        // Read one batch while the previous one is being packed.
         if (next === null) {
           next = readNext();
           next.catch(() => undefined);

@@ -16,21 +16,21 @@ export interface ShippedNode {
   readonly committedLog: CommittedLog;
   readonly snapshots: Snapshots;
   readonly packer: FilePacker;
-  /** A node that has just joined learns the ID from the log. Read it only while this node leads. */
+  /** Read this only on the leader, because a node that has just joined still has to learn the ID from the log. */
   readonly clusterId: string;
   isLeader(): boolean;
-  /** Asks a majority whether this node leads. Afterwards the node has everything that was committed before. */
+  /** Confirms leadership with a majority. Afterwards the node has everything committed before the call. */
   confirmLeadership(): Promise<boolean>;
 }
 
 export interface ShippingOptions {
   readonly intervalMs: number;
   readonly snapshotIntervalMs: number;
-  /** Time for which every state can be restored. */
+  /** How far back every state stays restorable. */
   readonly retentionMs: number;
-  /** Whether the operator wants to go on with the replica of another cluster. */
+  /** Whether the operator allows taking over another cluster's backup replica. */
   readonly mayReplace: boolean;
-  /** Whether the cluster has just begun with this replica. */
+  /** Whether the cluster has just been restored from this backup replica. */
   readonly isRestored: boolean;
   /** See `ChangeHistory`. */
   readonly historyBytesMax: number;
@@ -43,20 +43,20 @@ export interface ShippingPorts {
   readonly log: Logger;
 }
 
-/** Longest pause after failures. */
+/** Maximum retry delay. */
 const pauseMsMax = 10_000;
-/** Time without an end of a step after which the log says so. A request to a store that hangs ends only after minutes. */
+/** A step that takes this long is logged, because a request to a hanging store takes minutes to time out. */
 const slowMs = 30_000;
-/** Pause before the next check of a replica that belongs to another cluster. */
+/** Delay before rechecking a backup replica that belongs to another cluster. */
 const foreignPauseMs = 60_000;
-/** The shorter pause if this cluster may take the replica over. It does so when the other cluster stops writing. */
+/** The shorter delay used when this cluster may take over as soon as the other one stops writing. */
 const busyPauseMs = 10_000;
-/** Pause before another check of a store that is unfit. Its owner may upgrade it. */
+/** Delay before rechecking an unsuitable store, which may have been upgraded. */
 const unfitPauseMs = 600_000;
 
 /**
- * Ships committed changes to a replica in Litestream's format while this node leads. All nodes remember what has changed
- * lately, so that any of them can go on.
+ * Ships committed changes to a backup replica in Litestream's format while this node is the leader. Every node tracks recent changes, so
+ * that any of them can take over.
  */
 export class LogShipper {
   readonly #replica: BackupReplica;
@@ -64,18 +64,18 @@ export class LogShipper {
   readonly #options: ShippingOptions;
   readonly #ports: ShippingPorts;
   readonly #report: ShippingReport;
-  /** Aborted when the last changes are to be shipped, and when all calls have to end. */
+  /** The two stages of shutdown: the first signal starts the final upload, and the second cancels all calls. */
   readonly #finishing = new AbortController();
   readonly #closing = new AbortController();
   #history: ChangeHistory;
-  /** Null: this node does not lead, or has not read the replica's position yet. */
+  /** Null unless this node is the leader and has read the backup replica's position. */
   #session: ShippingSession | null = null;
   #isProbed = false;
-  /** Monotonic time before which a store that was found unfit is not asked again. */
+  /** Monotonic time before which an unsuitable store is not probed again. */
   #probeFromMs = Number.NEGATIVE_INFINITY;
-  /** Failures in a row. */
+  /** Number of consecutive failures. */
   #failures = 0;
-  /** Unix time of the oldest change that the replica lacks. Null: it lacks none, or another node ships. */
+  /** Unix time of the oldest unshipped change. Null if there is none, or if another node is shipping. */
   #oldestMs: number | null = null;
   #running: Promise<void> = Promise.resolve();
 
@@ -93,7 +93,7 @@ export class LogShipper {
     this.#running = this.#run();
   }
 
-  /** Ships the last changes if this node leads, and ends. Takes `limitMs` at most. */
+  /** Ships the final changes if this node is the leader, and stops. Takes at most `limitMs`. */
   async finish(limitMs: number): Promise<void> {
     this.#finishing.abort();
     const cancel = this.#ports.timers.after(limitMs, () => this.#closing.abort());
@@ -105,7 +105,7 @@ export class LogShipper {
       this.#report.say(`${this.#replica.name} lacks the changes since ${goTime(this.#oldestMs)}, and this node stops`);
   }
 
-  /** Remembers committed entries from now on. */
+  /** Starts tracking committed entries. */
   #follow(): ChangeHistory {
     const { committedLog } = this.#node;
     const { start } = committedLog;
@@ -140,7 +140,7 @@ export class LogShipper {
     }
   }
 
-  /** Ships what has changed. Returns the time between the beginnings of this step and the next; 0: go on at once. */
+  /** Ships what has changed. Returns the time from the start of this step to the start of the next, or 0 to continue at once. */
   async #step(): Promise<number> {
     const { intervalMs } = this.#options;
     const nowMs = this.#ports.clock.nowMs();
@@ -150,7 +150,7 @@ export class LogShipper {
     } else if (this.#session === null && this.#history.newest.pageCount > 0) this.#oldestMs ??= nowMs;
     const cancel = this.#ports.timers.after(slowMs, () => this.#slow());
     try {
-      // Followers find out now that they can't use the store, and not after the death of the leader.
+      // Followers probe too, so that an unusable store is noticed now rather than after a failover.
       this.#isProbed ||= await this.#probe();
       if (!this.#isProbed) return intervalMs;
       if (this.#node.isLeader()) {
@@ -173,7 +173,7 @@ export class LogShipper {
     }
   }
 
-  /** Returns whether the store is fit for a replica. */
+  /** Returns whether the store is suitable for a backup replica. */
   async #probe(): Promise<boolean> {
     const { clock } = this.#ports;
     if (clock.monotonicMs() < this.#probeFromMs) return false;
@@ -190,7 +190,7 @@ export class LogShipper {
       this.#report.stopped(`it takes longer than ${goDuration(slowMs)}; still trying`, this.#oldestMs);
   }
 
-  /** Reads the replica's position. Returns the time until the next check if this node can't continue from it now. */
+  /** Reads the backup replica's position. If this node can't continue from it yet, returns the delay until the next check. */
   async #takeOver(): Promise<ShippingSession | number> {
     const replica = this.#replica;
     const { signal } = this.#closing;
@@ -221,7 +221,7 @@ export class LogShipper {
       await delay(this.#ports.timers, 0);
       decision = decide(true);
     }
-    // The replica has to remember it: this node may start again before the other cluster counts as silent.
+    // Record the claim in the backup replica, because this node may restart before the other cluster counts as silent.
     if (decision.type === "busy" && isSuccessor && owner.successorId !== clusterId)
       await replica.setOwner({ ...owner, successorId: clusterId }, owner, signal);
     if (decision.type !== "ship") return this.#wait(decision.type, owner.clusterId);
@@ -233,7 +233,7 @@ export class LogShipper {
     return this.#begin(decision, header, new ArchivePlan(files, isBroken, this.#options, this.#ports.clock.nowMs()));
   }
 
-  /** Logs why this node ships nothing. Returns the time until the next check of the replica. */
+  /** Logs why this node is not shipping, and returns the delay until the next check. */
   #wait(reason: Exclude<Takeover["type"], "ship">, owner: string | null): number {
     if (reason === "behind") return this.#options.intervalMs;
     const writer = owner === null ? "another program" : `the cluster ${owner}`;
@@ -247,7 +247,7 @@ export class LogShipper {
     return reason === "busy" ? busyPauseMs : foreignPauseMs;
   }
 
-  /** From here on the course takes every committed entry. */
+  /** Starts the shipping session, which receives every committed entry from now on. */
   #begin(
     { changed, isFresh }: Extract<Takeover, { type: "ship" }>,
     newest: LtxHeader | null,
@@ -273,13 +273,13 @@ export class LogShipper {
     return this.#session;
   }
 
-  /** Age of the oldest change that the replica lacks. Null: another node ships. */
+  /** Age of the oldest unshipped change, or null if another node is shipping. */
   get lagMs(): number | null {
     if (!this.#node.isLeader()) return null;
     return this.#oldestMs === null ? 0 : Math.max(0, this.#ports.clock.nowMs() - this.#oldestMs);
   }
 
-  /** Entries that the replica lacks. Null: another node ships, or this one has not taken over yet. */
+  /** Number of unshipped entries. Null if another node is shipping, or this one has not taken over yet. */
   get lagEntries(): number | null {
     if (this.#session === null) return null;
     return this.#session.isComplete ? 0 : this.#history.newest.index - (this.#session.newest?.entry?.index ?? 0);
@@ -294,7 +294,7 @@ export class LogShipper {
     return this.#report.failures;
   }
 
-  /** `replication` of `/status`. */
+  /** The `replication` section of `/status`. */
   get status(): PlainObject {
     const { fault, failures } = this.#report;
     const newest = this.#session?.newest ?? null;

@@ -1,4 +1,4 @@
-/** backup/log: a replica of the database with every commit, in Litestream's format; loaded only if configured. */
+/** backup/log: continuous backup to a backup replica in Litestream's format; loaded only if configured. */
 export { LogShipper, type ShippedNode, type ShippingOptions } from "./log-shipper.ts";
 export { BackupReplica } from "./replica.ts";
 export { ReplicaReader, type ReplicaState, type RestoreEvents } from "./replica-reader.ts";

@@ -6,12 +6,12 @@ const partBytes = partPages / 8;
 /** Rough cost of a part beyond its bits. */
 const partOverheadBytes = 128;
 
-/** A set of page numbers, as bits. Takes at most 33 kB for each GB of a database with 4 kB pages. */
+/** A bitmap of page numbers. Takes at most 33 kB per GB of database with 4 kB pages. */
 export class PageSet {
   readonly #parts = new Map<number, Uint32Array>();
   #isAll = false;
 
-  /** Whether it contains every page, whatever their number. */
+  /** Whether the set stands for all pages, however many there are. */
   get isAll(): boolean {
     return this.#isAll;
   }

@@ -5,7 +5,7 @@ export interface ReplicaFile extends TxidRange {
   readonly level: number;
   readonly key: string;
   readonly sizeBytes: number;
-  /** Unix time of the upload. In folders the time of the newest change in the file. */
+  /** Unix time of the upload. In a directory, the time of the newest change in the file instead. */
   readonly modifiedMs: number;
 }
 
@@ -13,15 +13,15 @@ export interface ReplicaFile extends TxidRange {
 export const changesLevel = 0;
 /** Files with the whole database. */
 export const snapshotLevel = 9;
-/** Levels with compacted files. quolite writes no level 1, which stops Litestream's read replicas, but finds it. */
+/** Levels of compacted files. quolite reads level 1 but never writes it, because that stops Litestream's read replicas. */
 export const compactedLevels = [1, 2, 3] as const;
-/** In the order in which they are listed. Every state is in level 0 first, so that this level has the newest of all. */
+/** The order in which levels are listed. Every state appears in level 0 first, so that level always has the newest. */
 export const allLevels = [snapshotLevel, ...compactedLevels, changesLevel] as const;
 
-/** Time for which the changes of each interval stay after they are compacted: read replicas need them. */
+/** How long level 0 files are kept after compaction, because Litestream's read replicas need them. */
 const changesMsMin = 15 * 60_000;
 
-/** Returns the file that leads furthest, the one of the lowest level if there are several. Null: there is none. */
+/** Returns the file that ends with the newest state, preferring the lowest level, or null if there is none. */
 export function newestOf(files: readonly ReplicaFile[], level: number | null = null): ReplicaFile | null {
   let newest: ReplicaFile | null = null;
   for (const file of files) {
@@ -33,8 +33,8 @@ export function newestOf(files: readonly ReplicaFile[], level: number | null = n
 }
 
 /**
- * Returns the files that lead from the state `after` to the state `through`, as few as possible, in the order in which a
- * restore writes them. Null: a file is missing. `after` 0: from nothing.
+ * Returns the shortest chain of files from the state `after` (0 for an empty database) to the state `through`, in the order in which a
+ * restore applies them. Returns null if a file is missing.
  */
 export function chainOf(files: readonly ReplicaFile[], after: number, through: number): readonly ReplicaFile[] | null {
   const chain: ReplicaFile[] = [];
@@ -56,8 +56,8 @@ export function isRestorable(files: readonly ReplicaFile[]): boolean {
 }
 
 /**
- * Returns the files that no restore needs any more. `retentionMs`: every state that is younger can still be restored, though
- * after some minutes only at the steps of level 2.
+ * Returns the files that no restore needs any more. Every state newer than `retentionMs` stays restorable, although after some minutes only
+ * at the granularity of level 2.
  */
 export function prunableFiles(
   files: readonly ReplicaFile[],
@@ -65,7 +65,7 @@ export function prunableFiles(
   nowMs: number,
 ): readonly ReplicaFile[] {
   const snapshots = files.filter(({ level }) => level === snapshotLevel).sort((left, right) => left.last - right.last);
-  // Younger states are restored from the last snapshot before them.
+  // Newer states are restored from the last snapshot before them.
   const firstNeeded = Math.max(
     0,
     snapshots.findLastIndex(({ modifiedMs }) => nowMs - modifiedMs >= retentionMs),
@@ -73,14 +73,14 @@ export function prunableFiles(
   const oldest = snapshots[firstNeeded]?.last ?? 0;
   const newest = newestOf(files, changesLevel);
   const isOld = ({ modifiedMs }: ReplicaFile): boolean => nowMs - modifiedMs >= changesMsMin;
-  // All changes of a compacted file go at once: each state needs those before it.
+  // Remove all the changes of a compacted file together, because each state needs the ones before it.
   const compacted = files.filter((file) => file.level === 2 && isOld(file));
   const isCompacted = ({ first, last }: ReplicaFile): boolean =>
     compacted.some((file) => file.first <= first && file.last >= last);
   return files.filter((file) => {
     if (file.level === snapshotLevel) return file.last < oldest;
     if (file.level !== changesLevel) return file.last <= oldest;
-    // The newest one tells where shipping goes on.
+    // The newest file records where shipping resumes.
     if (file === newest) return false;
     return isCompacted(file) || (file.last <= oldest && isOld(file));
   });

@@ -3,15 +3,15 @@ import { type Txid, txidText } from "../../storage/ltx/mod.ts";
 import { chainOf, type ReplicaFile } from "./replica-files.ts";
 import type { RestoreTarget } from "./restore-target.ts";
 
-/** Files that lead to one state, in the order in which they are written. */
+/** The files that restore one state, in the order in which they are applied. */
 export interface ReplicaPlan {
   readonly txid: Txid;
   readonly files: readonly ReplicaFile[];
 }
 
 /**
- * Returns one file for each state at a file's end, in ascending order. Of several files it is the one of the lowest level:
- * Litestream's snapshots have a later time than their state.
+ * Returns one file for each state at which a file ends, in ascending order. The lowest level wins a tie, because Litestream's snapshots are
+ * timestamped later than the state that they contain.
  */
 function statesOf(files: readonly ReplicaFile[]): readonly ReplicaFile[] {
   const found = new Map<Txid, ReplicaFile>();
@@ -19,7 +19,7 @@ function statesOf(files: readonly ReplicaFile[]): readonly ReplicaFile[] {
   return [...found.values()].sort((left, right) => left.last - right.last);
 }
 
-/** Returns the states that can be restored, each by a file that ends with it, in ascending order. */
+/** Returns the restorable states in ascending order, each represented by a file that ends with it. */
 export function restorableStates(files: readonly ReplicaFile[]): readonly ReplicaFile[] {
   const reached = new Set<Txid | 0>([0]);
   let last: Txid | 0 = 0;
@@ -32,8 +32,8 @@ export function restorableStates(files: readonly ReplicaFile[]): readonly Replic
 }
 
 /**
- * Chooses the files that lead to a state, as few as possible. `timeOf` reads the time of the state after a file. `reached`: the
- * state that is restored already, or 0. The error is for the operator.
+ * Chooses the shortest chain of files that restores a state. `timeOf` reads the time of the state after a file, and `reached` is the state
+ * already restored, or 0. The error is written for the operator.
  */
 export async function planRestore(
   files: readonly ReplicaFile[],
@@ -55,7 +55,7 @@ async function findState(
   reached: Txid | 0,
 ): Promise<Outcome<ReplicaFile>> {
   const all = statesOf(files);
-  // Pruning leaves files of states that can't be restored any more. Messages offer none of those.
+  // Pruning leaves behind files of states that can't be restored any more. Error messages must not suggest those.
   const restorable = restorableStates(files);
   const offered = restorable.length > 0 ? restorable : all;
   const [oldest, newest] = [offered[0], all.at(-1)];
@@ -65,7 +65,7 @@ async function findState(
     const state = all.find(({ last }) => last === target.txid);
     return state === undefined ? failed(unknownTxid(offered, target.txid)) : done(state);
   }
-  // Times grow with TXIDs, so that few files need to be read.
+  // Times increase with TXIDs, so a binary search reads only a few headers.
   let [before, after] = [-1, all.length];
   for (let at = all.length - 1; before + 1 < after; at = Math.floor((before + after) / 2)) {
     const file = all[at];

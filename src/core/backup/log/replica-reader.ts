@@ -8,14 +8,14 @@ import type { ReplicaFile } from "./replica-files.ts";
 import { planRestore, type ReplicaPlan, restorableStates } from "./replica-plan.ts";
 import type { RestoreTarget } from "./restore-target.ts";
 
-/** Files up to this size are read ahead, several at a time. Otherwise each would cost a round trip. */
+/** Files up to this size are prefetched concurrently, because each would otherwise cost a round trip. */
 const smallBytes = 1024 * 1024;
 const readAheadMax = 8;
-/** Headers that are read at the same time. */
+/** Maximum number of headers read concurrently. */
 const headersMax = 16;
-/** Number of times that files may vanish during a restore, because a cluster has compacted them. */
+/** How often a restore may start a new plan because a running cluster has compacted its files away. */
 const replansMax = 10;
-/** The folder of replicas in the format of Litestream 0.3. */
+/** The directory that backup replicas in Litestream 0.3's format use. */
 const oldFolder = "generations";
 /** Litestream uses few levels, but any of them may be configured. */
 const levels: readonly number[] = Array.from({ length: 10 }, (_, level) => level);
@@ -28,16 +28,16 @@ export interface ReplicaState {
 }
 
 export interface RestoreEvents {
-  /** Called with the files to read. Called again if some of them have vanished. */
+  /** Called with the files to read, and again if some of them disappear. */
   planned(plan: ReplicaPlan): void;
   /** Called with the number of bytes that have arrived. */
   received(bytes: number): void;
 }
 
-/** A file as a stream, or read already. */
+/** A file's contents, either streamed or prefetched. */
 type Content = ReadableStream<Uint8Array> | readonly Uint8Array[];
 
-/** Restores databases from a replica. Calls reject if the store fails. Other errors are the replica's. */
+/** Restores databases from a backup replica. Calls reject if the store fails, and return an error if the files are invalid. */
 export class ReplicaReader {
   readonly #place: ReplicaPlace;
   readonly #replica: BackupReplica;
@@ -47,7 +47,7 @@ export class ReplicaReader {
   /** Small files that are being read, by their keys. */
   readonly #ahead = new Map<string, Promise<Content | null>>();
 
-  /** After the abort of `signal`, calls reject with its reason. */
+  /** Once `signal` aborts, calls reject with its reason. */
   constructor(place: ReplicaPlace, hasher: Hasher, timers: Pick<Timers, "soon">, signal: AbortSignal) {
     this.#place = place;
     this.#replica = new BackupReplica(place);
@@ -69,7 +69,7 @@ export class ReplicaReader {
     return states;
   }
 
-  /** Writes a state of the database into an empty file. Returns the header of the replica's last file that belongs to it. */
+  /** Restores a state into an empty file. Returns the header of the last file that was applied. */
   async restore(target: RestoreTarget, into: FileHandle, events: RestoreEvents): Promise<Outcome<LtxHeader>> {
     const database = new DatabaseFile(into, this.#hasher);
     for (let replans = 0; replans < replansMax; replans++) {
@@ -91,7 +91,7 @@ export class ReplicaReader {
     return planRestore(files, target, (file) => this.#timeOf(file), header?.last ?? 0);
   }
 
-  /** Reads a file's time from its header: stores may have that of a copy. */
+  /** Uses the header's timestamp, because copying an object changes its modification time. */
   async #timeOf(file: ReplicaFile): Promise<number> {
     const header = await this.#replica.header(file, this.#signal);
     if (header === null) throw new Error(`${file.key} has vanished; try again`);
@@ -120,7 +120,7 @@ export class ReplicaReader {
       const reading = this.#open(key).then(async (body) =>
         body === null ? null : [new Uint8Array(await new Response(body).arrayBuffer())],
       );
-      // An error counts once it is the file's turn.
+      // The error is reported when this file's turn comes.
       reading.catch(() => undefined);
       this.#ahead.set(key, reading);
     }
@@ -130,7 +130,7 @@ export class ReplicaReader {
     return this.#place.store.get(key, null, this.#signal);
   }
 
-  /** Passes on chunks, and lets other events happen in between: a folder is read without any pause. */
+  /** Passes chunks on and yields to the event loop in between, because reading from a directory would never yield. */
   async *#received(content: Content, events: RestoreEvents): AsyncIterable<Uint8Array> {
     for await (const chunk of content) {
       events.received(chunk.length);

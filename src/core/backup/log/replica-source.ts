@@ -15,15 +15,15 @@ export interface ReplicaSourcePorts {
 }
 
 const reportIntervalMs = 10_000;
-/** Offset of the header bytes that mark WAL mode. Litestream's replicas set them, although a restored file lacks no changes. */
+/** Offset of the header bytes that mark WAL mode. Litestream sets them, although a restored file needs no WAL. */
 const journalAt = 18;
 const rollbackJournal = Uint8Array.of(1, 1);
 
-/** The replica of `-restore-from`. */
+/** The backup replica that `-restore-from` names. */
 export class ReplicaSource implements RestoreSource {
   readonly flag = "restore-from";
   readonly name: string;
-  /** A large replica takes hours. */
+  /** There is no timeout, because restoring a large database can take hours. */
   readonly timeoutMs = null;
   readonly continuesOnFailure = false;
   readonly #place: ReplicaPlace;

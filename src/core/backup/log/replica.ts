@@ -14,23 +14,23 @@ import { allLevels, chainOf, type ReplicaFile } from "./replica-files.ts";
 
 const ownerFile = "quolite-cluster";
 const probeFile = "quolite-probe";
-/** Bytes at a file's end that are read for its page index. Enough for some hundred pages. */
+/** Bytes read from the end of a file to get its page index, enough for a few hundred pages. */
 const tailBytesMin = 4096;
-/** Page indexes that are read at the same time. */
+/** Maximum number of page indexes read concurrently. */
 const readsMax = 8;
 
-/** The clusters that a replica names. */
+/** The clusters recorded in a backup replica. */
 export interface ReplicaOwner {
-  /** ID of the cluster that ships there. Null: the replica names none. */
+  /** ID of the cluster that ships there, or null if none is recorded. */
   readonly clusterId: string | null;
-  /** ID of a cluster that was restored from there, and goes on once the other is silent. Null: there is none. */
+  /** ID of a cluster that was restored from there and takes over once the owner is silent, or null. */
   readonly successorId: string | null;
 }
 
-/** The place of a file in a replica. */
+/** Identifies a file within a backup replica. */
 export type FilePlace = Pick<ReplicaFile, "level" | "first" | "last">;
 
-/** The files of a replica in its store. Calls reject with an error for the operator. */
+/** The files of a backup replica in its store. Calls reject with an error written for the operator. */
 export class BackupReplica {
   readonly name: string;
   readonly #place: ReplicaPlace;
@@ -40,7 +40,7 @@ export class BackupReplica {
     this.#place = place;
   }
 
-  /** Checks that the store honours conditions: they alone decide between two leaders. Returns why it is unfit, or null. */
+  /** Checks for conditional writes, the only arbiter between two leaders. Returns why the store is unsuitable, or null. */
   async probe(signal: AbortSignal, warn: (text: string) => void): Promise<string | null> {
     const { store, layout } = this.#place;
     const key = layout.ownKey(probeFile);
@@ -51,7 +51,7 @@ export class BackupReplica {
     if (fault === "unknown") return unfit("has no conditional writes (If-None-Match)");
     if ((await put()) === "stored" && (await put()) === "stored")
       return unfit("overwrites files although it is told not to");
-    // A replica with a small risk is better than none.
+    // A backup with a small risk is better than no backup.
     if (fault !== null)
       warn(
         "the store ignores conditions for large files, so two leaders that finish one at the same moment could damage the replica. Upgrade the store",
@@ -66,7 +66,7 @@ export class BackupReplica {
     return { clusterId: clusterId || null, successorId: successorId || null };
   }
 
-  /** Replaces the names of `before`. Does nothing if there were none and another node has just set them. */
+  /** Replaces the IDs in `before`. Does nothing if there were none and another node has just set them. */
   async setOwner({ clusterId, successorId }: ReplicaOwner, before: ReplicaOwner, signal: AbortSignal): Promise<void> {
     const { store, layout } = this.#place;
     const text = `${clusterId ?? ""}\n${successorId ?? ""}\n`;
@@ -88,14 +88,14 @@ export class BackupReplica {
     return files;
   }
 
-  /** Null: there is no such file. */
+  /** Resolves to null if there is no such file. */
   async header({ level, first, last }: FilePlace, signal: AbortSignal): Promise<LtxHeader | null> {
     const key = this.#place.layout.fileKey(level, ltxName(first, last));
     const bytes = await this.#read(key, 0, ltxHeaderBytes, signal);
     return bytes === null ? null : checked(key, parseLtxHeader(bytes));
   }
 
-  /** Returns the pages that were changed by these files of level 0, or of the levels above. Null: a file is missing. */
+  /** Returns the pages changed by these files, in level 0 or above, or null if a file is missing. */
   async changedPages({ first, last }: TxidRange, signal: AbortSignal): Promise<PageSet | null> {
     const chain = chainOf(await this.files(signal), first - 1, last);
     if (chain === null) return null;
@@ -109,7 +109,7 @@ export class BackupReplica {
     return pages;
   }
 
-  /** Stores a file unless there is one of this name. */
+  /** Stores a file unless one with this name already exists. */
   put(
     level: number,
     { first, last, timeMs }: LtxHeader,
@@ -143,7 +143,7 @@ export class BackupReplica {
   }
 }
 
-/** Returns the error for a file that can't be used. `fault` continues the sentence "the file …". */
+/** Returns the error for an unusable file. `fault` completes the sentence "the file …". */
 export const fileFault = (key: string, fault: string): string =>
   `the file ${key} ${fault}. Move it away and try again: other files may lead to the same state`;
 

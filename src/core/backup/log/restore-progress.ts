@@ -3,7 +3,7 @@ import type { Clock } from "../../ports/mod.ts";
 import type { ReplicaPlan } from "./replica-plan.ts";
 import type { RestoreEvents } from "./replica-reader.ts";
 
-/** Describes how far a restore is: `1.2 GB of 4.0 GB, 30%, 12s left`. */
+/** Reports the progress of a restore: `1.2 GB of 4.0 GB, 30%, 12s left`. */
 export class RestoreProgress implements RestoreEvents {
   readonly #clock: Clock;
   readonly #intervalMs: number;

@@ -16,7 +16,7 @@ export function parseRestoreTarget(text: string): Outcome<RestoreTarget> {
   if (txid !== null) return done({ type: "txid", txid });
   const [, year, month, day] = (time.exec(text) ?? []).map(Number);
   const timeMs = Date.parse(text);
-  // `Date` takes the 31st of short months for the first of the next.
+  // `Date` rolls the 31st of a short month over into the next month.
   const isDay = new Date(Date.UTC(year ?? 0, (month ?? 0) - 1, day)).getUTCDate() === day;
   if (isDay && Number.isFinite(timeMs)) return done({ type: "time", timeMs });
   return failed(`"${text}" is no time like 2026-01-31T09:30:00Z and no TXID of 16 hexadecimal digits`);

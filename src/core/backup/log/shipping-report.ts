@@ -1,7 +1,7 @@
 import { goDuration, goTime, messageOf } from "../../base/mod.ts";
 import type { Clock, Logger } from "../../ports/mod.ts";
 
-/** Pause between two log lines about the same failure. */
+/** Minimum interval between log lines about the same failure. */
 const repeatMs = 10 * 60_000;
 const module = "replicate";
 
@@ -10,13 +10,13 @@ export class ShippingReport {
   /** Files and bytes that were stored, by level. */
   readonly stored = new Map<number, { files: number; bytes: number }>();
   failures = 0;
-  /** Null: shipping works. */
+  /** Null while shipping works. */
   #failing: { readonly sinceMs: number; loggedMs: number; reason: string } | null = null;
   readonly #name: string;
   readonly #clock: Clock;
   readonly #log: Logger;
 
-  /** `name`: the replica's. */
+  /** `name` identifies the backup replica. */
   constructor(name: string, clock: Clock, log: Logger) {
     this.#name = name;
     this.#clock = clock;
@@ -27,7 +27,7 @@ export class ShippingReport {
     return this.#failing !== null;
   }
 
-  /** Null: shipping works. */
+  /** The current error, or null while shipping works. */
   get fault(): string | null {
     return this.#failing?.reason ?? null;
   }
@@ -41,7 +41,7 @@ export class ShippingReport {
     this.stored.set(level, { files: counts.files + 1, bytes: counts.bytes + bytes });
   }
 
-  /** Logs a failure once, and again every ten minutes. `oldestMs`: Unix time of the oldest change that is not shipped. */
+  /** Logs a failure, and repeats it every ten minutes. `oldestMs` is the Unix time of the oldest unshipped change. */
   failed(error: unknown, oldestMs: number | null): void {
     this.failures++;
     this.stopped(`${messageOf(error)}; trying again`, oldestMs);
@@ -58,7 +58,7 @@ export class ShippingReport {
     this.say(`nothing is replicated to ${this.#name}${lacks}: ${reason}`);
   }
 
-  /** Logs a failure that does not hold up the changes. `action`: `make a snapshot`. */
+  /** Logs a failure that does not delay shipping. `action` is a phrase such as `make a snapshot`. */
   taskFailed(action: string, error: unknown): void {
     this.failures++;
     this.say(`failed to ${action} in ${this.#name}, trying again: ${messageOf(error)}`);

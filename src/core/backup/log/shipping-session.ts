@@ -10,7 +10,7 @@ import type { BackupReplica } from "./replica.ts";
 import { changesLevel, isRestorable, prunableFiles, snapshotLevel } from "./replica-files.ts";
 import type { ShippingReport } from "./shipping-report.ts";
 
-/** Everything that a course uses. */
+/** The dependencies of a shipping session. */
 export interface ShippingSessionParts {
   readonly replica: BackupReplica;
   readonly snapshots: Snapshots;
@@ -21,32 +21,32 @@ export interface ShippingSessionParts {
   readonly timers: Pick<Timers, "after">;
   readonly clusterId: string;
   readonly retentionMs: number;
-  /** Aborted at the end of the node. */
+  /** Aborted when the node stops. */
   readonly signal: AbortSignal;
 }
 
-/** The state from which a leader goes on. */
+/** The state from which a leader resumes shipping. */
 export interface ShippingStart {
-  /** The newest file of level 0. Null: there is none. */
+  /** The newest level 0 file, or null if there is none. */
   readonly newest: LtxHeader | null;
   /** The pages that have changed since. */
   readonly changed: PageSet;
-  /** Whether these are all pages, because the replica is of no use for the next state. */
+  /** Whether all pages must be shipped, because the next state can't build on the backup replica. */
   readonly isFresh: boolean;
   readonly plan: ArchivePlan;
 }
 
 /**
- * The log may grow by the size of the database while a large file is stored, and at least by this. Then the file is given up:
- * the database changes faster than the store takes it.
+ * While a large file is uploaded, its snapshot holds back checkpoints. The upload is abandoned once the log has grown by the size of the
+ * database, or by this if it is more, because the database is then changing faster than the store can take it.
  */
 const heldBytesMin = 256 * 1024 * 1024;
-/** Pause after a failure beside level 0. */
+/** Retry delay after a failed task for the levels above 0. */
 const archivePauseMs = 30_000;
-/** Place of a number in SQLite's header that is 0 unless the database has auto-vacuum. */
+/** Offset of the field in SQLite's header that is 0 unless the database uses auto-vacuum. */
 const autoVacuumAt = 52;
 
-/** The shipping of one leader, from its takeover until another node goes on. */
+/** One leader's shipping, from its takeover until another node takes over. */
 export class ShippingSession {
   readonly #parts: ShippingSessionParts;
   readonly #plan: ArchivePlan;
@@ -82,14 +82,14 @@ export class ShippingSession {
     this.#committedBytes += (pages === "all" ? pageCount : pages.length) * pageSize;
   }
 
-  /** Resolves when no file beside level 0 is in progress. */
+  /** Resolves once no file above level 0 is being written. */
   async ended(): Promise<void> {
     await this.#archiving;
   }
 
   /**
-   * Stores what has changed, and begins a file of another level if one is due. "lost": another leader has taken the place of
-   * the next file, so take over again.
+   * Uploads what has changed, and starts a file of a higher level if one is due. "lost" means that another leader has already stored the
+   * next file, so the caller must take over again.
    */
   async ship(): Promise<"done" | "lost"> {
     const due = this.#nextTask();
@@ -115,17 +115,17 @@ export class ShippingSession {
     }
   }
 
-  /** Returns the next task for a level above 0. Null: none is due. */
+  /** Returns the next task for a level above 0, or null if none is due. */
   #nextTask(): ArchiveTask | null {
     const { clock, report } = this.#parts;
     const canBegin = this.#archiving === null && clock.monotonicMs() >= this.#archiveFromMs && !report.isFailing;
     return canBegin ? this.#plan.next(clock.nowMs()) : null;
   }
 
-  /** Opens the database after the last entry that was followed. Null: there is none, or no snapshot can be opened now. */
+  /** Opens a snapshot at the last entry received. Returns null if there is none, or if it can't be opened now. */
   async #openNewest(): Promise<Snapshot | null> {
     const { timers, snapshots, history } = this.#parts;
-    // Entries reach their followers in the turn of the event loop in which they are committed.
+    // Subscribers receive an entry in the same event loop iteration in which it is committed.
     await delay(timers, 0);
     const snapshot = snapshots.open();
     if (snapshot !== null && snapshot.pageCount > 0 && snapshot.checksum === history.newest.checksum) return snapshot;
@@ -133,7 +133,7 @@ export class ShippingSession {
     return null;
   }
 
-  /** Returns the header of the newest file, which contains the snapshot. Null: another leader has stored a file there. */
+  /** Returns the header of the newest file, which contains the snapshot, or null if another leader has stored that file. */
   async #shipChanges(snapshot: Snapshot, isNeeded: boolean): Promise<LtxHeader | null> {
     const { clock, history, replica, report, signal } = this.#parts;
     const { index, checksum, timeMs, pageSize, pageCount } = history.newest;
@@ -159,7 +159,7 @@ export class ShippingSession {
       const pages = (await this.#hasShrunk(snapshot, before)) ? allPages() : changed;
       const end = await this.#put(changesLevel, header, pages, snapshot, isNeeded);
       const found = end === "stored" ? header : await replica.header({ ...header, level: changesLevel }, signal);
-      // The answer to the first attempt may be lost.
+      // The existing file may be our own, if the response to the first attempt was lost.
       if (found?.entry?.index !== index || found.entry.checksum !== checksum) return null;
       this.#newest = header;
       this.#plan.added(next, changed, isFresh);
@@ -171,14 +171,14 @@ export class ShippingSession {
     }
   }
 
-  /** Tells whether a VACUUM has made the database smaller. Litestream's read replicas need all pages then. */
+  /** Returns whether a VACUUM has shrunk the database, in which case Litestream's read replicas need all pages. */
   async #hasShrunk(snapshot: Snapshot, before: LtxHeader | null): Promise<boolean> {
     if (before === null || snapshot.pageCount >= before.pageCount) return false;
     const first = await snapshot.read(Uint32Array.of(1));
     return first !== null && new DataView(first.buffer, first.byteOffset).getUint32(autoVacuumAt) === 0;
   }
 
-  /** Stores a file. `isNeeded`: the snapshot is read again afterwards. */
+  /** Stores a file. `isNeeded` keeps the snapshot open for a later read. */
   async #put(
     level: number,
     header: LtxHeader,
@@ -225,7 +225,7 @@ export class ShippingSession {
     this.#plan.learned(task, await replica.changedPages(task.range, signal));
   }
 
-  /** Stores a file that leads to the state of `newest`, which the snapshot has, and removes what it replaces. */
+  /** Stores a file for the state of `newest`, which is the snapshot's state, and removes the files that it supersedes. */
   async #write(task: Exclude<ArchiveTask, { type: "learn" }>, newest: LtxHeader, snapshot: Snapshot): Promise<void> {
     const { clock, clusterId, replica, retentionMs, signal } = this.#parts;
     try {
@@ -240,7 +240,7 @@ export class ShippingSession {
       snapshot.release();
     }
     const owner = await replica.owner(signal);
-    // Somebody may have removed everything, or a folder is no longer mounted.
+    // Somebody may have emptied the store, or its directory may no longer be mounted.
     if (owner.clusterId === null) await replica.setOwner({ ...owner, clusterId }, owner, signal);
     else if (owner.clusterId !== clusterId) return;
     const files = await replica.files(signal);

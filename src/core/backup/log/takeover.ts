@@ -2,11 +2,11 @@ import type { LtxHeader, Txid } from "../../storage/ltx/mod.ts";
 import type { ChangeHistory } from "./change-history.ts";
 import { PageSet } from "./page-set.ts";
 
-/** The facts about a replica that decide whether a leader continues it. */
+/** What a leader needs to know about a backup replica to decide whether to continue it. */
 export interface FoundReplica {
-  /** ID of the cluster that ships there. Null: the replica names none. */
+  /** ID of the cluster that ships there, or null if none is recorded. */
   readonly owner: string | null;
-  /** Null: there is no file with changes. */
+  /** Null if there is no file with changes. */
   readonly newest: {
     readonly header: LtxHeader;
     /** Unix time of the upload. */
@@ -17,9 +17,9 @@ export interface FoundReplica {
 /** The node that is about to ship. */
 export interface NewShipper {
   readonly clusterId: string;
-  /** Whether it may go on with the replica of another cluster: its operator wants it, or its database comes from there. */
+  /** Whether it may take over from another cluster, because the operator allows it or it was restored from there. */
   readonly mayReplace: boolean;
-  /** Whether a majority has confirmed, after the replica was read, that this node leads. */
+  /** Whether a majority confirmed this node's leadership after the backup replica was read. */
   readonly isConfirmed: boolean;
   readonly history: ChangeHistory;
   /** Unix time. */
@@ -27,19 +27,19 @@ export interface NewShipper {
 }
 
 export type Takeover =
-  /** Ship these pages next. `isFresh`: all of them, and what the replica has is of no use for what follows. */
+  /** Ship these pages next. `isFresh` means all pages, because the next state can't build on the existing files. */
   | { readonly type: "ship"; readonly after: Txid | 0; readonly changed: PageSet; readonly isFresh: boolean }
-  /** The replica is newer than what this node knows. Ask a majority whether it leads. */
+  /** The backup replica is ahead of this node, which must confirm its leadership with a majority. */
   | { readonly type: "behind" }
   /** The replica belongs to another cluster. */
   | { readonly type: "foreign" }
   /** Another cluster has shipped there within the last minute. */
   | { readonly type: "busy" };
 
-/** Silence after which another cluster's replica counts as abandoned. */
+/** Another cluster's backup replica counts as abandoned after this long without an upload. */
 const silenceMsMin = 60_000;
 
-/** Decides how a leader goes on with a replica. */
+/** Decides how a leader continues a backup replica. */
 export function takeOver({ owner, newest }: FoundReplica, shipper: NewShipper): Takeover {
   const { clusterId, mayReplace, isConfirmed, history, nowMs } = shipper;
   const entry = newest?.header.entry ?? null;

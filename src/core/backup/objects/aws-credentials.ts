@@ -5,12 +5,12 @@ import { busyError, exchange, type StoreRequest, type StoreResponse, withRetries
 import type { StorePorts } from "./object-store.ts";
 import { xmlText } from "./xml-text.ts";
 
-/** Ways to get keys that only AWS's own tools know. */
+/** Credential sources that only AWS's own tools support. */
 const unsupported = ["role_arn", "sso_session", "sso_start_url", "credential_process"];
 
 /**
- * Reads keys from the files of AWS's tools: `~/.aws/credentials` and `~/.aws/config`. `env` returns an empty text for missing
- * variables. Returns null if the profile is in neither file. Throws if it has no keys.
+ * Reads keys from `~/.aws/credentials` and `~/.aws/config`. `env` returns an empty string for unset variables. Returns null if the profile
+ * is in neither file, and throws if the profile has no keys.
  */
 function readProfile(files: Pick<Files, "exists" | "open">, env: (name: string) => string): AwsKeys | null {
   const name = env("AWS_PROFILE") || "default";
@@ -45,16 +45,16 @@ function parseIni(text: string): ReadonlyMap<string, ReadonlyMap<string, string>
   return sections;
 }
 
-/** Base URLs of services that give out AWS keys, without a final slash. */
+/** Base URLs of the services that issue AWS credentials, without a trailing slash. */
 export interface AwsAddresses {
-  /** The security token service. Null: Amazon's in the bucket's region. */
+  /** The security token service, or null for Amazon's in the bucket's region. */
   readonly tokenService: string | null;
   /** For `AWS_CONTAINER_CREDENTIALS_RELATIVE_URI`. */
   readonly containers: string;
   readonly instanceMetadata: string;
 }
 
-/** The environment in which AWS keys are searched. */
+/** The environment in which to look for AWS credentials. */
 export interface AwsEnvironment {
   readonly files: Pick<Files, "exists" | "open">;
   readonly addresses: AwsAddresses;
@@ -62,7 +62,7 @@ export interface AwsEnvironment {
 }
 
 interface FoundKeys extends AwsKeys {
-  /** Unix time; null: they stay valid. */
+  /** Unix time, or null if the keys don't expire. */
   readonly expiresMs: number | null;
 }
 
@@ -71,8 +71,8 @@ const renewalMs = 5 * 60_000;
 const none = "no AWS credentials in the configuration, the environment or a profile";
 
 /**
- * Finds the keys of this node as AWS's own tools do: environment, web identity, profile, container, instance. Temporary keys
- * are renewed in time.
+ * Finds credentials in the same order as AWS's own tools: environment, web identity, profile, container, instance. Temporary credentials
+ * are renewed before they expire.
  */
 export class AwsCredentials {
   readonly #ports: StorePorts;
@@ -92,7 +92,7 @@ export class AwsCredentials {
     return this.#found;
   }
 
-  /** Searches again before the next request: a server has refused the keys as expired. */
+  /** Discards the cached keys, because a server has rejected them as expired. */
   forget(): void {
     this.#found = null;
   }
@@ -151,7 +151,7 @@ export class AwsCredentials {
     );
   }
 
-  /** Asks the metadata service of an EC2 instance, in its second version. */
+  /** Asks the EC2 instance metadata service (IMDSv2). */
   async #fromInstance(signal: AbortSignal): Promise<FoundKeys> {
     const source = "the instance's AWS role";
     const base = `${this.#environment.addresses.instanceMetadata}/latest`;

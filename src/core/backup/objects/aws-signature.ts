@@ -31,14 +31,14 @@ const encoder = new TextEncoder();
 export const encodeText = (text: string): string =>
   encodeURIComponent(text).replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);
 
-/** Returns a query string in the order that signatures need. */
+/** Returns the query string in the canonical order that signatures require. */
 export const queryOf = (query: UnsignedRequest["query"]): string =>
   Object.entries(query)
     .map(([name, value]) => `${encodeText(name)}=${encodeText(value)}`)
     .sort()
     .join("&");
 
-/** Signs a request for S3 with AWS Signature Version 4, body included. Returns its headers. `timeMs`: Unix time. */
+/** Signs an S3 request and its body with AWS Signature Version 4, and returns its headers. `timeMs` is a Unix time. */
 export async function signAws(
   { method, host, path, query, headers, body, digest: known }: UnsignedRequest,
   { accessKeyId, secretAccessKey, sessionToken }: AwsKeys,

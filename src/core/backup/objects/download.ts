@@ -2,23 +2,23 @@ import { delay, HttpClientError } from "../../ports/mod.ts";
 import { isTransient } from "./exchange.ts";
 import type { ByteRange, StorePorts } from "./object-store.ts";
 
-/** Longest silence of a server. */
+/** Idle timeout for a download. */
 const silenceMsMax = 60_000;
-/** Number of interruptions without a byte in between. */
+/** Maximum number of consecutive interruptions without progress. */
 const failuresMax = 8;
 const pauseMs = 1_000;
 
-/** The rest of an object, from some byte on. */
+/** The rest of an object, starting at some offset. */
 export interface Opened {
   readonly body: ReadableStream<Uint8Array>;
-  /** Names this version of the object, so that no other one is continued. */
+  /** Identifies this version of the object, so that a resumed download can't mix two versions. */
   readonly version: string;
 }
 
-/** Opens an object. `version`: that of the part already read, or null. Null: there is no such object or version. */
+/** Opens an object, at `version` if part of it was already read. Returns null if there is no such object or version. */
 export type OpenObject = (range: ByteRange | null, version: string | null) => Promise<Opened | null>;
 
-/** Reads an object. After an interruption, reading goes on from the last byte. */
+/** Reads an object, resuming from the last byte after an interruption. */
 export async function download(
   ports: StorePorts,
   range: ByteRange | null,

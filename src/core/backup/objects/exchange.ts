@@ -9,24 +9,24 @@ import {
 } from "../../ports/mod.ts";
 import type { StorePorts } from "./object-store.ts";
 
-/** Number of attempts for one request, and the limits of the pause between them. It doubles each time. */
+/** The attempts for one request, and the bounds of the exponential backoff between them. */
 const attemptsMax = 8;
 const pauseMsMin = 200;
 const pauseMsMax = 10_000;
-/** Longest pause that a server may ask for. */
+/** The longest `Retry-After` that is honoured. */
 const retryAfterMsMax = 30_000;
-/** Limit for one request: a part of 8 MiB on a slow line. */
+/** Timeout for one request, long enough for an 8 MiB part on a slow link. */
 const exchangeMsMax = 120_000;
-/** The same for credential services of this machine. Without one, nothing answers. */
+/** Timeout for the machine's metadata service. It is short because there is no response at all if none exists. */
 const metadataMsMax = 3_000;
 const metadataAttemptsMax = 3;
-/** Largest response in memory: a page of a listing. */
+/** The largest response that is buffered in memory, which must fit a page of a listing. */
 const textBytesMax = 16 * 1024 * 1024;
 
-/** A request of which the body can be sent again. */
+/** A request whose body can be sent again. */
 export type StoreRequest = Pick<HttpClientRequest, "method" | "url" | "headers"> & {
   readonly body: Uint8Array | null;
-  /** True for a credential service of this machine. It is asked without a proxy, with less time and fewer attempts. */
+  /** True for the machine's metadata service, which is called without a proxy, with a shorter timeout and fewer attempts. */
   readonly isMetadataService?: boolean;
 };
 
@@ -37,14 +37,14 @@ export interface StoreResponse {
   readonly text: string;
   /** Null if the response was read as text. */
   readonly stream: ReadableStream<Uint8Array> | null;
-  /** Pause that the server asks for; null: none. */
+  /** The delay that the server asks for, or null. */
   readonly retryAfterMs: number | null;
 }
 
-/** A failure that may pass. */
+/** A failure that is worth retrying. */
 export class TransientError extends Error {
   override readonly name = "TransientError";
-  /** Pause that the server asks for; null: none. */
+  /** The delay that the server asks for, or null. */
   readonly pauseMs: number | null;
   constructor(message: string, pauseMs: number | null = null) {
     super(message);
@@ -52,7 +52,7 @@ export class TransientError extends Error {
   }
 }
 
-/** Sends one request once. `streams`: a successful response is not read as text. Rejects with `HttpClientError`. */
+/** Sends a request without retries. With `streams`, a successful response is not buffered. Rejects with `HttpClientError`. */
 export function exchange(
   { httpClient, timers, clock }: StorePorts,
   { isMetadataService = false, ...request }: StoreRequest,
@@ -77,7 +77,7 @@ function retryAfterOf(headers: StoreResponse["headers"], nowMs: number): number 
   return pauseMs > 0 ? Math.min(pauseMs, retryAfterMsMax) : null;
 }
 
-/** Repeats an attempt while it fails with `TransientError` or for a reason of the network. `isMetadataService`: see `StoreRequest`. */
+/** Retries an attempt after a `TransientError` or a network error. For `isMetadataService`, see `StoreRequest`. */
 export async function withRetries<T>(
   ports: StorePorts,
   signal: AbortSignal,
@@ -97,7 +97,7 @@ export async function withRetries<T>(
   }
 }
 
-/** Returns the error of a response that says "later" by its status, or null. 501 says "never". */
+/** Returns the error for a response whose status calls for a retry, or null. 501 is permanent. */
 export function busyError({ status, retryAfterMs }: StoreResponse, message: string): TransientError | null {
   const isBusy = status === 408 || status === 429 || (status >= 500 && status !== 501);
   return isBusy ? new TransientError(message, retryAfterMs) : null;
@@ -110,7 +110,7 @@ export const isTransient = (error: unknown): boolean =>
   (error instanceof HttpClientError && passing.includes(error.code)) ||
   (error instanceof SftpError && error.code === "disconnected");
 
-/** Returns half of a time up to all of it, at random. */
+/** Returns a random time between half of `timeMs` and all of it. */
 function jittered({ entropy }: StorePorts, timeMs: number): number {
   return (timeMs * (256 + randomInteger(entropy, 1))) / 512;
 }

@@ -10,11 +10,11 @@ import type {
 } from "./object-store.ts";
 import { isScratch, ScratchFiles } from "./scratch-files.ts";
 
-/** Bytes written between two syncs. One sync of a large file would hold up others on the disk for seconds. */
+/** Bytes written between syncs. Syncing a large file all at once would stall other users of the disk for seconds. */
 const syncBytes = 2 * 1024 * 1024;
 const readBytes = 256 * 1024;
 
-/** A folder with one file for each object. Keeps no metadata but the time. */
+/** A directory with one file per object. The only metadata that it keeps is the time. */
 export class FileStore implements ObjectStore {
   readonly #files: AsyncFiles;
   readonly #root: string;
@@ -82,7 +82,7 @@ export class FileStore implements ObjectStore {
     for (const key of keys) await files.call("remove", this.#place(key).path);
   }
 
-  /** Returns the files for one task. After its end, calls that a disk has not answered reject. They are still carried out. */
+  /** Returns the files for one task. Once it is aborted, pending calls reject, although the disk still carries them out. */
   #until(signal: AbortSignal): AsyncFiles {
     return new AsyncFiles((call) => unlessAborted(signal, this.#files.run(call)));
   }

@@ -19,7 +19,7 @@ import { PartReader } from "./part-reader.ts";
 
 export interface GcsOptions {
   readonly bucket: string;
-  /** URL without a final slash. */
+  /** URL without a trailing slash. */
   readonly endpoint: string;
   readonly credentials: Pick<GoogleCredentials, "current" | "forget">;
 }
@@ -68,7 +68,7 @@ export class GcsStore implements ObjectStore {
     }
   }
 
-  /** Sends a stream as a resumable upload. Unfinished ones are removed by the store. */
+  /** Sends a stream as a resumable upload. The store cleans up unfinished uploads itself. */
   async #putParts(
     description: string,
     condition: Query,
@@ -98,7 +98,7 @@ export class GcsStore implements ObjectStore {
     return "exists";
   }
 
-  /** Sends one part, which begins at the byte `from`, until the store has all of it. Returns the last status. */
+  /** Sends the part that starts at offset `from`, resuming until the store has all of it. Returns the last status. */
   #putPart(url: string, part: Uint8Array, from: number, isLast: boolean, signal: AbortSignal): Promise<number> {
     const end = from + part.length;
     const total = isLast ? String(end) : "*";
@@ -171,14 +171,14 @@ export class GcsStore implements ObjectStore {
     return this.#send({ method: "GET", url, headers: {}, body: null }, signal, expected);
   }
 
-  /** Sends a request until it is answered. Rejects unless the status is below 300 or one of `expected`. */
+  /** Sends a request with retries. Rejects unless the status is below 300 or in `expected`. */
   #send(call: Call, signal: AbortSignal, expected: readonly number[] = []): Promise<StoreResponse> {
     return withRetries(this.#ports, signal, async () =>
       this.#checked(call.method, await this.#sendOnce(call, signal), expected),
     );
   }
 
-  /** Repeats the request once with another token if the store refuses the first. */
+  /** If the store rejects the token, retries once with a fresh one. */
   async #sendOnce({ streams = false, headers, ...request }: Call, signal: AbortSignal): Promise<StoreResponse> {
     const { bucket, credentials } = this.#options;
     for (let tokens = 1; ; tokens++) {

@@ -3,19 +3,19 @@ import { queryOf } from "./aws-signature.ts";
 import { busyError, exchange, type StoreRequest, withRetries } from "./exchange.ts";
 import type { StorePorts } from "./object-store.ts";
 
-/** The used parts of a service account's key file. */
+/** The fields that we use from a service account's key file. */
 export interface ServiceAccount {
   readonly email: string;
   /** PKCS#8 in PEM. */
   readonly privateKey: string;
-  /** Null: Google's own address. */
+  /** Null for Google's default address. */
   readonly tokenUrl: string | null;
 }
 
-/** URLs of services that give out tokens. */
+/** URLs of the services that issue tokens. */
 export interface GoogleAddresses {
   readonly tokens: string;
-  /** Base URL without a final slash. */
+  /** Base URL without a trailing slash. */
   readonly metadata: string;
 }
 
@@ -38,7 +38,7 @@ export function parseServiceAccount(text: string): Outcome<ServiceAccount> {
 /** Access tokens of a service account, or of the machine or pod on which this node runs. */
 export class GoogleCredentials {
   readonly #ports: StorePorts;
-  /** Null: the metadata server knows the account. */
+  /** Null if the metadata server provides the account. */
   readonly #account: ServiceAccount | null;
   readonly #addresses: GoogleAddresses;
   #token: { readonly text: string; readonly expiresMs: number } | null = null;
@@ -49,7 +49,7 @@ export class GoogleCredentials {
     this.#addresses = addresses;
   }
 
-  /** Rejects with the reason if there is none. */
+  /** Rejects with the reason if no token is available. */
   async current(signal: AbortSignal): Promise<string> {
     const nowMs = this.#ports.clock.nowMs();
     if (this.#token !== null && this.#token.expiresMs - renewalMs > nowMs) return this.#token.text;
@@ -65,7 +65,7 @@ export class GoogleCredentials {
     return text;
   }
 
-  /** Gets another token before the next request: a server has refused this one. */
+  /** Discards the cached token, because a server has rejected it. */
   forget(): void {
     this.#token = null;
   }

@@ -1,4 +1,4 @@
-/** backup/objects: buckets and folders for files, behind one interface. */
+/** backup/objects: object stores (S3, GCS, SFTP and local directories) behind one interface. */
 export { type AwsAddresses, AwsCredentials, type AwsEnvironment } from "./aws-credentials.ts";
 export type { AwsKeys } from "./aws-signature.ts";
 export { FileStore } from "./file-store.ts";

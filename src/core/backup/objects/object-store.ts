@@ -1,9 +1,9 @@
 import type { Clock, Entropy, HttpClient, Timers } from "../../ports/mod.ts";
 
-/** Contents of a new object. A stream is sent in parts of a few megabytes, so it may be larger than the memory. */
+/** The contents of a new object. A stream is uploaded in parts of a few megabytes, so it need not fit in memory. */
 export type ObjectBody = Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array>;
 
-/** A part of an object, in bytes. `to` is exclusive; null: the end. */
+/** A byte range of an object. `to` is exclusive, and null means the end of the object. */
 export interface ByteRange {
   readonly from: number;
   readonly to: number | null;
@@ -13,47 +13,47 @@ export interface ByteRange {
 export interface ObjectInfo {
   readonly key: string;
   readonly sizeBytes: number;
-  /** Unix time: `PutOptions.timeMs`, or else that of the upload. S3 lists only the latter; `head` has the first. */
+  /** Unix time: `PutOptions.timeMs`, or else the upload time. S3 listings have only the latter, while `head` has the former. */
   readonly modifiedMs: number;
 }
 
-/** One object with its metadata. Names are in lower case. Folders keep none. */
+/** An object with its metadata, whose names are in lower case. Directories keep no metadata. */
 export interface ObjectHead extends ObjectInfo {
   readonly metadata: ReadonlyMap<string, string>;
 }
 
 export interface PutOptions {
-  /** Stores nothing if the key is taken. */
+  /** Stores nothing if the key already exists. */
   readonly ifAbsent?: boolean;
-  /** Texts in ASCII, kept with the object. Names are in lower case. */
+  /** ASCII strings stored with the object. Names are in lower case. */
   readonly metadata?: Readonly<Record<string, string>>;
-  /** The object's own time as Unix time. Folders keep it as the file's, buckets in Litestream's metadata. */
+  /** The object's own Unix time. Directories store it as the file's mtime, and buckets in Litestream's metadata. */
   readonly timeMs?: number;
 }
 
-/** Ways in which a store fails at `ifAbsent`: it refuses the condition, or ignores it for uploads in parts. */
+/** How a store can fail to support `ifAbsent`: it rejects the condition, or ignores it for multipart uploads. */
 export type ConditionFault = "unknown" | "ignored-for-parts";
 
 /**
- * A bucket or a folder with objects. An object appears complete or not at all. Failures that may pass are repeated for
- * about half a minute. After that, and after all others, a call rejects with an error for the operator.
+ * A bucket or a directory of objects. Writes are atomic. Transient failures are retried for about 30 seconds. After that, and on any other
+ * failure, a call rejects with an error written for the operator.
  */
 export interface ObjectStore {
   /**
-   * Stores an object. "exists": the key is taken. It may be taken by this call itself, if the answer to its first attempt was
-   * lost: compare the contents.
+   * Stores an object. "exists" means that the key is taken, possibly by this very call if the response to its first attempt was lost.
+   * Compare the contents to find out.
    */
   put(key: string, body: ObjectBody, options: PutOptions, signal: AbortSignal): Promise<"stored" | "exists">;
-  /** Tests conditional writes on a scratch object. Only stores with many implementations have this method. */
+  /** Tests conditional writes on a scratch object. Present only for protocols that have many implementations. */
   conditionFault?(key: string, signal: AbortSignal): Promise<ConditionFault | null>;
-  /** Resolves to null if there is no such object. Interrupted downloads go on from the last byte. */
+  /** Resolves to null if there is no such object. Interrupted downloads are resumed. */
   get(key: string, range: ByteRange | null, signal: AbortSignal): Promise<ReadableStream<Uint8Array> | null>;
   head(key: string, signal: AbortSignal): Promise<ObjectHead | null>;
-  /** Lists keys that begin with `prefix` and have no `/` after it, in ascending order. `after`: begins behind this key. */
+  /** Lists the keys that start with `prefix` and have no further `/`, in ascending order, starting after the key `after`. */
   list(prefix: string, after: string | null, signal: AbortSignal): AsyncIterable<ObjectInfo>;
-  /** Tells whether a folder, named without a final `/`, has anything in it, at any depth. */
+  /** Returns whether a directory, named without a trailing `/`, contains anything at any depth. */
   hasFolder(folder: string, signal: AbortSignal): Promise<boolean>;
-  /** Removes objects. Missing ones are no error. */
+  /** Removes objects, ignoring those that don't exist. */
   remove(keys: readonly string[], signal: AbortSignal): Promise<void>;
 }
 
@@ -72,14 +72,14 @@ const timeName = "litestream-timestamp";
 export const metadataOf = ({ metadata = {}, timeMs }: PutOptions): Readonly<Record<string, string>> =>
   timeMs === undefined ? metadata : { ...metadata, [timeName]: new Date(timeMs).toISOString() };
 
-/** Returns the object's own time, or else that of its upload. */
+/** Returns the object's own time, or else its upload time. */
 export const timeOf = (metadata: ReadonlyMap<string, string>, uploadedMs: number): number =>
   Date.parse(metadata.get(timeName) ?? "") || uploadedMs;
 
-/** Number of requests at the same time. */
+/** Number of concurrent requests. */
 const parallel = 16;
 
-/** Removes objects by one request each: several at a time, as a store may answer slowly. */
+/** Removes objects with one request each, several at a time because a store may be slow to respond. */
 export async function removeEach(keys: readonly string[], remove: (key: string) => Promise<void>): Promise<void> {
   for (let from = 0; from < keys.length; from += parallel)
     await Promise.all(keys.slice(from, from + parallel).map(remove));

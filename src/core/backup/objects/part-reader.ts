@@ -9,7 +9,7 @@ export interface Part {
   readonly isLast: boolean;
 }
 
-/** Divides a body into parts of `partBytes`. A body that is no stream is one part, whatever its size. */
+/** Splits a stream into parts of `partBytes`. A body that is not a stream is a single part, whatever its size. */
 export class PartReader {
   readonly #body: ObjectBody;
   readonly #reader: ReadableStreamDefaultReader<Uint8Array> | null;
@@ -26,7 +26,7 @@ export class PartReader {
   async next(): Promise<Part> {
     if (this.#body instanceof Uint8Array) return { bytes: this.#body, isLast: true };
     let length = this.#take(0, this.#rest);
-    // Reads on until one byte too many is there: only then another part follows.
+    // Read past the end of the part, to find out whether another part follows.
     while (this.#rest.length === 0) {
       const { done, value } = (await this.#reader?.read()) ?? { done: true, value: undefined };
       if (done) return { bytes: this.#buffer.subarray(0, length), isLast: true };
@@ -40,7 +40,7 @@ export class PartReader {
     this.#reader?.cancel().catch(() => undefined);
   }
 
-  /** Adds bytes to the part, which has `length`. Returns its new length. */
+  /** Appends bytes to the current part, which has `length` bytes so far. Returns its new length. */
   #take(length: number, bytes: Uint8Array): number {
     const fitting = bytes.subarray(0, partBytes - length);
     this.#reserve(length, length + fitting.length);

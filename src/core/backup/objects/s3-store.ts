@@ -21,11 +21,11 @@ import { xmlElements, xmlText } from "./xml-text.ts";
 
 export interface S3Options {
   readonly bucket: string;
-  /** The bucket's region. A wrong one is corrected by the first answer. */
+  /** The bucket's region. If it is wrong, the first response corrects it. */
   readonly region: string;
-  /** URL of a compatible store, without a path. Null: Amazon. */
+  /** URL of an S3-compatible store, without a path, or null for Amazon. */
   readonly endpoint: string | null;
-  /** Whether the bucket's name stands in the path instead of the host. */
+  /** Whether the bucket's name goes in the path instead of the host name. */
   readonly forcePathStyle: boolean;
   readonly credentials: {
     current(region: string, signal: AbortSignal): Promise<AwsKeys>;
@@ -34,7 +34,7 @@ export interface S3Options {
 }
 
 const metadataPrefix = "x-amz-meta-";
-/** Codes with which a store says "later" although the status says something else. */
+/** Error codes that call for a retry even though their status doesn't. */
 const laterCodes: readonly string[] = [
   "SlowDown",
   "RequestTimeout",
@@ -45,7 +45,7 @@ const laterCodes: readonly string[] = [
   "ConditionalRequestConflict",
 ];
 const expiredCodes: readonly string[] = ["ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired"];
-/** S3 refuses requests whose time differs by a quarter of an hour. */
+/** S3 rejects requests whose clock is off by 15 minutes. */
 const skewMsMax = 5 * 60_000;
 /** One each for region, clock and keys. */
 const correctionsMax = 3;
@@ -100,7 +100,7 @@ export class S3Store implements ObjectStore {
       return this.#uploader.looksFirst ? "ignored-for-parts" : null;
     } catch (error) {
       if (signal.aborted || isTransient(error)) throw error;
-      // A store that refuses parts overwrites nothing.
+      // A store that rejects multipart uploads can't overwrite anything with one.
       return null;
     }
   }
@@ -169,14 +169,14 @@ export class S3Store implements ObjectStore {
     });
   }
 
-  /** Sends a request until it is answered. Rejects unless the status is below 300 or one of `expected`. */
+  /** Sends a request with retries. Rejects unless the status is below 300 or in `expected`. */
   #send(call: S3Call, signal: AbortSignal, expected: readonly number[] = []): Promise<StoreResponse> {
     let corrections = 0;
     return withRetries(this.#ports, signal, async () => {
       for (;;) {
         const response = await this.#sendOnce(call, signal);
         const code = xmlText(response.text, "Code") ?? "";
-        // A completed upload may fail with status 200.
+        // CompleteMultipartUpload can fail with status 200.
         if (response.status < 300 && !response.text.includes("<Error>")) return response;
         if (corrections < correctionsMax && this.#correct(response, code)) {
           corrections++;
@@ -192,7 +192,7 @@ export class S3Store implements ObjectStore {
     });
   }
 
-  /** Adapts region, clock or keys to what the server has answered. False: nothing to correct. */
+  /** Corrects the region, clock or keys from the server's response. Returns false if there is nothing to correct. */
   #correct({ status, headers, text }: StoreResponse, code: string): boolean {
     const region = headers.get("x-amz-bucket-region") ?? xmlText(text, "Region");
     if (status >= 300 && status !== 404 && region !== null && region !== "" && region !== this.#region) {
@@ -204,7 +204,7 @@ export class S3Store implements ObjectStore {
       this.#skewMs = skewMs;
       return true;
     }
-    // The response to a HEAD has no code.
+    // The response to a HEAD request has no error code.
     if (!expiredCodes.includes(code) && !([400, 403].includes(status) && text === "")) return false;
     this.#options.credentials.forget();
     return true;
@@ -231,7 +231,7 @@ export class S3Store implements ObjectStore {
     const { bucket, endpoint, forcePathStyle } = this.#options;
     const base = endpoint ?? `https://${awsHost("s3", this.#region)}`;
     const [scheme = "", host = ""] = base.split("//");
-    // A certificate covers one level of names, and an address has none below it.
+    // A wildcard certificate covers only one level of subdomains, and an IP address has none.
     const isInPath = forcePathStyle || isAddress.test(host) || (scheme === "https:" && bucket.includes("."));
     return isInPath ? { base, path: `/${encodeText(bucket)}` } : { base: `${scheme}//${bucket}.${host}`, path: "" };
   }
@@ -239,7 +239,7 @@ export class S3Store implements ObjectStore {
 
 const isAddress = /^(?:[\d.]+|\[.*\])(?::\d+)?$/;
 
-/** Returns a message for the operator. The response to a HEAD has no text. */
+/** Returns a message for the operator. The response to a HEAD request has no body to quote. */
 function faultOf({ status, text, headers }: StoreResponse, code: string): string {
   const message = xmlText(text, "Message");
   if (message !== null) return `${message} (${code}, status ${status})`;

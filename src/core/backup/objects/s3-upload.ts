@@ -10,7 +10,7 @@ type Headers = Readonly<Record<string, string>>;
 /** A request to a bucket. */
 export interface S3Call {
   readonly method: string;
-  /** Empty: the bucket. */
+  /** Empty for a request to the bucket itself. */
   readonly key: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Headers;
@@ -20,7 +20,7 @@ export interface S3Call {
   readonly streams?: boolean;
 }
 
-/** A store's final refusal of a request. */
+/** A permanent error returned by a store. */
 export class S3Refusal extends Error {
   override readonly name = "S3Refusal";
   readonly status: number;
@@ -32,7 +32,7 @@ export class S3Refusal extends Error {
 
 /** The bucket that takes uploads. */
 interface Bucket {
-  /** Rejects unless the status is below 300 or one of `expected`. */
+  /** Rejects unless the status is below 300 or in `expected`. */
   send(call: S3Call, signal: AbortSignal, expected?: readonly number[]): Promise<StoreResponse>;
   head(key: string, signal: AbortSignal): Promise<ObjectHead | null>;
   readonly isAmazon: boolean;
@@ -45,21 +45,21 @@ export interface S3Upload {
   readonly ifAbsent: boolean;
   readonly metadata: Headers;
   readonly first: Part["bytes"];
-  /** Reads the next part. Null: `first` is the whole object, and needs one request only. */
+  /** Reads the next part. Null if `first` is the whole object, which then needs only one request. */
   readonly next: (() => Promise<Part | null>) | null;
 }
 
 type UploadEnd = "stored" | "exists";
 
-/** Limit for removing the parts of an upload that has failed. */
+/** Timeout for removing the parts of a failed upload. */
 const cleanupMs = 10_000;
 
 /**
- * Stores objects, whole or in parts. Buckets with Object Lock demand checksums, and some compatible stores refuse them. So
- * checksums are sent until a store refuses an upload with them and takes it without, and the other way round.
+ * Uploads objects, whole or in parts. Buckets with Object Lock require checksums, while some compatible stores reject them. Checksums are
+ * therefore sent until a store rejects an upload with them and accepts it without, and vice versa.
  */
 export class S3Uploader {
-  /** True for a store that ignores the condition of an upload in parts. The key is then checked just before the upload is completed. */
+  /** True if the store ignores conditions on multipart uploads. The key is then checked just before completing the upload. */
   looksFirst = false;
   readonly #bucket: Bucket;
   #sendsChecksums = true;
@@ -146,16 +146,16 @@ export class S3Uploader {
     const { status } = await this.#bucket.send(completion, signal, ifAbsent ? [404, 409, 412] : [404]);
     if (status < 300) return "stored";
     if (status === 412) return "exists";
-    // There is no such upload any more if the answer to an earlier completion was lost.
+    // The upload no longer exists if an earlier attempt completed it and only the response was lost.
     const found = await this.#bucket.head(key, signal);
     if (ifAbsent && found !== null) return "exists";
     if (found?.sizeBytes === sizeBytes) return "stored";
-    // An upload can't be completed after a conflict, and the stream is read. The caller begins a new one.
+    // After a conflict the upload can't be completed, and the stream is consumed, so the caller has to start over.
     if (status === 409) throw new TransientError(`another upload of ${key} was under way`);
     throw new Error(`the upload of ${key} was removed before its end`);
   }
 
-  /** Removes the parts of an upload, which would cost money. */
+  /** Removes the parts of an upload, because the store would keep charging for them. */
   async #abandon(key: string, uploadId: string): Promise<void> {
     const remove = (signal: AbortSignal): Promise<unknown> =>
       this.#bucket.send({ method: "DELETE", key, query: { uploadId } }, signal, [404]);
@@ -167,7 +167,7 @@ const checksumHeader = "x-amz-checksum-sha256";
 
 const conditionOf = ({ ifAbsent }: S3Upload): Headers => (ifAbsent ? { "if-none-match": "*" } : {});
 
-/** Stores refuse an unknown header as invalid, as not implemented, or as a wrong signature. */
+/** Stores report an unknown header as invalid, as not implemented, or as a signature mismatch. */
 const mayBeAboutChecksums = (error: unknown): boolean =>
   error instanceof S3Refusal && ([400, 501].includes(error.status) || error.message.includes("SignatureDoesNotMatch"));
 

@@ -2,13 +2,13 @@ import { randomHex } from "../../ports/mod.ts";
 import type { StorePorts } from "./object-store.ts";
 
 const prefix = ".upload-";
-/** Age at which the rest of an interrupted upload is removed. Another node may still be writing a younger one. */
+/** Age at which the remains of an interrupted upload are removed. Another node may still be writing a newer file. */
 const ageMsMax = 24 * 3_600_000;
 
-/** Temporary names of objects that are being written to a folder. */
+/** Temporary names for objects that are being written to a directory. */
 export class ScratchFiles {
   readonly #ports: Pick<StorePorts, "clock" | "entropy">;
-  /** Folders in which interrupted uploads were searched, with the time. */
+  /** When each directory was last searched for interrupted uploads. */
   readonly #searchedMs = new Map<string, number>();
 
   constructor(ports: Pick<StorePorts, "clock" | "entropy">) {
@@ -19,7 +19,7 @@ export class ScratchFiles {
     return `${prefix}${randomHex(this.#ports.entropy, 8)}`;
   }
 
-  /** Tells whether a search for interrupted uploads is due. Each folder has one a day, as a large one takes time. */
+  /** Returns whether a search for interrupted uploads is due. It runs once a day per directory, because it can be slow. */
   isSearchDue(folder: string): boolean {
     const nowMs = this.#ports.clock.nowMs();
     if ((this.#searchedMs.get(folder) ?? 0) > nowMs - ageMsMax) return false;

@@ -2,7 +2,7 @@ import { type Sftp, type SftpLogin, type SftpSession, unlessAborted } from "../.
 import { withRetries } from "./exchange.ts";
 import type { StorePorts } from "./object-store.ts";
 
-/** One connection to an SSH server for all requests. It is opened when it is needed, and again after it has ended. */
+/** One SSH connection shared by all requests. It is opened on demand, and reopened after it closes. */
 export class SftpConnection {
   readonly #ports: StorePorts;
   readonly #sftp: Sftp;
@@ -16,7 +16,7 @@ export class SftpConnection {
     this.#login = login;
   }
 
-  /** Repeats an action while the connection fails. Rejects as soon as the signal aborts. */
+  /** Retries an action after connection failures. Rejects as soon as the signal aborts. */
   run<T>(signal: AbortSignal, action: (session: SftpSession) => Promise<T>): Promise<T> {
     return withRetries(this.#ports, signal, () =>
       unlessAborted(

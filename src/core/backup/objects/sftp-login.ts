@@ -1,6 +1,6 @@
 import { type Files, type ReceivedHostKey, readText, type SftpLogin } from "../../ports/mod.ts";
 
-/** A server's public key, as a `known_hosts` file has it. */
+/** A server's public key, as listed in a `known_hosts` file. */
 interface HostKey {
   /** `ssh-ed25519` */
   readonly type: string;
@@ -13,7 +13,7 @@ interface HostKey {
 export const knownName = (host: string, port: number): string =>
   (port === 22 ? host : `[${host}]:${port}`).toLowerCase();
 
-/** Finds the keys of a server in a `known_hosts` file. Lines that can't be read, and those of authorities, are skipped. */
+/** Finds a server's keys in a `known_hosts` file, skipping malformed lines and certificate authorities. */
 export async function findHostKeys(text: string, name: string): Promise<readonly HostKey[]> {
   const found: HostKey[] = [];
   for (const line of text.split("\n")) {
@@ -65,15 +65,15 @@ export interface SftpAccount {
   readonly host: string;
   readonly port: number;
   readonly user: string;
-  /** Null: log in with a key. */
+  /** Null to log in with a key. */
   readonly password: string | null;
-  /** Path of a private key. Null: those in `~/.ssh` and of the agent. */
+  /** Path of a private key, or null to use the keys in `~/.ssh` and in the SSH agent. */
   readonly keyPath: string | null;
-  /** The server's public key or its fingerprint. Null: `known_hosts` has it. */
+  /** The server's public key or its fingerprint, or null to look it up in `known_hosts`. */
   readonly hostKey: string | null;
 }
 
-/** The files and variables in which keys are searched. */
+/** The files and environment variables in which to look for keys. */
 interface SftpEnvironment {
   readonly files: Pick<Files, "exists" | "open">;
   env(name: string): string | undefined;
@@ -81,7 +81,7 @@ interface SftpEnvironment {
 
 const keyNames = ["id_ed25519", "id_ecdsa", "id_rsa"];
 
-/** Collects what a login needs. Reads all files again, so that corrections count for the next connection. Throws the reason. */
+/** Collects the login's credentials, or throws. Rereads all files, so that a correction applies to the next connection. */
 export async function sftpLogin(account: SftpAccount, { files, env }: SftpEnvironment): Promise<SftpLogin> {
   const { host, port, user, password, keyPath, hostKey } = account;
   const folder = `${env("HOME") ?? ""}/.ssh`;
@@ -136,7 +136,7 @@ function givenHostKey(text: string): HostKey {
   return { type, key: key.replaceAll(" ", "+").replace(/^(SHA256:.*?)=+$/, "$1"), isRevoked: false };
 }
 
-/** Returns the reason not to trust a server, or null. `file`: the one in which its key is missing; null: the URL has the key. */
+/** Returns why a server can't be trusted, or null. `file` is the file that lacks its key, or null if the URL gave the key. */
 function hostKeyFault(
   name: string,
   { type, key, fingerprint }: ReceivedHostKey,

@@ -16,7 +16,7 @@ import type { SftpConnection } from "./sftp-connection.ts";
 
 const readBytes = 512 * 1024;
 
-/** A folder on an SSH server, with one file for each object. Keeps no metadata but the time, in whole seconds. */
+/** A directory on an SSH server, with one file per object. The only metadata that it keeps is the time, in whole seconds. */
 export class SftpStore implements ObjectStore {
   readonly #ports: StorePorts;
   readonly #connection: SftpConnection;
@@ -112,14 +112,14 @@ interface Upload {
 }
 
 /**
- * Writes a part to the temporary file, and gives the file its name after the last one. It may be called again after any
- * interruption. Returns null if parts are missing.
+ * Writes a part to the temporary file, and renames the file after the last part. It is safe to retry after any interruption. Returns null
+ * if earlier parts are missing.
  */
 async function putPart(session: SftpSession, part: Part, upload: Upload): Promise<"stored" | "exists" | null> {
   const { scratch, path, position, options } = upload;
   const file = await openScratch(session, scratch, position === 0);
   if (file === null) {
-    // The last attempt has renamed the file, but its answer was lost.
+    // The previous attempt renamed the file, but its response was lost.
     const stored = await session.describe(path);
     if (part.isLast && stored?.sizeBytes === position + part.bytes.length) return "stored";
     throw new Error(`the upload of ${path} was removed before its end`);
@@ -130,7 +130,7 @@ async function putPart(session: SftpSession, part: Part, upload: Upload): Promis
     await file.sync();
     if (!part.isLast) return null;
     const result = await nameFile(session, scratch, path, options.ifAbsent === true);
-    // Syncs the new name: the folder itself can't be synced.
+    // Sync the file to persist its new name, because SFTP can't sync a directory.
     if (result === "stored") await file.sync();
     return result;
   } finally {
@@ -138,14 +138,14 @@ async function putPart(session: SftpSession, part: Part, upload: Upload): Promis
   }
 }
 
-/** Creates the file if this is its first part, and missing folders. Returns null if the file of a later part is missing. */
+/** For the first part, creates the file and its directories. For a later part, returns null if the file is missing. */
 async function openScratch(session: SftpSession, scratch: string, isFirst: boolean): Promise<SftpFile | null> {
   const open = (): Promise<SftpFile | null> =>
     unless("missing", null, session.open(scratch, isFirst ? "create" : "write"));
   const file = await open();
   if (file !== null || !isFirst) return file;
   const folders = scratch.split("/").slice(0, -1);
-  // Servers report an existing folder as an error without a reason.
+  // Servers report an existing directory as a generic failure.
   for (const at of folders.keys())
     await unless("failed", undefined, session.makeFolder(folders.slice(0, at + 1).join("/")));
   return session.open(scratch, "create");

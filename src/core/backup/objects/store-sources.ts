@@ -12,13 +12,13 @@ import {
 import type { ObjectStore, StorePorts } from "./object-store.ts";
 import { S3Store } from "./s3-store.ts";
 
-/** Everything from which stores are made. */
+/** The dependencies needed to open a store. */
 export interface StoreSources {
   readonly ports: StorePorts;
   readonly sftp: Sftp;
   /** For keys and settings. */
   readonly files: Files;
-  /** For stores in folders, which may lie on other machines. */
+  /** For stores in directories, which may be network mounts. */
   readonly folders: AsyncFiles;
   readonly aws: AwsEnvironment;
   readonly google: GoogleAddresses;
@@ -32,18 +32,18 @@ export interface OpenedBucket {
   readonly name: string;
 }
 
-/** The given settings of a bucket. Empty texts are replaced by the environment's. */
+/** A bucket's configured settings. Empty strings fall back to the environment. */
 export interface S3Settings {
   readonly bucket: string;
   readonly endpoint: string;
   readonly region: string;
-  /** Null: as the endpoint needs it. */
+  /** Null to choose by the endpoint. */
   readonly forcePathStyle: boolean | null;
-  /** Null: those of the environment. */
+  /** Null to use the environment's keys. */
   readonly keys: AwsKeys | null;
 }
 
-/** Opens a bucket of Amazon S3 or of a compatible store. Sends nothing. */
+/** Opens a bucket of Amazon S3 or of a compatible store, without sending any request. */
 export function openS3(settings: S3Settings, { ports, aws, env }: StoreSources): Outcome<OpenedBucket> {
   const { bucket, keys } = settings;
   const endpoint = endpointOf(settings.endpoint || env("AWS_ENDPOINT_URL_S3") || env("AWS_ENDPOINT_URL") || "");
@@ -57,7 +57,7 @@ export function openS3(settings: S3Settings, { ports, aws, env }: StoreSources):
   return done({ store, name: endpoint === null ? `s3://${bucket}` : `${endpoint}/${bucket}` });
 }
 
-/** The given settings of a bucket. Empty texts are replaced by the environment's. */
+/** A bucket's configured settings. Empty strings fall back to the environment. */
 export interface GcsSettings {
   readonly bucket: string;
   readonly endpoint: string;
@@ -65,7 +65,7 @@ export interface GcsSettings {
   readonly keyFile: string;
 }
 
-/** Opens a bucket of Google Cloud Storage. Sends nothing. */
+/** Opens a bucket of Google Cloud Storage, without sending any request. */
 export function openGcs(settings: GcsSettings, { ports, files, google, env }: StoreSources): Outcome<OpenedBucket> {
   const { bucket } = settings;
   const endpoint = endpointOf(settings.endpoint) ?? "https://storage.googleapis.com";
@@ -80,19 +80,19 @@ export function openGcs(settings: GcsSettings, { ports, files, google, env }: St
 
 const url = /^https?:\/\/(?:[\w.-]+|\[[\da-f:.]+\])(?::\d+)?$/i;
 
-/** Adds `https://` if there is no scheme. Null: none is given. */
+/** Adds `https://` if there is no scheme. Returns null if no endpoint is given. */
 function endpointOf(text: string): string | null {
   if (text === "") return null;
   return (/^https?:\/\//i.test(text) ? text : `https://${text}`).replace(/\/+$/, "");
 }
 
-/** The message has no login that an endpoint may contain. */
+/** The message omits any credentials that the endpoint contains. */
 const endpointFault = (endpoint: string | null): string | null =>
   endpoint === null || url.test(endpoint)
     ? null
     : `invalid endpoint: ${endpoint.replace(/\/\/.*@/, "//")} (must be a URL without a path)`;
 
-/** Returns the mistake in the name of a bucket or an object, or null. `member`: the setting's name in the message. */
+/** Returns what is wrong with a bucket or object name, or null. `member` names the setting in the message. */
 export function objectFault(member: string, name: string): string | null {
   if (name === "") return `"${member}" is missing`;
   const isNormal = name.split("/").every((part) => part !== "." && part !== "..");

@@ -17,11 +17,11 @@ import {
 export interface ReplicaLayout {
   /** Returns a file's key. With an empty name it is the prefix of the level's files. */
   fileKey(level: number, name: string): string;
-  /** Returns the key of a file that lies beside the levels, such as `quolite-cluster`. */
+  /** Returns the key of a file that is stored next to the levels, such as `quolite-cluster`. */
   ownKey(name: string): string;
 }
 
-/** The place of a replica. */
+/** The location of a backup replica. */
 export interface ReplicaPlace {
   readonly store: ObjectStore;
   readonly layout: ReplicaLayout;
@@ -33,14 +33,14 @@ export interface ReplicaPlace {
 interface Parts {
   /** Without the port. */
   readonly host: string;
-  /** Null: the scheme's. */
+  /** Null for the scheme's default port. */
   readonly port: number | null;
   readonly user: string;
   /** Null: none. */
   readonly password: string | null;
-  /** Without slashes at its ends. */
+  /** Without leading or trailing slashes. */
   readonly path: string;
-  /** Query parameters. Names are in lower case without hyphens, as Litestream has `forcePathStyle` and `force-path-style`. */
+  /** Query parameters, named in lower case without hyphens: Litestream accepts both `forcePathStyle` and `force-path-style`. */
   readonly query: ReadonlyMap<string, string>;
 }
 
@@ -70,10 +70,10 @@ const schemes: ReadonlyMap<string, Scheme> = new Map<string, Scheme>([
   ["sftp", { form: "sftp://USER@HOST/DIR", parameters: ["keyPath", "hostKey"], hasLogin: true, open: openSftpFolder }],
 ]);
 
-/** Parameters with which Litestream's uploads are tuned. They don't change what is stored. */
+/** Litestream's parameters for tuning uploads. They don't affect what is stored. */
 const ignored: readonly string[] = ["signpayload", "requirecontentmd5", "partsize", "concurrency"];
 
-/** Opens the store of a replica by Litestream's URL. Sends nothing. Errors contain no secrets. */
+/** Opens a backup replica's store from a Litestream URL, without sending any request. Errors contain no secrets. */
 export function openStoreUrl(text: string, sources: StoreSources): Outcome<ReplicaPlace> {
   const scheme = schemes.get(/^(\w+):\/\//.exec(text)?.[1]?.toLowerCase() ?? "");
   if (scheme === undefined) return failed(`the URL must be ${formsText()}`);
@@ -86,7 +86,7 @@ function formsText(): string {
   return `${forms.slice(0, -1).join(", ")} or ${forms.at(-1)}`;
 }
 
-/** Looks like a password with one of `/?#`, which ends the part for it. Its rest would be shown as a path or parameter. */
+/** Matches a password with an unescaped `/`, `?` or `#`. Its remainder would be parsed, and shown, as a path or parameter. */
 const cutPassword = /^\w+:\/\/[^/?#]*:[^/?#]*[/?#].*@/;
 
 function partsOf(text: string, { form, parameters, hasLogin = false, hasPort = () => false }: Scheme): Outcome<Parts> {
@@ -135,7 +135,7 @@ const storeHosts: readonly RegExp[] = [
   /\.localhost$/,
 ];
 
-/** Splits `BUCKET.STORE`. Null: the whole host is the name of a bucket. */
+/** Splits `BUCKET.STORE`. Returns null if the whole host is a bucket's name. */
 function storeInHost(host: string, port: number | null): Pick<S3Settings, "bucket" | "endpoint" | "region"> | null {
   const found = storeHosts.map((pattern) => pattern.exec(host)).find((match) => match !== null);
   if (found === undefined) return null;
@@ -171,7 +171,7 @@ function placeIn(
 ): Outcome<ReplicaPlace> {
   if (!opened.ok) return opened;
   const { store, name } = opened.value;
-  // Without a prefix Litestream searches in folders that begin with "." or "/".
+  // Without a prefix, Litestream looks in directories that start with "." or "/".
   const fault = path === "" ? `the URL needs a prefix: ${name}/PREFIX` : objectFault("prefix", path);
   return fault === null
     ? done({ store, layout: layoutOf(`${path}/`, folderOf), name: `${name}/${path}` })
@@ -184,7 +184,7 @@ function openFolder({ host, path }: Parts, { ports, folders }: StoreSources): Ou
   return done({ store, layout: layoutOf("", ltxFolder), name: `file:///${path}` });
 }
 
-/** As in Litestream, the folder lies in the user's home folder. */
+/** As in Litestream, the path is relative to the user's home directory. */
 function openSftpFolder(parts: Parts, { ports, files, sftp, env }: StoreSources): Outcome<ReplicaPlace> {
   const { host, port, user, password, path, query } = parts;
   if (host === "" || user === "" || path === "") return failed("an SSH server's URL must be sftp://USER@HOST/DIR");
@@ -213,7 +213,7 @@ const layoutOf = (root: string, folderOf: (level: number) => string): ReplicaLay
 /** Endpoints for which Litestream assumes HTTP if they have no scheme. */
 const isLocal = /^(?:localhost|127\.|10\.|192\.168\.|172\.(?:1[6-9]|2\d|3[01])\.|[\w.-]+\.(?:local|localhost)(?::|$))/i;
 
-/** Parses a flag of a query. Null: it is missing. */
+/** Parses a boolean query parameter. The value is null if the parameter is missing. */
 function flagOf(text: string): Outcome<boolean | null> {
   if (text === "") return done(null);
   if (/^(?:true|1|t|yes)$/i.test(text)) return done(true);

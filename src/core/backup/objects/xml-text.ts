@@ -6,7 +6,7 @@ export function xmlText(xml: string, name: string): string | null {
   return text === undefined ? null : unescaped(text);
 }
 
-/** Returns the contents of all elements with a name. Such elements must not lie in each other. */
+/** Returns the contents of all elements with this name, which must not be nested. */
 export const xmlElements = (xml: string, name: string): readonly string[] =>
   Array.from(xml.matchAll(new RegExp(`<${name}>(.*?)</${name}>`, "gs")), ([, content = ""]) => content);
 

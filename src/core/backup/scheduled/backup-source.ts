@@ -4,7 +4,7 @@ import type { RestorePlan } from "./plans.ts";
 import type { CheckedFile, Receiver, RestoreSource } from "./restore.ts";
 import { openBackup } from "./stored-backups.ts";
 
-/** The backup of an `-auto-restore` file. */
+/** The backup that an `-auto-restore` file names. */
 export class BackupSource implements RestoreSource {
   readonly flag = "auto-restore";
   readonly name: string;

@@ -35,7 +35,7 @@ export function observed(body: Body, signal: AbortSignal, events: BodyEvents): B
   );
 }
 
-/** Unpacks a stream if it is gzip data. Calls `damaged` before the result errors because of the data. */
+/** Decompresses a stream if it is gzipped. Calls `damaged` before the result errors because of corrupt data. */
 export function unpacked(body: Body, damaged: () => void): Body {
   const reader = body.getReader();
   let rest: ReadableStreamDefaultReader<Uint8Array> | null = null;
@@ -63,7 +63,7 @@ export function unpacked(body: Body, damaged: () => void): Body {
   );
 }
 
-/** Returns a stream of bytes that were read already, and of all that follow. */
+/** Returns a stream of `head`, which was already read, followed by the rest of `reader`. */
 function beginningWith(head: Uint8Array, reader: ReadableStreamDefaultReader<Uint8Array>): Body {
   let isBegun = false;
   return new ReadableStream<Uint8Array>(

@@ -1,4 +1,4 @@
-/** backup/scheduled: backups at intervals, and the one with which a new cluster begins; loaded only if configured. */
+/** backup/scheduled: periodic backups, and restoring one into a new cluster; loaded only if configured. */
 export { BackupSource } from "./backup-source.ts";
 export { type BackupPlan, parseBackupPlan, parseRestorePlan, type RestorePlan } from "./plans.ts";
 export { type CheckedFile, type Receiver, Restore, type RestoredNode, type RestoreSource } from "./restore.ts";

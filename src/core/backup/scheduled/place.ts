@@ -10,18 +10,18 @@ import {
   type StoreSources,
 } from "../objects/mod.ts";
 
-/** The place where a backup's ID is kept. */
+/** Where a backup's ID is stored. */
 export type IdPlace =
   /** In the object's metadata, under this name. */
   | { readonly type: "metadata"; readonly name: string }
-  /** In a file beside the backups of this folder. */
+  /** In a file next to the backups in this directory. */
   | { readonly type: "file"; readonly folder: string };
 
-/** The object of a configuration file, and its store. */
+/** The object that a configuration file names, and its store. */
 export interface BackupPlace {
   readonly store: ObjectStore;
   readonly key: string;
-  /** The place in log lines and in `/status`. */
+  /** The location as shown in log lines and in `/status`. */
   readonly name: string;
   readonly id: IdPlace;
 }
@@ -65,7 +65,7 @@ function openGcsObject(sub: Parsed<typeof gcsFields>, sources: StoreSources): Ou
   return placeIn(opened, "name", sub.name, "rqlite-auto-backup-id");
 }
 
-/** `member`: name of the key's setting. `idName`: name of the backup's ID in the metadata. */
+/** `member` names the setting that has the key, and `idName` names the metadata field for the backup's ID. */
 function placeIn(opened: Outcome<OpenedBucket>, member: string, key: string, idName: string): Outcome<BackupPlace> {
   if (!opened.ok) return opened;
   const fault = objectFault(member, key);

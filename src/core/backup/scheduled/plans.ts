@@ -18,18 +18,18 @@ export interface BackupPlan {
   readonly intervalMs: number;
   readonly vacuums: boolean;
   readonly compresses: boolean;
-  /** Whether each backup gets a name of its own, with its time. */
+  /** Whether each backup gets its own timestamped name. */
   readonly isTimestamped: boolean;
-  /** Number of timestamped backups to keep; 0: all. */
+  /** Number of timestamped backups to keep, or 0 to keep all. */
   readonly keep: number;
 }
 
 /** Content of an `-auto-restore` file. */
 export interface RestorePlan {
   readonly place: BackupPlace;
-  /** Whether timestamped backups come before one with the plain name, which may be older. */
+  /** Whether to prefer timestamped backups to one with the plain name, which may be older. */
   readonly isTimestamped: boolean;
-  /** Limit for the whole download. */
+  /** Timeout for the whole download. */
   readonly timeoutMs: number;
   readonly continuesOnFailure: boolean;
 }
@@ -41,7 +41,7 @@ const restoreFields = { timeout: durationMs, timestamp: flag, continue_on_failur
 const probeFile = ".touch";
 const defaultTimeoutMs = 30_000;
 
-/** Parses the file, and tests whether a folder can be written to. */
+/** Parses the file, and checks that a target directory is writable. */
 export async function parseBackupPlan(text: string, sources: StoreSources): Promise<Outcome<BackupPlan>> {
   const file = parsePlan(text, backupFields, sources);
   if (!file.ok) return file;
@@ -62,7 +62,7 @@ export async function parseBackupPlan(text: string, sources: StoreSources): Prom
   }
 }
 
-/** Parses the file. Sends nothing. */
+/** Parses the file without sending any request. */
 export function parseRestorePlan(text: string, sources: StoreSources): Outcome<RestorePlan> {
   const file = parsePlan(text, restoreFields, sources);
   if (!file.ok) return file;

@@ -9,13 +9,13 @@ export interface CheckedFile {
   drop(): void;
 }
 
-/** The node that begins with a backup. */
+/** The node into which a backup is restored. */
 export interface RestoredNode {
   /** Whether its log has never changed the database. */
   isEmpty(): boolean;
   isLeader(): boolean;
   hasLeader(): boolean;
-  /** Receives and checks a database file. The error says what is wrong with it. */
+  /** Receives and validates a database file. The error says what is wrong with it. */
   check(body: ReadableStream<Uint8Array>): Promise<Outcome<CheckedFile>>;
 }
 
@@ -27,17 +27,17 @@ export interface Receiver {
   say(text: string): void;
 }
 
-/** The copy of a database with which a new cluster begins. */
+/** The backup from which a new cluster is initialized. */
 export interface RestoreSource {
-  /** The flag that asks for it, without its hyphen. */
+  /** The flag that requested the restore, without its hyphen. */
   readonly flag: string;
-  /** The place for log lines. */
+  /** The location as shown in log lines. */
   readonly name: string;
-  /** Limit for the whole download. Null: none. */
+  /** Timeout for the whole download, or null for none. */
   readonly timeoutMs: number | null;
-  /** Whether the cluster begins empty if the download fails. */
+  /** Whether the cluster starts empty if the download fails. */
   readonly continuesOnFailure: boolean;
-  /** Passes the database file to the receiver. The error is a fault of the copy. Rejects if the download fails. */
+  /** Passes the database file to the receiver. Returns an error if the backup is invalid, and rejects if the download fails. */
   download(receiver: Receiver, signal: AbortSignal): Promise<Outcome<CheckedFile>>;
 }
 
@@ -52,19 +52,19 @@ export interface RestorePorts {
 
 const module = "downloader";
 const pollMs = 20;
-/** Shortest time in which a leader's copy is waited for if the download has no limit. */
+/** Minimum time to wait for the leader's copy when the download has no timeout. */
 const followMsMin = 30_000;
 
 /**
- * Restores the database with which a new cluster begins (`-auto-restore`). Every founder downloads and checks it. The first
- * leader loads it through the log, and the others drop theirs.
+ * Initializes a new cluster from a backup (`-auto-restore`). Every founding member downloads and validates it. The first leader loads it
+ * through the log, and the others discard their copies.
  */
 export class Restore {
   readonly #source: RestoreSource;
   readonly #node: RestoredNode;
   readonly #ports: RestorePorts;
   #file: CheckedFile | null = null;
-  /** Longest wait for the leader's copy. */
+  /** Timeout for the leader's copy to arrive. */
   #followMsMax = 0;
 
   constructor(source: RestoreSource, node: RestoredNode, ports: RestorePorts) {
@@ -78,7 +78,7 @@ export class Restore {
     return this.#file !== null;
   }
 
-  /** Downloads and checks the database if the node is empty. The node must not found a cluster after an error. */
+  /** Downloads and validates the database if the node is empty. After an error, the node must not bootstrap a cluster. */
   async prepare(): Promise<Outcome<null>> {
     const { flag, name, timeoutMs, continuesOnFailure } = this.#source;
     const { clock, timers, metrics, signal } = this.#ports;
@@ -120,8 +120,8 @@ export class Restore {
   }
 
   /**
-   * Loads the database if this node is the first leader. Otherwise waits until the data arrives, in case that leader fails
-   * before. Returns whether the database is there, from this node or from another.
+   * Loads the database if this node is the first leader. Otherwise keeps its copy until the data arrives, in case that leader fails first.
+   * Returns whether the database was restored, by this node or by another.
    */
   async finish(): Promise<boolean> {
     const { timers, signal, metrics } = this.#ports;

@@ -24,16 +24,16 @@ export interface ScheduledBackupPorts {
 }
 
 const module = "uploader";
-/** Limit for the beginning of a backup. */
+/** Timeout for starting a backup. */
 const beginMsMax = 30_000;
 
-/** Uploads the database at intervals while this node leads and the database changes (`-auto-backup`). */
+/** Periodically uploads the database while this node is the leader, unless it is unchanged (`-auto-backup`). */
 export class ScheduledBackup {
   readonly #plan: BackupPlan;
   readonly #node: BackedUpNode;
   readonly #ports: ScheduledBackupPorts;
   readonly #backups: StoredBackups;
-  /** The upload in progress. Intervals that end meanwhile are skipped. */
+  /** The upload in progress. Uploads that become due in the meantime are skipped. */
   #running: Promise<void> | null = null;
   /** State of the newest backup, as far as this node knows. */
   #last: BackedUpState | null = null;
@@ -59,7 +59,7 @@ export class ScheduledBackup {
     await this.#running;
   }
 
-  /** `auto_backups` of `/status`. */
+  /** The `auto_backups` section of `/status`. */
   get status(): PlainObject {
     return {
       last_index: String(this.#last?.index ?? 0),
@@ -88,7 +88,7 @@ export class ScheduledBackup {
     // The backup contains at least this state.
     const state = this.#node.snapshots.open();
     state?.release();
-    // An empty database must not replace a backup: its cluster may be about to be restored.
+    // An empty database must not overwrite a backup, because the cluster may be about to be restored from it.
     if (state === null || state.pageCount === 0 || state.checksum === this.#last?.checksum) {
       counters.num_uploads_skipped++;
       return;
@@ -115,7 +115,7 @@ export class ScheduledBackup {
     });
   }
 
-  /** Another leader may have uploaded this state, or this node before its last start. */
+  /** Another leader may already have uploaded this state, or this node may have before it restarted. */
   async #isStored(state: BackedUpState): Promise<boolean> {
     const { counters, log, signal } = this.#ports;
     try {

@@ -4,9 +4,9 @@ import type { BackupPlace } from "./place.ts";
 
 /** The state of the database that a backup contains. */
 export interface BackedUpState {
-  /** Index of its last entry in the log, which is rqlite's ID of the backup. */
+  /** Index of its last log entry, which rqlite uses as the backup's ID. */
   readonly index: number;
-  /** Checksum of the database. The index would not do: clusters differ, and it also grows without a change. */
+  /** The database's checksum. The index can't identify a state: it differs between clusters, and grows without changes. */
   readonly checksum: bigint;
 }
 
@@ -39,7 +39,7 @@ export class StoredBackups {
     return (await store.head(name.slice(name.lastIndexOf("/") + 1), signal)) !== null;
   }
 
-  /** Stores a backup with its ID. `timeMs`: Unix time. */
+  /** Stores a backup with its ID. `timeMs` is a Unix time. */
   async add(body: ObjectBody, { index, checksum }: BackedUpState, timeMs: number, signal: AbortSignal): Promise<void> {
     const { store, key, id } = this.#place;
     const name = this.#isTimestamped ? timestampedKey(key, timeMs) : key;
@@ -60,8 +60,8 @@ export class StoredBackups {
 }
 
 /**
- * Opens a backup: the one with the plain name, or else the newest timestamped one. `isTimestamped`: in the other order. Null:
- * there is neither.
+ * Opens the backup with the plain name, or else the newest timestamped one. `isTimestamped` reverses that preference. Returns null if there
+ * is neither.
  */
 export async function openBackup(
   place: BackupPlace,
@@ -78,7 +78,7 @@ export async function openBackup(
 
 const timestamp = /^\d{14}_/;
 
-/** Adds a time to the last part of a key: `a/20260105103000_b`. */
+/** Prefixes the last segment of a key with a timestamp: `a/20260105103000_b`. */
 function timestampedKey(key: string, timeMs: number): string {
   const time = new Date(timeMs).toISOString().replace(/\D/g, "").slice(0, 14);
   const nameAt = key.lastIndexOf("/") + 1;

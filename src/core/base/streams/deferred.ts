@@ -1,4 +1,4 @@
-/** A result that may arrive before it is awaited. Then no promise is created. */
+/** A result that may arrive before it is awaited, in which case no promise is created. */
 export class Deferred<T> {
   #result: { readonly value: T } | null = null;
   #resolve: ((value: T) => void) | null = null;

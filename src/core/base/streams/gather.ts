@@ -2,7 +2,7 @@ import { joinBytes } from "../mod.ts";
 
 const wholeBytesMax = 1024 * 1024;
 
-/** Returns the bytes of a short stream that ends within this turn, so that its response has a length. Otherwise the stream. */
+/** Buffers a short stream that ends in this event loop iteration, so that its length is known. Otherwise returns a stream. */
 export async function gather(
   stream: ReadableStream<Uint8Array>,
   timers: { soon(call: () => void): void },
@@ -18,7 +18,7 @@ export async function gather(
     chunks.push(read.value);
     bytes += read.value.length;
   }
-  // The first reader of the rest gets its error.
+  // The error surfaces when the rest of the stream is read.
   next.catch(() => undefined);
   let pending: typeof next | null = next;
   return new ReadableStream<Uint8Array>(

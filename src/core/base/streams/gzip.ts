@@ -1,26 +1,23 @@
 import { joinBytes } from "../mod.ts";
 
-/**
- * Compressed bytes that are unpacked at once. They become a thousand times as many at most, and Deno keeps all of those
- * in memory.
- */
+/** Compressed bytes to decompress at a time. They can expand a thousandfold, and Deno buffers all of the output. */
 const packedBytesMax = 4 * 1024;
 
 /** Compresses a stream. */
 export const gzip = (body: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> =>
   transformed(body, new CompressionStream("gzip"), Number.POSITIVE_INFINITY, () => undefined);
 
-/** Unpacks a stream. Calls `damaged` before the result errors because of the data. */
+/** Decompresses a stream. Calls `damaged` before the result errors because of corrupt data. */
 export const gunzip = (body: ReadableStream<Uint8Array>, damaged: () => void): ReadableStream<Uint8Array> =>
   transformed(body, new DecompressionStream("gzip"), packedBytesMax, damaged);
 
-/** Tells whether bytes begin as gzip data does. */
+/** Returns whether the bytes start with gzip's magic number. */
 export const beginsAsGzip = (bytes: Uint8Array): boolean => bytes[0] === 0x1f && bytes[1] === 0x8b;
 
 /**
- * Passes a stream through a transformer, no faster than the result is read, and in pieces of `pieceBytesMax`. Cancelling
- * the result cancels the source, and an error of the source reaches the reader. `pipeThrough` would not do: on Node, the
- * source runs on after the result is cancelled.
+ * Pipes a stream through a transformer with backpressure, in pieces of `pieceBytesMax`. Cancelling the result cancels the source, and an
+ * error in the source reaches the reader. We can't use `pipeThrough`, because on Node it keeps reading the source after the result is
+ * cancelled.
  */
 function transformed(
   body: ReadableStream<Uint8Array>,
@@ -29,14 +26,14 @@ function transformed(
   rejected: () => void,
 ): ReadableStream<Uint8Array> {
   const source = body.getReader();
-  // The library's types accept any buffer here.
+  // The type declarations accept any buffer here.
   const input = (transformer.writable as WritableStream<Uint8Array>).getWriter();
   const output = transformer.readable.getReader();
   let failure: { readonly error: unknown } | null = null;
   let isCancelled = false;
   let isReading = false;
 
-  /** Writes the source to the transformer. The reader gets failures: those of the transformer from its output. */
+  /** Writes the source to the transformer. All failures reach the reader, the transformer's own through its output. */
   async function feed(): Promise<void> {
     try {
       for (;;) {
@@ -81,7 +78,7 @@ function transformed(
   );
 }
 
-/** Ignores the failure of a promise: the reader gets it another way. */
+/** Ignores a rejection that the reader learns of by other means. */
 function ignoreFailure(promise: Promise<unknown>): void {
   promise.catch(() => undefined);
 }
@@ -92,13 +89,13 @@ type Bytes = Uint8Array<ArrayBuffer>;
 
 /** Larger than any chunk of pages with its hashes. */
 const decompressedBytesMax = 4 * 1024 * 1024;
-/** Size of the slices to compress. Some runtimes compress on the calling thread, which can do other work between slices. */
+/** Some runtimes compress on the calling thread, so work in slices of this size and let other work run in between. */
 const sliceBytes = 64 * 1024;
 const gzipMagic = 0x1f;
 
 export const compress = (bytes: Bytes): Promise<Bytes> => transform(new CompressionStream("gzip"), bytes, Infinity);
 
-/** Decompresses bytes. Returns bytes that are not compressed as they are, and null if they are damaged or too many. */
+/** Returns uncompressed input unchanged, and null if the input is corrupt or the output too large. */
 export async function decompress(bytes: Bytes): Promise<Bytes | null> {
   if (bytes[0] !== gzipMagic) return bytes;
   try {

@@ -1,7 +1,7 @@
-/** Returns the chunks of several streams in the order in which they come. Ends with the first that ends, and cancels the others. */
+/** Merges several streams in order of arrival. Ends when the first one ends, and cancels the others. */
 export function interleave<T>(streams: readonly ReadableStream<T>[]): ReadableStream<T> {
   const readers = streams.map((stream) => stream.getReader());
-  /** Readers without a read in progress. So each stream is at most one chunk ahead of the client. */
+  /** Readers with no read in flight. Each stream is therefore at most one chunk ahead of the client. */
   const idle = new Set(readers);
   let isOver = false;
   const end = async (): Promise<void> => {

@@ -1,4 +1,4 @@
-/** A request's body that can be sent again as long as nothing of it was read. */
+/** A request body that can be retried as long as none of it has been read. */
 export class RetryableBody {
   readonly #source: ReadableStream<Uint8Array>;
   #reader: ReadableStreamDefaultReader<Uint8Array> | null = null;

@@ -1,4 +1,4 @@
-/** The slice of an `AbortSignal` that is used to stop work. */
+/** The subset of `AbortSignal` that is needed to stop work. */
 export interface StopSignal {
   readonly aborted: boolean;
   addEventListener(type: "abort", stopped: () => void): void;
@@ -19,7 +19,7 @@ export class StopSwitch implements StopSignal {
   }
 
   removeEventListener(_type: "abort", stopped: () => void): void {
-    // The last listener usually leaves first.
+    // The most recently added listener is usually removed first.
     if (this.#listeners[this.#listeners.length - 1] === stopped) this.#listeners.pop();
     else this.#listeners = this.#listeners.filter((one) => one !== stopped);
   }

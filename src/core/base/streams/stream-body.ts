@@ -12,7 +12,7 @@ export interface HeldMemory {
   release(bytes: number): void;
 }
 
-/** A response's body that arrives in chunks and is passed on only as fast as the client reads it. */
+/** A chunked response body with backpressure: chunks are passed on only as fast as the client reads them. */
 export class StreamBody {
   readonly stream: ReadableStream<Uint8Array>;
   #controller: ReadableStreamDefaultController<Uint8Array> | null = null;
@@ -22,14 +22,14 @@ export class StreamBody {
   /** Whether the last chunk that was passed on may still be in memory. */
   #isReading = false;
   #ended = false;
-  /** Time at which `idleMs` first found chunks that were not pulled since. Null: there are none. */
+  /** When `idleMs` first saw the chunks that are still unread, or null if there are none. */
   #idleSinceMs: number | null = null;
   readonly #events: StreamBodyEvents;
   readonly #memory: HeldMemory | null;
   /** Sizes of the chunks that `memory` counts: those that wait, and the one that the client is reading. */
   readonly #heldBytes: number[] = [];
 
-  /** `first` is a chunk outside of the credit, or null. */
+  /** `first` is an initial chunk that does not count against the credit, or null. */
   constructor(first: Uint8Array | null, events: StreamBodyEvents, memory: HeldMemory | null = null) {
     this.#events = events;
     this.#memory = memory;
@@ -81,7 +81,7 @@ export class StreamBody {
     this.#enqueueNext();
   }
 
-  /** Breaks the body off, which closes the client's connection. */
+  /** Aborts the body, which closes the client's connection. */
   fail(reason: string): void {
     this.#controller?.error(new Error(reason));
     this.#releaseAll();

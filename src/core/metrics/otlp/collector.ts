@@ -4,28 +4,28 @@ import { detectResources, envDetector, type Resource, resourceFromAttributes } f
 import type { ScopeMetrics } from "@opentelemetry/sdk-metrics";
 import { messageOf } from "../../base/mod.ts";
 
-/** TLS settings for the connection. Certificates and keys are PEM in a `Buffer`; null: none. */
+/** TLS settings for the connection. Certificates and keys are PEM in a `Buffer`, or null if absent. */
 export interface CollectorTls {
-  /** Null: those of `GRPC_DEFAULT_SSL_ROOTS_FILE_PATH`. */
+  /** Null to use `GRPC_DEFAULT_SSL_ROOTS_FILE_PATH`. */
   readonly authorities: unknown;
   readonly cert: unknown;
   readonly key: unknown;
-  /** Whether the collector's certificate is accepted unchecked. */
+  /** Whether to skip verifying the collector's certificate. */
   readonly trustsAnyServer: boolean;
 }
 
 export interface CollectorOptions {
   /** `host:port`. */
   readonly endpoint: string;
-  /** Null: no TLS. */
+  /** Null to connect without TLS. */
   readonly tls: CollectorTls | null;
   readonly version: string;
   readonly nodeId: string;
 }
 
 /**
- * A client of an OpenTelemetry collector. Connects with the first export. The packages obey the environment's `OTEL_…`
- * variables: headers, limits and attributes of the resource.
+ * A client for an OpenTelemetry collector, which connects on the first export. The OpenTelemetry packages honour the `OTEL_…` environment
+ * variables for headers, limits and resource attributes.
  */
 export class Collector {
   readonly #exporter: OTLPMetricExporter;
@@ -62,8 +62,8 @@ function secured({ authorities, cert, key, trustsAnyServer }: CollectorTls): Cha
 }
 
 /**
- * Keeps the client from requesting an IP address as the server's name (SNI), which is not allowed. Bun and Deno refuse to
- * connect then. The package has no option for it.
+ * Stops the client from sending an IP address as the server name (SNI), which TLS forbids and which makes Bun and Deno refuse to connect.
+ * The gRPC package has no option for this.
  */
 function unnamedByAddress(secure: ChannelCredentials): ChannelCredentials {
   const create = secure._createSecureConnector.bind(secure);

@@ -30,7 +30,7 @@ export function variableScope(metrics: Metrics, version: string, range: TimeRang
   return { scope: { name: "github.com/rqlite/rqlite/v10/otlp", version }, metrics: data };
 }
 
-/** Gauges that the names do not identify as such. */
+/** Gauges that can't be recognized by their names. */
 const otherGauges = new Set([
   "db.wal.compact_frames_input",
   "db.wal.compact_frames_output",
