@@ -9,10 +9,18 @@ const joined = (...names: readonly string[]): string =>
     .join("")
     .replace(/^import .*\n|^\/\/ .*\n/gm, "");
 
-const functions = (options: string): string => `
-/** Opens a database. Rejects with a \`DatabaseError\`, and leaves nothing behind then. */
+const functions = (options: string, example: string): string => `
+/**
+ * Opens a database. On failure it rejects with a \`DatabaseError\` and releases everything.
+ * @example
+ * const notes = await open({ ${example}, schema: "CREATE TABLE IF NOT EXISTS notes(body TEXT)" });
+ */
 export declare const open: (options: ${options}) => Promise<Database>;
-/** Makes statements whose values never become SQL. */
+/**
+ * A template tag that binds interpolated values as parameters, which rules out SQL injection.
+ * @example
+ * await db.execute(sql\`INSERT INTO users(name) VALUES (\${"Grace"})\`);
+ */
 export declare const sql: SqlTemplate;
 `;
 
@@ -21,7 +29,11 @@ const database = `import type { Database } from "./client.js";`;
 const drizzle = `import type { DrizzleConfig } from "drizzle-orm";
 import type { LibSQLDatabase } from "drizzle-orm/libsql/driver-core";
 ${database}
-/** Returns Drizzle's database. */
+/**
+ * Returns a Drizzle database.
+ * @example
+ * const orm = drizzle(db, { schema });
+ */
 export declare function drizzle<Schema extends Record<string, unknown> = Record<string, never>>(
   database: Database,
   config?: DrizzleConfig<Schema>,
@@ -30,17 +42,25 @@ export declare function drizzle<Schema extends Record<string, unknown> = Record<
 
 const kysely = `import type { Dialect } from "kysely";
 ${database}
-/** Returns the option \`dialect\` of Kysely. Its \`destroy\` leaves the database open. */
+/**
+ * Returns the \`dialect\` option for Kysely. \`destroy\` leaves the database open.
+ * @example
+ * const kysely = new Kysely<Tables>({ dialect: dialect(db) });
+ */
 export declare function dialect(database: Database): Dialect;
 `;
 
 const prisma = `import type { SqlDriverAdapterFactory } from "@prisma/client/runtime/client";
 ${database}
-/** Returns the option \`adapter\` of \`PrismaClient\`. Its \`$disconnect\` leaves the database open. */
+/**
+ * Returns the \`adapter\` option for \`PrismaClient\`. \`$disconnect\` leaves the database open.
+ * @example
+ * const prisma = new PrismaClient({ adapter: adapter(db) });
+ */
 export declare function adapter(
   database: Database,
   options?: {
-    /** The form in which dates are stored. Choose "unixepoch-ms" for data from Prisma 6 without an adapter. The default is "iso8601". */
+    /** The storage format of dates. Choose "unixepoch-ms" for data from Prisma 6 without an adapter. The default is "iso8601". */
     readonly timestampFormat?: "iso8601" | "unixepoch-ms";
   },
 ): SqlDriverAdapterFactory;
@@ -51,8 +71,10 @@ export function packageTypes(): Readonly<Record<string, string>> {
   const common = joined("sql/extensions/registry", "client/database");
   return {
     library:
-      common + joined("library/node-options", "library/open-database") + functions("OpenOptions | RemoteOptions"),
-    client: common + functions("RemoteOptions"),
+      common +
+      joined("library/node-options", "library/open-options") +
+      functions("OpenOptions | RemoteOptions", 'dir: "data"'),
+    client: common + functions("RemoteOptions", 'url: "http://localhost:4001"'),
     drizzle,
     kysely,
     prisma,

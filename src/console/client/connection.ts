@@ -30,14 +30,14 @@ export const lacksMajority = signal(false);
 /** Whether the user has chosen to read the node's own copy, which may be stale, until the majority is back. */
 export const readsOwnCopy = signal(false);
 
-function repeatRequests(): void {
+function retryRequests(): void {
   leaving.abort(new NoResponse());
   leaving = new AbortController();
 }
 
 export function readOwnCopy(): void {
   readsOwnCopy.value = true;
-  repeatRequests();
+  retryRequests();
 }
 
 export function setMajority(isThere: boolean): void {
@@ -81,7 +81,7 @@ function leave(url: string): void {
   if (apiUrl.peek() !== url) return;
   apiUrl.value = nextNode([...new Set([homeUrl, ...spareUrls])], url);
   isLost.value = true;
-  if (apiUrl.peek() !== url) repeatRequests();
+  if (apiUrl.peek() !== url) retryRequests();
 }
 
 /** Sends a request once, and reads its answer with `read`. After `NoResponse` the next request goes to another member. */
@@ -115,7 +115,7 @@ export const pause = (delayMs: number): Promise<void> => new Promise((resolve) =
 const retryTimeoutMs = 15_000;
 
 /** Sends a request that does no harm twice. Repeats it while nodes are away or have no leader. */
-export async function sendPatiently<T>(path: string, request: Request = {}): Promise<T> {
+export async function sendWithRetries<T>(path: string, request: Request = {}): Promise<T> {
   const isRead = /^db\/(?:query|tables)\b/.test(path);
   let endMs = performance.now() + retryTimeoutMs;
   for (let rounds = 0; ; rounds++) {

@@ -1,6 +1,6 @@
 /** The user of this page and their permissions. */
 import { effect, signal } from "@preact/signals";
-import { sendOnce, sendPatiently, wasDenied } from "./connection.ts";
+import { sendOnce, sendWithRetries, wasDenied } from "./connection.ts";
 
 export interface Session {
   /** "none": the node requires no login. */
@@ -26,7 +26,7 @@ export const may = (permission: "query" | "execute" | "status" | "backup" | "loa
   session.value?.permissions?.includes(permission) ?? false;
 
 export async function loadSession(): Promise<void> {
-  const loaded = await sendPatiently<Session>(path);
+  const loaded = await sendWithRetries<Session>(path);
   if (JSON.stringify(loaded) !== JSON.stringify(session.peek())) session.value = loaded;
 }
 

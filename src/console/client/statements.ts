@@ -1,6 +1,6 @@
 /** Statements that go to a node in one request. */
 import type { Row } from "../../core/tabular/writing/mod.ts";
-import { NoResponse, pause, sendOnce, sendPatiently } from "./connection.ts";
+import { NoResponse, pause, sendOnce, sendWithRetries } from "./connection.ts";
 
 export interface Result {
   readonly columns?: readonly string[];
@@ -56,7 +56,7 @@ export function succeeded(results: readonly Result[]): readonly Result[] {
 export async function read(statements: readonly string[], limits: Limits = {}): Promise<readonly Result[]> {
   if (statements.length === 0) return [];
   for (let attempts = 1; ; attempts++) {
-    const answer = await sendPatiently<ApiResponse>(`db/query?timings&${parametersOf(limits)}`, {
+    const answer = await sendWithRetries<ApiResponse>(`db/query?timings&${parametersOf(limits)}`, {
       body: statements,
       signal: limits.signal,
     });

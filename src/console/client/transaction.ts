@@ -1,5 +1,5 @@
 /** Writes in an open transaction. Its requests are numbered, so any member may get them again without doubling them. */
-import { pause, Refusal, sendOnce, sendPatiently } from "./connection.ts";
+import { pause, Refusal, sendOnce, sendWithRetries } from "./connection.ts";
 import { type ApiResponse, type Result, resultsOf, succeeded, unknownOutcome } from "./statements.ts";
 
 /** Characters in one request. The smallest nodes take bodies of 2 MiB. */
@@ -24,7 +24,7 @@ type Check = (results: readonly Result[]) => boolean;
 
 async function attempt(statements: readonly string[], isGood: Check, signal?: AbortSignal): Promise<readonly Result[]> {
   // `signal` must not end this request, since only its answer allows a rollback.
-  const { tx } = await sendPatiently<{ tx: string }>("db/transaction?mode=immediate", { method: "POST" });
+  const { tx } = await sendWithRetries<{ tx: string }>("db/transaction?mode=immediate", { method: "POST" });
   let seq = 1;
   const next = (path: string): string => `${path}?tx=${encodeURIComponent(tx)}&seq=${seq}`;
   // A transaction that can't be reached ends by itself.
@@ -33,7 +33,7 @@ async function attempt(statements: readonly string[], isGood: Check, signal?: Ab
   const results: Result[] = [];
   try {
     for (const body of batchesOf(statements)) {
-      const answer = await sendPatiently<ApiResponse>(next("db/execute"), { body, signal });
+      const answer = await sendWithRetries<ApiResponse>(next("db/execute"), { body, signal });
       seq++;
       results.push(...succeeded(resultsOf(answer)));
     }
@@ -46,9 +46,11 @@ async function attempt(statements: readonly string[], isGood: Check, signal?: Ab
     throw error;
   }
   if (!isGood(results)) return rollBack().then(() => results);
-  const answer = await sendPatiently<ApiResponse>(next("db/transaction/commit"), { method: "POST" }).catch((error) => {
-    throw error instanceof Refusal && error.status === 409 ? error : new Error(unknownOutcome);
-  });
+  const answer = await sendWithRetries<ApiResponse>(next("db/transaction/commit"), { method: "POST" }).catch(
+    (error) => {
+      throw error instanceof Refusal && error.status === 409 ? error : new Error(unknownOutcome);
+    },
+  );
   seq++;
   try {
     succeeded(resultsOf(answer));

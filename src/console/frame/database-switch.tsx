@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import { database, sendPatiently } from "../client/connection.ts";
+import { database, sendWithRetries } from "../client/connection.ts";
 import { may, session } from "../client/session.ts";
 import { Button } from "../parts/controls.tsx";
 import { Finder, type Target } from "../parts/finder.tsx";
@@ -26,7 +26,7 @@ const prefixOf = (text: string): string => text.trim().toLowerCase();
 async function find(prefix: string): Promise<Found> {
   if (!/^[a-z0-9_-]{0,64}$/.test(prefix)) return { prefix, targets: [], remark: null };
   try {
-    const { databases, next } = await sendPatiently<ListPage>(`databases?limit=${shownMax}&prefix=${prefix}`);
+    const { databases, next } = await sendWithRetries<ListPage>(`databases?limit=${shownMax}&prefix=${prefix}`);
     const targets = databases.map(({ name, bytes }) => ({ name, hint: sizeText(bytes), link: `?db=${name}` }));
     return { prefix, targets, remark: next === null ? null : "There are more. Type the beginning of a name." };
   } catch (error) {

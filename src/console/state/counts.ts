@@ -1,6 +1,6 @@
 /** The number of rows in each table, and which tables have just changed. */
 import { effect, signal } from "@preact/signals";
-import { pause, sendPatiently } from "../client/connection.ts";
+import { pause, sendWithRetries } from "../client/connection.ts";
 import { follower, isVisible } from "../client/stream.ts";
 import { tables } from "./schema.ts";
 
@@ -37,7 +37,7 @@ function mark(names: readonly string[]): void {
 
 async function count(names: readonly string[]): Promise<void> {
   const isFew = names.length < Math.min(20, tables.peek()?.length ?? 0) && !names.some((name) => name.includes(","));
-  const answer = await sendPatiently<TablesResponse>(
+  const answer = await sendWithRetries<TablesResponse>(
     `db/tables${isFew ? `?tables=${encodeURIComponent(names.join())}` : ""}`,
   );
   const old = counts.peek();

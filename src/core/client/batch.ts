@@ -24,7 +24,7 @@ export interface BatchResponse {
   )[];
 }
 
-/** Returns a request that runs the statements in a transaction, until one fails. Then it rolls all back. */
+/** Returns a request that runs the statements in one transaction, and rolls back at the first error. */
 export function encodeBatch(statements: readonly BatchStatement[]): PipelineRequests[number] {
   if (!Array.isArray(statements)) throw failure("ARGS_INVALID", "a batch must be an array of statements");
   const encoded = statements.map((statement) => {
@@ -32,7 +32,7 @@ export function encodeBatch(statements: readonly BatchStatement[]): PipelineRequ
       throw failure("ARGS_INVALID", "a statement with values is an array: [sql, ...values]");
     const [first, ...parameters] = typeof statement === "string" || isSql(statement) ? [statement] : statement;
     const { text, values } = isSql(first) ? splitCall(first, parameters) : { text: first, values: parameters };
-    // A COMMIT in the middle would keep the changes before it, whatever happens later.
+    // A COMMIT in the middle would make the earlier changes permanent even if a later statement fails.
     if (readTransactionVerb(encoder.encode(text)) !== null)
       throw failure("TRANSACTION_UNSUPPORTED", "a batch is a transaction already");
     return encodeStatement(text, values, true);
@@ -46,12 +46,12 @@ export function encodeBatch(statements: readonly BatchStatement[]): PipelineRequ
   return { type: "batch", batch: { steps: [...steps, undo] } };
 }
 
-/** Returns the result of each statement of the batch that was the first request. Throws the error of the one that has failed. */
+/** Returns the result of each statement in the batch, which must be the first request. Throws the first error. */
 export function batchResults({ results: [outcome] }: BatchResponse): HranaResult[] {
   if (outcome?.type === "error") throw statementFailure(outcome.error);
   const { step_results: steps = [], step_errors: errors = [] } = outcome?.response.result ?? {};
   const error = errors.find((one) => one !== null);
   if (error !== undefined) throw statementFailure(error);
-  // The first and the last two statements are those of the transaction.
+  // Drop the results of BEGIN, COMMIT and ROLLBACK.
   return steps.slice(1, -2).filter((one) => one !== null);
 }

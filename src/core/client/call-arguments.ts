@@ -1,7 +1,7 @@
 import { unlessAborted } from "../ports/mod.ts";
 import type { CallOptions, CallParameters, Sql, SqlParameters } from "./database.ts";
 import { isSql } from "./sql-template.ts";
-import { unfit } from "./values.ts";
+import { invalidArgument } from "./values.ts";
 
 /** The arguments of a call. */
 export interface Call {
@@ -10,18 +10,18 @@ export interface Call {
   readonly signal: AbortSignal | null;
 }
 
-/** Separates a statement, its values and the options behind them. */
+/** Splits a call's arguments into SQL, values and trailing options. */
 export function splitCall(sql: string | Sql<object>, parameters: CallParameters): Call {
   const last = parameters.at(-1);
   const hasOptions = isOptions(last);
   const values = (hasOptions ? parameters.slice(0, -1) : parameters) as SqlParameters;
   const signal = hasOptions ? (last.signal ?? null) : null;
   if (!isSql(sql)) return { text: sql, values, signal };
-  if (values.length > 0) throw unfit("a statement of the template sql has its values already");
+  if (values.length > 0) throw invalidArgument("a statement of the template sql has its values already");
   return { text: sql.text, values: sql.values, signal };
 }
 
-/** An object of values for names has no signal and no `undefined`, because SQLite can't store them. */
+/** Options can't be confused with named parameters, because neither a signal nor `undefined` is a valid SQL value. */
 function isOptions(last: CallParameters[number] | undefined): last is CallOptions {
   if (typeof last !== "object" || last === null || !("signal" in last) || Object.keys(last).length !== 1) return false;
   const { signal } = last;

@@ -13,27 +13,27 @@ export async function* changeEvents(
     for (const event of events) {
       signal?.throwIfAborted();
       if (event.type === "commit") yield { ...event, events: event.events.map(decodeChange) };
-      else if (event.type === "end") return requireStop(event);
+      else if (event.type === "end") return requireShutdown(event);
       else if (event.type !== "result") yield event;
     }
 }
 
-/** Yields the results of a live query. Of those that have come together, only the newest one counts. */
+/** Yields the results of a live query. When several arrive together, only the newest is yielded. */
 export async function* liveResults(batches: AsyncIterable<readonly NodeEvent[]>): AsyncGenerator<Row[], void> {
   for await (const events of batches) {
     const newest = events.findLast((event) => event.type === "result");
     if (newest?.error !== undefined) throw failure("SQLITE_UNKNOWN", newest.error);
     if (newest !== undefined) {
       const { columns = [], values = [] } = newest.result ?? {};
-      yield values.map((row) => Object.fromEntries(columns.map((name, place) => [name, sqlValue(row[place])])));
+      yield values.map((row) => Object.fromEntries(columns.map((name, position) => [name, sqlValue(row[position])])));
     }
     const last = events.at(-1);
-    if (last?.type === "end") return requireStop(last);
+    if (last?.type === "end") return requireShutdown(last);
   }
 }
 
-/** Throws unless the stream ends because its node stops. */
-function requireStop({ reason, message }: Extract<NodeEvent, { type: "end" }>): void {
+/** Throws unless the stream ended because its node is shutting down. */
+function requireShutdown({ reason, message }: Extract<NodeEvent, { type: "end" }>): void {
   if (reason === "denied") throw failure("UNAUTHORIZED", message ?? "the permission query was withdrawn");
   if (reason !== "stopping") throw failure("UNAVAILABLE", message ?? "too many streams are open");
 }
@@ -47,7 +47,7 @@ const decodeChange = ({ before, after, ...change }: Change): Change => ({
 const decodeRow = (row: object): Row =>
   Object.fromEntries(Object.entries(row).map(([column, stored]) => [column, sqlValue(stored)]));
 
-/** Restores a value that JSON does not have (`ChangesCall.exact`). */
+/** Decodes a value that JSON can't represent (`ChangesCall.exact`). */
 function sqlValue(stored: unknown): SqlValue {
   if (typeof stored !== "object" || stored === null) return stored as SqlValue;
   if ("blob" in stored) return bytesOfBase64(String(stored.blob));

@@ -54,26 +54,26 @@ interface ScriptResponse {
   ];
 }
 
-/** The name of a database, and the first database, which owns the transport. */
+/** The name of a named database, and the default database that owns the transport. */
 interface Named {
   readonly name: string;
-  readonly first: ClientDatabase;
+  readonly root: ClientDatabase;
 }
 
-/** A database in this process or elsewhere. Only its transport differs. */
+/** An embedded or remote database. The two differ only in their transport. */
 export class ClientDatabase implements Database {
   readonly #transport: Transport;
   readonly #link: Link;
   readonly #transactions: TransactionQueue;
   readonly #open = new Set<ClientTransaction>();
-  /** Null: this is the first database. */
+  /** Null for the default database. */
   readonly #named: Named | null;
-  /** Ends the loops of a named database. The transport ends those of the first one. */
+  /** Ends the subscriptions of a named database. Those of the default database end when the transport closes. */
   #ending: AbortController | null = null;
   #closed: Promise<void> | null = null;
-  readonly fetch = async (asked: Request | URL | string, options?: RequestInit): Promise<Response> => {
+  readonly fetch = async (input: Request | URL | string, options?: RequestInit): Promise<Response> => {
     if (this.#link.isClosed) return new Response("the database is closed\n", { status: 503 });
-    return this.#link.run(() => this.#transport.answer(asked, options));
+    return this.#link.run(() => this.#transport.handle(input, options));
   };
   readonly [rawCalls]: RawDatabase = {
     after: (...timer) => this.#transactions.timers.after(...timer),
@@ -83,22 +83,22 @@ export class ClientDatabase implements Database {
 
   constructor(transport: Transport, transactions: TransactionQueue, named: Named | null = null) {
     this.#transport = transport;
-    this.#link = new Link(transport, named === null ? null : named.first.#link);
+    this.#link = new Link(transport, named === null ? null : named.root.#link);
     this.#transactions = transactions;
     this.#named = named;
   }
 
   database(name: string): Database {
-    const named = { name: checkedName(name), first: this.#first };
-    return new ClientDatabase(named.first.#transport.inDatabase(name), this.#transactions, named);
+    const named = { name: checkedName(name), root: this.#root };
+    return new ClientDatabase(named.root.#transport.inDatabase(name), this.#transactions, named);
   }
 
   get databases(): Databases {
-    return new DatabaseList(this.#first, (order) => this.#link.run(() => this.#first.#transport.order(order)));
+    return new DatabaseList(this.#root, (order) => this.#link.run(() => this.#root.#transport.order(order)));
   }
 
-  get #first(): ClientDatabase {
-    return this.#named?.first ?? this;
+  get #root(): ClientDatabase {
+    return this.#named?.root ?? this;
   }
 
   async execute(sql: string | Sql<object>, ...parameters: CallParameters): Promise<Execution> {
@@ -137,9 +137,12 @@ export class ClientDatabase implements Database {
     const request = encodeCursor(encodeStatement(text, values, true));
     const body = await untilAborted(signal, () => this.#link.run(() => this.#transport.stream(request, signal)));
     try {
-      yield* rowsOfCursor(body, signal, async () => this.#transport.direct?.turn()) as AsyncGenerator<T, void>;
+      yield* rowsOfCursor(body, signal, async () => this.#transport.direct?.yieldToEventLoop()) as AsyncGenerator<
+        T,
+        void
+      >;
     } catch (error) {
-      // The end of the transport has cut the stream off.
+      // Closing the transport has cut off the stream.
       throw !this.#link.isClosed || signal?.aborted === true ? error : closedFailure();
     }
   }
@@ -147,10 +150,10 @@ export class ClientDatabase implements Database {
   async *live<T extends object = Row>(sql: string | Sql<T>, ...parameters: CallParameters): AsyncGenerator<T[], void> {
     const { text, values, signal } = splitCall(sql, parameters);
     const stmt = encodeStatement(text, values, false);
-    // SQLite judges the text and its values here. A stream's refusal has no code.
+    // Let SQLite validate the statement and its values first, because a refused stream carries no error code.
     await untilAborted(signal, () => this.#run({ ...stmt, sql: `EXPLAIN ${text}` }, signal));
     if (this.#link.isClosed) return;
-    const events = this.#transport.events({ type: "watch", sql: withLiterals(stmt) }, this.#loopSignal(signal));
+    const events = this.#transport.events({ type: "watch", sql: withLiterals(stmt) }, this.#subscriptionSignal(signal));
     yield* this.#untilClosed(liveResults(events)) as AsyncGenerator<T[], void>;
   }
 
@@ -212,7 +215,7 @@ export class ClientDatabase implements Database {
   ): Promise<T> {
     const run = async (): Promise<T> => {
       const transaction = new ClientTransaction(this.#link, stream);
-      const sets = [this.#open, this.#first.#open];
+      const sets = [this.#open, this.#root.#open];
       for (const open of sets) open.add(transaction);
       return this.#transaction(transaction, work, mode).finally(() => {
         for (const open of sets) open.delete(transaction);
@@ -246,17 +249,17 @@ export class ClientDatabase implements Database {
       throw failure("ARGS_INVALID", "since must be the index of an event");
     if (stream.tables !== null && !Array.isArray(tables))
       throw failure("ARGS_INVALID", "tables must be an array of names");
-    const until = this.#loopSignal(signal ?? null);
+    const until = this.#subscriptionSignal(signal ?? null);
     yield* this.#untilClosed(changeEvents(this.#transport.events(stream, until), until));
   }
 
-  #loopSignal(signal: AbortSignal | null): AbortSignal | null {
+  #subscriptionSignal(signal: AbortSignal | null): AbortSignal | null {
     if (this.#named === null) return signal;
     this.#ending ??= new AbortController();
     return signal === null ? this.#ending.signal : AbortSignal.any([signal, this.#ending.signal]);
   }
 
-  /** Ends without an error if `close` has come before the node could open the stream. */
+  /** Ends quietly if `close` was called before the node could open the stream. */
   async *#untilClosed<T>(events: AsyncIterable<T>): AsyncGenerator<T, void> {
     try {
       yield* events;
@@ -288,7 +291,7 @@ export class ClientDatabase implements Database {
     if (this.#named === null) this.#transactions.close();
     const idle = this.#link.close();
     this.#ending?.abort();
-    // Otherwise the node would wait for them. Others may begin once the first ones end.
+    // The node would wait for open transactions. Close them twice, because queued ones may start as the first ones end.
     await this.#closeTransactions();
     await idle;
     await this.#closeTransactions();
@@ -300,15 +303,15 @@ export class ClientDatabase implements Database {
   }
 }
 
-/** Returns the database that `open` resolves with, after the option `schema`. Closes everything if that fails. */
-export async function asOpened(first: Database, { database: name, schema }: CommonOptions): Promise<Database> {
+/** Applies the `database` and `schema` options and returns the result of `open`. Closes everything on failure. */
+export async function asOpened(root: Database, { database: name, schema }: CommonOptions): Promise<Database> {
   try {
-    const database = name === undefined ? first : Object.assign(first.database(name), { close: () => first.close() });
+    const database = name === undefined ? root : Object.assign(root.database(name), { close: () => root.close() });
     if (name !== undefined) await database.query("SELECT 1");
     if (schema !== undefined) await database.exec(schema);
     return database;
   } catch (error) {
-    await first.close();
+    await root.close();
     throw error;
   }
 }

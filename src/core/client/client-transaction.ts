@@ -20,7 +20,7 @@ import {
 const encoder = new TextEncoder();
 const rolledBack = "the transaction was rolled back, because its leader has not answered";
 
-/** Without the answer to a statement, no COMMIT follows. */
+/** If the response to any statement but COMMIT is lost, no COMMIT will follow, so the outcome is a rollback. */
 const isRolledBack = (request: StreamRequest, error: unknown): boolean =>
   hasCode(error, "OUTCOME_UNKNOWN") &&
   request.type === "execute" &&
@@ -30,12 +30,12 @@ const isRolledBack = (request: StreamRequest, error: unknown): boolean =>
 export class ClientTransaction implements Transaction {
   readonly #link: Link;
   readonly #stream: BatonHolder;
-  /** True if the stream is the caller's, and so outlives the transaction. */
+  /** True if the caller owns the stream, which then outlives the transaction. */
   readonly #keepsStream: boolean;
-  /** The last request. The next one waits for it. */
+  /** The most recent request, which the next one waits for. */
   #last: Promise<unknown> = Promise.resolve();
   #isOpen = false;
-  /** The reason why the transaction can't go on. */
+  /** The error that prevents the transaction from continuing. */
   #lost: { readonly error: unknown } | null = null;
   readonly [rawCalls]: RawRun = (signal, request) => this.#runUntil(signal, request);
 
@@ -73,7 +73,7 @@ export class ClientTransaction implements Transaction {
     }
   }
 
-  /** Does nothing after a COMMIT or ROLLBACK by the program itself. */
+  /** Does nothing if the application has run COMMIT or ROLLBACK itself. */
   async commit(): Promise<void> {
     await this.#last;
     if (this.#lost !== null) {
@@ -86,7 +86,7 @@ export class ClientTransaction implements Transaction {
       this.#last = committing.catch(() => undefined);
       await committing;
     } catch (error) {
-      // The transaction is in the log.
+      // With `ANSWER_LOST` the transaction is in the log, so the commit has succeeded.
       if (!hasCode(error, "ANSWER_LOST")) throw error;
     } finally {
       await this.rollback();
@@ -102,12 +102,12 @@ export class ClientTransaction implements Transaction {
     this.#isOpen = false;
     this.#stream.baton = null;
     const end = this.#keepsStream ? encodeExecution("ROLLBACK", [], false) : ({ type: "close" } as const);
-    // If this fails, the node has ended the transaction, or will do so.
+    // Errors are ignored, because the node either has ended the transaction or will time it out.
     const response = await this.#link.sendAlways({ baton, requests: [end] }).catch(() => undefined);
     this.#stream.baton = Object(response).baton ?? null;
   }
 
-  /** Rolls back after the statement under way, because the database closes. */
+  /** Rolls back once the statement in flight has finished, because the database is closing. */
   async close(): Promise<void> {
     this.#lost ??= { error: closedFailure() };
     await this.rollback();
@@ -122,7 +122,7 @@ export class ClientTransaction implements Transaction {
     try {
       return await untilAborted(signal, () => this.#runNext(request, signal));
     } catch (error) {
-      // The statement may have run all the same, so the program can't know what it would commit.
+      // The cancelled statement may still have run, so the application can't know what it would commit.
       if (signal?.aborted === true && error === signal.reason) this.#lost ??= { error };
       throw error;
     }
@@ -132,7 +132,7 @@ export class ClientTransaction implements Transaction {
     const last = this.#last;
     const ended = Promise.withResolvers<void>();
     this.#last = ended.promise;
-    // Each call is awaited, so that the stack of an error names the program's own function.
+    // Every call is awaited so that an error's async stack trace reaches the application's function.
     try {
       await last;
       if (this.#lost !== null) throw this.#lost.error;
@@ -159,7 +159,7 @@ export class ClientTransaction implements Transaction {
     this.#stream.baton = response.baton;
     this.#isOpen = hasOpenTransaction(response.baton ?? "");
     const [result] = response.results;
-    // Some errors roll back the whole transaction, as ON CONFLICT ROLLBACK does, and the program may catch them.
+    // Some errors roll back the whole transaction (ON CONFLICT ROLLBACK), and the application may catch them and go on.
     if (result.type === "error" && !this.#isOpen)
       this.#lost ??= {
         error: failure("TRANSACTION_CLOSED", `an error has ended the transaction: ${plainMessage(result.error)}`),

@@ -15,8 +15,8 @@ interface Waiting {
 }
 
 /**
- * Calls of which `runningMax` run at a time. A running one may wait for another that was made inside it, and this one for
- * its turn. So if none has ended for `stallTimeoutMs`, others begin, and the node decides which of them fail.
+ * Runs at most `runningMax` calls at a time and queues the rest. A running call may wait for a nested call that is
+ * still queued, so if none finishes within `stallTimeoutMs`, more are started and the node decides which of them fail.
  */
 export class ConcurrencyLimiter {
   readonly #timers: Pick<Timers, "after">;
@@ -33,7 +33,7 @@ export class ConcurrencyLimiter {
 
   async run<T>(call: () => Promise<T>): Promise<T> {
     if (this.#running < this.#limits.runningMax) this.#running++;
-    else await this.#turn();
+    else await this.#waitForSlot();
     try {
       return await call();
     } finally {
@@ -49,7 +49,7 @@ export class ConcurrencyLimiter {
     this.#begin(0);
   }
 
-  #turn(): Promise<void> {
+  #waitForSlot(): Promise<void> {
     if (this.#isClosed) throw closedFailure();
     if (this.#waiting.size >= this.#limits.waitingMax) throw this.#limits.full();
     return new Promise((begin, refuse) => {
@@ -58,7 +58,7 @@ export class ConcurrencyLimiter {
     });
   }
 
-  /** Begins the next `count` calls, and waits for the end of one again. */
+  /** Starts the next `count` calls and restarts the stall timer. */
   #begin(count: number): void {
     let left = count;
     for (const next of this.#waiting) {

@@ -13,30 +13,30 @@ import { failure, fromCall } from "./failure.ts";
 
 const pageLength = 1_000;
 
-/** Returns a name. Throws if it is none. */
+/** Returns the name if it is a valid database name, and throws otherwise. */
 export function checkedName(name: string): string {
-  const fault = databaseNameFault(typeof name === "string" ? name : "");
-  if (fault !== null) throw failure("ARGS_INVALID", fault);
+  const problem = databaseNameFault(typeof name === "string" ? name : "");
+  if (problem !== null) throw failure("ARGS_INVALID", problem);
   return name;
 }
 
 /** See `Databases`. */
 export class DatabaseList implements Databases {
-  readonly #first: Pick<Database, "database" | "query">;
+  readonly #root: Pick<Database, "database" | "query">;
   readonly #send: (order: ClientOrder) => Promise<void>;
 
-  /** `first` is the database that holds the list. */
-  constructor(first: Pick<Database, "database" | "query">, send: (order: ClientOrder) => Promise<void>) {
-    this.#first = first;
+  /** `root` is the default database, which stores the list. */
+  constructor(root: Pick<Database, "database" | "query">, send: (order: ClientOrder) => Promise<void>) {
+    this.#root = root;
     this.#send = send;
   }
 
   async create(name: string, options: Parameters<Databases["create"]>[1] = {}): Promise<Database> {
-    // A misplaced option would give an empty database, or one without limits.
+    // Ignoring a misspelled option would silently create an empty database, or one without limits.
     if (!isJsonObject(options) || Object.keys(options).some((key) => key !== "from" && key !== "limits"))
       throw failure("ARGS_INVALID", "the options must be an object with nothing but from and limits");
     await this.#order(this.create, { type: "create", name, ...options });
-    return this.#first.database(name);
+    return this.#root.database(name);
   }
 
   async *list({ prefix = "" }: Parameters<Databases["list"]>[0] = {}): AsyncGenerator<DatabaseInfo, void> {
@@ -71,7 +71,7 @@ export class DatabaseList implements Databases {
   ): Promise<void> {
     try {
       checkedName(given.name);
-      // JSON would make null of NaN, which removes a limit.
+      // JSON would turn NaN into null, which removes a limit.
       const text = JSON.stringify(given, (_, value) => (Number.isNaN(value) ? "NaN" : value));
       const order = parseOrder(new TextEncoder().encode(text));
       if (!order.ok) throw failure("ARGS_INVALID", order.error);
@@ -83,7 +83,7 @@ export class DatabaseList implements Databases {
 
   async #read(range: ListRange): Promise<readonly DatabaseInfo[]> {
     try {
-      return (await this.#first.query(listQuery(range))).map((row) => listedDatabase(Object.values(row)));
+      return (await this.#root.query(listQuery(range))).map((row) => listedDatabase(Object.values(row)));
     } catch (error) {
       if (error instanceof Error && isListMissing(error.message)) return [];
       throw error;

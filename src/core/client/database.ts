@@ -1,128 +1,153 @@
 import type { SqlInput, SqlValue } from "../sql/extensions/mod.ts";
 
-// The published package has a copy of these types, so only other such types are imported.
+// This file is copied into the published `.d.ts`, so it may import only types that are copied too.
 
-/** Values for `?`, in order, or one object with the values for names such as `:name`. */
+/** Positional values for `?`, or one object with the values of named parameters such as `:name`. */
 export type SqlParameters = readonly SqlInput[] | readonly [Readonly<Record<string, SqlInput>>];
 
-/** Options of a call, behind its values. */
+/** Options of a call, passed after its values. */
 export interface CallOptions {
-  /** Stops the call, which rejects with the signal's reason. A write may have happened all the same. */
+  /** Cancels the call, which then rejects with the signal's reason. A write may still have been committed. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Values of a statement, and the options of its call. */
+/** The values of a statement, optionally followed by `CallOptions`. */
 export type CallParameters =
   | SqlParameters
   | readonly [...SqlInput[], CallOptions]
   | readonly [Readonly<Record<string, SqlInput>>, CallOptions];
 
-/** A row by the names of its columns. */
+/** A row, keyed by column name. */
 export type Row = Record<string, SqlValue>;
 
-/** A statement with its values, or a part of one. Only the template `sql` makes it. */
+/** A statement or fragment with its bound values, created by the `sql` template tag. */
 export interface Sql<T extends object = Row> {
   /** SQL with a `?` for each value. */
   readonly text: string;
   readonly values: readonly SqlInput[];
-  /** Type of the rows. It has no value. */
+  /** Carries the row type for TypeScript, and is never set at run time. */
   readonly rowType?: T;
 }
 
-/** The template `sql`. */
+/** The `sql` template tag. */
 export interface SqlTemplate {
-  /** Returns a statement whose values never become SQL. An array becomes a list in brackets, for `IN`. */
+  /**
+   * Binds the interpolated values as parameters, which rules out SQL injection. An array becomes a list for `IN`.
+   * @example
+   * await db.query(sql`SELECT name FROM users WHERE id IN ${[1, 2]}`);
+   */
   <T extends object = Row>(
     texts: TemplateStringsArray,
     ...values: readonly (SqlInput | readonly SqlInput[] | Sql<object>)[]
   ): Sql<T>;
-  /** Returns the quoted name of a table or column. */
+  /**
+   * Quotes the name of a table or column.
+   * @example
+   * await db.query(sql`SELECT * FROM ${sql.identifier("users")}`);
+   */
   identifier(name: string): Sql;
-  /** Returns the parts one after another, with commas or the separator between them. */
+  /**
+   * Joins values or fragments with a separator, by default a comma.
+   * @example
+   * await db.query(sql`SELECT * FROM users WHERE ${sql.join([sql`id > ${0}`, sql`name = ${"Ada"}`], sql` AND `)}`);
+   */
   join(parts: readonly (SqlInput | readonly SqlInput[] | Sql<object>)[], separator?: Sql<object>): Sql;
 }
 
-/** Effect of a statement. */
+/** The effect of a statement. */
 export interface Execution {
   readonly rowsAffected: number;
-  /** Null: the statement has inserted nothing. */
+  /** Null if the statement inserted no row. */
   readonly lastInsertId: number | bigint | null;
 }
 
-/** A statement, or a list of the statement and its values. */
+/** A statement, or an array of a statement and its values. */
 export type BatchStatement = string | Sql<object> | readonly [sql: string, ...parameters: SqlParameters];
 
-/** Effect and rows of a statement. */
+/** The effect and the rows of a statement. */
 export interface BatchResult extends Execution {
   readonly rows: readonly Row[];
 }
 
-/** Options of all databases. */
+/** Options of both embedded and remote databases. */
 export interface CommonOptions {
-  /** Statements that run before `open` resolves, each time. So write `CREATE TABLE IF NOT EXISTS`, unless the database is in memory. */
+  /** SQL that runs each time before `open` resolves, so it should be idempotent: `CREATE TABLE IF NOT EXISTS`. */
   readonly schema?: string | undefined;
-  /** Name of the database to open, which must exist. By default, the first database of the node or cluster. */
+  /** The named database to open, which must exist. Without it, the default database is opened. */
   readonly database?: string | undefined;
 }
 
-/** Options of a database whose nodes run elsewhere. */
+/** Options for connecting to remote nodes. */
 export interface RemoteOptions extends CommonOptions {
-  /** URLs of nodes, or of a load balancer: a list, or a text with commas. */
+  /** URLs of nodes or of a load balancer, as an array or a comma-separated string. */
   readonly url: string | readonly string[];
   /** `name:password`, or a JSON Web Token. */
   readonly auth?: string | undefined;
-  /** Sends the requests instead of the global `fetch`, for instance with a client's certificate. */
+  /** Replaces the global `fetch`, for example to present a client certificate. */
   readonly fetch?: ((url: string, options: RequestInit) => Promise<Response>) | undefined;
 }
 
-/** Error of a database. */
+/** The error with which a call rejects. */
 export interface DatabaseError extends Error {
   /**
-   * `SQLITE_CONSTRAINT`, `SQLITE_BUSY` and the like, or `CLOSED`, `OPEN_FAILED`, `NO_SUCH_DATABASE`, `DATABASE_EXISTS`,
-   * `UNAVAILABLE`, `FAILED`. After `OUTCOME_UNKNOWN` the write may have happened.
+   * An SQLite code such as `SQLITE_CONSTRAINT` or `SQLITE_BUSY`, or `CLOSED`, `OPEN_FAILED`, `NO_SUCH_DATABASE`,
+   * `DATABASE_EXISTS`, `UNAVAILABLE` or `FAILED`. `OUTCOME_UNKNOWN` means that the write may or may not be committed.
    */
   readonly code: string;
-  /** The broken constraint: `SQLITE_CONSTRAINT_UNIQUE`, `SQLITE_CONSTRAINT_FOREIGNKEY` and the like. */
+  /** The kind of constraint that was violated, such as `SQLITE_CONSTRAINT_UNIQUE` or `SQLITE_CONSTRAINT_FOREIGNKEY`. */
   readonly extendedCode?: string;
 }
 
 interface Statements {
-  /** Runs one statement. Resolves once its changes are safe on the disk. */
+  /**
+   * Runs one statement. Outside of a transaction, it resolves once the changes are durable.
+   * @example
+   * const { lastInsertId } = await db.execute("INSERT INTO users(name) VALUES (?)", "Grace");
+   */
   execute(sql: string | Sql<object>, ...parameters: CallParameters): Promise<Execution>;
-  /** Runs one statement and returns its rows. The statement may write: `INSERT … RETURNING`. */
+  /**
+   * Runs one statement and returns its rows. The statement may write, as `INSERT … RETURNING` does.
+   * @example
+   * const [user] = await db.query<{ name: string }>("SELECT name FROM users WHERE id = :id", { id: 1 });
+   */
   query<T extends object = Row>(sql: string | Sql<T>, ...parameters: CallParameters): Promise<T[]>;
-  /** Runs all statements of a text, such as a schema. If one fails, those before it stay, unless they are in a transaction. */
+  /**
+   * Runs a script, such as a schema. It stops at the first error, and earlier statements stay committed unless they are
+   * in a transaction.
+   * @example
+   * await db.exec("CREATE TABLE tags(name TEXT); CREATE INDEX tags_name ON tags(name)");
+   */
   exec(sql: string, options?: CallOptions): Promise<void>;
 }
 
 /**
- * A transaction. Its statements run one after another. Each sees the changes of those before, which nobody else sees until the
- * transaction is committed. If a signal stops one of them, the whole transaction is rolled back.
+ * An open transaction. Its statements run in order and see each other's changes, which stay invisible to everyone else
+ * until the commit. Cancelling a statement rolls back the whole transaction.
  */
 export interface Transaction extends Statements {}
 
 /**
- * Kind of a transaction. `immediate`: other writes wait from its beginning. `deferred` and `concurrent`: they wait from its first
- * write, which fails if the database has changed since the beginning. `readonly`: it can't write, and nobody waits.
+ * `immediate` blocks other writers from the start. `deferred` and `concurrent` block them only from the first write,
+ * which fails if the database has changed since the transaction began. `readonly` can't write and blocks nobody.
  */
 export type TransactionMode = "immediate" | "deferred" | "concurrent" | "readonly";
 
-/** A change of a row, or of the schema. */
+/** A change to a row or to the schema. */
 export interface Change {
   readonly op: "INSERT" | "UPDATE" | "DELETE" | "SCHEMA";
-  /** Missing in the first database. */
+  /** Absent for the default database. */
   readonly database?: string;
-  /** Missing for `SCHEMA`. */
+  /** Absent for `SCHEMA`. */
   readonly table?: string;
   readonly before?: Row;
   readonly after?: Row;
-  /** Statement that has changed the schema. */
+  /** The statement that changed the schema. */
   readonly sql?: string;
 }
 
 /**
- * Event of `changes`. `position`: no change after the log entry `index` will be missed. `commit`: the changes of one log entry, or
- * a part of them. `reset`: changes are missing, so read your tables again.
+ * An event of `changes`. `position` promises that no change after log entry `index` will be missed. `commit` carries
+ * all or part of the changes of one log entry. `reset` means that changes were missed, so reload your tables.
  */
 export type ChangeEvent =
   | { readonly type: "position"; readonly index: number }
@@ -135,24 +160,24 @@ export type ChangeEvent =
 
 /** Options of `changes`. */
 export interface ChangesOptions {
-  /** Names of tables. By default, changes of all tables come. */
+  /** The tables to follow. Default: all. */
   readonly tables?: readonly string[] | undefined;
-  /** Index of the last event that you have. By default, only new changes come. */
+  /** Resumes after the event with this index. Without it, only new changes are delivered. */
   readonly since?: number | undefined;
   /** Ends the loop, which throws the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The content of a CSV, TSV, NDJSON or Excel file, also compressed with gzip. */
+/** The content of a CSV, TSV, NDJSON or Excel file, optionally compressed with gzip. */
 export type ImportData = string | Uint8Array | Blob | ReadableStream<Uint8Array>;
 
-/** Options of `import`. Those that are missing are guessed. */
+/** Options of `import`. Omitted ones are inferred from the data. */
 export interface ImportOptions extends CallOptions {
-  /** Whether the first row has the names of the columns. */
+  /** Whether the first row contains the column names. */
   readonly header?: boolean | undefined;
-  /** The number of lines, or rows of a sheet, above the table. */
+  /** The number of lines, or rows of a sheet, to skip before the table. */
   readonly skip?: number | undefined;
-  /** Stores last lines that look like totals or notes, which are otherwise left out. */
+  /** Keeps trailing lines that look like totals or notes, which are skipped by default. */
   readonly footer?: "keep" | undefined;
   /** For each column of the file, the name to store it under, or null to leave it out. */
   readonly columns?: readonly (string | null)[] | undefined;
@@ -161,38 +186,38 @@ export interface ImportOptions extends CallOptions {
   readonly decimal?: "." | "," | undefined;
   /** Day first, month first, or no conversion. */
   readonly dates?: "dmy" | "mdy" | "keep" | undefined;
-  /** A name that `TextDecoder` takes. */
+  /** Any label that `TextDecoder` accepts. */
   readonly encoding?: string | undefined;
-  /** The types of the file's columns in their order. An undefined one is guessed. */
+  /** The types of the file's columns, in order. `undefined` lets the type be inferred. */
   readonly types?: readonly ("integer" | "real" | "text" | "blob" | undefined)[] | undefined;
   /** Whether the file is a lossless export, whose values are stored exactly as they are. */
   readonly lossless?: boolean | undefined;
-  /** Name of an Excel file's sheet. By default, the first one with cells is read. */
+  /** The sheet of an Excel file. Default: the first one that isn't empty. */
   readonly sheet?: string | undefined;
 }
 
-/** Effect of an import. */
+/** The result of an import. */
 export interface ImportResult {
   readonly table: string;
   readonly created: boolean;
   readonly rows: number;
-  /** The columns that the file has filled, and the `id` that a new table has got. */
+  /** The columns that were filled from the file, plus the `id` column added to a new table. */
   readonly columns: readonly { readonly name: string; readonly type: string }[];
-  /** Guesses that somebody should check. */
+  /** Uncertain guesses that are worth checking. */
   readonly warnings: readonly string[];
 }
 
-/** Limits of a named database. An absent one does not apply. */
+/** The quotas of a named database. An absent one is unlimited. */
 export interface Limits {
   /** Size beyond which a write fails with `SQLITE_FULL`. */
   readonly bytesMax?: number;
   /** Time limit for the SQL of one call. */
   readonly timeoutMs?: number;
-  /** Part of the writer's time, above 0 and up to 1, that it gets while other databases have writes. */
+  /** Its share of the writer's time while other databases are writing too: above 0 and at most 1. */
   readonly writerShare?: number;
 }
 
-/** A named database in their list. */
+/** An entry in the list of named databases. */
 export interface DatabaseInfo {
   readonly name: string;
   readonly bytes: number;
@@ -201,54 +226,111 @@ export interface DatabaseInfo {
 
 /** The named databases of a node or cluster. A name has 1 to 64 characters: `a-z`, `0-9`, `-` and `_`. */
 export interface Databases {
-  /** Creates an empty database, or a copy of `from` with its limits, and returns it. */
+  /**
+   * Creates and returns an empty database, or a copy of `from` including its limits.
+   * @example
+   * const tenant = await db.databases.create("globex", { limits: { bytesMax: 100_000_000 } });
+   */
   create(
     name: string,
     options?: { readonly from?: string | undefined; readonly limits?: Limits | undefined },
   ): Promise<Database>;
-  /** Yields all databases in the order of their names, or those whose names begin with `prefix`. */
+  /**
+   * Yields the databases in order of name, optionally only those whose names start with `prefix`.
+   * @example
+   * for await (const { name, bytes } of db.databases.list({ prefix: "a" })) console.log(name, bytes);
+   */
   list(options?: { readonly prefix?: string | undefined }): AsyncIterable<DatabaseInfo>;
-  /** Returns null if there is no such database. */
+  /**
+   * Returns the size and limits of a database, or null if it doesn't exist.
+   * @example
+   * const exists = (await db.databases.get("acme")) !== null;
+   */
   get(name: string): Promise<DatabaseInfo | null>;
+  /**
+   * Renames a database.
+   * @example
+   * await db.databases.rename("acme", "acme-archive");
+   */
   rename(name: string, newName: string): Promise<void>;
-  /** Changes limits. Null removes one, and an absent one stays. */
+  /**
+   * Changes the given limits and keeps the others. Null removes a limit.
+   * @example
+   * await db.databases.setLimits("acme", { timeoutMs: 500, bytesMax: null });
+   */
   setLimits(name: string, limits: { readonly [Name in keyof Limits]?: number | null }): Promise<void>;
-  /** Deletes a database with all its data. */
+  /**
+   * Deletes a database with all its data.
+   * @example
+   * await db.databases.drop("acme");
+   */
   drop(name: string): Promise<void>;
 }
 
-/** An open database. One in this process keeps the process running until `close`. */
+/** An open database. An embedded one keeps the process alive until `close`. */
 export interface Database extends Statements {
   /**
-   * Runs one statement and yields its rows while SQLite finds them, so that they need little memory. All are from the moment of
-   * the first one. Leave the loop soon: it keeps old versions of the data.
+   * Streams the rows of a statement from one snapshot, without holding them all in memory. Don't keep the loop open for
+   * long, because the snapshot retains old versions of the data.
+   * @example
+   * for await (const row of db.iterate("SELECT * FROM users")) console.log(row);
    */
   iterate<T extends object = Row>(sql: string | Sql<T>, ...parameters: CallParameters): AsyncIterable<T>;
-  /** Yields the rows of a query at once, and again whenever a commit has changed them. Ends with `close`. */
+  /**
+   * Yields the rows of a query immediately, and again whenever a commit changes them, until `close`.
+   * @example
+   * for await (const users of db.live("SELECT name FROM users")) console.log(users);
+   */
   live<T extends object = Row>(sql: string | Sql<T>, ...parameters: CallParameters): AsyncIterable<T[]>;
-  /** Runs statements in one transaction and returns their results. If one fails, nothing has happened. */
+  /**
+   * Runs statements in one transaction and returns their results. If one fails, all are rolled back.
+   * @example
+   * await db.batch(["DELETE FROM users", ["INSERT INTO users(name) VALUES (?)", "Grace"]]);
+   */
   batch(statements: readonly BatchStatement[], options?: CallOptions): Promise<BatchResult[]>;
   /**
-   * Runs `work` in a transaction, and commits it when the promise of `work` resolves. If it rejects, nothing has happened.
-   * Within `work` use only the transaction: a write of the database itself would wait for its end.
+   * Runs `work` in a transaction, which commits when `work` resolves and rolls back when it rejects. Use only the
+   * transaction inside `work`, because a write on the database itself would wait for the transaction to end.
+   * @example
+   * await db.transaction(async (tx) => {
+   *   const taken = await tx.query("SELECT 1 FROM users WHERE name = ?", "Grace");
+   *   if (taken.length === 0) await tx.execute("INSERT INTO users(name) VALUES (?)", "Grace");
+   * });
    */
   transaction<T>(work: (transaction: Transaction) => Promise<T>, mode?: TransactionMode): Promise<T>;
-  /** Adds the rows of a file to a table, all or none. Creates the table if it is missing. */
+  /**
+   * Atomically adds the rows of a file to a table, which is created if it doesn't exist.
+   * @example
+   * const { rows } = await db.import("cities", "name,population\nOslo,717710\n");
+   */
   import(table: string, data: ImportData, options?: ImportOptions): Promise<ImportResult>;
-  /** Yields every committed change. Ends with `close`. The first event is a `position`. */
+  /**
+   * Yields every committed change until `close`. The first event is a `position`.
+   * @example
+   * for await (const event of db.changes({ tables: ["users"] })) console.log(event);
+   */
   changes(options?: ChangesOptions): AsyncIterable<ChangeEvent>;
   /**
-   * Returns a named database on the same nodes. That costs next to nothing and creates none: calls fail if the name is unknown.
-   * It needs no `close`, which would leave this one open. It ends with the database that `open` has returned.
+   * Returns a cheap handle to a named database on the same nodes. It doesn't create the database, so calls fail if the
+   * name is unknown. The handle closes with the database that `open` returned; closing it earlier affects only the
+   * handle.
+   * @example
+   * await db.database("acme").exec("CREATE TABLE orders(total REAL)");
    */
   database(name: string): Database;
   /** Creates, lists and drops named databases. */
   readonly databases: Databases;
   /**
-   * Answers a request for the HTTP API, so that your own server can offer it: `app.all("/quolite/*", mount(db.fetch))` in
-   * Hono. Without `auth` every request may do everything. It also takes an address, which may be just a path, and then options.
+   * Handles a request to the HTTP API, so that your own server can expose it. Without `auth`, every request is allowed.
+   * It also accepts a URL or a path with options, like the global `fetch`.
+   * @example
+   * const status = await (await db.fetch("/status")).json();
    */
   readonly fetch: (request: Request | URL | string, options?: RequestInit) => Promise<Response>;
-  /** Finishes the statements under way, rolls back open transactions, and releases everything. */
+  /**
+   * Waits for the statements in flight, rolls back open transactions, and releases all resources.
+   * @example
+   * await db.close();
+   */
   close(): Promise<void>;
 }

@@ -10,10 +10,10 @@ const codes: Readonly<Record<number, string>> = {
   503: "UNAVAILABLE",
 };
 
-/** Returns the path and query of the request. Throws for wrong arguments. */
+/** Returns the path and query string of the request. Throws if an argument is invalid. */
 export function importPath(table: string, data: ImportData, { signal: _, ...choices }: ImportOptions): string {
   if (typeof table !== "string") throw failure("ARGS_INVALID", "the first argument must be the name of a table");
-  // Otherwise a path would become the name of a column.
+  // Reject a string that looks like a file path, which would be imported as a column name.
   const isText = typeof data === "string" && /[\r\n]|^\{|^\[\s*\{/.test(data);
   if (!(isText || data instanceof Uint8Array || data instanceof Blob || data instanceof ReadableStream))
     throw failure("ARGS_INVALID", "the data must be the content of a file, such as await readFile(path)");
@@ -23,11 +23,11 @@ export function importPath(table: string, data: ImportData, { signal: _, ...choi
   return `/db/import?${query}`;
 }
 
-/** Returns the result in an answer of `/db/import`, or throws its error. */
-export function importResult(answer: ImportResponse): ImportResult {
-  if ("result" in answer) return answer.result;
+/** Returns the result in a response from `/db/import`, or throws its error. */
+export function importResult(response: ImportResponse): ImportResult {
+  if ("result" in response) return response.result;
   throw failure(
-    codes[answer.status] ?? refusalCode(answer.status, answer.message),
-    answer.message.trim() || `status ${answer.status}`,
+    codes[response.status] ?? refusalCode(response.status, response.message),
+    response.message.trim() || `status ${response.status}`,
   );
 }

@@ -2,38 +2,38 @@ import { closedFailure } from "./failure.ts";
 import type { Transport } from "./transport.ts";
 import type { HranaRequest } from "./values.ts";
 
-/** The calls of a database on its transport. They are counted, so that `close` can wait for them. */
+/** Tracks a database's calls in flight on its transport, so that `close` can wait for them. */
 export class Link {
   readonly #transport: Transport;
-  /** For a named database the link of the first one, whose `close` counts here too. */
-  readonly #first: Link | null;
+  /** For a named database, the link of the default database, whose `close` also closes this one. */
+  readonly #root: Link | null;
   #inFlight = 0;
   #isClosed = false;
   #becameIdle = (): void => undefined;
 
-  constructor(transport: Transport, first: Link | null = null) {
-    this.#first = first;
+  constructor(transport: Transport, root: Link | null = null) {
+    this.#root = root;
     this.#transport = transport;
   }
 
-  /** Returns the parsed response. Rejects if the request has failed as a whole. `signal` stops it. */
+  /** Returns the parsed response. Rejects if the request fails as a whole or `signal` cancels it. */
   async send<T>(request: HranaRequest, signal: AbortSignal | null): Promise<T> {
     return (await this.run(() => this.#transport.send(request, signal))) as T;
   }
 
-  /** Sends a request, also after `close`. */
+  /** Sends a request even after `close`. */
   sendAlways(request: HranaRequest): Promise<unknown> {
     return this.#track(() => this.#transport.send(request, null));
   }
 
-  /** Runs another call of the transport. */
+  /** Runs and tracks any other call on the transport. */
   run<T>(call: () => Promise<T>): Promise<T> {
     this.requireOpen();
     return this.#track(call);
   }
 
   get isClosed(): boolean {
-    return this.#isClosed || this.#first?.isClosed === true;
+    return this.#isClosed || this.#root?.isClosed === true;
   }
 
   requireOpen(): void {
@@ -43,13 +43,13 @@ export class Link {
   async #track<T>(call: () => Promise<T>): Promise<T> {
     this.#inFlight++;
     try {
-      return await (this.#first === null ? call() : this.#first.#track(call));
+      return await (this.#root === null ? call() : this.#root.#track(call));
     } finally {
       if (--this.#inFlight === 0) this.#becameIdle();
     }
   }
 
-  /** Refuses new requests. Resolves once all others are answered. */
+  /** Refuses new requests, and resolves once those in flight have finished. */
   async close(): Promise<void> {
     this.#isClosed = true;
     if (this.#inFlight === 0) return;

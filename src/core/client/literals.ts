@@ -1,30 +1,30 @@
 import { hexOf } from "../base/mod.ts";
 import { bytesOfBase64 } from "../sql/results/mod.ts";
 import { tokens } from "../sql/words/mod.ts";
-import { type EncodedStatement, type HranaValue, unfit } from "./values.ts";
+import { type EncodedStatement, type HranaValue, invalidArgument } from "./values.ts";
 
-/** Returns a statement with its values in the text, since `/db/watch` takes no others. SQLite must have accepted the statement. */
+/** Inlines the bound values as literals, because `/db/watch` takes no parameters. SQLite must have accepted the SQL. */
 export function withLiterals({ sql, args = [], named_args: named }: EncodedStatement): string {
-  /** Numbers of the named parameters, as SQLite gives them. */
+  /** The index of each named parameter, assigned as SQLite does. */
   const numbers = new Map<string, number>();
   let highest = 0;
   return sql.replace(tokens, (parameter, offset: number) => {
     if (!/^(?:\?|[:@$#].)/.test(parameter)) return parameter;
     // SQLite would read these characters as part of the name, following Tcl's syntax.
     const [suffix] = /^(?:\(|::)/.exec(sql.slice(offset + parameter.length)) ?? [];
-    if (suffix !== undefined) throw unfit(`a live query can't have the parameter ${parameter}${suffix}`);
+    if (suffix !== undefined) throw invalidArgument(`a live query can't have the parameter ${parameter}${suffix}`);
     const isNumbered = /^\?\d/.test(parameter);
     const number = isNumbered ? Number(parameter.slice(1)) : (numbers.get(parameter) ?? highest + 1);
     if (!parameter.startsWith("?")) numbers.set(parameter, number);
     highest = Math.max(highest, number);
     const byName = (wanted: string): HranaValue | undefined => named?.findLast(({ name }) => name === wanted)?.value;
     const value = args[number - 1] ?? byName(parameter) ?? byName(parameter.slice(1));
-    if (value === undefined) throw unfit(`the parameter ${parameter} has no value`);
+    if (value === undefined) throw invalidArgument(`the parameter ${parameter} has no value`);
     return literalOf(value);
   });
 }
 
-/** Returns an expression without an affinity. It can't stand for a name, nor for the number of a column in ORDER BY. */
+/** Returns an expression without affinity that can't be mistaken for a name or for a column number in ORDER BY. */
 function literalOf(value: HranaValue): string {
   switch (value.type) {
     case "null":

@@ -1,4 +1,4 @@
-/** client: the database that programs use, over any transport. It needs no engine. */
+/** client: the `Database` that applications use, over any transport and without the engine. */
 export { type BatchResponse, batchResults, encodeBatch } from "./batch.ts";
 export { asOpened, ClientDatabase } from "./client-database.ts";
 export { ConcurrencyLimiter } from "./concurrency-limiter.ts";

@@ -3,7 +3,7 @@ import { failure, type HranaFailure, statementFailure } from "./failure.ts";
 import { linesOf } from "./protocol/mod.ts";
 import { type EncodedStatement, type HranaColumn, type HranaRequest, type HranaValue, rowReader } from "./values.ts";
 
-/** A line of a cursor in the JSON of libSQL's clients. Others have no rows. */
+/** A line of a Hrana cursor. Lines without a type carry no rows. */
 type CursorLine =
   | { readonly type: "step_begin"; readonly cols: readonly HranaColumn[] }
   | { readonly type: "row"; readonly row: readonly HranaValue[] }
@@ -15,17 +15,17 @@ type CursorLine =
 export const encodeCursor = (stmt: EncodedStatement): HranaRequest => ({ baton: null, batch: { steps: [{ stmt }] } });
 
 /**
- * Yields the rows of a cursor. Throws the error of the statement, also after some rows. `turn` is awaited now and then, because rows
- * from the caller's own thread come without a pause.
+ * Yields the rows of a cursor, and throws the statement's error, possibly after some rows. It awaits `yieldToEventLoop`
+ * for each chunk, because rows produced on the caller's own thread would otherwise starve the event loop.
  */
 export async function* rowsOfCursor(
   body: ReadableStream<Uint8Array>,
   signal: AbortSignal | null,
-  turn: () => Promise<void>,
+  yieldToEventLoop: () => Promise<void>,
 ): AsyncGenerator<Row, void> {
   let read = rowReader([]);
   for await (const lines of linesOf(body, signal)) {
-    await turn();
+    await yieldToEventLoop();
     for (const text of lines) {
       signal?.throwIfAborted();
       const line: CursorLine = JSON.parse(text);

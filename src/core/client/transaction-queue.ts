@@ -3,27 +3,27 @@ import { ConcurrencyLimiter } from "./concurrency-limiter.ts";
 import type { TransactionMode } from "./database.ts";
 import { failure } from "./failure.ts";
 
-/** Transactions that may wait in each line. */
+/** The number of transactions that may wait in each queue. */
 const waitingMax = 10_000;
-/** One has the write lock, and the next is already there when it gives the lock back. */
+/** One transaction holds the write lock, and a second is already at the node to take it over without delay. */
 const writersMax = 2;
-/** Time beyond that in which the node ends a transaction that keeps others from writing. */
+/** Added to the time after which the node ends a transaction that blocks other writers. */
 const marginMs = 1_000;
 
 const full = (): Error =>
   failure("TRANSACTION_BUSY", `${waitingMax} transactions are waiting already: begin fewer at a time`);
 
 /**
- * Lets the program begin more transactions than the node keeps open. Those that wait need nothing but their place. If they all
- * went to the node at once, most of them would wait there for the write lock, until they fail.
+ * Queues transactions in the client, so that the application can start more than the node keeps open. If they were all
+ * sent at once, most would time out at the node while waiting for the write lock.
  */
 export class TransactionQueue {
   readonly timers: Pick<Timers, "after">;
   readonly #writers: ConcurrencyLimiter;
   readonly #others: ConcurrencyLimiter;
   readonly #newWriters: () => ConcurrencyLimiter;
-  /** Writers of named databases, each of which has a lock of its own. */
-  readonly #named = new Map<string, { readonly line: ConcurrencyLimiter; count: number }>();
+  /** A queue of writers for each named database, because each has its own write lock. */
+  readonly #named = new Map<string, { readonly queue: ConcurrencyLimiter; count: number }>();
 
   constructor(
     timers: Pick<Timers, "after">,
@@ -38,26 +38,26 @@ export class TransactionQueue {
     this.#others = others > 0 ? new ConcurrencyLimiter(timers, { ...limits, runningMax: others }) : this.#writers;
   }
 
-  /** Runs a transaction when it has its turn, in the order of the calls. */
+  /** Runs transactions in the order of the calls, as slots become free. */
   run<T>(mode: TransactionMode, transaction: () => Promise<T>, database: string | null = null): Promise<T> {
     if (mode !== "immediate") return this.#others.run(transaction);
     return database === null ? this.#writers.run(transaction) : this.#runNamed(database, transaction);
   }
 
   async #runNamed<T>(database: string, transaction: () => Promise<T>): Promise<T> {
-    const writers = this.#named.get(database) ?? { line: this.#newWriters(), count: 0 };
+    const writers = this.#named.get(database) ?? { queue: this.#newWriters(), count: 0 };
     this.#named.set(database, writers);
     writers.count++;
     try {
-      return await writers.line.run(() => this.#others.run(transaction));
+      return await writers.queue.run(() => this.#others.run(transaction));
     } finally {
       if (--writers.count === 0) this.#named.delete(database);
     }
   }
 
-  /** Refuses all that still wait. */
+  /** Rejects all queued transactions. */
   close(): void {
-    for (const line of [this.#writers, this.#others]) line.close();
-    for (const { line } of this.#named.values()) line.close();
+    for (const queue of [this.#writers, this.#others]) queue.close();
+    for (const { queue } of this.#named.values()) queue.close();
   }
 }

@@ -3,34 +3,34 @@ import type { ChangeEvent, Execution, ImportData, ImportResult, Row, SqlParamete
 import { linesOf } from "./protocol/mod.ts";
 import type { HranaRequest } from "./values.ts";
 
-/** The way to a node. Its promises reject with a `DatabaseError`, or with the reason of their signal. */
+/** Carries requests to a node. Its promises reject with a `DatabaseError`, or with the reason of their signal. */
 export interface Transport {
-  /** Null: the node is in another process. */
+  /** Null if the node is in another process. */
   readonly direct: DirectCalls | null;
   /** Returns the parsed response. Rejects if the request has failed as a whole. */
   send(request: HranaRequest, signal: AbortSignal | null): Promise<unknown>;
-  /** Returns the response of a cursor as it comes. */
+  /** Returns the response to a cursor request as a stream. */
   stream(request: HranaRequest, signal: AbortSignal | null): Promise<ReadableStream<Uint8Array>>;
-  /** Yields events, as many as have come. Ends with `close`. */
+  /** Yields events in batches as they arrive, until `close`. */
   events(source: EventSource, signal: AbortSignal | null): AsyncIterable<readonly NodeEvent[]>;
-  /** Answers a request for `/db/import`. */
+  /** Sends a request to `/db/import`. */
   import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportResponse>;
-  /** Answers a call of `Database.fetch`. */
-  answer(asked: Request | URL | string, options?: RequestInit): Promise<Response>;
+  /** Implements `Database.fetch`. */
+  handle(input: Request | URL | string, options?: RequestInit): Promise<Response>;
   /** Changes the list of named databases. */
   order(order: ClientOrder): Promise<void>;
-  /** Returns the same way for a named database. It ends with this one. */
+  /** Returns a transport for a named database, which closes with this one. */
   inDatabase(name: string): Transport;
-  /** Releases everything. No request is under way then, but streams may be. */
+  /** Releases all resources. No request is in flight at that point, but streams may be open. */
   close(): Promise<void>;
 }
 
-/** Calls without JSON, for a node in this process. Null: the statement must take the usual way. */
+/** Calls that skip JSON, for a node in this process. A null result means that the statement needs the regular path. */
 export interface DirectCalls {
   query(sql: string, values: SqlParameters): Promise<Row[] | null>;
   write(sql: string, values: SqlParameters, signal: AbortSignal | null): Promise<Execution> | null;
-  /** Lets the program's other work have a turn, if reads have kept the thread for long. */
-  turn(): Promise<void>;
+  /** Yields to the event loop if reads have occupied the thread for too long. */
+  yieldToEventLoop(): Promise<void>;
 }
 
 /** The stream of `/db/changes`, or that of `/db/watch` for one query. */
@@ -49,7 +49,7 @@ export type NodeEvent = { readonly id?: string } & (
     }
 );
 
-/** An answer of `/db/import`. */
+/** A response from `/db/import`. */
 export type ImportResponse = { readonly result: ImportResult } | { readonly status: number; readonly message: string };
 
 /** Returns the format of a request's body. */
@@ -58,7 +58,7 @@ export function formatOf(request: HranaRequest): "single" | "cursor" | "pipeline
   return "batch" in request ? "cursor" : "pipeline";
 }
 
-/** Yields the events of a stream that has one JSON object per line. */
+/** Yields the events of an NDJSON stream in batches. */
 export async function* eventsOf(
   body: ReadableStream<Uint8Array>,
   signal: AbortSignal | null,

@@ -3,22 +3,22 @@ import { base64Of, bytesOfBase64 } from "../sql/results/mod.ts";
 import type { Execution, Row, SqlParameters } from "./database.ts";
 import { type HranaFailure, ownError, statementFailure } from "./failure.ts";
 
-/** A value in the JSON of libSQL's clients, which keeps its type. */
+/** A typed value in Hrana, the JSON protocol of libSQL's clients. */
 export type HranaValue =
   | { readonly type: "null" }
   | { readonly type: "integer" | "text"; readonly value: string }
-  /** Null: infinity. */
+  /** A null value stands for infinity. */
   | { readonly type: "float"; readonly value: number | null }
   | { readonly type: "blob"; readonly base64: string };
 
-/** A column of a result in the JSON of libSQL's clients. */
+/** A column of a Hrana result. */
 export interface HranaColumn {
   readonly name: string;
-  /** Declared type. Null: the column is an expression. */
+  /** The declared type, or null if the column is an expression. */
   readonly decltype?: string | null;
 }
 
-/** The result of a statement in the JSON of libSQL's clients. */
+/** The result of a statement in Hrana. */
 export interface HranaResult {
   readonly cols: readonly HranaColumn[];
   readonly rows: readonly (readonly HranaValue[])[];
@@ -26,7 +26,7 @@ export interface HranaResult {
   readonly last_insert_rowid: string | null;
 }
 
-/** A statement in the JSON of libSQL's clients. */
+/** A statement in Hrana. */
 export interface EncodedStatement {
   readonly sql: string;
   readonly want_rows: boolean;
@@ -34,7 +34,7 @@ export interface EncodedStatement {
   readonly named_args?: readonly { readonly name: string; readonly value: HranaValue }[];
 }
 
-/** A request on a stream of libSQL's clients. */
+/** A request on a Hrana stream. */
 export type StreamRequest =
   | { readonly type: "execute"; readonly stmt: EncodedStatement }
   | { readonly type: "sequence"; readonly sql: string };
@@ -44,7 +44,7 @@ export interface HranaBatch {
   readonly steps: readonly { readonly stmt: EncodedStatement; readonly condition?: object }[];
 }
 
-/** The body of a request of libSQL's clients: one statement, a cursor, or requests on a stream. */
+/** The body of a Hrana request: one statement, a cursor, or a pipeline of requests on a stream. */
 export type HranaRequest =
   | { readonly stmt: EncodedStatement }
   | { readonly baton: null; readonly batch: HranaBatch }
@@ -72,46 +72,46 @@ export function resultOf({ results: [result] }: PipelineResponse): HranaResult {
   throw statementFailure(result.error);
 }
 
-/** Returns a request that runs one statement. Throws as `encodeStatement`. */
+/** Returns a request that runs one statement. Throws like `encodeStatement`. */
 export const encodeExecution = (sql: string, parameters: SqlParameters, wantsRows: boolean): StreamRequest => ({
   type: "execute",
   stmt: encodeStatement(sql, parameters, wantsRows),
 });
 
-/** Returns a request that runs all statements of a text. */
+/** Returns a request that runs a script. */
 export function encodeScript(sql: string): StreamRequest {
-  if (typeof sql !== "string") throw unfit("the SQL must be a string");
+  if (typeof sql !== "string") throw invalidArgument("the SQL must be a string");
   return { type: "sequence", sql };
 }
 
-/** Error for values that SQLite can't take. */
-export const unfit = (message: string): TypeError =>
+/** Creates the error for an invalid argument. */
+export const invalidArgument = (message: string): TypeError =>
   ownError(Object.assign(new TypeError(message), { code: "ARGS_INVALID" }));
 
-/** Returns a statement in the JSON of libSQL's clients. Throws a TypeError if SQLite has no such value. */
+/** Encodes a statement for Hrana. Throws a TypeError for a value that SQLite can't store. */
 export function encodeStatement(sql: string, parameters: SqlParameters, wantsRows: boolean): EncodedStatement {
   const [first] = parameters;
-  if (typeof sql !== "string") throw unfit("the SQL must be a string");
+  if (typeof sql !== "string") throw invalidArgument("the SQL must be a string");
   const statement = { sql, want_rows: wantsRows };
-  if (Array.isArray(first)) throw unfit("values follow the SQL one by one, not in an array: write ...values");
+  if (Array.isArray(first)) throw invalidArgument("values follow the SQL one by one, not in an array: write ...values");
   if (!hasNames(first)) return { ...statement, args: (parameters as readonly SqlInput[]).map(encodeValue) };
-  if (parameters.length > 1) throw unfit("named parameters must be the only object after the SQL");
+  if (parameters.length > 1) throw invalidArgument("named parameters must be the only object after the SQL");
   return {
     ...statement,
     named_args: Object.entries(first).map(([name, value]) => ({ name, value: encodeValue(value, name) })),
   };
 }
 
-/** Returns whether the first value is an object of values for names, not one of those that programs pass by mistake. */
+/** Returns whether the first value holds named parameters, as opposed to a BLOB or an object passed by mistake. */
 export const hasNames = (first: SqlParameters[0]): first is Readonly<Record<string, SqlInput>> =>
   typeof first === "object" &&
   first !== null &&
   !(ArrayBuffer.isView(first) || first instanceof ArrayBuffer || first instanceof Date);
 
-/** Returns a copy that the program can't change. `slice` of Node's buffers copies nothing. */
+/** Copies a BLOB so that the application can't change it. `slice` wouldn't copy a Node `Buffer`. */
 const ownValue = (value: SqlInput): SqlInput => (value instanceof Uint8Array ? new Uint8Array(value) : value);
 
-/** Returns the parameters for later use. The program may change its BLOBs, or the object of values for names, at any time. */
+/** Copies the parameters for later use, because the application may mutate its BLOBs or named parameters at any time. */
 export function ownParameters(parameters: SqlParameters): SqlParameters {
   const [first] = parameters;
   // `encodeStatement` refuses arrays, and values after an object.
@@ -120,31 +120,32 @@ export function ownParameters(parameters: SqlParameters): SqlParameters {
   return [Object.fromEntries(Object.entries(first).map(([name, value]) => [name, ownValue(value)]))];
 }
 
-/** `place`: the value's place, counted from 0, or its name. */
-export function encodeValue(value: SqlInput, place: number | string): HranaValue {
+/** `position` is the value's zero-based index or its name, for error messages. */
+export function encodeValue(value: SqlInput, position: number | string): HranaValue {
   if (value === null) return { type: "null" };
   if (value instanceof Uint8Array) return { type: "blob", base64: base64Of(value) };
   switch (typeof value) {
     case "string":
       return { type: "text", value };
     case "bigint":
-      if (BigInt.asIntN(64, value) !== value) throw unfit(`${placeText(place)} has more than 64 bits: ${value}`);
+      if (BigInt.asIntN(64, value) !== value)
+        throw invalidArgument(`${positionText(position)} has more than 64 bits: ${value}`);
       return { type: "integer", value: String(value) };
     case "boolean":
       return { type: "integer", value: value ? "1" : "0" };
     case "number":
       if (Number.isSafeInteger(value)) return { type: "integer", value: String(value) };
       if (Number.isFinite(value)) return { type: "float", value };
-      throw unfit(`${placeText(place)} can't be stored: ${value}`);
+      throw invalidArgument(`${positionText(position)} can't be stored: ${value}`);
     default:
-      throw unfit(
-        `${placeText(place)} is of type ${typeName(value)}: use null, a number, a string or a Uint8Array instead`,
+      throw invalidArgument(
+        `${positionText(position)} is of type ${typeName(value)}: use null, a number, a string or a Uint8Array instead`,
       );
   }
 }
 
-const placeText = (place: number | string): string =>
-  typeof place === "number" ? `value ${place + 1}` : `the value for ${place}`;
+const positionText = (position: number | string): string =>
+  typeof position === "number" ? `value ${position + 1}` : `the value for ${position}`;
 
 const typeName = (value: unknown): string =>
   typeof value === "object" ? (value?.constructor?.name ?? "object") : typeof value;
@@ -152,7 +153,7 @@ const typeName = (value: unknown): string =>
 /** Returns the rows of a result as objects. */
 export const rowsOf = ({ cols, rows }: HranaResult): Row[] => rows.map(rowReader(cols));
 
-/** Returns a function that makes an object of a row's values. */
+/** Returns a function that converts a row's values to an object. */
 export function rowReader(cols: readonly HranaColumn[]): (values: readonly HranaValue[]) => Row {
   const names = cols.map(({ name }) => name);
   // Assigning to this name would set the row's prototype.
@@ -169,7 +170,7 @@ export function rowReader(cols: readonly HranaColumn[]): (values: readonly Hrana
 export const executionOf = ({ affected_row_count, last_insert_rowid }: HranaResult): Execution =>
   executionWith(affected_row_count, last_insert_rowid);
 
-/** `id`: SQLite's last row ID. It is from an earlier statement, or 0, if an INSERT has done nothing. */
+/** `id` is SQLite's last row ID, which is stale or 0 if an INSERT changed nothing. */
 export const executionWith = (changes: number, id: string | bigint | null): Execution => ({
   rowsAffected: changes,
   lastInsertId: changes === 0 || id === null || BigInt(id) === 0n ? null : integerOf(id),
@@ -177,7 +178,7 @@ export const executionWith = (changes: number, id: string | bigint | null): Exec
 
 const missing: HranaValue = { type: "null" };
 
-/** Returns a value as programs get it. */
+/** Converts a Hrana value to the JavaScript value that applications receive. */
 export function decodeValue(value: HranaValue): SqlValue {
   switch (value.type) {
     case "null":

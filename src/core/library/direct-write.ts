@@ -4,11 +4,11 @@ import type { DirectWrite } from "../service/mod.ts";
 import type { SqlInput } from "../sql/extensions/mod.ts";
 import { hranaSqlError } from "../sql/results/mod.ts";
 
-/** Longer writes go to another thread. */
+/** Larger writes are sent to the engine thread. */
 const bytesMax = 4 * 1024;
 const write = /^\s*(?:insert|update|delete|replace)\b/i;
 
-/** Returns a short write that needs no JSON. Null: it is no such write, or SQLite may refuse a value. */
+/** Prepares a small write that skips JSON. Returns null for other statements, and for values that SQLite may reject. */
 export function directWrite(
   sql: string,
   parameters: SqlParameters,
@@ -39,7 +39,7 @@ function isPlain(value: SqlInput): boolean {
   }
 }
 
-/** Returns the effect of a write that has run without JSON. Throws the error if it has broken a constraint. */
+/** Returns the effect of a direct write, or throws its constraint violation. */
 export function executionOfDirect(write: DirectWrite): Execution {
   const effect = present(write.effect, "a direct write has an effect");
   if (effect.type === "done") return executionWith(effect.changes, effect.lastInsertRowid);

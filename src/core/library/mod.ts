@@ -1,4 +1,4 @@
-/** library: a database inside of the user's own program. */
+/** library: a database embedded in the application's process. */
 
 export type {
   BatchResult,
@@ -34,5 +34,6 @@ export type {
   SqlValue,
 } from "../sql/extensions/mod.ts";
 export type { NodeOptions } from "./node-options.ts";
-export { createOpen, type FolderCalls, type Open, type OpenOptions } from "./open-database.ts";
+export { createOpen, type FolderCalls, type Open } from "./open-database.ts";
+export type { OpenOptions } from "./open-options.ts";
 export { optionName } from "./option-flags.ts";

@@ -36,8 +36,8 @@ import { choiceOf, plainOptions } from "../sql/results/mod.ts";
 import { directWrite, executionOfDirect } from "./direct-write.ts";
 
 /**
- * Returns the request with a copy of its body. The HTTP API frees the memory of what it reads, but the program may still need
- * those bytes, or a clone of the request may.
+ * Returns the request with a copy of its body. The HTTP API frees the buffers that it reads, but the application or a
+ * clone of the request may still need them.
  */
 function withOwnBody(request: Request): Request {
   const { url, method, headers, signal, body } = request;
@@ -45,7 +45,7 @@ function withOwnBody(request: Request): Request {
   // `slice` of a Buffer would be a view.
   const copy = new TransformStream<Uint8Array, Uint8Array>({
     transform(chunk, controller) {
-      // The copy of a text would be empty.
+      // Copying a string would silently give an empty chunk.
       if (typeof chunk !== "object") throw new TypeError("a stream must have bytes");
       controller.enqueue(new Uint8Array(chunk));
     },
@@ -63,13 +63,13 @@ const requestOptions: RequestOptions = Object.freeze({
   timeoutMs: 30_000,
   redirect: false,
 });
-/** Shortest time between two runs of a live query, as over HTTP. */
+/** The minimum interval between two runs of a live query, the same as over HTTP. */
 const liveIntervalMs = 100;
 const caller = callerUntil(null);
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const encode = (request: object): Uint8Array<ArrayBuffer> => encoder.encode(JSON.stringify(request));
 
-/** A write whose JSON is made only if somebody needs it. Copies of it must name the `body`. */
+/** A write whose JSON body is encoded lazily. Spreading it doesn't copy `body`, which is a getter. */
 class DirectCall implements StatementCall {
   readonly endpoint = "request";
   readonly format = "single";
@@ -102,45 +102,45 @@ export type DatabaseNode = Pick<NodeServer, "directReads" | "ended" | "httpApp" 
 export class NodeTransport implements Transport {
   readonly #node: DatabaseNode;
   readonly #removeFiles: () => void;
-  /** A stream for each loop over events, whose end ends the loop. */
-  readonly #following: Set<TransformStream<Uint8Array, Uint8Array>>;
-  /** The transport of the first database, which may be this one. */
-  readonly #first: NodeTransport;
+  /** One stream for each event subscription. Closing it ends the subscriber's loop. */
+  readonly #subscriptions: Set<TransformStream<Uint8Array, Uint8Array>>;
+  /** The transport of the default database, which may be this one. */
+  readonly #root: NodeTransport;
   readonly #name: string | null;
   readonly #requestOptions: RequestOptions;
-  /** The reason why the node is not open. */
-  #fault = "the database is not open";
-  /** Direct reads and writes know only the first database. */
+  /** The error message for calls while the node is not open. */
+  #closedReason = "the database is not open";
+  /** Direct reads and writes support only the default database. */
   readonly direct: DirectCalls = {
     query: (sql, values) => (this.#name === null ? this.#node.directReads.query(sql, values) : Promise.resolve(null)),
-    turn: () => this.#node.directReads.turn(),
+    yieldToEventLoop: () => this.#node.directReads.turn(),
     write: (sql, values, signal) => {
       const write = this.#name === null ? directWrite(sql, values) : null;
       return write === null ? null : this.#write(write, signal);
     },
   };
 
-  /** The node has started. `removeFiles` is called after its end. */
+  /** The node must be running. `removeFiles` is called after it stops. */
   constructor(
     node: DatabaseNode,
     removeFiles: () => void,
-    named: { readonly name: string; readonly first: NodeTransport } | null = null,
+    named: { readonly name: string; readonly root: NodeTransport } | null = null,
   ) {
     this.#node = node;
     this.#removeFiles = removeFiles;
-    this.#first = named?.first ?? this;
+    this.#root = named?.root ?? this;
     this.#name = named?.name ?? null;
     this.#requestOptions =
       named === null ? requestOptions : { ...requestOptions, options: { ...plainOptions, database: named.name } };
-    this.#following = named === null ? new Set() : named.first.#following;
+    this.#subscriptions = named === null ? new Set() : named.root.#subscriptions;
     if (named !== null) return;
     node.ended.then((end) => {
-      if (!end.ok) this.#fault = `the database has failed: ${end.error.message}`;
+      if (!end.ok) this.#closedReason = `the database has failed: ${end.error.message}`;
     });
   }
 
   inDatabase(name: string): Transport {
-    return new NodeTransport(this.#node, this.#removeFiles, { name, first: this });
+    return new NodeTransport(this.#node, this.#removeFiles, { name, root: this });
   }
 
   async order(order: ClientOrder): Promise<void> {
@@ -174,21 +174,21 @@ export class NodeTransport implements Transport {
   async #reply(call: StatementCall, signal: AbortSignal | null): Promise<Exclude<Reply, { type: "not-open" }>> {
     signal?.throwIfAborted();
     const reply = await this.#node.service.submit(call, signal === null ? caller : callerUntil(signal));
-    if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#first.#fault);
+    if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#root.#closedReason);
     return reply;
   }
 
   async *events(source: EventSource, signal: AbortSignal | null): AsyncGenerator<readonly NodeEvent[], void> {
-    // The node goes on if another `open` shares it.
+    // Stopping the node can't end the stream, because it keeps running if another `open` shares it.
     const closing = new TransformStream<Uint8Array, Uint8Array>();
-    this.#following.add(closing);
+    this.#subscriptions.add(closing);
     try {
       const reply = await this.#openEvents(source);
-      if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#first.#fault);
+      if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#root.#closedReason);
       if (reply.type !== "stream") throw failureOf(reply);
       yield* eventsOf(interleave([reply.body, closing.readable]), signal);
     } finally {
-      this.#following.delete(closing);
+      this.#subscriptions.delete(closing);
     }
   }
 
@@ -224,17 +224,17 @@ export class NodeTransport implements Transport {
     return status === 200 ? { result: JSON.parse(String(body)) } : { status, message: String(body) };
   }
 
-  async answer(asked: Request | URL | string, options?: RequestInit): Promise<Response> {
-    // Servers give other things behind a request.
-    const isAddress = typeof asked === "string" || asked instanceof URL;
-    const given = isAddress ? new Request(new URL(asked, "http://localhost"), options) : asked;
+  async handle(input: Request | URL | string, options?: RequestInit): Promise<Response> {
+    // Frameworks pass extra arguments after the `Request`; ignore them.
+    const isAddress = typeof input === "string" || input instanceof URL;
+    const given = isAddress ? new Request(new URL(input, "http://localhost"), options) : input;
     const request = this.#name === null ? given : new Request(withDatabase(given.url, this.#name), given);
     return (await this.#node.httpApp()).fetch(withOwnBody(request));
   }
 
   async close(): Promise<void> {
     const end = await this.#node.stop();
-    for (const { writable } of this.#following) writable.close().catch(() => undefined);
+    for (const { writable } of this.#subscriptions) writable.close().catch(() => undefined);
     this.#removeFiles();
     if (!end.ok) throw failure("FAILED", end.error.message);
   }
@@ -247,12 +247,12 @@ const callOf = (request: HranaRequest, requestOptions: RequestOptions): Statemen
   requestOptions,
 });
 
-/** Returns a caller that the node takes for disconnected once the signal is aborted. */
+/** Returns a caller that the node considers disconnected once the signal is aborted. */
 function callerUntil(signal: AbortSignal | null): Caller {
   return { isClosed: () => signal?.aborted === true, remoteAddress: "this process", authorization: null };
 }
 
-/** Returns whether the reply is that to a write which has its effect already. */
+/** An empty reply means that a direct write has already received its effect. */
 const isEmpty = (reply: Reply): boolean => reply.type === "json" && reply.body.length === 0;
 
 async function textOf(reply: Exclude<Reply, { type: "not-open" }>): Promise<string> {

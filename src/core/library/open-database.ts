@@ -2,7 +2,6 @@ import { connect, type Fetch } from "../client/http/mod.ts";
 import {
   asOpened,
   ClientDatabase,
-  type CommonOptions,
   type Database,
   failure,
   fromCall,
@@ -12,46 +11,30 @@ import {
 import { hostEnvironmentOf, parseCommandLine } from "../config/mod.ts";
 import type { RuntimePorts } from "../ports/mod.ts";
 import { NodeServer } from "../server/mod.ts";
-import type { NodeOptions } from "./node-options.ts";
 import { NodeTransport } from "./node-transport.ts";
-import { flagsOf, optionFault, unknownOption } from "./option-flags.ts";
+import type { OpenOptions } from "./open-options.ts";
+import { flagsOf, optionError, unknownOption } from "./option-flags.ts";
 import { openShared, type Started } from "./shared-folders.ts";
 
-// The published package has a copy of this type, so only other such types are imported.
-
-/**
- * Options of a database. With `raftAddr`, `join`, `bootstrapExpect` or `discoMode` it is a member of a cluster. Without them, the
- * database opens no port for other nodes. With `httpAddr` it serves the HTTP API.
- */
-export interface OpenOptions extends NodeOptions, CommonOptions {
-  /** Data folder. It is created if it is missing. */
-  readonly dir?: string | undefined;
-  /** Keeps the data only until `close`. */
-  readonly memory?: boolean | undefined;
-  /** Receives the database's log, line by line. Without it there is no log. */
-  readonly log?: ((line: string) => void) | undefined;
-}
-
-/** Opens a database. Rejects with a `DatabaseError`, and leaves nothing behind then. */
+/** Opens a database. On failure it rejects with a `DatabaseError` and releases everything. */
 export type Open = (options: OpenOptions | RemoteOptions) => Promise<Database>;
 
-/** The calls of `node:fs` and `node:os` for folders with data that nobody needs later. */
+/** The functions of `node:fs` and `node:os` for temporary directories. */
 export interface FolderCalls {
   tmpdir(): string;
-  /** Creates a folder whose name begins with `prefix`. */
   mkdtempSync(prefix: string): string;
   rmSync(path: string, options: { readonly recursive: true; readonly force: true }): void;
 }
 
-/** Folder in memory on Linux. Containers often have little room in it. */
-const memoryFolder = "/dev/shm";
-const memoryFolderBytesMin = 256 * 1024 * 1024;
-/** The smallest segments: a log that is deleted soon needs no large ones. */
+/** Linux's in-memory file system, which is often small in containers. */
+const memoryDirectory = "/dev/shm";
+const memoryDirectoryBytesMin = 256 * 1024 * 1024;
+/** The smallest log segments are enough for a log that is soon deleted. */
 const memoryOptions = { raftLogSegment: 1_048_576, readers: 1 };
 
-/** Returns the function `open` of the published package. */
+/** Creates the `open` function of the published package. */
 export function createOpen(runtime: RuntimePorts | Promise<RuntimePorts>, folders: FolderCalls, fetch: Fetch): Open {
-  // Bun doesn't find an arrow function in the stack.
+  // Bun's `captureStackTrace` doesn't find arrow functions in the stack.
   async function open(options: OpenOptions | RemoteOptions): Promise<Database> {
     try {
       const ports = await runtime;
@@ -67,7 +50,7 @@ export function createOpen(runtime: RuntimePorts | Promise<RuntimePorts>, folder
 const isRemote = (options: OpenOptions | RemoteOptions): options is RemoteOptions => Object(options).url !== undefined;
 
 async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: OpenOptions): Promise<Database> {
-  // The program's own name and arguments mean nothing here.
+  // The application's name and command line must not affect the node.
   const ports: RuntimePorts = { ...runtime, process: { ...runtime.process, program: "quolite", commandLine: [] } };
   const environment = hostEnvironmentOf(ports);
   const { dir, memory = false, log: write, schema: _schema, database: _database, ...options } = given ?? {};
@@ -79,20 +62,20 @@ async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: 
   const { raftAddr, httpAddr, join, bootstrapExpect, discoMode } = options;
   const isMember = (raftAddr ?? join ?? bootstrapExpect ?? discoMode) !== undefined;
   const closedPorts = [...(isMember ? [] : ["raft" as const]), ...(httpAddr === undefined ? ["http" as const] : [])];
-  const folder = dir ?? folders.mkdtempSync(`${temporaryFolder(ports, folders)}/quolite-`);
+  const folder = dir ?? folders.mkdtempSync(`${temporaryDirectory(ports, folders)}/quolite-`);
   const removeFiles = (): void => (memory ? folders.rmSync(folder, { recursive: true, force: true }) : undefined);
   try {
     const flags = flagsOf({ ...(memory && memoryOptions), ...options });
     const commandLine = parseCommandLine([...flags, environment.resolvePath(folder)], "quolite", environment);
-    if (commandLine.type === "exit") throw failure("OPEN_FAILED", optionFault(commandLine.error));
+    if (commandLine.type === "exit") throw failure("OPEN_FAILED", optionError(commandLine.error));
     const { config } = commandLine;
     const start = async (): Promise<Started> => {
-      // Async, so that an error of `write` is an unhandled rejection of the program, and does not break the node.
+      // Async, so that an exception in `write` becomes an unhandled rejection instead of breaking the node.
       const log = { log: async (module: string, message: string) => write?.(`[${module}] ${message}`) };
       const threads = memory && closedPorts.length === 2 ? "callerThread" : "onDemand";
       const node = new NodeServer({ ports, config, log, closedPorts, threads });
       const started = await node.start();
-      if (!started.ok) throw failure("OPEN_FAILED", optionFault(started.error.message));
+      if (!started.ok) throw failure("OPEN_FAILED", optionError(started.error.message));
       const queue = (): TransactionQueue => new TransactionQueue(ports.timers, config.transactions);
       return { node, databaseOf: (used) => new ClientDatabase(new NodeTransport(used, removeFiles), queue()) };
     };
@@ -105,7 +88,7 @@ async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: 
   }
 }
 
-function temporaryFolder({ files }: RuntimePorts, folders: FolderCalls): string {
-  const isRoomy = files.exists(memoryFolder) && files.space(memoryFolder).freeBytes >= memoryFolderBytesMin;
-  return isRoomy ? memoryFolder : folders.tmpdir();
+function temporaryDirectory({ files }: RuntimePorts, folders: FolderCalls): string {
+  const hasSpace = files.exists(memoryDirectory) && files.space(memoryDirectory).freeBytes >= memoryDirectoryBytesMin;
+  return hasSpace ? memoryDirectory : folders.tmpdir();
 }

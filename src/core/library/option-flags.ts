@@ -7,7 +7,7 @@ export const optionName = (flag: string): string => flag.replace(/-(.)/g, (_, le
 
 const optionNames = nodeFlags.flatMap(({ names }) => names.map((name) => optionName(name.slice(1))));
 
-/** Returns an error message for an option that does not exist. Null: there is none. */
+/** Returns an error message for the first unknown option, or null if all are known. */
 export function unknownOption(options: object): string | null {
   const unknown = Object.entries(options).find(
     ([name, value]) => value !== undefined && !optionNames.includes(name),
@@ -17,14 +17,14 @@ export function unknownOption(options: object): string | null {
   return `there is no option ${unknown}${similar === null ? "" : `, did you mean ${similar}?`}`;
 }
 
-/** Returns options as a node's command line. Several addresses are joined by commas. */
+/** Converts options to a node's command line. Arrays are joined with commas. */
 export const flagsOf = (options: NodeOptions): readonly string[] =>
   Object.entries(options)
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => `-${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}=${value}`);
 
-/** Returns an error of the node with the names of options instead of flags. */
-export const optionFault = (error: string): string =>
+/** Rewrites a node's error message to name options instead of flags. */
+export const optionError = (error: string): string =>
   error
     .replace(/^fatal: /, "")
     .replace(/ \(quolite -h lists all flags\)\n$/, "")

@@ -2,23 +2,23 @@ import { done } from "../base/mod.ts";
 import { type Database, failure } from "../client/mod.ts";
 import type { DatabaseNode } from "./node-transport.ts";
 
-/** A started node, and a function that makes a database of it. */
+/** A running node, and a function that wraps it in a `Database`. */
 export interface Started {
   readonly node: DatabaseNode;
   databaseOf(node: DatabaseNode): Database;
 }
 
-/** A folder that this process has open. Other copies of the package use it, too, so its members must stay as they are. */
+/** A data directory that this process has open. Other versions of the package share it, so its shape must not change. */
 interface SharedFolder {
   readonly flags: string;
-  /** Returns another database on the folder. Null: its node has ended. */
+  /** Returns another database on the same node, or null if the node has stopped. */
   share(): Promise<Database | null>;
 }
 
-/** Bundlers and hot reloading evaluate a module several times in one process. So the folders are a global. */
+/** The registry is global, because bundlers and hot reloading may evaluate this module several times in one process. */
 const foldersKey = Symbol.for("quolite.folders");
 
-/** Opens a folder, or shares the node that this process already runs on it. The last `close` stops the node. */
+/** Opens a data directory, or shares the node that this process already runs on it. The last `close` stops the node. */
 export async function openShared(
   folder: string,
   flags: readonly string[],

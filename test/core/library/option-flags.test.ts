@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { nodeFlags } from "../../../src/core/config/mod.ts";
-import { flagsOf, optionFault, optionName, unknownOption } from "../../../src/core/library/option-flags.ts";
+import { flagsOf, optionError, optionName, unknownOption } from "../../../src/core/library/option-flags.ts";
 
 test("every flag has an option", () => {
   const names = nodeFlags.flatMap((flag) => flag.names);
@@ -20,8 +20,8 @@ test("misspelled options are named", () => {
 
 test("errors name options instead of flags", () => {
   const parsed = 'invalid value "10" for flag -slow-query: parse error (quolite -h lists all flags)\n';
-  expect(optionFault(parsed)).toBe('invalid value "10" for slowQuery: parse error');
-  expect(optionFault("fatal: -tx-max must be at least 1, not 0 in /a -folder\n")).toBe(
+  expect(optionError(parsed)).toBe('invalid value "10" for slowQuery: parse error');
+  expect(optionError("fatal: -tx-max must be at least 1, not 0 in /a -folder\n")).toBe(
     "txMax must be at least 1, not 0 in /a -folder",
   );
 });

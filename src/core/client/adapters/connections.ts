@@ -1,6 +1,7 @@
 /**
- * ORMs expect one SQLite connection, with its PRAGMAs, counters and temporary objects. A `Pool` keeps that state for one ORM
- * instance. Each `Connection` begins with a copy and returns its changes when it is released, so that many can run at a time.
+ * ORMs expect a single SQLite connection with its own PRAGMAs, counters and temporary objects. A `Pool` keeps that
+ * state for one ORM instance. Each `Connection` starts with a copy and merges its changes back on release, so many can
+ * run at once.
  */
 import { encodeBaton, type HranaStream, hasOpenTransaction, newStream } from "../../sql/request/mod.ts";
 import { readStatement } from "../../sql/words/mod.ts";
@@ -32,14 +33,17 @@ const inUse = (): Error =>
   );
 const sessionLimits = { runningMax: 1, waitingMax: 10_000, stallTimeoutMs: 8_000, full: inUse };
 
-/** Streams with temporary objects, the least recently used first. Each counts for `-tx-max`, and ORMs are often never closed. */
+/**
+ * Streams with temporary objects, in LRU order. They are capped because each counts against `-tx-max`, and ORMs are
+ * often never closed.
+ */
 const sessions = new Set<Stream>();
 const sessionsMax = 32;
 
-/** Returns a name or an SQL text in lower case and without quotes, because SQL doubles a quote within a name. */
+/** Lowercases a name or SQL and strips its quotes, because SQL doubles a quote inside a name. */
 const comparable = (text: string): string => text.toLowerCase().replace(/["'`]/g, "");
 
-/** Returns whether a text may refer to one of a stream's temporary objects. */
+/** Returns whether the SQL may refer to one of a stream's temporary objects. */
 function mentionsTemporary(stream: Stream | null, sql: string): boolean {
   if (stream === null || stream.temporaryNames.length === 0) return false;
   const text = comparable(sql);
@@ -79,20 +83,20 @@ export class Pool {
     return connection;
   }
 
-  /** Waits until no other connection uses `session`. Returns the function that passes it on. */
+  /** Waits until no other connection uses `session`, and returns the function that releases it. */
   borrow(): Promise<() => void> {
     return new Promise((resolve, reject) => {
       const hold = async (): Promise<void> => {
         if (this.#isLent) throw inUse();
         this.#isLent = true;
-        await new Promise<void>((giveBack) => resolve(giveBack));
+        await new Promise<void>((unlock) => resolve(unlock));
         this.#isLent = false;
       };
       this.#limiter.run(hold).catch(reject);
     });
   }
 
-  /** Takes over what a stream has changed since it had the state `before`. */
+  /** Merges the changes that a stream has made since the state `before`. */
   async merge(stream: Stream, before: HranaStream): Promise<void> {
     const [own, after] = [this.state, stream.state];
     this.state = {
@@ -129,7 +133,7 @@ function merged<T extends object>(own: T, before: T, after: T): T {
   return result;
 }
 
-/** A transaction that ends with a call, as ORMs need it. */
+/** A transaction that is ended by an explicit call, as ORMs require. */
 interface OpenTransaction {
   readonly run: RawRun;
   end(how: "commit" | "rollback"): Promise<void>;
@@ -138,9 +142,8 @@ interface OpenTransaction {
 /** A connection, from its first statement until `release`. */
 export class Connection {
   readonly #pool: Pool;
-  /** Its stream, and the state with which that began. Null while it has only run reads that need no stream of their own. */
-  #bound: { readonly stream: Stream; readonly before: HranaStream; readonly giveBack: (() => void) | null } | null =
-    null;
+  /** The stream and its initial state. Null as long as the connection has run only stateless reads. */
+  #bound: { readonly stream: Stream; readonly before: HranaStream; readonly unlock: (() => void) | null } | null = null;
   #transaction: OpenTransaction | null = null;
   #mayHaveNewNames = false;
 
@@ -148,14 +151,14 @@ export class Connection {
     this.#pool = pool;
   }
 
-  /** Returns whether a statement has the same result on the database itself, which has faster ways for reads. */
+  /** Returns whether a statement gives the same result on the database itself, which has a fast path for reads. */
   isPlainRead(sql: string): boolean {
     const settings = Object.keys((this.#bound?.stream ?? this.#pool).state.settings);
-    return this.#isLooseRead(sql) && settings.every((name) => name === "foreign_keys" || name === "busy_timeout");
+    return this.#isStatelessRead(sql) && settings.every((name) => name === "foreign_keys" || name === "busy_timeout");
   }
 
   /** Returns whether a statement is a read that depends on nothing but the settings. */
-  #isLooseRead(sql: string): boolean {
+  #isStatelessRead(sql: string): boolean {
     const stream = this.#bound?.stream ?? null;
     if (this.#transaction !== null || (stream?.session ?? null) !== null || readsCounters.test(sql)) return false;
     return readStatement(encoder.encode(sql)).type === "read" && !mentionsTemporary(stream ?? this.#pool.session, sql);
@@ -163,8 +166,8 @@ export class Connection {
 
   async run(request: StreamRequest, signal: AbortSignal | null = null): Promise<HranaResult> {
     const sql = request.type === "execute" ? request.stmt.sql : request.sql;
-    const isLoose = request.type === "execute" && this.#bound === null && this.#isLooseRead(sql);
-    const stream = isLoose ? new Stream(this.#pool.database, this.#pool.state) : await this.#streamFor(sql);
+    const isStateless = request.type === "execute" && this.#bound === null && this.#isStatelessRead(sql);
+    const stream = isStateless ? new Stream(this.#pool.database, this.#pool.state) : await this.#streamFor(sql);
     return this.#transaction === null ? stream.run(request, signal) : this.#transaction.run(signal, request);
   }
 
@@ -175,7 +178,7 @@ export class Connection {
     return batchResults(await stream.send<BatchResponse>([request], null));
   }
 
-  /** Begins a transaction. It waits for its turn like those of `Database.transaction`. */
+  /** Begins a transaction, which is queued like those of `Database.transaction`. */
   async begin(mode: TransactionMode): Promise<void> {
     const stream = await this.#streamFor("");
     const [begun, end] = [Promise.withResolvers<RawRun>(), Promise.withResolvers<void>()];
@@ -185,7 +188,7 @@ export class Connection {
     };
     const ended = stream.use(async (holder) => {
       await this.#pool.database.transaction(work, mode, holder);
-      // A node that has found the COMMIT in its log knows nothing of the stream.
+      // A node that recovered the COMMIT from its log doesn't know the stream's state, so keep ours.
       if (holder.baton === blankBaton && stream.session === null) holder.baton = null;
     });
     ended.catch(begun.reject);
@@ -211,17 +214,17 @@ export class Connection {
     return this.end(how).finally(() => this.release());
   }
 
-  /** Gives the state back to the pool. Throws if a BEGIN in SQL has left a transaction open, which it rolls back. */
+  /** Returns the state to the pool. If a BEGIN statement has left a transaction open, rolls it back and throws. */
   async release(): Promise<void> {
     await this.end("rollback");
     if (this.#bound === null) return;
-    const { stream, before, giveBack } = this.#bound;
+    const { stream, before, unlock } = this.#bound;
     this.#bound = null;
     const isLeftOpen = hasOpenTransaction(stream.session ?? "");
     if (isLeftOpen) await stream.run(encodeExecution("ROLLBACK", [], false)).catch(() => stream.close());
     if (stream.session !== null && this.#mayHaveNewNames) await stream.readTemporaryNames();
     await this.#pool.merge(stream, before);
-    giveBack?.();
+    unlock?.();
     if (isLeftOpen)
       throw failure(
         "TRANSACTION_UNSUPPORTED",
@@ -229,15 +232,15 @@ export class Connection {
       );
   }
 
-  /** Returns the connection's stream. Throws, once, if the text needs temporary objects that are lost. */
+  /** Returns the connection's stream. Throws, only once, if the SQL needs temporary objects that were lost. */
   async #streamFor(sql: string): Promise<Stream> {
     const pool = this.#pool;
     const isTemporary = readStatement(encoder.encode(sql)).type === "temporary";
     if (this.#bound === null) {
-      const giveBack = isTemporary || (pool.session?.session ?? null) !== null ? await pool.borrow() : null;
-      const session = giveBack === null || pool.session?.session === null ? null : pool.session;
+      const unlock = isTemporary || (pool.session?.session ?? null) !== null ? await pool.borrow() : null;
+      const session = unlock === null || pool.session?.session === null ? null : pool.session;
       const stream = session ?? new Stream(pool.database, pool.state);
-      this.#bound = { stream, before: stream.state, giveBack };
+      this.#bound = { stream, before: stream.state, unlock };
     }
     const { stream } = this.#bound;
     this.#mayHaveNewNames ||= /\b(?:create|alter|drop)\b/i.test(sql);

@@ -1,4 +1,4 @@
-/** `quolite/drizzle`: Drizzle's driver for libSQL, with a database in the place of its client. */
+/** `quolite/drizzle`: Drizzle's libSQL driver, with a `Database` in place of the libSQL client. */
 import { construct } from "drizzle-orm/libsql/driver-core";
 import type { SqlInput } from "../../sql/extensions/mod.ts";
 import { base64Of } from "../../sql/results/mod.ts";
@@ -12,7 +12,7 @@ interface Statement {
   readonly args: readonly Input[];
 }
 
-/** Returns Drizzle's database. `config` has its options, such as `schema`. */
+/** Returns a Drizzle database. `config` holds Drizzle's options, such as `schema`. */
 export function drizzle(database: Database, config: object = {}): object {
   const pool = new Pool(database);
   const client = {
@@ -37,7 +37,7 @@ const execute = async (connection: Connection, { sql, args }: Statement): Promis
 const batch = async (connection: Connection, statements: readonly Statement[]): Promise<object[]> =>
   (await connection.batch(statements.map(({ sql, args }) => [sql, ...args.map(inputOf)]))).map(resultSetOf);
 
-/** Runs a batch without foreign keys, and then gives the connection its own setting back. */
+/** Runs a batch with foreign keys off, and then restores the connection's setting. */
 async function migrate(connection: Connection, statements: readonly Statement[]): Promise<object[]> {
   const pragma = (rest: string) => connection.run(encodeExecution(`PRAGMA foreign_keys${rest}`, [], true));
   const [[before] = []] = (await pragma("")).rows;
@@ -45,7 +45,7 @@ async function migrate(connection: Connection, statements: readonly Statement[])
   return batch(connection, statements).finally(() => pragma(` = ${before === undefined ? 1 : decodeValue(before)}`));
 }
 
-/** A date in Drizzle's `sql` has no column that would convert it. libSQL's client stores its milliseconds. */
+/** A date in Drizzle's `sql` tag has no column type to convert it, so store its milliseconds, as libSQL's client does. */
 function inputOf(value: Input): SqlInput {
   if (value instanceof ArrayBuffer) return new Uint8Array(value);
   return value instanceof Date ? value.getTime() : value;
@@ -74,19 +74,25 @@ function jsonOf(value: unknown): unknown {
   return typeof value === "bigint" ? String(value) : value;
 }
 
-/** With libSQL's driver, the types of columns get a BLOB as a `Buffer`. Browsers have none. */
+/** Drizzle's column types expect a BLOB as a `Buffer`, as libSQL's driver gives it. Browsers have no `Buffer`. */
 function columnValueOf(value: unknown): unknown {
   if (!(value instanceof Uint8Array)) return value;
   return Object(globalThis).Buffer?.from(value.buffer, value.byteOffset, value.length) ?? value;
 }
 
-/** Returns a row that is a list, but whose keys are the names of its columns. Drizzle reads it in both ways. */
+/** Returns an array-like row whose enumerable keys are the column names, because Drizzle reads it both ways. */
 function rowOf(columns: readonly string[], encoded: readonly HranaValue[]): ArrayLike<unknown> {
   const values = encoded.map(decodeValue);
   const row = Object.defineProperty({}, "length", { value: values.length }) as ArrayLike<unknown>;
-  for (const [place, value] of values.entries()) Object.defineProperty(row, place, { value: columnValueOf(value) });
-  for (const [place, name] of columns.entries())
+  for (const [position, value] of values.entries())
+    Object.defineProperty(row, position, { value: columnValueOf(value) });
+  for (const [position, name] of columns.entries())
     if (!Object.hasOwn(row, name))
-      Object.defineProperty(row, name, { value: values[place], enumerable: true, writable: true, configurable: true });
+      Object.defineProperty(row, name, {
+        value: values[position],
+        enumerable: true,
+        writable: true,
+        configurable: true,
+      });
   return row;
 }

@@ -1,4 +1,4 @@
-/** `quolite/kysely`: a dialect of Kysely. */
+/** `quolite/kysely`: a dialect for Kysely. */
 import { SqliteAdapter, SqliteIntrospector, SqliteQueryCompiler } from "kysely";
 import type { SqlInput } from "../../sql/extensions/mod.ts";
 import { type CallOptions, type Database, encodeExecution, executionOf, hasCode, rowsOf, sql } from "../mod.ts";
@@ -15,7 +15,7 @@ interface Executing {
   getExecutor(): { provideConnection(use: (connection: KyselyConnection) => Promise<void>): Promise<void> };
 }
 
-/** Attempts of a migrator to get the write lock. By default they outlast `-tx-age-max`, and so any other migration. */
+/** A migrator's attempts to get the write lock. By default they outlast `-tx-age-max`, and so any other migration. */
 const migrationAttemptsMax = 40;
 const nothing = async (): Promise<void> => undefined;
 
@@ -23,7 +23,7 @@ class KyselyConnection {
   readonly #database: Database;
   readonly own: Connection;
   isMigrating = false;
-  /** The signal has stopped the statement already. Kysely refuses its strategies of these names without the methods. */
+  /** The signal has already cancelled the statement, but Kysely refuses these abort strategies if the methods are missing. */
   readonly cancelQuery = nothing;
   readonly killSession = nothing;
 
@@ -49,7 +49,7 @@ class KyselyConnection {
 
   async *streamQuery(compiled: CompiledQuery, _rows?: number, options: CallOptions = {}): AsyncGenerator<object, void> {
     const { signal } = options;
-    // Results that depend on the connection come whole.
+    // Results that depend on the connection's state are not streamed.
     if (!this.own.isPlainRead(compiled.sql)) {
       yield await this.executeQuery(compiled, options);
       return;
@@ -64,11 +64,12 @@ class KyselyConnection {
 
   async begin({ accessMode }: { readonly accessMode?: string }): Promise<void> {
     await this.#begin(accessMode === "read only" ? "readonly" : "immediate");
-    // This changes nothing, but lets a migration that only changes rows outlast `-tx-lock-max`, too.
+    // This no-op DDL marks the transaction as a migration, so it may exceed `-tx-lock-max` even if it changes only
+    // rows.
     if (this.isMigrating) await this.own.run(encodeExecution('DROP INDEX IF EXISTS "quolite migration"', [], false));
   }
 
-  /** A migrator waits for the migration of another program, however long that takes. */
+  /** A migrator retries while another process is migrating. */
   async #begin(mode: "readonly" | "immediate"): Promise<void> {
     for (let attempts = 1; ; attempts++) {
       try {
@@ -80,7 +81,7 @@ class KyselyConnection {
   }
 }
 
-/** Migrations run in a transaction, so that programs which start together run each of them once. */
+/** Migrations run in a transaction, so that each runs only once when several processes start together. */
 class Adapter extends SqliteAdapter {
   get supportsTransactionalDdl(): boolean {
     return true;
@@ -100,7 +101,7 @@ class Adapter extends SqliteAdapter {
 const savepointCall = (verb: string) => async (connection: KyselyConnection, name: string) =>
   void (await connection.executeQuery({ sql: `${verb} ${sql.identifier(name).text}`, parameters: [] }));
 
-/** Returns the option `dialect` of Kysely. Its `destroy` leaves the database open. */
+/** Returns the `dialect` option for Kysely. `destroy` leaves the database open. */
 export function dialect(database: Database): object {
   const pool = new Pool(database);
   const driver = {

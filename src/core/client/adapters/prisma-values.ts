@@ -2,7 +2,7 @@ import type { SqlInput } from "../../sql/extensions/mod.ts";
 import { bytesOfBase64 } from "../../sql/results/mod.ts";
 import { decodeValue, encodeValue, type HranaResult, type HranaValue } from "../mod.ts";
 
-/** Prisma's numbers for the types of columns. */
+/** Prisma's codes for column types. */
 const types = {
   int32: 0,
   int64: 1,
@@ -42,23 +42,23 @@ const storedTypes = {
   blob: types.bytes,
 };
 
-/** Returns a result as Prisma reads it. */
+/** Converts a result to Prisma's format. */
 export function resultSetOf({ cols, rows }: HranaResult): object {
-  const columns = cols.map(({ decltype = null }, place) => {
+  const columns = cols.map(({ decltype = null }, position) => {
     const [, declared] = declaredTypes.find(([pattern]) => pattern.test(decltype ?? "")) ?? [];
-    const type = declared ?? typeOfValues(rows.map((row) => row[place]?.type ?? "null"));
-    // SQLite stores digits as an integer in a column of a type that it doesn't know, such as JSONB or UUID.
+    const type = declared ?? typeOfValues(rows.map((row) => row[position]?.type ?? "null"));
+    // SQLite stores a string of digits as an integer if it doesn't know the column's type, such as JSONB or UUID.
     const isText = type === types.text || type === types.json || (type === types.int64 && Boolean(decltype));
     return { type, isText };
   });
   return {
     columnNames: cols.map(({ name }) => name),
     columnTypes: columns.map(({ type }) => type),
-    rows: rows.map((row) => row.map((value, place) => outputOf(value, columns[place]))),
+    rows: rows.map((row) => row.map((value, position) => outputOf(value, columns[position]))),
   };
 }
 
-/** Returns the type of a column by its values. Prisma would cut off the fractions in a column that it takes for integers. */
+/** Infers a column's type from its values. Prisma would truncate fractions in a column that it takes for integers. */
 function typeOfValues(stored: readonly HranaValue["type"][]): number {
   const first = stored.find((type) => type !== "null") ?? "null";
   return storedTypes[first === "integer" && stored.includes("float") ? "float" : first];
@@ -72,18 +72,18 @@ function outputOf(value: HranaValue, column?: { readonly type: number; readonly 
   return column?.type === types.int32 || column?.type === types.int64 ? Math.trunc(decoded) : decoded;
 }
 
-/** The form in which dates are stored. Prisma's adapters store `iso8601`, and its engine up to version 6 `unixepoch-ms`. */
+/** The storage format of dates. Prisma's adapters use `iso8601`; its engine up to version 6 used `unixepoch-ms`. */
 export type TimestampFormat = "iso8601" | "unixepoch-ms";
 
-/** Returns a value of Prisma for SQLite. `place` is its position among the values. */
+/** Converts a Prisma value for SQLite. `position` is its index among the statement's values. */
 export function inputOf(
   value: SqlInput | Date,
-  place: number,
+  position: number,
   scalarType: string | undefined,
   format: TimestampFormat,
 ): HranaValue {
-  const encoded = encodeValue(convert(value, scalarType, format), place);
-  // A decimal such as 10.00 is stored as an integer, and would be divided as one.
+  const encoded = encodeValue(convert(value, scalarType, format), position);
+  // A decimal such as 10.00 would be bound as an integer, and so be subject to integer division.
   const isReal = encoded.type === "integer" && typeof value === "string" && scalarType === "decimal";
   return isReal ? { type: "float", value: Number(value) } : encoded;
 }

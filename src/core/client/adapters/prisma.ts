@@ -1,4 +1,4 @@
-/** `quolite/prisma`: a driver adapter of Prisma. */
+/** `quolite/prisma`: a driver adapter for Prisma. */
 import type { SqlInput } from "../../sql/extensions/mod.ts";
 import {
   type Database,
@@ -21,17 +21,17 @@ interface Query {
 
 const about = { provider: "sqlite", adapterName: "quolite" } as const;
 
-/** Limits for the values of one statement: Prisma's own default, and SQLite's. */
+/** Limits on the bound values of one statement: Prisma's default and SQLite's maximum. */
 const [bindValuesMin, bindValuesMax] = [999, 32_766];
-/** The share of a request's body that each value gets if there are more than `bindValuesMin`. */
+/** The bytes of request body budgeted for each value when there are more than `bindValuesMin`. */
 const valueBytes = 8_192;
-/** Prisma makes no code of an error at the COMMIT, so the error brings its own. */
+/** Prisma doesn't map errors of a COMMIT to its codes, so we set the code ourselves. */
 const commitCodes: Readonly<Record<string, string>> = {
   TransactionWriteConflict: "P2034",
   ForeignKeyConstraintViolation: "P2003",
 };
 
-/** Returns the option `adapter` of `PrismaClient`. Its `$disconnect` leaves the database open. */
+/** Returns the `adapter` option for `PrismaClient`. `$disconnect` leaves the database open. */
 export function adapter(
   database: Database,
   { timestampFormat = "iso8601" }: { readonly timestampFormat?: TimestampFormat } = {},
@@ -55,15 +55,15 @@ export function adapter(
 
 /** Returns the number of values at which Prisma splits a statement, so that it fits into the node's `-http-body-max`. */
 async function bindValuesOf(database: Database): Promise<number> {
-  // Older nodes don't tell their limit, and not every user may ask.
-  const answer = database.fetch("/status?key=http.body_max").then((response) => response.text());
-  const bodyBytesMax = Number(await answer.catch(() => 0)) || 0;
+  // Older nodes don't report their limit, and the user may lack the `status` permission.
+  const response = database.fetch("/status?key=http.body_max").then((response) => response.text());
+  const bodyBytesMax = Number(await response.catch(() => 0)) || 0;
   return Math.min(Math.max(Math.floor(bodyBytesMax / valueBytes), bindValuesMin), bindValuesMax);
 }
 
 function queryable(run: (request: StreamRequest) => Promise<HranaResult>, format: TimestampFormat): object {
   const runQuery = ({ sql: text, args, argTypes }: Query): Promise<HranaResult> => {
-    const values = args.map((value, place) => inputOf(value, place, argTypes[place]?.scalarType, format));
+    const values = args.map((value, position) => inputOf(value, position, argTypes[position]?.scalarType, format));
     return run({ type: "execute", stmt: { sql: text, want_rows: true, args: values } }).catch(rethrow);
   };
   return {
@@ -89,7 +89,7 @@ async function startTransaction(pool: Pool, format: TimestampFormat): Promise<ob
   };
 }
 
-/** Throws the error in a form of which Prisma makes its codes, such as P2002. Others stay as they are, such as `OUTCOME_UNKNOWN`. */
+/** Rethrows an error in the form that Prisma maps to codes such as P2002. Others, like `OUTCOME_UNKNOWN`, pass unchanged. */
 function rethrow(error: DatabaseError, isOfCommit = false): never {
   const known = kindOf(error);
   if (known === null) throw error;
@@ -122,7 +122,7 @@ function kindOf({
 }
 
 function kindOfSqlError(message: string): NonNullable<ReturnType<typeof kindOf>> {
-  // `ON DELETE RESTRICT` has the code of triggers.
+  // Match the message, because `ON DELETE RESTRICT` fails with the code of a trigger.
   if (message === "FOREIGN KEY constraint failed")
     return { kind: "ForeignKeyConstraintViolation", constraint: { foreignKey: {} } };
   const [, table] = /^no such table: (.+)/.exec(message) ?? [];

@@ -14,7 +14,7 @@ import {
   type StreamRequest,
 } from "../mod.ts";
 
-/** Interval of the requests that keep temporary objects, well below the default of `-tx-idle-max`. */
+/** The interval of the keep-alive requests for temporary objects, well below the default of `-tx-idle-max`. */
 const keepAliveMs = 2_000;
 const listObjects = encodeExecution("SELECT DISTINCT tbl_name FROM sqlite_temp_schema", [], true);
 
@@ -32,8 +32,8 @@ function isSetting(sql: string): boolean {
 }
 
 /**
- * A stream of libSQL's protocol, whose requests run one after another. Its settings and counters travel in the baton, so they
- * survive any change of nodes. A transaction and temporary objects live in a session on the leader.
+ * A Hrana stream, whose requests run in order. Its settings and counters travel in the baton, so they survive a
+ * failover. A transaction and temporary objects live in a session on the leader.
  */
 export class Stream {
   readonly #database: RawDatabase;
@@ -41,7 +41,7 @@ export class Stream {
   state: HranaStream;
   /** The baton of its session, or null. */
   session: string | null = null;
-  /** Names of its temporary tables and views, and of the tables with temporary triggers. They stay if the session is lost. */
+  /** The names of its temporary tables and views, and of tables with temporary triggers. Kept even if the session is lost. */
   temporaryNames: readonly string[] = [];
   #last: Promise<unknown> = Promise.resolve();
   #cancelKeepAlive = (): void => undefined;
@@ -99,7 +99,7 @@ export class Stream {
     return isBlank && rowStatement.test(sql) && !readsCounters.test(sql);
   }
 
-  /** Takes the node's fast path for single statements, and follows the counters by the result. */
+  /** Uses the node's fast path for single statements, and derives the counters from the result. */
   async #runSingle(stmt: EncodedStatement, signal: AbortSignal | null): Promise<HranaResult> {
     const count = (changes: number, written: number, id: string | null): void => {
       if (/^\s*select/i.test(stmt.sql)) return;

@@ -11,7 +11,7 @@ const transactionLimits = { openMax: 32, lockMsMax: 5_000 };
 
 const refusal = (message: string): Error => failure("OPEN_FAILED", message);
 
-/** Opens a database whose nodes run elsewhere. Resolves once one of them has answered a query. */
+/** Connects to remote nodes. Resolves once one of them has responded to a query. */
 export async function connect(given: WebPorts, options: RemoteOptions): Promise<Database> {
   const { url, auth, fetch: send = given.fetch, schema, database, ...rest } = options ?? {};
   const [other] = Object.entries(rest).find(([, value]) => value !== undefined) ?? [];
@@ -20,7 +20,7 @@ export async function connect(given: WebPorts, options: RemoteOptions): Promise<
   const urls = (Array.isArray(url) ? url : String(url ?? "").split(",")).map(parseUrl);
   const [first, ...others] = urls.map(({ origin, pathname }) => origin + pathname.replace(/\/+$/, ""));
   if (first === undefined) throw refusal("url must name a node");
-  // A browser's `fetch` fails as the method of another object.
+  // A browser's `fetch` throws if it is called as a method of another object.
   const ports: WebPorts = { ...given, fetch: (address, init) => send(address, init) };
   const sender = new Sender(ports, new NodeList(ports, first, others), authorizationOf(auth ?? credentialsOf(urls)));
   const transport = new HttpTransport(sender, ports.timers);
@@ -36,9 +36,9 @@ export async function connect(given: WebPorts, options: RemoteOptions): Promise<
   });
 }
 
-/** The message leaves the text out, since it may have a password. */
+/** Error messages omit the URL, because it may contain a password. */
 function parseUrl(text: string): URL {
-  // The name would count as the host.
+  // The user name would be parsed as the host.
   if (/\/\/[^/]*:.*[/?#\\].*@/.test(text))
     throw refusal("a /, ? or # in the url's password must be written %2F, %3F or %23");
   if (/^\s*https?:\/\//i.test(text) && URL.canParse(text)) return new URL(text);

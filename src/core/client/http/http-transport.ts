@@ -18,11 +18,11 @@ import {
   type Transport,
 } from "../mod.ts";
 import { withDatabase } from "../protocol/mod.ts";
-import { kindOf, type RequestKind } from "./repetition.ts";
-import { type Order, type Sender, unknown } from "./sender.ts";
+import { kindOf, type RequestKind } from "./retry-rules.ts";
+import { type Exchange, type Sender, unknown } from "./sender.ts";
 
 const paths = { single: "/v1/execute", pipeline: "/v3/pipeline", cursor: "/v3/cursor" } as const;
-/** Each request under way has a connection. The others wait here, as many as in a node. */
+/** Each request in flight takes a connection. The rest are queued here, up to the same limit as in a node. */
 const concurrencyLimits = {
   runningMax: 64,
   waitingMax: 16_384,
@@ -38,83 +38,93 @@ const orderCodes: Readonly<Record<number, string>> = {
   409: "DATABASE_EXISTS",
   500: "OUTCOME_UNKNOWN",
 };
-/** Only older nodes answer it with a 404. */
+/** Only nodes without named databases respond to this with 404. */
 const namesPath = "/databases?limit=1&level=none";
 const tooOld = "the nodes run a version of quolite without named databases: upgrade them first";
 
 const simpleRead: HranaRequest = { stmt: encodeStatement("SELECT 1", [], false) };
 
-const readJson: Order<unknown>["read"] = (response, node, stop) => node.watch(response.json(), stop);
+const readJson: Exchange<unknown>["read"] = (response, node, stop) => node.watch(response.json(), stop);
 
-/** Reads the answer of a route whose errors are plain text. */
-const readPlain: Order<ImportResponse>["read"] = async (response, node, stop) => {
+/** Reads the response of a route whose errors are plain text. */
+const readPlain: Exchange<ImportResponse>["read"] = async (response, node, stop) => {
   const { status, headers } = response;
   if (response.ok) return { result: (await readJson(response, node, stop)) as ImportResult };
   const message = await node.watch(response.text(), stop);
-  // A node's 503 has changed nothing. A proxy's may come after the commit.
+  // A node's 503 means that nothing changed, but a proxy may send one after the commit.
   if (status >= 500 && !headers.has("x-rqlite-version")) throw new Error(`status ${status}`);
   return { status, message };
 };
 
-function orderOf<T>(request: HranaRequest, signal: AbortSignal | null, read: Order<T>["read"]): Order<T> {
+function exchangeOf<T>(request: HranaRequest, signal: AbortSignal | null, read: Exchange<T>["read"]): Exchange<T> {
   const init = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(request) };
   return { path: paths[formatOf(request)], init, kind: kindOf(request), signal, errors: "codes", read };
 }
 
-/** The name of a database, and the transport of the first one. */
+/** The name of a named database, and the transport of the default database. */
 interface Named {
   readonly name: string;
-  readonly first: HttpTransport;
+  readonly root: HttpTransport;
 }
 
-/** Sends requests to nodes that run elsewhere. */
+/** Sends requests to remote nodes. */
 export class HttpTransport implements Transport {
   readonly direct = null;
   readonly #sender: Sender;
-  /** Writes may wait for a transaction of this program. So neither its statements nor reads wait for them. */
-  readonly #lines: Readonly<Record<RequestKind, ConcurrencyLimiter | null>>;
+  /**
+   * Separate queues, because writes may be blocked by this client's own transaction, and must not hold up its
+   * statements or reads.
+   */
+  readonly #queues: Readonly<Record<RequestKind, ConcurrencyLimiter | null>>;
   readonly #timers: Pick<Timers, "after">;
   readonly #named: Named | null;
-  /** Settles once a node has shown that it knows named databases. */
-  #knowsNames: Promise<void> | null = null;
+  /** Resolves once a node has shown that it supports named databases. */
+  #supportsNames: Promise<void> | null = null;
 
   constructor(sender: Sender, timers: Pick<Timers, "after">, named: Named | null = null) {
     this.#sender = sender;
     this.#timers = timers;
     this.#named = named;
-    this.#lines =
+    this.#queues =
       named === null
         ? {
             read: new ConcurrencyLimiter(timers, concurrencyLimits),
             write: new ConcurrencyLimiter(timers, concurrencyLimits),
             continuation: null,
           }
-        : named.first.#lines;
+        : named.root.#queues;
   }
 
   inDatabase(name: string): Transport {
-    return new HttpTransport(this.#sender, this.#timers, { name, first: this });
+    return new HttpTransport(this.#sender, this.#timers, { name, root: this });
   }
 
   /** Sends a request in this transport's database. */
-  #send<T>(order: Order<T>): Promise<T> {
-    if (this.#named === null) return this.#sender.send(order);
-    const path = withDatabase(order.path, this.#named.name);
-    return this.#named.first.#requireNames().then(() => this.#sender.send({ ...order, path }));
+  #send<T>(exchange: Exchange<T>): Promise<T> {
+    if (this.#named === null) return this.#sender.send(exchange);
+    const path = withDatabase(exchange.path, this.#named.name);
+    return this.#named.root.#requireNames().then(() => this.#sender.send({ ...exchange, path }));
   }
 
-  /** Rejects if the nodes are too old: they would ignore a name, and use the first database. */
+  /** Rejects if the nodes are too old, because they would ignore the name and use the default database. */
   #requireNames(): Promise<void> {
     const ask = async (): Promise<void> => {
-      const order = { path: namesPath, init: {}, kind: "read", signal: null, errors: null, read: readPlain } as const;
-      const answer = await this.#sender.send(order);
-      if ("status" in answer && answer.status === 404) throw failure("FAILED", tooOld);
+      const exchange = {
+        path: namesPath,
+        init: {},
+        kind: "read",
+        signal: null,
+        errors: null,
+        read: readPlain,
+      } as const;
+      const response = await this.#sender.send(exchange);
+      if ("status" in response && response.status === 404) throw failure("FAILED", tooOld);
     };
-    this.#knowsNames ??= ask().catch((error: unknown) => {
-      this.#knowsNames = null;
+    this.#supportsNames ??= ask().catch((error: unknown) => {
+      this.#supportsNames = null;
       throw error;
     });
-    return this.#knowsNames;
+    return this.#supportsNames;
   }
 
   async order(order: ClientOrder): Promise<void> {
@@ -124,33 +134,40 @@ export class HttpTransport implements Transport {
     const from = order.type === "create" && order.from !== undefined ? `?from=${order.from}` : "";
     const init = { method: methods[order.type], body: JSON.stringify({ name, limits }) };
     const path = `/databases/${order.name}${from}`;
-    const answer = await this.#sender.send({ path, init, kind: "write", signal: null, errors: null, read: readPlain });
-    if ("result" in answer) return;
-    const { status, message } = answer;
+    const response = await this.#sender.send({
+      path,
+      init,
+      kind: "write",
+      signal: null,
+      errors: null,
+      read: readPlain,
+    });
+    if ("result" in response) return;
+    const { status, message } = response;
     throw failure(orderCodes[status] ?? refusalCode(status, message), message.trim());
   }
 
-  /** Finds a node that accepts the credentials, and learns the others. */
+  /** Finds a node that accepts the credentials, and discovers the other members. */
   async open(): Promise<void> {
     if (Object(await this.send(simpleRead, null)).result === undefined)
       throw new Error("the answer is as from no node of quolite");
-    await this.#sender.learn();
+    await this.#sender.discover();
   }
 
   send(request: HranaRequest, signal: AbortSignal | null): Promise<unknown> {
-    const order = orderOf(request, signal, readJson);
-    const sent = (): Promise<unknown> => this.#send(order);
-    return this.#lines[order.kind]?.run(sent) ?? sent();
+    const exchange = exchangeOf(request, signal, readJson);
+    const sent = (): Promise<unknown> => this.#send(exchange);
+    return this.#queues[exchange.kind]?.run(sent) ?? sent();
   }
 
   stream(request: HranaRequest, signal: AbortSignal | null): Promise<ReadableStream<Uint8Array>> {
-    // Another node would begin with the first row again, and at another moment.
+    // There is no failover, because another node would restart from the first row and with a different snapshot.
     const broken = (reason: string): Error =>
       kindOf(request) === "write" ? unknown(reason) : failure("UNAVAILABLE", `the rows have ended early: ${reason}`);
-    return this.#send(orderOf(request, signal, async (...answer) => this.#sender.bodyOf(...answer, broken)));
+    return this.#send(exchangeOf(request, signal, async (...response) => this.#sender.bodyOf(...response, broken)));
   }
 
-  /** Goes on behind the last event, on any node, for as long as it takes. */
+  /** Reconnects indefinitely, to any node, and resumes after the last event. */
   async *events(source: EventSource, signal: AbortSignal | null): AsyncGenerator<readonly NodeEvent[], void> {
     const [sender, path] = [this.#sender, eventsPath(source)];
     let lastId: string | null = null;
@@ -158,16 +175,17 @@ export class HttpTransport implements Transport {
       try {
         const { body, node, stop } = await this.#openEvents(path, source, lastId, signal);
         for await (const events of eventsOf(body, signal)) {
-          // A node that is cut off from the others goes on with its heartbeats, but it fails a read.
+          // A partitioned node keeps sending heartbeats, but a read on it fails.
           if (lastId !== null && events.length > 0 && events.every(({ type }) => type === "position"))
-            void sender.probe(node, orderOf(simpleRead, null, readJson), stop);
+            void sender.probe(node, exchangeOf(simpleRead, null, readJson), stop);
           const kept = events.filter((event) => event.type !== "end" || event.reason === "denied");
           lastId = kept.findLast(({ id }) => id !== undefined)?.id ?? lastId;
           if (kept.some(({ type }) => type !== "position")) failures = 0;
-          // A program that has no event yet would wait in vain for a node that can't record changes.
+          // Before the first event, pass errors on: the application would wait forever for a node that can't record
+          // changes.
           yield lastId === null ? events.filter((event) => event.type !== "end" || event.reason !== "stopping") : kept;
         }
-        sender.leave(node);
+        sender.failOver(node);
       } catch (error) {
         signal?.throwIfAborted();
         if (sender.isClosed) return;
@@ -178,8 +196,8 @@ export class HttpTransport implements Transport {
   }
 
   async #openEvents(path: string, source: EventSource, lastId: string | null, signal: AbortSignal | null) {
-    // After a read, the node has all that was committed before. So a live query does not go back in time.
-    // The read fails if the query's table was dropped meanwhile.
+    // After a read the node has applied all earlier commits, so the live query can't go back in time. The read also
+    // fails if the query's table has been dropped in the meantime.
     if (source.type === "watch" && lastId !== null)
       await this.send({ stmt: encodeStatement(`EXPLAIN ${source.sql}`, [], false) }, signal);
     const headers = { accept: "application/x-ndjson", ...(lastId !== null && { "last-event-id": lastId }) };
@@ -203,11 +221,11 @@ export class HttpTransport implements Transport {
     return this.#send({ path, init, kind: "write", signal, errors: null, read: readPlain });
   }
 
-  answer(asked: Request | URL | string, options: RequestInit = {}): Promise<Response> {
-    const isAddress = typeof asked === "string" || asked instanceof URL;
-    const init = isAddress ? options : passedOn(asked);
+  handle(input: Request | URL | string, options: RequestInit = {}): Promise<Response> {
+    const isAddress = typeof input === "string" || input instanceof URL;
+    const init = isAddress ? options : passedOn(input);
     const kind = /^(?:GET|HEAD)$/i.test(init.method ?? "GET") ? "read" : "write";
-    const path = pathOf(isAddress ? asked : asked.url);
+    const path = pathOf(isAddress ? input : input.url);
     return this.#send({
       path,
       init,
@@ -223,7 +241,7 @@ export class HttpTransport implements Transport {
   }
 }
 
-/** Returns data that can be sent to one node after another. Besides, browsers send no stream over HTTP/1.1. */
+/** Buffers the data so that it can be resent to another node. Browsers also can't stream a body over HTTP/1.1. */
 async function blobOf(data: ImportData, signal: AbortSignal | null): Promise<Blob> {
   if (data instanceof Blob) return data;
   if (!(data instanceof ReadableStream)) return new Blob([data as string | Uint8Array<ArrayBuffer>]);
@@ -244,30 +262,30 @@ function eventsPath(source: EventSource): string {
   if (source.since !== null) query.set("since", String(source.since));
   if (source.tables?.some((name) => /,|^\s|\s$/.test(name)) === true)
     throw failure("ARGS_INVALID", "with a url, a name in tables can't have a comma, or a space at an end");
-  // Without a name, the node would send the changes of all tables. No table of a program can have this one.
+  // An empty list would select all tables, so send a reserved name that no user table can have.
   if (source.tables !== null) query.set("tables", source.tables.join() || "sqlite_");
   return `/db/changes?exact&${query}`;
 }
 
 function pathOf(address: URL | string): string {
   const { pathname, search } = new URL(address, "http://localhost");
-  // Without its slash, the path of `name:1` would become a part of the node's host.
+  // Without a leading slash, the path of `name:1` would become part of the node's host name.
   return pathname.replace(/^\/?/, "/") + search;
 }
 
-/** Returns the options for a request that the program's own server has received. It keeps its own credentials. */
+/** Returns the options for proxying a request that the application's server received. It keeps its own credentials. */
 function passedOn({ url, method, headers: given, body, signal }: Request): RequestInit {
   const headers = new Headers(given);
   for (const name of ["host", "connection", "keep-alive", "transfer-encoding", "expect", "upgrade"])
     headers.delete(name);
   headers.set("authorization", given.get("authorization") ?? "");
   headers.set("x-forwarded-host", new URL(url).host);
-  // `fetch` would unpack the answer, and keep its header.
+  // `fetch` would decompress the response but keep its Content-Encoding header.
   headers.set("accept-encoding", "identity");
   return { method, headers, body, signal, duplex: "half" } as RequestInit;
 }
 
-/** Makes a redirection relative, since the program's server may offer the API below a path. */
+/** Makes a redirect relative, because the application may mount the API under a path prefix. */
 function withRelativeLocation(response: Response, path: string): Response {
   const location = response.headers.get("location");
   if (location?.startsWith("/") !== true) return response;

@@ -1,3 +1,3 @@
-/** client/http: the way to nodes that run elsewhere, and from one that dies to the next. */
+/** client/http: the transport to remote nodes, with failover and retries. */
 export { connect } from "./connect.ts";
 export type { Fetch, WebPorts } from "./remote-node.ts";

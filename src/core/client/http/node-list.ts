@@ -1,21 +1,21 @@
 import { nextNode } from "../protocol/mod.ts";
 import { RemoteNode, type WebPorts } from "./remote-node.ts";
 
-/** Silence after which a node counts as dead: if another one can take over, and if not. */
+/** The silence after which a node is considered dead, with and without another node to fail over to. */
 const silenceMsMax = { several: 4_000, alone: 30_000 };
 
-/** A member in the answer of `/nodes`. One that can't be reached has no URL. */
+/** A member in the response of `/nodes`. An unreachable one has no URL. */
 export interface Member {
   readonly id: string;
   readonly api_addr?: string;
 }
 
-/** The nodes that a client knows: those that it was given, and then the other members. It keeps to one until that fails. */
+/** The configured nodes followed by the discovered members. The client sticks to one node until it fails. */
 export class NodeList {
   readonly #ports: WebPorts;
   readonly #given: readonly string[];
   /** URLs of the members by their IDs. */
-  #learned = new Map<string, string>();
+  #discovered = new Map<string, string>();
   #nodes: readonly RemoteNode[];
   current: RemoteNode;
 
@@ -34,28 +34,28 @@ export class NodeList {
     return new RemoteNode(url, this.#ports, () => (this.count > 1 ? silenceMsMax.several : silenceMsMax.alone));
   }
 
-  /** Goes on to the node behind one that has failed, unless another call has done so. */
-  leave(node: RemoteNode): void {
-    node.doubt();
+  /** Fails over to the next node, unless another call has already done so. */
+  failOver(node: RemoteNode): void {
+    node.markSuspect();
     if (node === this.current) this.current = nextNode(this.#nodes, node);
   }
 
   /**
-   * Takes the members that a node has named, if it has named its own URL among them. Otherwise a proxy or a container lies
-   * between, and the same addresses may be those of another database here.
+   * Adopts a node's member list, but only if the node's own URL is in it. Otherwise a proxy or container sits in
+   * between, and the listed addresses may belong to a different database on this network.
    */
-  learn(from: RemoteNode, members: readonly Member[]): void {
+  discover(from: RemoteNode, members: readonly Member[]): void {
     if (!members.some(({ api_addr: url }) => url !== undefined && keyOf(url) === keyOf(from.url))) return;
-    // Credentials never go from HTTPS to HTTP, and another machine's loopback is not this one's.
+    // Never send credentials from HTTPS to HTTP, and never take another machine's loopback address for our own.
     const isUsable = (url: string): boolean =>
       new URL(url).protocol === new URL(from.url).protocol && (isLoopback(from.url) || !isLoopback(url));
-    this.#learned = new Map(
-      members.flatMap(({ id, api_addr: url = this.#learned.get(id) }) =>
+    this.#discovered = new Map(
+      members.flatMap(({ id, api_addr: url = this.#discovered.get(id) }) =>
         url !== undefined && isUsable(url) ? [[id, url]] : [],
       ),
     );
     const known = new Map(this.#nodes.map((node) => [keyOf(node.url), node]));
-    const urls = new Map([...this.#given, ...this.#learned.values()].map((url) => [keyOf(url), url]));
+    const urls = new Map([...this.#given, ...this.#discovered.values()].map((url) => [keyOf(url), url]));
     this.#nodes = Array.from(urls, ([key, url]) => known.get(key) ?? this.#create(url));
   }
 
@@ -64,7 +64,7 @@ export class NodeList {
   }
 }
 
-/** Returns a URL with one name for loopback. */
+/** Normalizes a URL so that all spellings of loopback compare equal. */
 const keyOf = (url: string): string => new URL(url).href.replace(/\/\/(?:127\.0\.0\.1|\[::1\])(?=[:/])/, "//localhost");
 
 const isLoopback = (url: string): boolean => /\/\/(?:localhost|127(?:\.\d+){3}|0\.0\.0\.0|\[::\])[:/]/.test(keyOf(url));

@@ -1,67 +1,70 @@
 import type { Clock, Timers } from "../../ports/mod.ts";
 
-/** The function `fetch` of the web. */
+/** The standard `fetch` function. */
 export type Fetch = (url: string, options: RequestInit) => Promise<Response>;
 
-/** The ports that the client needs. Browsers have them, too. */
+/** The ports that the client needs, all of which browsers can provide. */
 export interface WebPorts {
   readonly fetch: Fetch;
   readonly timers: Pick<Timers, "after">;
   readonly clock: Pick<Clock, "monotonicMs">;
 }
 
-/** Time for which an answer shows that a node lives. */
+/** How long a response counts as proof that a node is alive. */
 const freshMs = 1_000;
-/** A check counts its time in such steps. So a program that has held up its own thread doesn't blame the node. */
+/** A health check counts time in steps, so that an application that blocks its own event loop doesn't blame the node. */
 const stepMs = 500;
 
-/** Limits for the silence of a response. */
+/** Timeouts for a response that stays silent. */
 export interface SilenceTimeouts {
-  /** Silence before each check of the node. */
+  /** The silence before each health check. */
   readonly quietMs: number;
-  /** Checks after which the connection counts as dead, even if the node lives. */
+  /** The number of checks after which the connection is considered dead, even if the node is alive. */
   readonly checksMax: number;
 }
 
-/** A statement may take any time. */
+/** A statement may run for any length of time. */
 const endless: SilenceTimeouts = { quietMs: freshMs, checksMax: Number.POSITIVE_INFINITY };
 
-/** One node, or a load balancer. `fetch` would wait for minutes if its machine is gone, so a silent node is checked. */
+/** A node or load balancer. `fetch` would hang for minutes if its machine is gone, so a silent node gets health checks. */
 export class RemoteNode {
   readonly url: string;
   readonly #ports: WebPorts;
   readonly #silenceMsMax: () => number;
-  #heardMs = Number.NEGATIVE_INFINITY;
+  #lastResponseMs = Number.NEGATIVE_INFINITY;
   #check: Promise<Error | null> | null = null;
   #stopCheck = (): void => undefined;
 
-  /** `silenceMsMax`: time after which a node that does not answer a check counts as dead. */
+  /** `silenceMsMax` returns the timeout of a health check. */
   constructor(url: string, ports: WebPorts, silenceMsMax: () => number) {
     this.url = url;
     this.#ports = ports;
     this.#silenceMsMax = silenceMsMax;
   }
 
-  /** Returns why the node counts as dead, or null. Asks it unless it has just answered. */
-  async fault(): Promise<Error | null> {
-    if (this.#ports.clock.monotonicMs() - this.#heardMs < freshMs) return null;
-    this.#check ??= this.#ask().finally(() => {
+  /** Returns why the node is considered dead, or null. Runs a health check unless the node has just responded. */
+  async checkHealth(): Promise<Error | null> {
+    if (this.#ports.clock.monotonicMs() - this.#lastResponseMs < freshMs) return null;
+    this.#check ??= this.#ping().finally(() => {
       this.#check = null;
     });
     return this.#check;
   }
 
-  async #ask(): Promise<Error | null> {
+  async #ping(): Promise<Error | null> {
     const { timers, clock } = this.#ports;
     const stop = new AbortController();
     this.#stopCheck = () => stop.abort();
     let cancel = (): void => undefined;
-    const wait = (silentMs: number, heardMs: number): void => {
+    const wait = (silentMs: number, lastResponseMs: number): void => {
       if (silentMs >= this.#silenceMsMax()) stop.abort(new Error(`no answer for ${silentMs} ms`));
-      // A browser's check may wait behind other requests. Their answers count, too.
-      else cancel = timers.after(stepMs, () => wait(heardMs === this.#heardMs ? silentMs + stepMs : 0, this.#heardMs));
+      // In a browser the check may be queued behind other requests, so their responses count too.
+      else
+        cancel = timers.after(stepMs, () =>
+          wait(lastResponseMs === this.#lastResponseMs ? silentMs + stepMs : 0, this.#lastResponseMs),
+        );
     };
-    wait(0, this.#heardMs);
+    wait(0, this.#lastResponseMs);
     try {
       // This route needs no permission.
       const response = await this.#ports.fetch(`${this.url}/v3`, {
@@ -70,9 +73,9 @@ export class RemoteNode {
         redirect: "manual",
       });
       await response.text();
-      // A proxy answers for a dead node.
+      // A proxy responds this way for a dead node.
       if (response.status >= 500) return new Error(`status ${response.status}`);
-      this.#heardMs = clock.monotonicMs();
+      this.#lastResponseMs = clock.monotonicMs();
       return null;
     } catch (error) {
       return error instanceof Error ? error : new Error(String(error));
@@ -88,18 +91,18 @@ export class RemoteNode {
     let checks = 0;
     const check = async (): Promise<void> => {
       if (++checks > checksMax) return stop.abort(new Error("the stream is silent"));
-      const fault = await this.fault();
+      const error = await this.checkHealth();
       if (!isWaiting) return;
-      // A node that stops takes no connections, but still answers the requests that it has.
-      if (fault !== null && clock.monotonicMs() - Math.max(sinceMs, this.#heardMs) >= this.#silenceMsMax())
-        stop.abort(fault);
+      // A node that is shutting down refuses new connections, but still finishes its requests in flight.
+      if (error !== null && clock.monotonicMs() - Math.max(sinceMs, this.#lastResponseMs) >= this.#silenceMsMax())
+        stop.abort(error);
       else cancel = timers.after(quietMs, check);
     };
     const sinceMs = clock.monotonicMs();
     let cancel = timers.after(quietMs, check);
     try {
       const result = await work;
-      this.#heardMs = clock.monotonicMs();
+      this.#lastResponseMs = clock.monotonicMs();
       return result;
     } finally {
       isWaiting = false;
@@ -107,9 +110,9 @@ export class RemoteNode {
     }
   }
 
-  /** Notes that a request has failed, so that the next write asks first. */
-  doubt(): void {
-    this.#heardMs = Number.NEGATIVE_INFINITY;
+  /** Records a failed request, so that the next write is preceded by a health check. */
+  markSuspect(): void {
+    this.#lastResponseMs = Number.NEGATIVE_INFINITY;
   }
 
   close(): void {

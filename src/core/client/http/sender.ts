@@ -11,41 +11,41 @@ import {
 import { backoffMs } from "../protocol/mod.ts";
 import type { NodeList } from "./node-list.ts";
 import type { RemoteNode, SilenceTimeouts, WebPorts } from "./remote-node.ts";
-import { isUnsent, type RequestKind, sentOnce } from "./repetition.ts";
+import { isUnsent, type RequestKind, sentOnce } from "./retry-rules.ts";
 
-/** Time from a call's first failure until it gives up. An election or a restart takes far less. */
+/** How long a call is retried after its first failure. An election or a restart takes far less. */
 const retryMs = 10_000;
 /** Age at which the member list is refreshed: normally, and after a failover. */
 const membersMs = { usual: 60_000, afterFailover: 1_000 };
 const tooLong = "the request is over -http-header-max. A live query has its values in its URL";
 
-/** A request, and the way to read its response. */
-export interface Order<T> {
+/** A request, and the function that reads its response. */
+export interface Exchange<T> {
   readonly path: string;
   readonly init: RequestInit;
   readonly kind: RequestKind;
   readonly signal: AbortSignal | null;
-  /** Null: every status is a result. Otherwise only 200 is. */
+  /** With null, every status is passed to `read`. Otherwise only 200 is, and the others become errors. */
   readonly errors: "codes" | null;
   read(response: Response, node: RemoteNode, stop: AbortController): Promise<T>;
 }
 
-/** End of one attempt. `unsent`: nothing has happened. `lost`: the node may have carried the request out. */
+/** The outcome of one attempt. `unsent` means that nothing happened, and `lost` that the node may have run the request. */
 type Attempt<T> =
   | { readonly type: "done"; readonly value: T }
   | { readonly type: "refused"; readonly error: DatabaseError; readonly isOfTransaction: boolean }
   | { readonly type: "unsent" | "lost"; readonly reason: string };
 
-/** Sends each request to a node that lives, and again if that is safe. */
+/** Sends each request to a live node, and retries it when that is safe. */
 export class Sender {
   readonly #ports: WebPorts;
   readonly #nodes: NodeList;
   readonly #authorization: string | null;
-  /** Attempts and pauses under way. */
+  /** Attempts and backoff delays in progress. */
   readonly #stops = new Set<AbortController>();
-  /** Responses whose bodies are still coming. */
+  /** Responses whose bodies are still arriving. */
   readonly #bodies = new Set<AbortController>();
-  #learnedMs = Number.POSITIVE_INFINITY;
+  #discoveredMs = Number.POSITIVE_INFINITY;
   isClosed = false;
 
   constructor(ports: WebPorts, nodes: NodeList, authorization: string | null) {
@@ -55,44 +55,44 @@ export class Sender {
   }
 
   /** Returns the result of the first attempt that has one. */
-  async send<T>(order: Order<T>): Promise<T> {
+  async send<T>(exchange: Exchange<T>): Promise<T> {
     const { clock } = this.#ports;
     let endMs: number | null = null;
-    /** Reason for which a write may have happened. */
+    /** Set once an attempt may have applied the write. */
     let lost: string | null = null;
     for (let failures = 1; ; failures++) {
       const node = this.#nodes.current;
-      const attempt = await this.#attempt(node, order);
+      const attempt = await this.#attempt(node, exchange);
       if (attempt.type === "done") {
-        if (clock.monotonicMs() - this.#learnedMs > (failures > 1 ? membersMs.afterFailover : membersMs.usual))
-          void this.learn();
+        if (clock.monotonicMs() - this.#discoveredMs > (failures > 1 ? membersMs.afterFailover : membersMs.usual))
+          void this.discover();
         return attempt.value;
       }
-      order.signal?.throwIfAborted();
-      // Only the transaction's own error tells what has become of an earlier attempt.
+      exchange.signal?.throwIfAborted();
+      // Only an error of the transaction itself tells what became of an earlier attempt.
       if (attempt.type === "refused") throw lost === null || attempt.isOfTransaction ? attempt.error : unknown(lost);
-      this.#nodes.leave(node);
+      this.#nodes.failOver(node);
       const reason = `${node.url}: ${attempt.reason}`;
-      if (attempt.type === "lost" && order.kind !== "read") lost = reason;
+      if (attempt.type === "lost" && exchange.kind !== "read") lost = reason;
       endMs ??= clock.monotonicMs() + retryMs;
       const { count } = this.#nodes;
       const isOver = this.isClosed || (failures >= count && clock.monotonicMs() >= endMs);
-      if (lost !== null && (isOver || order.kind === "write")) throw unknown(lost);
+      if (lost !== null && (isOver || exchange.kind === "write")) throw unknown(lost);
       if (isOver) throw failure("UNAVAILABLE", `no node can answer. The last was ${reason}`);
-      if (failures % count === 0) await this.pause(failures / count - 1, order.signal);
+      if (failures % count === 0) await this.pause(failures / count - 1, exchange.signal);
     }
   }
 
-  async #attempt<T>(node: RemoteNode, { path, init, kind, signal, errors, read }: Order<T>): Promise<Attempt<T>> {
+  async #attempt<T>(node: RemoteNode, { path, init, kind, signal, errors, read }: Exchange<T>): Promise<Attempt<T>> {
     signal?.throwIfAborted();
-    // A write to a node that died a while ago would have an unknown outcome.
-    const fault = kind === "write" ? await node.fault() : null;
-    if (fault !== null) return { type: "unsent", reason: reasonOf(fault) };
+    // Check the node first, because a write to one that died a while ago would have an unknown outcome.
+    const unhealthy = kind === "write" ? await node.checkHealth() : null;
+    if (unhealthy !== null) return { type: "unsent", reason: reasonOf(unhealthy) };
     signal?.throwIfAborted();
     const stop = new AbortController();
-    // The program's own signal for `fetch` also ends the body.
+    // The application's own signal for `fetch` also cancels the body.
     const ended = init.signal ? AbortSignal.any([stop.signal, init.signal]) : stop.signal;
-    const exchange = async (): Promise<Attempt<T>> => {
+    const perform = async (): Promise<Attempt<T>> => {
       const options = { ...(kind === "write" ? sentOnce(init) : init), signal: ended };
       const response = await node.watch(this.#request(node, path, options), stop);
       if (errors === null || (response.status === 200 && !isPage(response)))
@@ -100,20 +100,20 @@ export class Sender {
       return attemptOf(response.status, await node.watch(response.text(), stop), init.method === "POST");
     };
     try {
-      return await this.#until(signal, stop, exchange);
+      return await this.#until(signal, stop, perform);
     } catch (error) {
-      // After an abort the error is that of a check. A refused check proves nothing about this request.
+      // After an abort the error comes from the health check, and a refused check proves nothing about this request.
       return { type: !stop.signal.aborted && isUnsent(error) ? "unsent" : "lost", reason: reasonOf(error) };
     }
   }
 
   #request(node: RemoteNode, path: string, init: RequestInit): Promise<Response> {
     const headers = new Headers(init.headers);
-    // An empty header stands for a request that must not get the client's credentials.
+    // An empty header marks a request that must not get the client's credentials.
     const authorization = headers.get("authorization") ?? this.#authorization ?? "";
     if (authorization === "") headers.delete("authorization");
     else headers.set("authorization", authorization);
-    // Otherwise a browser would ask its user for another password after a 401.
+    // Otherwise a browser would show its password prompt after a 401.
     const credentials = authorization === "" ? {} : ({ credentials: "omit" } as const);
     return this.#ports.fetch(node.url + path, {
       redirect: "manual",
@@ -124,7 +124,7 @@ export class Sender {
     });
   }
 
-  /** Runs work until `stop` is aborted. The signal aborts it, and so does `close`. */
+  /** Runs `work` until `stop` is aborted, which both `signal` and `close` do. */
   async #until<T>(signal: AbortSignal | null, stop: AbortController, work: () => Promise<T>): Promise<T> {
     const abort = (): void => stop.abort(signal?.reason);
     signal?.addEventListener("abort", abort);
@@ -154,9 +154,9 @@ export class Sender {
         this.#bodies.delete(stop);
         controller.close();
       } catch (error) {
-        // The program itself has left the stream, or closed the database.
+        // The application has cancelled the stream or closed the database.
         if (!this.#bodies.delete(stop)) return controller.error(error);
-        this.#nodes.leave(node);
+        this.#nodes.failOver(node);
         controller.error(broken(`${node.url}: ${reasonOf(error)}`));
       }
     };
@@ -168,18 +168,18 @@ export class Sender {
     return new ReadableStream({ pull, cancel }, { highWaterMark: 0 });
   }
 
-  /** Sends a request to the node of a stream, and aborts the stream's `stop` if the request fails. */
-  async probe(node: RemoteNode, order: Order<unknown>, stop: AbortController): Promise<void> {
-    const attempt = await this.#attempt(node, order);
+  /** Sends a request to the node that serves a stream, and aborts the stream through `stop` if the request fails. */
+  async probe(node: RemoteNode, exchange: Exchange<unknown>, stop: AbortController): Promise<void> {
+    const attempt = await this.#attempt(node, exchange);
     if (attempt.type !== "done") stop.abort(new Error("the node can't read"));
   }
 
-  /** Goes on to the next node. */
-  leave(node: RemoteNode): void {
-    this.#nodes.leave(node);
+  /** Fails over to the next node. */
+  failOver(node: RemoteNode): void {
+    this.#nodes.failOver(node);
   }
 
-  /** Waits after so many rounds in which no node has answered. `close` ends the pause. */
+  /** Backs off after `rounds` rounds in which no node responded. `close` ends the wait. */
   async pause(rounds: number, signal: AbortSignal | null): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const cancel = this.#ports.timers.after(backoffMs(rounds), resolve);
@@ -187,12 +187,12 @@ export class Sender {
     signal?.throwIfAborted();
   }
 
-  /** Asks the current node for the other members. A user without the permission `status` learns none. */
-  async learn(): Promise<void> {
+  /** Discovers the other members through the current node, which requires the `status` permission. */
+  async discover(): Promise<void> {
     const node = this.#nodes.current;
-    this.#learnedMs = this.#ports.clock.monotonicMs();
+    this.#discoveredMs = this.#ports.clock.monotonicMs();
     const read = async (response: Response, _: RemoteNode, stop: AbortController): Promise<void> =>
-      this.#nodes.learn(node, JSON.parse(await node.watch(response.text(), stop)).nodes);
+      this.#nodes.discover(node, JSON.parse(await node.watch(response.text(), stop)).nodes);
     const path = "/nodes?nonvoters&ver=2&timeout=1s";
     await this.#attempt(node, { path, init: {}, kind: "read", signal: null, errors: "codes", read });
   }
@@ -206,19 +206,19 @@ export class Sender {
   }
 }
 
-/** Returns the error of a write without an answer. */
+/** Returns the error for a write whose response was lost. */
 export const unknown = (reason: string): DatabaseError =>
   failure("OUTCOME_UNKNOWN", `the write may have happened, but it has no answer from ${reason}`);
 
 const isPage = ({ headers }: Response): boolean => headers.get("content-type")?.startsWith("text/html") === true;
 
-/** Node's `fetch` has the reason in the cause. */
+/** Node's `fetch` puts the real reason in `cause`. */
 function reasonOf(error: unknown): string {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
   return messageOf(cause) || String(Object(cause).code);
 }
 
-/** Returns the meaning of an answer without a result. A node's errors for statements are JSON, so the others are a proxy's. */
+/** Classifies an error response. A node reports errors of statements as JSON, so any other body comes from a proxy. */
 function attemptOf(status: number, text: string, isStatement: boolean): Attempt<never> {
   const known = parseFailure(text);
   const message = known?.message ?? (text.trim().slice(0, 500) || `status ${status}`);
@@ -243,7 +243,7 @@ function attemptOf(status: number, text: string, isStatement: boolean): Attempt<
 function parseFailure(text: string): HranaFailure | null {
   try {
     const error = JSON.parse(text);
-    // Gateways have JSON errors, too. Only a node repeats its message.
+    // Gateways send JSON errors too, but only a node has the same string in `error` and `message`.
     return typeof error.code === "string" && typeof error.error === "string" && error.error === error.message
       ? error
       : null;

@@ -1,4 +1,4 @@
-/** Yields the lines of a stream, as many as have come. Ends it when the caller stops. Throws the reason of `signal` once it is aborted. */
+/** Yields a stream's lines in batches, and cancels it when the caller stops. Throws the reason of an aborted `signal`. */
 export async function* linesOf(
   body: ReadableStream<Uint8Array>,
   signal?: AbortSignal | null,

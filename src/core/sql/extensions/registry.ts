@@ -34,7 +34,22 @@ export interface AggregateOptions<State> extends FunctionOptions {
 
 /** Argument of `register`, which a module for `-extensions-path` exports. */
 export interface FunctionRegistry {
+  /**
+   * Defines a scalar SQL function.
+   * @example
+   * registry.function("shout", (text: string) => text.toUpperCase());
+   */
   function(name: string, call: FunctionCall): void;
+  /**
+   * Defines a scalar SQL function with options.
+   * @example
+   * registry.function("twice", { deterministic: true }, (value: number) => 2 * value);
+   */
   function(name: string, options: FunctionOptions, call: FunctionCall): void;
+  /**
+   * Defines an aggregate or window function.
+   * @example
+   * registry.aggregate("product", { start: 1, step: (product, value: number) => product * value });
+   */
   aggregate<State>(name: string, options: AggregateOptions<State>): void;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { kindOf } from "../../../../src/core/client/http/repetition.ts";
+import { kindOf } from "../../../../src/core/client/http/retry-rules.ts";
 import { encodeExecution } from "../../../../src/core/client/mod.ts";
 
 test("only the baton of a session makes a write safe to send again", () => {

@@ -3,14 +3,14 @@ import { readStatement, WordReader } from "../../sql/words/mod.ts";
 import type { HranaRequest } from "../mod.ts";
 
 /**
- * Kind of a request, for the case that its answer is lost. `read`: it changes nothing. `continuation`: it has the baton of a session, by which
- * every node recognises it. `write`: a second attempt could carry it out again.
+ * Determines whether a request may be retried after its response is lost. A `read` changes nothing. A `continuation`
+ * has the baton of a session, by which any node can deduplicate it. A `write` could be applied twice.
  */
 export type RequestKind = "read" | "continuation" | "write";
 
 const encoder = new TextEncoder();
 
-/** Returns the kind of a request. In doubt it is a write. */
+/** Classifies a request, conservatively as a write when in doubt. */
 export function kindOf(request: HranaRequest): RequestKind {
   if ("stmt" in request) return changesNothing(request.stmt.sql) ? "read" : "write";
   if (hasOpenTransaction(request.baton ?? "") || isResting(request.baton ?? "")) return "continuation";
@@ -22,14 +22,14 @@ export function kindOf(request: HranaRequest): RequestKind {
   return isRead ? "read" : "write";
 }
 
-/** A second BEGIN does no harm: without its baton, the first transaction is rolled back. */
+/** Retrying BEGIN is harmless, because the first transaction is rolled back when nobody uses its baton. */
 function changesNothing(sql: string): boolean {
   const bytes = encoder.encode(sql);
   const { type } = readStatement(bytes);
   return ["read", "begin", "commit", "rollback"].includes(type) || new WordReader(bytes).take("explain");
 }
 
-/** Codes of Node and Bun for a connection that was never made, and the words of Deno. */
+/** Node's and Bun's codes, and Deno's message, for a connection that was never established. */
 const unconnected = /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|ConnectionRefused)$/;
 const unconnectedOnDeno = "client error (Connect)";
 
@@ -41,12 +41,12 @@ export function isUnsent(error: unknown): boolean {
 }
 
 /**
- * Returns options with which `fetch` sends a write once. Deno's would send it again if a used connection breaks, and report only the
- * second failure. It can't do that with a stream. Browsers do the same, but they send no streams over HTTP/1.1.
+ * Returns options that keep `fetch` from retrying a write. Deno resends a request when a reused connection breaks and
+ * reports only the second failure, but it can't resend a stream. Browsers resend too, but can't stream over HTTP/1.1.
  */
 export function sentOnce(init: RequestInit): RequestInit {
   if (!("Deno" in globalThis) || init.body instanceof ReadableStream) return init;
   const { body, headers } = new Request("http://localhost", init);
-  // Deno would find the bytes behind the first stream.
+  // Without the extra stream, Deno would unwrap the body to its original bytes.
   return { ...init, headers, body: body?.pipeThrough(new TransformStream()) ?? null, duplex: "half" } as RequestInit;
 }
