@@ -8,7 +8,7 @@ import {
   isSqlError,
   ObjectSink,
   type StatementError,
-  statementFault,
+  statementError,
 } from "../results/mod.ts";
 import { noCounters, type SqlConnection, type SqlError } from "../sqlite/mod.ts";
 import { insertsRows, isBlankFrom } from "../words/mod.ts";
@@ -31,7 +31,7 @@ export interface DirectWrite {
   effect: DirectEffect | null;
 }
 
-interface KnownText {
+interface KnownSql {
   readonly utf8: Uint8Array;
   readonly isInsert: boolean;
   /** The statement is not retried before this time, because it failed to prepare, was too slow or crashed SQLite. */
@@ -42,7 +42,7 @@ interface KnownText {
 const textsMax = 256;
 /** A rejected statement is retried after this long, because the schema or the data may have changed. */
 const refusedMs = 10_000;
-const unsuitable = statementFault("this statement needs a request");
+const unsuitable = statementError("this statement needs a request");
 const encoder = new TextEncoder();
 
 /**
@@ -52,7 +52,7 @@ const encoder = new TextEncoder();
  */
 export class DirectRunner {
   readonly #clock: Clock;
-  readonly #texts = new Map<string, KnownText>();
+  readonly #texts = new Map<string, KnownSql>();
   readonly #scopes = new WeakMap<SqlConnection, Scope>();
   readonly #sink = new ObjectSink();
 
@@ -107,7 +107,7 @@ export class DirectRunner {
     return isDone;
   }
 
-  #run(connection: SqlConnection, text: KnownText, values: readonly unknown[], isRead: boolean): StatementError | null {
+  #run(connection: SqlConnection, text: KnownSql, values: readonly unknown[], isRead: boolean): StatementError | null {
     const prepared = connection.prepare(text.utf8, 0);
     const { statement, tail } = prepared.ok ? prepared.value : { statement: null, tail: 0 };
     if (statement === null) {
@@ -131,7 +131,7 @@ export class DirectRunner {
     return scope;
   }
 
-  #textOf(sql: string): KnownText {
+  #textOf(sql: string): KnownSql {
     const known = this.#texts.get(sql);
     if (known !== undefined) return known;
     if (this.#texts.size >= textsMax) this.#texts.clear();

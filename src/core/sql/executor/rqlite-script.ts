@@ -14,7 +14,7 @@ import {
   changeByQuery,
   type EntryKind,
   entryBytes,
-  faultMessage,
+  errorMessageOf,
   firstStepOnly,
   interrupted,
   isInterrupt,
@@ -26,7 +26,7 @@ import {
   type StatementError,
   type StatementOptions,
   type StopReason,
-  statementFault,
+  statementError,
   type TransactionScope,
 } from "../results/mod.ts";
 import type { SqlStatement } from "../sqlite/mod.ts";
@@ -87,9 +87,9 @@ const leftOpen =
 const deadlineExceeded = "context deadline exceeded";
 /** rqlite's error at the end of a read transaction that timed out. */
 const endedEarly = "sql: transaction has already been committed or rolled back";
-const endedElsewhere = statementFault("use /db/transaction/commit or /db/transaction/rollback to end the transaction");
-const severalStatements = statementFault("each statement of an open transaction needs a text of its own");
-const rolledBack = statementFault("an earlier error has rolled the transaction back");
+const endedElsewhere = statementError("use /db/transaction/commit or /db/transaction/rollback to end the transaction");
+const severalStatements = statementError("each statement of an open transaction needs a text of its own");
+const rolledBack = statementError("an earlier error has rolled the transaction back");
 
 /** Executes one body by rqlite's rules: each SQL string gets an entry in the response, and an error does not stop later ones. */
 export class RqliteScript {
@@ -132,13 +132,13 @@ export class RqliteScript {
     const faults = new Map<string, number[]>();
     const first = parts.findIndex(({ statements }) => statements.length > 0);
     for (const [place, part] of parts.entries()) {
-      context.batchPlace = place;
+      context.batchIndex = place;
       if (part.fault === notBegun || (!each.startRequest() && place > first)) {
         faults.set(notBegun, [...parts.keys()].slice(place));
         break;
       }
       yield* this.#request(part.statements, part.fault);
-      const fault = response.firstFault;
+      const fault = response.firstError;
       if (fault !== null && faults.get(fault)?.push(place) === undefined) faults.set(fault, [place]);
       if (!isGrouped) connection.resetState();
     }
@@ -198,8 +198,8 @@ export class RqliteScript {
     this.#scope.failed(error);
     if (isInterrupt(error)) this.#timeOut();
     const timeout = this.#kind === "rows" ? "query timeout" : "execute timeout";
-    const message = isInterrupt(error) ? namingLimit(timeout, this.#options) : faultMessage(error);
-    if (isSent) throw new Halt(statementFault(message));
+    const message = isInterrupt(error) ? namingLimit(timeout, this.#options) : errorMessageOf(error);
+    if (isSent) throw new Halt(statementError(message));
     this.#context.response.failEntry(message, this.#kind);
   }
 
@@ -211,7 +211,7 @@ export class RqliteScript {
     const scope = this.#scope;
     const { response, rows } = this.#context;
     const isSession = scope.kind === "session";
-    if (nameFault !== null) return statementFault(nameFault);
+    if (nameFault !== null) return statementError(nameFault);
     if (isSession && scope.isAutocommit) return rolledBack;
     if (isSession && readTransactionVerb(sql) !== null) return endedElsewhere;
     let isForRows = false;
@@ -232,11 +232,11 @@ export class RqliteScript {
       // Without a parameter list, rqlite runs some statements with NULLs instead of failing.
       const isCounted = parameters.length > 0 || (!isSession && (isForRows || this.#options.dbTimeoutMs > 0));
       if (isCounted && left < count)
-        return refuse(statement, statementFault(notEnough(count, isForRows ? left : parameters.length)));
+        return refuse(statement, statementError(notEnough(count, isForRows ? left : parameters.length)));
       if (isForRows && !isLast) statement.release();
       else {
         const misspelt = bindParameters(statement, parameters, start, start === 0 && isLast);
-        const refusal = misspelt === null ? this.#refusal(statement) : statementFault(misspelt);
+        const refusal = misspelt === null ? this.#refusal(statement) : statementError(misspelt);
         if (refusal !== null) return refuse(statement, refusal);
         this.#mayHaveCommitted ||= statement.outsideTransaction;
         const own = from === 0 ? sql : sql.subarray(from);

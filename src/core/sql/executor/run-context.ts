@@ -25,7 +25,7 @@ export class RunContext {
   /** Runs statements that only dumps may use; null except during a load. */
   dumpLoad: DumpLoad | null = null;
   /** Index, within its batch, of the queued write that ran last. */
-  batchPlace = 0;
+  batchIndex = 0;
   readonly #shouldStop = (isWatchdog: boolean): boolean =>
     (isWatchdog || this.#mayInterrupt) && this.stopReason() !== null;
   #mayInterrupt = true;

@@ -49,8 +49,8 @@ export class StatementRunner {
   }
 
   /** Index, within its batch, of the queued write that ran last. */
-  get batchPlace(): number {
-    return this.#context.batchPlace;
+  get batchIndex(): number {
+    return this.#context.batchIndex;
   }
 
   /**
@@ -226,7 +226,7 @@ function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: 
   connection.restoreCounters(counters);
   if (isStopped) return { type: "stopped" };
   // The load's own error takes precedence.
-  if (response.firstFault !== null) return problem === null ? outcome : { ...outcome, type: "undone" };
+  if (response.firstError !== null) return problem === null ? outcome : { ...outcome, type: "undone" };
   const error = problem ?? Array.from(body.statements, ({ sql }) => abandonedDump(sql)).find((found) => found !== null);
   if (error === undefined) return outcome;
   response.open(options);

@@ -35,13 +35,13 @@ export const namingLimit = (message: string, { database, dbTimeoutMs }: Statemen
     : `${message}: ${dbTimeoutMs > 0 ? "the request's time or " : ""}the database's timeout_ms has passed`;
 
 /** Builds an error for rqlite's API, which has no error codes. */
-export const statementFault = (message: string): HranaError => ({ code: "FAILED", message });
+export const statementError = (message: string): HranaError => ({ code: "FAILED", message });
 
 /** rqlite's error for every write in a query. */
-export const changeByQuery = statementFault("attempt to change database via query operation");
+export const changeByQuery = statementError("attempt to change database via query operation");
 
 /** Returns the message that rqlite has for an error. Most are SQLite's own. */
-export function faultMessage(error: StatementError): string {
+export function errorMessageOf(error: StatementError): string {
   if (!isSqlError(error)) return plainMessage(error);
   if ((error.code & 0xff) === readonlyCode) return changeByQuery.message;
   // rqlite's build has this function, but disabled. This build doesn't have it.

@@ -4,7 +4,7 @@ export { ByteOutput } from "./byte-output.ts";
 export { beginEnvelope, endEnvelope, errorBody, withRaftIndex } from "./envelope.ts";
 export {
   changeByQuery,
-  faultMessage,
+  errorMessageOf,
   type HranaError,
   interrupted,
   isConstraint,
@@ -12,7 +12,7 @@ export {
   isSqlError,
   namingLimit,
   type StatementError,
-  statementFault,
+  statementError,
 } from "./fault.ts";
 export { changedError, hranaSqlError } from "./hrana-error.ts";
 export { emptyResult, HranaJson } from "./hrana-json.ts";

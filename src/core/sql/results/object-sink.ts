@@ -1,6 +1,6 @@
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import { cachedByColumns } from "./column-shape.ts";
-import { type HranaError, statementFault } from "./fault.ts";
+import { type HranaError, statementError } from "./fault.ts";
 import type { ResultSink } from "./result-sink.ts";
 
 /** A value of a row. Integers beyond 2^53 are bigints. */
@@ -9,7 +9,7 @@ type DirectValue = null | number | bigint | string | Uint8Array;
 export type DirectRow = Record<string, DirectValue>;
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-const prototypeName = statementFault("assigning to __proto__ would set the row's prototype");
+const prototypeName = statementError("assigning to __proto__ would set the row's prototype");
 
 const namesOf = (statement: SqlStatement): readonly string[] =>
   Array.from({ length: statement.columnCount() }, (_, column) => decoder.decode(statement.columnName(column)));

@@ -14,7 +14,7 @@ export class ResponseWriter implements ResultSink {
   readonly output: JsonOutput;
   options: StatementOptions = plainOptions;
   /** First error of a statement or of the whole request. */
-  firstFault: string | null = null;
+  firstError: string | null = null;
   readonly #connection: SqlConnection;
   readonly #clock: Clock;
   #takesBefore = 0;
@@ -32,7 +32,7 @@ export class ResponseWriter implements ResultSink {
   /** Begins a response. */
   open(options: StatementOptions): void {
     this.options = options;
-    this.firstFault = null;
+    this.firstError = null;
     this.#takesBefore = this.output.takes;
     if (options.timings) this.#startedMs = this.#clock.monotonicMs();
     beginEnvelope(this.output, options.pretty);
@@ -41,7 +41,7 @@ export class ResponseWriter implements ResultSink {
   /** Ends the response, and returns the part not yet sent. An error of the whole request replaces the entries, unless some were sent. */
   close(error: string | null): JsonReply {
     const { output, options } = this;
-    this.firstFault ??= error;
+    this.firstError ??= error;
     if (error !== null && output.takes === this.#takesBefore) beginEnvelope(output, options.pretty);
     endEnvelope(output, error, options.timings ? this.#clock.monotonicMs() - this.#startedMs : null);
     return { type: "json", body: output.take(), failed: error !== null };
@@ -98,7 +98,7 @@ export class ResponseWriter implements ResultSink {
   /** Replaces the entry by an error. No part of the entry may have been taken from the output. */
   failEntry(message: string, kind: EntryKind): void {
     const { output } = this;
-    this.firstFault ??= message;
+    this.firstError ??= message;
     output.rewind(this.#entryLength, this.#entryDepth);
     output.open("{");
     if (kind === "rows" && this.options.associative) {

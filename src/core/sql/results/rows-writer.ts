@@ -1,6 +1,6 @@
 import { outOfMemory, type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import { blobType, ColumnShape, type ColumnType, cachedByColumns, Encoding, textOrBlob } from "./column-shape.ts";
-import { type HranaError, statementFault } from "./fault.ts";
+import { type HranaError, statementError } from "./fault.ts";
 import { JsonOutput } from "./json-output.ts";
 import { jsonString } from "./json-string.ts";
 import { plainOptions } from "./options.ts";
@@ -10,10 +10,10 @@ import { characterStart, isUtf8 } from "./text-encoding.ts";
 import { formatTimeText, formatUnixTime } from "./time-text.ts";
 import { heldBytesMax, UntypedBlobs } from "./untyped-blobs.ts";
 
-const tooBig = statementFault("string or blob too big");
-const resultTooBig = statementFault("result too big");
-const noMemory = statementFault(outOfMemory);
-const infinite = (value: number): HranaError => statementFault(`json: unsupported value: ${value > 0 ? "+" : "-"}Inf`);
+const tooBig = statementError("string or blob too big");
+const resultTooBig = statementError("result too big");
+const noMemory = statementError(outOfMemory);
+const infinite = (value: number): HranaError => statementError(`json: unsupported value: ${value > 0 ? "+" : "-"}Inf`);
 /** Initial size of the buffer for names and types. Most fit. */
 const headBytes = 256;
 const nothing = new Uint8Array(0);
@@ -221,12 +221,12 @@ export class RowsWriter implements ResultSink {
         this.#blobs.beforeValue(bytes);
         if (this.#isTooLong(bytes)) return this.#start("text", bytes);
         if (encoding === Encoding.time && !exact && this.#time(formatTimeText(decoder.decode(bytes)))) return null;
-        return output.string(bytes) ? null : this.#sizeFault;
+        return output.string(bytes) ? null : this.#sizeError;
       }
       case StorageClass.blob: {
         const bytes = statement.columnBytes(column);
         if (this.#isTooLong(bytes)) return this.#start("blob", bytes);
-        return this.#blob(bytes, column, encoding) ? null : this.#sizeFault;
+        return this.#blob(bytes, column, encoding) ? null : this.#sizeError;
       }
       default:
         output.ascii("null");
@@ -263,11 +263,11 @@ export class RowsWriter implements ResultSink {
         ? output.string(bytes.subarray(0, characterStart(bytes, this.#options.valueBytesMax)))
         : output.base64(bytes.subarray(0, this.#options.valueBytesMax));
     output.ascii(`,"bytes":${bytes.length}}`);
-    return isWritten ? null : this.#sizeFault;
+    return isWritten ? null : this.#sizeError;
   }
 
   /** Returns the reason why a value could not be written. */
-  get #sizeFault(): HranaError {
+  get #sizeError(): HranaError {
     return this.#output.isOutOfMemory ? noMemory : tooBig;
   }
 

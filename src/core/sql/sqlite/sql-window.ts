@@ -26,8 +26,8 @@ export class SqlWindow {
    * Copies the text from `from` on, or its first part, as a C string. Returns its pointer, or 0 if there is no memory.
    */
   place(sql: Uint8Array, from: number): number {
-    const goesOn = sql === this.#source && from === this.#next && from < this.end;
-    return goesOn ? this.#pointer + from - this.#start : this.#fill(sql, from, windowBytes);
+    const continues = sql === this.#source && from === this.#next && from < this.end;
+    return continues ? this.#pointer + from - this.#start : this.#fill(sql, from, windowBytes);
   }
 
   /**

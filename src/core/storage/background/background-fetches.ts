@@ -18,20 +18,20 @@ export class BackgroundFetches {
   begin(id: number, shape: ImageShape, older: string): void {
     const { files, folder, hasher } = this.#ports;
     this.drop(true);
-    this.#withRoom(id, () => {
+    this.#withDiskSpace(id, () => {
       this.#current = { id, fetch: new SnapshotFetch(files, folder, hasher, shape, older) };
-      this.#goOn(id, this.#current.fetch, 0);
+      this.#requestMore(id, this.#current.fetch, 0);
     });
   }
 
   take({ id, ask, bytes }: Extract<ToBackground, { type: "fetch-chunk" }>): void {
     if (this.#current?.id !== id) return;
     const { fetch } = this.#current;
-    this.#withRoom(id, () => {
+    this.#withDiskSpace(id, () => {
       const fromMs = this.#ports.clock.monotonicMs();
       const taken = fetch.take(bytes);
       freeBytes(bytes);
-      if (taken.ok) this.#goOn(id, fetch, this.#ports.clock.monotonicMs() - fromMs);
+      if (taken.ok) this.#requestMore(id, fetch, this.#ports.clock.monotonicMs() - fromMs);
       else this.#ports.post({ type: "fetch-damaged", id, ask });
     });
   }
@@ -47,7 +47,7 @@ export class BackgroundFetches {
     if (this.#current === null) this.drop(false);
   }
 
-  #goOn(id: number, fetch: SnapshotFetch, busyMs: number): void {
+  #requestMore(id: number, fetch: SnapshotFetch, busyMs: number): void {
     for (const ask of fetch.asks()) this.#ports.post({ type: "fetch-ask", id, ask, busyMs });
     if (!fetch.isWhole) return;
     this.#current = null;
@@ -57,7 +57,7 @@ export class BackgroundFetches {
   }
 
   /** Runs `act`. A full disk fails only the transfer, not the node. */
-  #withRoom(id: number, act: () => void): void {
+  #withDiskSpace(id: number, act: () => void): void {
     unlessDiskFull(act, (reason) => {
       this.drop(false);
       this.#ports.post({ type: "fetch-failed", id, reason });

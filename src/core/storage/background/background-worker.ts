@@ -116,7 +116,7 @@ function uploads(parts: BackgroundParts, imageNames: ImageNames): Handlers<"uplo
     post({ type: "upload-refused", id, kind, reason });
   };
   /** A full disk ends only this upload. */
-  const withRoom = (id: RequestId, act: () => void): void =>
+  const withDiskSpace = (id: RequestId, act: () => void): void =>
     unlessDiskFull(act, (reason) => refuse(id, "no-room", reason));
   const keep = (id: RequestId, upload: Upload, { shape, hashes, warning, hasDatabases }: CheckedPages): void => {
     const file = imageNames.next(files.list(folder));
@@ -127,9 +127,9 @@ function uploads(parts: BackgroundParts, imageNames: ImageNames): Handlers<"uplo
   };
   return {
     "upload-begin": ({ id }) =>
-      withRoom(id, () => open.set(id, new Upload(files, `${folder}/${uploadName(id)}`, declaredBytes))),
+      withDiskSpace(id, () => open.set(id, new Upload(files, `${folder}/${uploadName(id)}`, declaredBytes))),
     "upload-chunk": ({ id, bytes }) =>
-      withRoom(id, () => {
+      withDiskSpace(id, () => {
         open.get(id)?.append(bytes);
         freeBytes(bytes);
         post({ type: "upload-credit", id });
@@ -140,7 +140,7 @@ function uploads(parts: BackgroundParts, imageNames: ImageNames): Handlers<"uplo
       const upload = open.get(id);
       if (upload === undefined) return;
       const limit = new RequestLimit(parts, cancelToken, timeoutMs);
-      withRoom(id, () => {
+      withDiskSpace(id, () => {
         const checked = beginCancelToken(parts.cells, cancelToken) ? check(parts, sqlite, upload, limit) : null;
         const stopReason = limit.stopReason();
         if (checked === null || stopReason === "stopped") refuse(id, "stopped", "stopped");

@@ -11,7 +11,7 @@ import type { SqlConnection } from "../../sql/sqlite/mod.ts";
 import { type DatabaseRows, rowOf, rowsOf, unusable } from "./database-rows.ts";
 import { beginAnnouncement, endAnnouncement, erasureState, requestErasure, scrub } from "./erasure.ts";
 import { abandonLoads, freeAtOnce, handOver, layersMax, markForSweep, nextMarked, removeName, sweep } from "./sweep.ts";
-import type { FirstPages } from "./unused-bytes.ts";
+import type { DefaultDatabasePages } from "./unused-bytes.ts";
 
 /**
  * This schema is fixed: SQLite rejects ALTER for names that start with `sqlite_`, and `settings` (JSON) holds later additions.
@@ -59,7 +59,7 @@ export function vacatedBy(order: DatabaseOrder): string | undefined {
 }
 
 /** Executes a command in the open transaction, which a `sweep` must have to itself. A rejected command changes nothing. */
-export function carryOut(rows: DatabaseRows, order: DatabaseOrder, first: FirstPages): RunResult {
+export function carryOut(rows: DatabaseRows, order: DatabaseOrder, first: DefaultDatabasePages): RunResult {
   if ("name" in order) {
     const vacated = vacatedBy(order);
     return change(rows, order) ?? answered({ ...workLeft(rows, false), ...(vacated !== undefined && { vacated }) });

@@ -10,7 +10,7 @@
  */
 import { equalBytes } from "../../base/mod.ts";
 import { type DatabaseRows, unusable } from "./database-rows.ts";
-import { type FirstPages, pageCleaner } from "./unused-bytes.ts";
+import { type DefaultDatabasePages, pageCleaner } from "./unused-bytes.ts";
 
 /** Maximum bytes that one sweep reads and writes while it scrubs. */
 const readBytesMax = 8 * 1024 * 1024;
@@ -33,7 +33,7 @@ export const endAnnouncement = (rows: DatabaseRows): void =>
   rows.run("DELETE FROM sqlite_sweeps WHERE id = 0 AND pgno = -1");
 
 /** Zeroes the unused bytes of the next pages, if a scrub is due. Bypasses SQLite, whose transaction must not have written yet. */
-export function scrub(rows: DatabaseRows, pages: FirstPages): void {
+export function scrub(rows: DatabaseRows, pages: DefaultDatabasePages): void {
   const from = erasureState(rows) ?? 0;
   if (from <= 0) return;
   const { pageSize, pageCount } = pages;

@@ -6,4 +6,4 @@ export { DatabasePages, pagesOf } from "./database-pages.ts";
 export { DatabaseRows, orUnusable, pgnoMax, type StoredDatabase, UnusableDatabase } from "./database-rows.ts";
 export { attachedPages, NamedConnection, type ShownDatabase, timeoutMsOf } from "./named-connection.ts";
 export { keepPace } from "./sweep.ts";
-export { FirstPages, pageCleaner } from "./unused-bytes.ts";
+export { DefaultDatabasePages, pageCleaner } from "./unused-bytes.ts";

@@ -86,7 +86,7 @@ export function pageCleaner(pages: PageSource): (pgno: number, page: Uint8Array)
 }
 
 /** Wraps the default database's page store. Once it holds named databases, zeroes deleted content in every page written. */
-export class FirstPages implements WritablePageStore {
+export class DefaultDatabasePages implements WritablePageStore {
   readonly #store: WritablePageStore;
   isClearing = false;
 

@@ -75,18 +75,18 @@ export class EntryCollector {
   }
 
   #addWhole(header: EntryHeader, entry: Uint8Array): number {
-    this.#makeRoom(entry.length);
+    this.#ensureCapacity(entry.length);
     this.#bytes.set(entry, this.#used);
     encodeWireHeader(this.#bytes, this.#used, header, this.#hasher);
     return entry.length;
   }
 
   #addChanges(header: EntryHeader, body: Uint8Array): number {
-    this.#makeRoom(wireChangesBytesMax(body));
+    this.#ensureCapacity(wireChangesBytesMax(body));
     return encodeWireChanges(this.#bytes, this.#used, header, body, this.#previous, this.#hasher);
   }
 
-  #makeRoom(more: number): void {
+  #ensureCapacity(more: number): void {
     if (this.#used + more <= this.#bytes.length) return;
     const wider = new Uint8Array(Math.max(this.#used + more, this.#bytes.length * 2));
     wider.set(this.#bytes.subarray(0, this.#used));

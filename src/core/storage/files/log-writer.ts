@@ -23,7 +23,7 @@ import {
 } from "../log/mod.ts";
 import type { EntryCollector } from "./entry-collector.ts";
 import { logFolder, segmentPath } from "./paths.ts";
-import { giveUpRoom, noteReserveSpent, withReserve } from "./reserve.ts";
+import { freeDiskSpace, noteReserveSpent, withReserve } from "./reserve.ts";
 import type { SegmentSource } from "./spare-segments.ts";
 
 /** Minimum size of the buffer. It grows for larger entries. */
@@ -135,7 +135,7 @@ export class LogWriter {
   begin(bodyBytes: number): Uint8Array<ArrayBuffer> {
     const entryBytes = this.entryBytes(bodyBytes);
     if (this.position + entryBytes > this.#capacity) this.#roll();
-    if (this.#used + entryBytes > this.#buffer.length) this.#makeRoom(entryBytes);
+    if (this.#used + entryBytes > this.#buffer.length) this.#ensureCapacity(entryBytes);
     const bodyAt = this.#used + entryHeaderBytes;
     this.#buffer.fill(0, bodyAt + bodyBytes, this.#used + entryBytes);
     return this.#buffer.subarray(bodyAt, bodyAt + bodyBytes);
@@ -254,19 +254,19 @@ export class LogWriter {
    */
   #writeAgain(handle: FileHandle, error: unknown): void {
     const { files, folder } = this.#options;
-    if (!isDiskFull(error) || !giveUpRoom(files, folder)) throw error;
+    if (!isDiskFull(error) || !freeDiskSpace(files, folder)) throw error;
     this.#hasTakenReserve = true;
     const unsynced = this.#buffer.subarray(this.#groupStart - this.#bufferStart, this.#used);
     const write = (): void => {
       handle.writeAt(unsynced, this.#groupStart);
       handle.dataSync();
     };
-    withReserve(files, folder, write, giveUpRoom);
+    withReserve(files, folder, write, freeDiskSpace);
     noteReserveSpent(files, folder);
   }
 
   /** Makes space for an entry in the buffer, dropping only what is already synced. */
-  #makeRoom(entryBytes: number): void {
+  #ensureCapacity(entryBytes: number): void {
     this.#writeOut();
     if (this.position + entryBytes - this.#groupStart > unsyncedBytesMax) this.#sync();
     const unsynced = this.#buffer.subarray(this.#groupStart - this.#bufferStart, this.#used);

@@ -13,7 +13,7 @@ import { checksumOf, ensureSums, hashPages, sumsChecksum, writeSums } from "./ba
 import { adoptSnapshot, RecordFile, renameBase } from "./checkpoint-file.ts";
 import { databaseFile, hardStateFile, logFolder } from "./paths.ts";
 import { recoverLog } from "./recovery.ts";
-import { giveUpRoom, withReserve } from "./reserve.ts";
+import { freeDiskSpace, withReserve } from "./reserve.ts";
 import { SlotFile } from "./slot-file.ts";
 
 export interface StorageOptions {
@@ -51,7 +51,7 @@ type FolderOptions = Pick<StorageOptions, "files" | "folder" | "hasher" | "segme
 
 /** Opens or creates the data directory and recovers its log. The error says why the node must not start, and what to do. */
 export function openFolder(options: FolderOptions): Outcome<OpenedFolder> {
-  return withReserve(options.files, options.folder, () => recoverFolder(options), giveUpRoom);
+  return withReserve(options.files, options.folder, () => recoverFolder(options), freeDiskSpace);
 }
 
 function recoverFolder(options: FolderOptions): Outcome<OpenedFolder> {

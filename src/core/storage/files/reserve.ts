@@ -34,7 +34,7 @@ export function giveUpReserve(files: Files, folder: string): boolean {
  * Deletes the reserve, or else a spare segment. Only the thread that appends to the log may call this. `Spares` notices
  * that a file is gone. Returns false if there is neither. Throws FileError.
  */
-export function giveUpRoom(files: Files, folder: string): boolean {
+export function freeDiskSpace(files: Files, folder: string): boolean {
   if (giveUpReserve(files, folder)) return true;
   const numbers = spareNumbersOf(files.list(logFolder(folder)));
   if (numbers.length === 0) return false;

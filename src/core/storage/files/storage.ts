@@ -37,7 +37,7 @@ import { type OpenedFolder, openFolder, type StorageOptions } from "./open-folde
 import { PageVersions } from "./page-versions.ts";
 import { databaseFile, logFolder, pendingFile, segmentIdsOf, segmentPath } from "./paths.ts";
 import type { PendingRows } from "./pending-rows.ts";
-import { giveUpReserve, giveUpRoom, withReserve } from "./reserve.ts";
+import { freeDiskSpace, giveUpReserve, withReserve } from "./reserve.ts";
 import type { CheckedImage, CheckpointOrder, EntryBatch, ImageShape, LogDescription, SnapshotShape } from "./shapes.ts";
 import type { SlotFile } from "./slot-file.ts";
 import { Spares } from "./spare-segments.ts";
@@ -163,7 +163,7 @@ export class Storage {
   /** Saves the hard state durably. */
   saveHardState(term: Term, votedFor: string | null): void {
     const state = { term, votedFor };
-    this.#withRoom(() => this.#hardStateSlots.save(encodeHardState(state)));
+    this.#withDiskSpace(() => this.#hardStateSlots.save(encodeHardState(state)));
     this.#hardState = state;
     this.#appender.currentTerm = term;
   }
@@ -242,11 +242,11 @@ export class Storage {
 
   /** The error means that the disk is full; nothing was appended. */
   appendNoop(term: Term): Outcome<LogIndex> {
-    return this.#insist(() => this.#appender.appendNoop(term));
+    return this.#appendUsingReserve(() => this.#appender.appendNoop(term));
   }
 
   /** Appends a small entry that Raft can't do without, freeing the disk-full reserve if necessary. */
-  #insist(append: () => Outcome<LogIndex>): Outcome<LogIndex> {
+  #appendUsingReserve(append: () => Outcome<LogIndex>): Outcome<LogIndex> {
     const { files, folder } = this.#options;
     const appended = append();
     return appended.ok || !giveUpReserve(files, folder) ? appended : append();
@@ -257,7 +257,7 @@ export class Storage {
    * the disk is full; nothing was appended.
    */
   appendMembership(term: Term, body: Uint8Array<ArrayBuffer>): Outcome<LogIndex> {
-    return this.#insist(() => this.#appender.appendMembership(term, body));
+    return this.#appendUsingReserve(() => this.#appender.appendMembership(term, body));
   }
 
   /**
@@ -348,7 +348,7 @@ export class Storage {
   truncateFrom(index: LogIndex): void {
     if (index <= this.lastIndex) {
       assert(index > this.#readableFrom, `entry ${index} is committed: snapshots begin at ${this.#readableFrom}`);
-      this.#withRoom(() => this.#log.truncateFrom(index));
+      this.#withDiskSpace(() => this.#log.truncateFrom(index));
       this.#appender.forgetHashes();
       this.#removeBases(this.versions.truncateFrom(index));
     }
@@ -391,7 +391,7 @@ export class Storage {
     const end = { segment: this.#log.writer.unusedSegment, position: 0 };
     const start = { index, term, entryChecksum: 0n, checksum, ...end, membership, settings };
     const record = { ...start, pageSize, pageCount, target: index, base: file };
-    this.#withRoom(() => saveSnapshot(files, folder, hasher, record));
+    this.#withDiskSpace(() => saveSnapshot(files, folder, hasher, record));
     if (this.versions.index.newest >= index) this.#removeBases(this.versions.truncateFrom(index));
     this.#log.restart(start);
     this.#checkpointIndex = index;
@@ -514,8 +514,8 @@ export class Storage {
   }
 
   /** Runs idempotent work, freeing the reserve or spare segments and retrying if the disk is full. */
-  #withRoom(work: () => void): void {
-    withReserve(this.#options.files, this.#options.folder, work, giveUpRoom);
+  #withDiskSpace(work: () => void): void {
+    withReserve(this.#options.files, this.#options.folder, work, freeDiskSpace);
   }
 
   /** Deletes base files whose entries were truncated, or that no snapshot uses any more. */

@@ -14,9 +14,9 @@ const resultBytesMax = 64 * 1024;
 /** Time limit for a read that has to open the connection, which makes SQLite read the whole schema. */
 const openingMs = 20;
 /** A read that is overdue after fewer deadline checks than this still counts as short: the disk or the OS caused the delay. */
-const questionsMin = 20;
+const checksMin = 20;
 /** The first deadline checks never stop a direct read. This many correspond to a few milliseconds of work. */
-const directQuestionsMin = 200;
+const directChecksMin = 200;
 
 export interface InlineReaderOptions extends StatementSettings {
   /** The statement counters that this reader increments. */
@@ -50,7 +50,7 @@ export class InlineReader extends ReaderView {
     this.#counter = new RunCounter(parts.counts);
     this.#limit = new StatementDeadline(parts.clock);
     this.#direct = new DirectRunner(parts.clock);
-    this.#unstopped = parts.isPatient === true ? questionsMin : 0;
+    this.#unstopped = parts.isPatient === true ? checksMin : 0;
     const { onPageRead } = this.#limit;
     const cacheBytes = parts.memory.sizes.shortCacheBytes;
     this.#connections = new SnapshotConnections(this, SnapshotPages, 1, { cacheBytes, isShort: true, onPageRead });
@@ -101,13 +101,13 @@ export class InlineReader extends ReaderView {
       // A named database's pages may exceed this connection's length limit, which must not disable the reader for other databases.
       const isUnusable = error instanceof UnusableDatabase;
       if (!(error instanceof DeadlineExceeded || isUnusable)) throw error;
-      this.#connections.beginEra();
+      this.#connections.beginGeneration();
     } finally {
       // After an interrupt, SQLite may have loaded only part of the schema or its statistics.
-      if (this.#limit.hasStopped) this.#connections.beginEra();
+      if (this.#limit.hasStopped) this.#connections.beginGeneration();
       if (snapshot !== null) this.#connections.give(snapshot);
     }
-    if (!this.#limit.hasStopped || this.#limit.questions >= questionsMin) this.#refused.add(parsed.value, beganMs);
+    if (!this.#limit.hasStopped || this.#limit.checks >= checksMin) this.#refused.add(parsed.value, beganMs);
     return move("thread", true);
   }
 
@@ -116,7 +116,7 @@ export class InlineReader extends ReaderView {
     const { clock, slowMs } = this.parts;
     const beganMs = clock.monotonicMs();
     if (!this.#direct.mayRun(sql, beganMs)) return null;
-    this.#limit.begin(beganMs + Math.min(limitMs, slowMs), directQuestionsMin);
+    this.#limit.begin(beganMs + Math.min(limitMs, slowMs), directChecksMin);
     let rows: DirectRow[] | null = null;
     try {
       const snapshot = this.#directOpen ?? this.#openDirect(at);
@@ -151,7 +151,7 @@ export class InlineReader extends ReaderView {
   }
 
   #closeDirect(): void {
-    this.#directConnections.beginEra();
+    this.#directConnections.beginGeneration();
     if (this.#directOpen !== null) this.#directConnections.give(this.#directOpen);
     this.#directOpen = null;
   }

@@ -147,8 +147,8 @@ export class SessionWorker {
     const { pages, limit } = open;
     limit?.pause();
     open.hasCommitted ||= given.type === "commit" && given.body !== null;
-    const goesOn = given.type === "done" && (given.isOpen || given.isResting === true);
-    const step = goesOn && !this.#mayKeep(open) ? failedStep(noSessionMemory) : given;
+    const continues = given.type === "done" && (given.isOpen || given.isResting === true);
+    const step = continues && !this.#mayKeep(open) ? failedStep(noSessionMemory) : given;
     const isNamed = pages instanceof NamedSession;
     if (step.type === "done" ? step.isResting === true : isNamed && step.type === "snapshot") pages.forgetReads();
     const needsLocks = isNamed && (step.type === "lock" || step.type === "commit");

@@ -13,7 +13,7 @@ export interface SnapshotConnection<Pages extends SnapshotPages = SnapshotPages>
   /** Gives access to the named databases in the same snapshot (see `showDatabase`). */
   readonly named: NamedConnection;
   /** The pool's generation when the connection was opened. Connections of earlier generations are not reused. */
-  readonly era: number;
+  readonly generation: number;
 }
 
 /**
@@ -60,7 +60,7 @@ export class ReaderView {
   /** The instance on which new connections are opened. */
   sqlite: Sqlite;
   versions: PageVersions;
-  readonly pools: Pick<SnapshotConnections, "beginEra" | "isUnused">[] = [];
+  readonly pools: Pick<SnapshotConnections, "beginGeneration" | "isUnused">[] = [];
 
   constructor(sqlite: Sqlite, parts: FolderPorts & StatementSettings, base: BaseShape) {
     this.parts = parts;
@@ -79,7 +79,7 @@ export class ReaderView {
   /** Replaces each connection as soon as it is idle. The previous instance is freed when its last connection closes. */
   renew(sqlite = this.sqlite): void {
     this.sqlite = sqlite;
-    for (const pool of this.pools) pool.beginEra();
+    for (const pool of this.pools) pool.beginGeneration();
   }
 }
 
@@ -94,8 +94,8 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
   readonly #idle: SnapshotConnection<Pages>[] = [];
   #taken = 0;
   /** How many of the checked-out connections belong to the current generation. */
-  #takenOfEra = 0;
-  #era = 0;
+  #takenOfGeneration = 0;
+  #generation = 0;
 
   /** `connectionsMax` limits the connections in use, because each has its own page cache in WASM memory. */
   constructor(
@@ -113,7 +113,7 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
 
   /** True if no connection of the current generation is in use. */
   get isUnused(): boolean {
-    return this.#takenOfEra === 0;
+    return this.#takenOfGeneration === 0;
   }
 
   /** Checks out a connection that reads the snapshot `at`. Null if all are in use or memory has run out. */
@@ -121,16 +121,16 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     const taken = this.#idle.pop() ?? this.#open(at);
     if (taken === null) return null;
     this.#taken++;
-    this.#takenOfEra++;
+    this.#takenOfGeneration++;
     taken.pages.target(at);
     return taken;
   }
 
   give(connection: SnapshotConnection<Pages>): void {
     this.#taken--;
-    if (connection.era === this.#era) this.#takenOfEra--;
+    if (connection.generation === this.#generation) this.#takenOfGeneration--;
     showDatabase(connection, {});
-    if (connection.era === this.#era && !connection.connection.isAborted && this.#idle.length < idleMax)
+    if (connection.generation === this.#generation && !connection.connection.isAborted && this.#idle.length < idleMax)
       this.#idle.push(connection);
     else close(connection);
   }
@@ -146,9 +146,9 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
    * Starts a new generation, retiring all connections. Needed when the database is replaced, because SQLite only
    * compares schema version numbers, which may be equal.
    */
-  beginEra(): void {
-    this.#era++;
-    this.#takenOfEra = 0;
+  beginGeneration(): void {
+    this.#generation++;
+    this.#takenOfGeneration = 0;
     for (const connection of this.#idle.splice(0)) close(connection);
   }
 
@@ -167,7 +167,7 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     try {
       const first = open(pages, {});
       const named = new NamedConnection(new DatabaseRows(first.connection), open);
-      return { ...first, limits: {}, pages, named, era: this.#era };
+      return { ...first, limits: {}, pages, named, generation: this.#generation };
     } catch (error) {
       if (error instanceof NoMemoryError) return null;
       throw error;

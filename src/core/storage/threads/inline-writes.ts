@@ -69,7 +69,7 @@ interface DirectGroup {
 }
 
 /** Runs a group within `limitMs`. Returns false if the engine thread has to run it. */
-type RunInline = (program: InlineWriteWorker, limitMs: number) => boolean;
+type RunInline = (worker: InlineWriteWorker, limitMs: number) => boolean;
 
 /** These messages do not depend on the end of the log, so they do not end a lease. */
 const unrelated: ReadonlySet<ToEngine["type"]> = new Set<ToEngine["type"]>(["spare", "spare-failed", "ping"]);
@@ -85,10 +85,10 @@ export class InlineWrites {
   readonly #load: LoadInlineWriter;
   /** Messages from the inline writer that have not been delivered yet. */
   readonly #messages: FromEngine[] = [];
-  #isPassingOn = false;
+  #isDelivering = false;
   readonly #events: InlineWritesEvents;
   readonly #budget = new InlineBudget();
-  #program: InlineWriteWorker | null = null;
+  #worker: InlineWriteWorker | null = null;
   /** True while the inline writer or SQLite is loading. Stays true after a failure, so that loading is not retried. */
   #isLoading = false;
   /** "broken" means that a write to the log has failed. As in the engine thread this is fatal: nothing more may be written. */
@@ -142,8 +142,8 @@ export class InlineWrites {
     if (this.#requestsMax < requestsMax && this.#clock.monotonicMs() >= this.#smallGroupsUntilMs)
       this.#requestsMax = requestsMax;
     const mayRun = !this.#isBusy(length) && length <= this.#requestsMax && requests.every(mayBeShortWrite);
-    return this.#run(length, mayRun, (program, limitMs) => {
-      const isDone = program.run(ticket, term, requests, limitMs);
+    return this.#run(length, mayRun, (worker, limitMs) => {
+      const isDone = worker.run(ticket, term, requests, limitMs);
       if (!isDone && length > 1) {
         this.#requestsMax = Math.ceil(length / 2);
         this.#smallGroupsUntilMs = this.#clock.monotonicMs() + smallGroupsMs;
@@ -167,7 +167,7 @@ export class InlineWrites {
     const { length } = writes;
     // Many of the other requests are just the same application's next groups.
     const isBusy = this.#isBusy(length, Math.max(otherRequestsMax, length));
-    return this.#run(length, !isBusy, (program, limitMs) => program.runDirect(ticket, term, writes, limitMs), length);
+    return this.#run(length, !isBusy, (worker, limitMs) => worker.runDirect(ticket, term, writes, limitMs), length);
   }
 
   /** Sends the oldest waiting group to the engine thread. Returns false if there is none. */
@@ -188,21 +188,21 @@ export class InlineWrites {
     }
     this.#shortWrites++;
     this.#loadMore(true);
-    const program = this.#program;
-    if (this.#lease !== "held" || program?.hasSqlite !== true) return false;
+    const worker = this.#worker;
+    if (this.#lease !== "held" || worker?.hasSqlite !== true) return false;
     // One group is synced before the next begins, as in the engine thread.
-    this.#orBreak(() => program.sync());
+    this.#orBreak(() => worker.sync());
     const startedMs = this.#clock.monotonicMs();
-    if (this.#orBreak(() => write(program, Math.min(groupMs + requests * requestMs, groupMsMax)))) {
+    if (this.#orBreak(() => write(worker, Math.min(groupMs + requests * requestMs, groupMsMax)))) {
       this.#writesInLease += gain;
-      this.#passOnMessages();
+      this.#deliverMessages();
       // Wait two event loop iterations, so that the entry has been sent to the followers before the sync blocks.
-      if (program.isShared) this.#syncAfter(2, program);
-      else this.#sync(program);
+      if (worker.isShared) this.#syncAfter(2, worker);
+      else this.#sync(worker);
       return true;
     }
     // The segment is full. The engine thread starts the next one with this group, and then inline writes resume.
-    if (program.isFull) return false;
+    if (worker.isFull) return false;
     this.#budget.add(startedMs, this.#clock.monotonicMs());
     this.#shortWrites = 0;
     return false;
@@ -218,10 +218,10 @@ export class InlineWrites {
       else {
         this.#shortWrites++;
         this.#loadMore(false);
-        const program = this.#lease === "held" ? this.#program : null;
-        if (program !== null && this.#orBreak(() => program.append(message))) {
+        const worker = this.#lease === "held" ? this.#worker : null;
+        if (worker !== null && this.#orBreak(() => worker.append(message))) {
           this.#writesInLease++;
-          this.#syncAfter(1, program);
+          this.#syncAfter(1, worker);
           return true;
         }
       }
@@ -239,7 +239,7 @@ export class InlineWrites {
   posted({ type }: ToEngine): void {
     if (type !== "run-group" && type !== "append-entries") return;
     const nowMs = this.#clock.monotonicMs();
-    const isReady = this.#program !== null && (type === "append-entries" || this.#program.hasSqlite);
+    const isReady = this.#worker !== null && (type === "append-entries" || this.#worker.hasSqlite);
     const isDiskFast = !this.#isDiskSlow(nowMs) && this.#heavyWork === 0;
     if (!isReady || !isDiskFast || this.#shortWrites < this.#writesBefore || this.#budget.isExceeded(nowMs)) return;
     if (this.#history.pageVersions > indexedPagesMax) return;
@@ -266,9 +266,9 @@ export class InlineWrites {
     // Another message was posted to the engine thread after the request, which has already ended this lease.
     if (this.#lease !== "requested" || this.#leaseRequests > 0) return;
     this.#lease = "none";
-    if (lease !== null && this.#program !== null) {
+    if (lease !== null && this.#worker !== null) {
       const { base, all } = this.#history;
-      this.#program.begin(lease, base, all);
+      this.#worker.begin(lease, base, all);
       this.#lease = "held";
       this.#writesInLease = 0;
       this.#events.joined(base.index);
@@ -279,7 +279,7 @@ export class InlineWrites {
   /** Runs the waiting groups, until one of them causes a new lease request. */
   #runWaiting(): void {
     // Hold back results, because they can trigger a new group, which must not overtake the waiting ones.
-    this.#isPassingOn = true;
+    this.#isDelivering = true;
     try {
       while (this.#lease !== "requested") {
         const group = this.#waiting.shift();
@@ -291,17 +291,17 @@ export class InlineWrites {
         this.#postNext();
       }
     } finally {
-      this.#isPassingOn = false;
+      this.#isDelivering = false;
     }
-    this.#passOnMessages();
+    this.#deliverMessages();
   }
 
   #returnLease(): void {
-    const program = this.#program;
-    if (program === null) return;
+    const worker = this.#worker;
+    if (worker === null) return;
     const written = this.#orBreak(() => {
-      program.sync();
-      return program.end();
+      worker.sync();
+      return worker.end();
     });
     this.#lease = "none";
     if (written !== null) this.#events.post({ type: "return-write-lease", ...written });
@@ -310,34 +310,34 @@ export class InlineWrites {
     this.#writesBefore = wasWorthIt ? this.#writesBeforeMin : Math.min(this.#writesBefore * 2, writesBeforeMax);
     if (!wasWorthIt) this.#shortWrites = 0;
     this.#events.left();
-    this.#passOnMessages();
+    this.#deliverMessages();
   }
 
   /** Delivers the queued messages in order. Never called during a write, because a handler may end the lease. */
-  #passOnMessages(): void {
-    if (this.#isPassingOn) return;
-    this.#isPassingOn = true;
+  #deliverMessages(): void {
+    if (this.#isDelivering) return;
+    this.#isDelivering = true;
     try {
       for (let next = this.#messages.shift(); next !== undefined; next = this.#messages.shift())
         this.#events.message(next);
     } finally {
-      this.#isPassingOn = false;
+      this.#isDelivering = false;
     }
   }
 
   /** Syncs after `turns` event loop iterations, so that more writes can share the sync and entries can be sent to followers. */
-  #syncAfter(turns: number, program: InlineWriteWorker): void {
+  #syncAfter(turns: number, worker: InlineWriteWorker): void {
     if (this.#isSyncDue) return;
     this.#isSyncDue = true;
-    const wait = (left: number): void => this.#timers.soon(() => (left > 1 ? wait(left - 1) : this.#sync(program)));
+    const wait = (left: number): void => this.#timers.soon(() => (left > 1 ? wait(left - 1) : this.#sync(worker)));
     wait(turns);
   }
 
-  #sync(program: InlineWriteWorker): void {
+  #sync(worker: InlineWriteWorker): void {
     this.#isSyncDue = false;
     if (this.#lease !== "held") return;
-    this.#orBreak(() => program.sync());
-    this.#passOnMessages();
+    this.#orBreak(() => worker.sync());
+    this.#deliverMessages();
     if (this.#lease === "held" && this.#isDiskSlow(this.#clock.monotonicMs())) this.#returnLease();
   }
 
@@ -364,7 +364,7 @@ export class InlineWrites {
 
   /** Lazily loads the inline writer, and then SQLite, once there are enough short writes. Reloads SQLite after a crash. */
   #loadMore(needsSqlite: boolean): void {
-    const isLoaded = this.#program !== null && (!needsSqlite || this.#program.hasSqlite);
+    const isLoaded = this.#worker !== null && (!needsSqlite || this.#worker.hasSqlite);
     // If loading fails, the engine thread keeps doing all the work.
     if (!isLoaded && !this.#isLoading && this.#shortWrites >= this.#writesBeforeMin)
       this.#loadNext().catch(() => undefined);
@@ -372,8 +372,8 @@ export class InlineWrites {
 
   async #loadNext(): Promise<void> {
     this.#isLoading = true;
-    if (this.#program === null) this.#program = await this.#load((message) => this.#messages.push(message));
-    else await this.#program.loadSqlite();
+    if (this.#worker === null) this.#worker = await this.#load((message) => this.#messages.push(message));
+    else await this.#worker.loadSqlite();
     this.#isLoading = false;
   }
 }

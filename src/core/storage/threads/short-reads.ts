@@ -60,8 +60,8 @@ export class ShortReads {
   /** Reads deferred to the end of this event loop iteration. */
   #waiting: { readonly work: InlineRequest; readonly answered: Answered }[] = [];
   /** Number of `add` calls in this event loop iteration, and in the last iteration that had any. */
-  #turnReads = 0;
-  #lastTurnReads = 0;
+  #iterationReads = 0;
+  #lastIterationReads = 0;
   /** Remaining time budget of this event loop iteration. Null until its first read. */
   #leftMs: number | null = null;
 
@@ -76,8 +76,8 @@ export class ShortReads {
    * each response wakes a client. If there seems to be only one client, its read runs immediately.
    */
   add(work: InlineRequest, answered: Answered): void {
-    const isLone = ++this.#turnReads === 1 && this.#lastTurnReads <= 1;
-    this.#beginTurn();
+    const isLone = ++this.#iterationReads === 1 && this.#lastIterationReads <= 1;
+    this.#beginIteration();
     if (isLone || this.#reader === null) answered(this.read(work));
     else this.#waiting.push({ work, answered });
   }
@@ -91,7 +91,7 @@ export class ShortReads {
       return null;
     }
     const { clock } = this.#ports;
-    const leftMs = this.#beginTurn();
+    const leftMs = this.#beginIteration();
     const startedMs = clock.monotonicMs();
     if (leftMs <= 0 || this.#budget.isExceeded(startedMs)) return null;
     // A failed attempt uses up this iteration's time budget.
@@ -111,8 +111,8 @@ export class ShortReads {
   }
 
   /** Returns the remaining time budget of this event loop iteration. */
-  #beginTurn(): number {
-    if (this.#leftMs === null) this.#ports.timers.soon(this.#endTurn);
+  #beginIteration(): number {
+    if (this.#leftMs === null) this.#ports.timers.soon(this.#endIteration);
     this.#leftMs ??= this.#parts.turnMs;
     return this.#leftMs;
   }
@@ -123,10 +123,10 @@ export class ShortReads {
     this.#waiting = [];
   }
 
-  readonly #endTurn = (): void => {
+  readonly #endIteration = (): void => {
     this.runWaiting();
-    this.#lastTurnReads = this.#turnReads;
-    this.#turnReads = 0;
+    this.#lastIterationReads = this.#iterationReads;
+    this.#iterationReads = 0;
     this.#leftMs = null;
   };
 

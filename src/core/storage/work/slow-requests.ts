@@ -23,9 +23,9 @@ const pauseMs = 1000;
 /** The slow query log of one thread. */
 export class SlowRequests {
   readonly #parts: SlowParts;
-  #toldMs = Number.NEGATIVE_INFINITY;
+  #reportedMs = Number.NEGATIVE_INFINITY;
   /** Number of slow requests since the last report. */
-  #untold = 0;
+  #unreported = 0;
 
   constructor(parts: SlowParts) {
     this.#parts = parts;
@@ -36,17 +36,17 @@ export class SlowRequests {
     const { slowMs, clock, post } = this.#parts;
     if (slowMs === Number.POSITIVE_INFINITY || limit.elapsedMs < slowMs) return;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#toldMs < pauseMs) {
-      this.#untold++;
+    if (nowMs - this.#reportedMs < pauseMs) {
+      this.#unreported++;
       return;
     }
     const [first] = statements;
     const summary = first === undefined ? "" : sqlSummary(first.sql);
     const rest = statements.length > 1 ? `, first of ${statements.length} statements` : "";
-    const others = this.#untold === 0 ? "" : ` (${this.#untold} others since the last line)`;
+    const others = this.#unreported === 0 ? "" : ` (${this.#unreported} others since the last line)`;
     post({ type: "slow", text: `${goDuration(Math.round(limit.elapsedMs))}: ${summary}${rest}${others}` });
-    this.#toldMs = nowMs;
-    this.#untold = 0;
+    this.#reportedMs = nowMs;
+    this.#unreported = 0;
   }
 }
 

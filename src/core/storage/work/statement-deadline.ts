@@ -8,25 +8,25 @@ export class DeadlineExceeded extends Error {}
 export class StatementDeadline implements RunLimit {
   readonly #clock: Clock;
   #dueMs = 0;
-  #questionsMin = 0;
-  #questions = 0;
+  #checksMin = 0;
+  #checks = 0;
   #hasStopped = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Sets the deadline. The first `questionsMin` checks always pass: a delay after so little work is due to the disk or the OS. */
-  begin(dueMs: number, questionsMin = 0): void {
+  /** Sets the deadline. The first `checksMin` checks always pass: a delay after so little work is due to the disk or the OS. */
+  begin(dueMs: number, checksMin = 0): void {
     this.#dueMs = dueMs;
-    this.#questionsMin = questionsMin;
-    this.#questions = 0;
+    this.#checksMin = checksMin;
+    this.#checks = 0;
     this.#hasStopped = false;
   }
 
   /** Number of checks so far. */
-  get questions(): number {
-    return this.#questions;
+  get checks(): number {
+    return this.#checks;
   }
 
   /** Whether a check came after the deadline. */
@@ -35,8 +35,8 @@ export class StatementDeadline implements RunLimit {
   }
 
   stopReason(): "stopped" | null {
-    this.#questions++;
-    this.#hasStopped ||= this.#questions > this.#questionsMin && this.#clock.monotonicMs() >= this.#dueMs;
+    this.#checks++;
+    this.#hasStopped ||= this.#checks > this.#checksMin && this.#clock.monotonicMs() >= this.#dueMs;
     return this.#hasStopped ? "stopped" : null;
   }
 

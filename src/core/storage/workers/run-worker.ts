@@ -123,8 +123,8 @@ async function startEngine(scope: WorkerScope, ports: WorkerPorts, post: Post): 
   const parts = { ...ports, ...data, hasher, loadSqlite, post };
   const opened = openStorage(parts);
   if (!opened.ok) return opened;
-  const program = new EngineWorker(await loading, opened.value, parts);
-  return done((message) => program.receive(message));
+  const worker = new EngineWorker(await loading, opened.value, parts);
+  return done((message) => worker.receive(message));
 }
 
 async function startReader(scope: WorkerScope, ports: WorkerPorts, post: Post): Promise<Outcome<Receive>> {
@@ -132,8 +132,8 @@ async function startReader(scope: WorkerScope, ports: WorkerPorts, post: Post): 
   const load = sqliteLoaders(data, ports, scriptPlace(scope, data.calls));
   const [sqlite, hasher, { ReaderWorker }] = await Promise.all([load.reader(), createHasher(), importReaderWorker()]);
   const parts = { ...ports, ...data, hasher, loadSqlite: load.reader, loadForVacuum: load.writer, post };
-  const program = new ReaderWorker(sqlite, parts);
-  return done((message) => program.receive(message));
+  const worker = new ReaderWorker(sqlite, parts);
+  return done((message) => worker.receive(message));
 }
 
 async function startBackground(scope: WorkerScope, ports: WorkerPorts, post: Post): Promise<Outcome<Receive>> {

@@ -47,7 +47,7 @@ interface Group {
 const noStatements: ParsedBody = { statements: [], disallowedPragma: false };
 
 /** Whether a request commits the changed pages of a session in the default database. */
-const isFirstCommit = ({ request }: Job): boolean =>
+const isDefaultCommit = ({ request }: Job): boolean =>
   request.format === "commit" && request.options.database === undefined;
 
 /** Whether a request writes to named databases, whose pages are stored as rows of the default database. */
@@ -140,7 +140,7 @@ export class GroupRunner {
   #failCrashed(job: Job, crash: SqliteCrash): void {
     const isAborted = crash instanceof StatementAborted;
     const { parts } = job.body;
-    const { batchPlace: place } = this.#writer.named.runner ?? this.#writer.runner;
+    const { batchIndex: place } = this.#writer.named.runner ?? this.#writer.runner;
     const message = isAborted
       ? namingLimit("execute timeout, and nothing of this request was written", job.request.options)
       : `${crash.message}; nothing of this request was written`;
@@ -169,7 +169,7 @@ export class GroupRunner {
   #runStretch(group: Group): number {
     const { jobs, from } = group;
     const first = jobs[from];
-    if (first !== undefined && isFirstCommit(first)) {
+    if (first !== undefined && isDefaultCommit(first)) {
       this.#takeTransaction(first, group);
       return from + 1;
     }
@@ -202,7 +202,7 @@ export class GroupRunner {
     }
     if (isOpen) return this.#commit(group, next) ? next : from;
     const job = jobs[next];
-    if (job !== undefined && isFirstCommit(job)) return next;
+    if (job !== undefined && isDefaultCommit(job)) return next;
     if (job !== undefined) this.#runAlone(job, group);
     return next + 1;
   }

@@ -37,7 +37,7 @@ const transactionBytes = 4 * 1024 * 1024;
 /** Time limit for a group that has to open the connection, which makes SQLite read the whole schema. */
 const openingMs = 20;
 /** The first deadline checks never stop a group. This many correspond to a few tenths of a millisecond of work. */
-const questionsMin = 20;
+const checksMin = 20;
 /** Limit on the changed bytes of a group or of replicated entries. More would be slow to write, or even need several entries. */
 const changedBytesMax = 128 * 1024;
 /** A large group of direct writes may instead change this much per write. A random update changes one or two pages. */
@@ -284,7 +284,7 @@ export class InlineWriter {
       // The first run has to open the connection.
       const mayTakeMs = state.writer === null ? openingMs : limitMs;
       const writer = this.#writerOf(state, sqlite);
-      this.#limit.begin(this.#parts.clock.monotonicMs() + mayTakeMs, questionsMin);
+      this.#limit.begin(this.#parts.clock.monotonicMs() + mayTakeMs, checksMin);
       if (work(writer)) return true;
     } catch (error) {
       if (error instanceof FileError || error instanceof AssertionError) throw error;
@@ -363,7 +363,7 @@ export class InlineWriter {
   #writerOf(state: LeaseState, sqlite: Sqlite): Writer {
     if (state.writer !== null) return state.writer;
     const { writerStore, pendingRows } = state.appender;
-    this.#limit.begin(this.#parts.clock.monotonicMs() + openingMs, questionsMin);
+    this.#limit.begin(this.#parts.clock.monotonicMs() + openingMs, checksMin);
     const options = { cacheBytes, isShort: true, onPageRead: this.#limit.onPageRead };
     state.writer = new Writer(sqlite, writerStore, new RowCapture(pendingRows, this.#catalog), this.#parts, options);
     if (state.counters !== null) state.writer.connection.restoreCounters(state.counters);

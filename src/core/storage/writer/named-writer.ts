@@ -3,7 +3,7 @@ import type { DatabaseOrder } from "../../sql/request/mod.ts";
 import type { DatabaseChoice, GroupRunResult, RunLimit, RunResult, TransactionScope } from "../../sql/results/mod.ts";
 import {
   carryOut,
-  type FirstPages,
+  type DefaultDatabasePages,
   keepPace,
   type NamedConnection,
   type ShownDatabase,
@@ -24,13 +24,13 @@ interface Entered {
 /** Writes to named databases, one at a time, inside the default database's open transaction. */
 export class NamedWriter {
   readonly #named: NamedConnection;
-  readonly #first: FirstPages;
+  readonly #first: DefaultDatabasePages;
   readonly #capture: RowCapture | null;
   readonly #ports: FolderPorts;
   #entered: Entered | null = null;
 
   /** `capture` observes the connection. It is null while change capture is off. */
-  constructor(named: NamedConnection, first: FirstPages, capture: RowCapture | null, ports: FolderPorts) {
+  constructor(named: NamedConnection, first: DefaultDatabasePages, capture: RowCapture | null, ports: FolderPorts) {
     this.#named = named;
     this.#first = first;
     this.#capture = capture;
@@ -50,7 +50,7 @@ export class NamedWriter {
   enter(name: string, choice: DatabaseChoice, scope: TransactionScope, foreignKeys: true | null): ShownDatabase | null {
     const { isConfined = false, identity } = choice;
     if (this.#entered === null) {
-      const restoreCounters = this.#prepareFirst();
+      const restoreCounters = this.#prepareDefault();
       const shown = this.#named.show(name, undefined, identity);
       if (shown === null) return null;
       this.#entered = { name, shown, restoreCounters };
@@ -77,7 +77,7 @@ export class NamedWriter {
   }
 
   carryOut(order: DatabaseOrder): RunResult {
-    const restoreCounters = this.#prepareFirst();
+    const restoreCounters = this.#prepareDefault();
     const result = carryOut(this.#named.rows, order, this.#first);
     restoreCounters();
     if (result.type === "json") this.#recordResets(order);
@@ -100,7 +100,7 @@ export class NamedWriter {
   takeCommit(body: Uint8Array): GroupRunResult {
     const commit = decodeNamedCommit(body);
     const place = { ...this.#ports, rows: this.#named.rows, capture: this.#capture };
-    const restoreCounters = this.#prepareFirst();
+    const restoreCounters = this.#prepareDefault();
     const refusal = commit.type === "load" ? takeLoad(commit, place) : takeTransaction(commit, place);
     if (refusal === null) keepPace(place.rows);
     restoreCounters();
@@ -115,7 +115,7 @@ export class NamedWriter {
   }
 
   /** Prepares the default database for storing pages as rows. Returns a function that restores its change counters. */
-  #prepareFirst(): () => void {
+  #prepareDefault(): () => void {
     const { connection } = this.#named.rows;
     connection.settings.setSecureDelete(true);
     this.#first.isClearing = true;

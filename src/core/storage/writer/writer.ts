@@ -7,7 +7,13 @@ import {
   type Sqlite,
   type WritablePageStore,
 } from "../../sql/sqlite/mod.ts";
-import { DatabaseRows, FirstPages, hasNamedDatabases, NamedConnection, vacuumRefusal } from "../databases/mod.ts";
+import {
+  DatabaseRows,
+  DefaultDatabasePages,
+  hasNamedDatabases,
+  NamedConnection,
+  vacuumRefusal,
+} from "../databases/mod.ts";
 import type { FolderPorts, StatementSettings } from "../work/mod.ts";
 import { NamedWriter } from "./named-writer.ts";
 import type { RowCapture } from "./row-capture.ts";
@@ -105,7 +111,7 @@ export class Writer {
     const observer = this.#observer;
     observer?.restart();
     const options = observer === null ? this.#options : { ...this.#options, observer };
-    const store = new FirstPages(this.#store);
+    const store = new DefaultDatabasePages(this.#store);
     const running = (connection: SqlConnection): Pick<Opened, "connection" | "runner"> => ({
       connection,
       runner: new StatementRunner(connection, this.#parts.clock, this.#parts.bounds.resultBytesMax),
