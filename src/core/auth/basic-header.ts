@@ -11,8 +11,8 @@ const base64 = /^(?:basic|bearer) ((?:[a-z0-9+/]{4})*(?:[a-z0-9+/]{2}==|[a-z0-9+
 const plain = /^bearer ([^:]+:.*)$/i;
 
 /**
- * Parses an `Authorization` header. The first `:` ends the name. Returns null if there are no valid credentials. The
- * scheme Bearer is for clients that send a token only: it is `name:password`, as such or in base64.
+ * Parses an `Authorization` header, and returns null if it is malformed. The first `:` ends the name. Clients that can only send a token
+ * may use the Bearer scheme with `name:password`, either plain or in base64.
  */
 export function readBasicHeader(header: string | null): BasicCredentials | null {
   if (header === null || header.length > headerLengthMax) return null;
@@ -26,7 +26,7 @@ export function readBasicHeader(header: string | null): BasicCredentials | null 
 export const basicHeader = (username: string, password: string): string =>
   `Basic ${btoa(byteText(`${username}:${password}`))}`;
 
-/** Encodes a text in UTF-8. Each character of the result is one byte. */
+/** Encodes a string as UTF-8, with one character of the result per byte. */
 export const byteText = (text: string): string =>
   Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("");
 

@@ -14,7 +14,7 @@ export interface CertificateFiles {
   readonly keyFile: string;
 }
 
-/** Reads a certificate and its key. Fails with `open PATH: …`, or if one is in the place of the other. */
+/** Reads a certificate and its key. Fails with `open PATH: …`, or if the two files are swapped. */
 export function readPair(files: ReadFiles, { certFile, keyFile }: CertificateFiles): Outcome<CertificatePair> {
   const cert = readNamedFile(files, certFile);
   if (!cert.ok) return cert;
@@ -34,7 +34,7 @@ function holds(pem: string, what: "certificate" | "key"): boolean {
   return hasCertificate !== hasKey && hasKey === (what === "key");
 }
 
-/** Reads a file of authorities. Null: no file is configured. */
+/** Reads a file of CA certificates. Returns null if none is configured. */
 export function readAuthorities(files: ReadFiles, path: string | null): Outcome<string | null> {
   if (path === null) return done(null);
   const text = readNamedFile(files, path);
@@ -42,7 +42,7 @@ export function readAuthorities(files: ReadFiles, path: string | null): Outcome<
   return failed(`failed to load CA certificate(s) for verification in "${path}"`);
 }
 
-/** Reloads certificate and key when either file has changed. New authorities need a restart. */
+/** Reloads the certificate and key when either file changes. New CA certificates require a restart. */
 export class Certificates<Tls extends CertificatePair> {
   readonly #files: ReadFiles;
   readonly #paths: CertificateFiles;

@@ -5,12 +5,12 @@ import { Credentials, type Identity, type Recognition } from "./credentials.ts";
 import type { User } from "./credentials-file.ts";
 import type { PasswordChecks } from "./password-checks.ts";
 import { dataPermissions, hasPermission, isAboutData, narrowed, type Permission } from "./permission.ts";
-import { claimsBinding, type TokenFault, type WebTokens, webTokenOf } from "./web-tokens.ts";
+import { claimsBinding, type TokenRejection, type WebTokens, webTokenOf } from "./web-tokens.ts";
 
 /** `elsewhere`: the token lists its databases, and the request names none of them. */
-export type Denial = "deny" | Unchecked | "elsewhere" | TokenFault;
+export type Denial = "deny" | Unchecked | "elsewhere" | TokenRejection;
 
-/** The decision for a user who has the permissions, but for one database only. Code that knows no databases takes it for a denial. */
+/** Grants access to a single database. It differs from "allow", so code that is unaware of named databases treats it as a denial. */
 export interface Binding {
   readonly database: string;
 }
@@ -32,7 +32,7 @@ export type Authorizer = (
   database?: string | null,
 ) => Decision | Promise<Decision>;
 
-/** Returns the name of the user whose credentials a request has. Null: it has none, or wrong ones. */
+/** Returns the name of the authenticated user, or null if the credentials are missing or wrong. */
 export type FindUser = (origin: RequestOrigin) => string | null | Promise<string | null>;
 
 /** The namespace in which libSQL's server runs a request that names none. */
@@ -48,7 +48,7 @@ export class CredentialStore {
   #tokens: WebTokens | null;
   #own: string | null | "hashed" = null;
 
-  /** `ownName` is the user as whom this node logs in to others. Only this user's password is kept. */
+  /** `ownName` is the user that this node authenticates as to its peers. Only that user's password is kept in memory. */
   constructor(
     users: readonly User[],
     tokens: WebTokens | null,
@@ -78,7 +78,7 @@ export class CredentialStore {
     return new Credentials(users, key, this.#checks);
   }
 
-  /** Skips the check of credentials if the user `*` has the permissions, unless the credentials choose the database. */
+  /** Skips authentication if the user `*` has the permissions, unless the credentials may select the database. */
   readonly authorize: Authorizer = (origin, permissions, database = null) => {
     const { everyone } = this.#current;
     const missing = permissions.filter((permission) => !hasPermission(everyone, permission));
@@ -97,7 +97,7 @@ export class CredentialStore {
     const access = namespaces.get(database);
     if (access === undefined || databaseNameFault(database) !== null) return "elsewhere";
     const holder = { ...identity, permissions: access === "rw" ? permissions : narrowed(permissions, ["query"]) };
-    // The first database holds the pages of all named ones, so it can stand for a namespace only while there are none.
+    // The default database holds the pages of all named ones, so it can serve as a namespace only while there are none.
     const isFirst =
       database === defaultNamespace && (identity.database ?? requested) === null && !this.#usesDatabases();
     return isFirst
@@ -126,7 +126,7 @@ export class CredentialStore {
     return given === null || given.username === "" ? "nobody" : this.#current.recognize(given, remoteAddress);
   }
 
-  /** The `Authorization` header of this node; null: none; `hashed`: the file has only a hash of the password. */
+  /** This node's `Authorization` header, null if it has none, or `hashed` if the file has only a hash of its password. */
   get own(): string | null | "hashed" {
     return this.#own;
   }

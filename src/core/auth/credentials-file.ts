@@ -8,14 +8,14 @@ export interface User {
   readonly name: string;
   readonly secret: { readonly type: "password" | "bcrypt"; readonly text: string };
   readonly permissions: Permissions;
-  /** The only database that the user reaches. Absent: all. */
+  /** The only database that the user can access. If absent, the user can access all of them. */
   readonly database?: string;
 }
 
 /** The content of a credentials file. */
 export interface CredentialsFile {
   readonly users: readonly User[];
-  /** Parts without effect, which are probably misspelt. */
+  /** Unknown keys and permissions, which are probably typos. */
   readonly warnings: readonly string[];
 }
 
@@ -26,13 +26,10 @@ const userFields = {
   db: z.optional(z.string(expected("string"))),
 };
 
-/** Each step doubles the time of a check. It is 0.1 s with a cost of 10, and some seconds with this cost. */
+/** Each increment doubles the time of a check: about 0.1 s at cost 10, and several seconds at this limit. */
 const bcryptCostMax = 15;
 
-/**
- * Parses an `-auth` file. The last of several users with one name counts. Names of members match in any case, and
- * missing members are empty. Text after the list is ignored.
- */
+/** Parses an `-auth` file. If several users have the same name, the last one wins. Anything after the array is ignored. */
 export function parseCredentials(text: string): Outcome<CredentialsFile> {
   const parsed = parseJson(firstValue(text));
   if (!parsed.ok) return parsed;
@@ -46,12 +43,12 @@ export function parseCredentials(text: string): Outcome<CredentialsFile> {
     const user = parseUser(entry);
     if (!user.ok) return failed(`user ${at + 1}: ${user.error}`);
     users.set(user.value.name, user.value);
-    warnings.push(...oddities(entry, user.value).map((oddity) => `user ${at + 1}: ${oddity}`));
+    warnings.push(...warningsOf(entry, user.value).map((warning) => `user ${at + 1}: ${warning}`));
   }
   return done({ users: [...users.values()], warnings });
 }
 
-/** Returns the first list or object of a text, if the text begins with one. */
+/** Cuts off whatever follows the first JSON array or object. */
 function firstValue(text: string): string {
   let depth = 0;
   for (const { 0: token, index } of text.matchAll(/"(?:[^"\\]|\\.)*"|[[\]{}]/gs)) {
@@ -71,12 +68,12 @@ function parseUser(entry: unknown): Outcome<User> {
   const user = { name, secret: secret.value, permissions: permissionsOf(permissions) };
   if (database === undefined) return done(user);
   if (name === "*") return failed('"*" stands for all users, so it can\'t have a "db"');
-  const fault = databaseNameFault(database);
-  return fault === null ? done({ ...user, database }) : failed(`"db": ${fault}`);
+  const error = databaseNameFault(database);
+  return error === null ? done({ ...user, database }) : failed(`"db": ${error}`);
 }
 
-/** Returns what has no effect in a user's entry. */
-function oddities(entry: object, { permissions }: User): readonly string[] {
+/** Returns warnings about the parts of a user's entry that have no effect. */
+function warningsOf(entry: object, { permissions }: User): readonly string[] {
   const unknownKeys = Object.keys(entry).filter((key) => !Object.hasOwn(userFields, key.toLowerCase()));
   const unknown = [...permissions].filter((name) => !isPermission(name));
   return [

@@ -5,35 +5,35 @@ import type { User } from "./credentials-file.ts";
 import type { PasswordChecks } from "./password-checks.ts";
 import { narrowed, type Permissions, permissionsOf } from "./permission.ts";
 import type { Claims } from "./token-claims.ts";
-import type { TokenFault } from "./web-tokens.ts";
+import type { TokenRejection } from "./web-tokens.ts";
 
-/** A recognised user. */
+/** An authenticated user. */
 export type Identity = Pick<User, "name" | "permissions" | "database"> & Pick<Claims, "namespaces">;
 
-/** `nobody`: wrong credentials. */
-export type Recognition = Identity | TokenFault | "nobody" | Unchecked;
+/** `nobody` means that the credentials are wrong. */
+export type Recognition = Identity | TokenRejection | "nobody" | Unchecked;
 
 const nothing = permissionsOf([]);
-/** The sender of a token without a user. Nobody can have this name. */
+/** The identity of a token that names no user. No real user can have this name. */
 const tokenHolder: Identity = { name: "", permissions: permissionsOf(["query", "execute"]) };
 
-/** Number of wrong credentials that are remembered, so that repeating them costs nothing. */
+/** How many wrong credentials are cached, so that retrying them costs nothing. */
 const wrongDigestsMax = 1024;
 
 /**
- * The users of one version of the file. Credentials are compared as digests with a secret key, so the time reveals
- * nothing. Credentials that match a bcrypt hash are recognised by their digest from then on.
+ * The users from one version of the credentials file. Credentials are compared as keyed digests to prevent timing attacks. Once they
+ * have matched a bcrypt hash, their digest is cached.
  */
 export class Credentials {
   readonly everyone: Permissions;
-  /** Users who reach one database only, named as in `BasicCredentials`. */
+  /** The users who are bound to one database, with names encoded as in `BasicCredentials`. */
   readonly bound = new Set<string>();
   readonly #key: Uint8Array;
   readonly #checks: PasswordChecks;
-  /** Without passwords: heap snapshots must not contain any. */
+  /** Passwords are left out, so that they don't appear in heap snapshots. */
   readonly #byName = new Map<string, Identity>();
   readonly #hashed = new Map<string, User>();
-  /** The last matching digest of each user. There may be many, since bcrypt ignores all after 72 bytes. */
+  /** Each user's last matching digest. Several passwords can match, because bcrypt ignores everything after 72 bytes. */
   readonly #matchedDigests = new Map<User, string>();
   readonly #byDigest = new Map<string, Identity>();
   readonly #wrongDigests = new Set<string>();
@@ -54,7 +54,7 @@ export class Credentials {
     }
   }
 
-  /** Returns the user for whom a token was made. */
+  /** Returns the identity that a token's claims describe. */
   withClaims({ subject, mayWrite, database, namespaces }: Claims): Identity | "nobody" {
     const user = subject === null ? tokenHolder : this.#byName.get(subject);
     if (user === undefined) return "nobody";
@@ -70,7 +70,7 @@ export class Credentials {
     const known = this.#byDigest.get(digest);
     if (known !== undefined) return known;
     if (this.#wrongDigests.has(digest)) return "nobody";
-    // Unknown names are checked against another hash. Otherwise the time would reveal which names exist.
+    // Unknown names are checked against another user's hash, so that timing doesn't reveal which names exist.
     const [anyHashed] = this.#hashed.values();
     const user = this.#hashed.get(given.username);
     const hash = (user ?? anyHashed)?.secret.text;

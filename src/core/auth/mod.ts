@@ -17,4 +17,4 @@ export { type CheckPassword, type PasswordChecked, startPasswordWorker } from ".
 export { clientPermissions, isAboutData, type Permission } from "./permission.ts";
 export { readHttpTls, readNodeTls } from "./tls-files.ts";
 export type { NodeCredentials } from "./watched-credentials.ts";
-export { type TokenFault, webTokenOf } from "./web-tokens.ts";
+export { type TokenRejection, webTokenOf } from "./web-tokens.ts";

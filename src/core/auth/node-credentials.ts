@@ -3,7 +3,7 @@ import type { Logger } from "../ports/mod.ts";
 import type { CredentialConfig, CredentialPorts, NodeCredentials } from "./watched-credentials.ts";
 
 /**
- * Reads the `-auth` file and the keys for tokens, and again after each change. If one is invalid then, the last ones stay in use.
+ * Loads the `-auth` file and the token keys, and reloads them when they change. If a reload fails, the previous ones stay in use.
  * `usesDatabases` tells whether the cluster may have named databases.
  */
 export async function openCredentials(
@@ -18,7 +18,7 @@ export async function openCredentials(
   if (authFile === null && authTokenKeyFile !== null)
     return failed("-auth-jwt-key needs -auth, which names the users: without it everything is allowed");
   if (authFile === null) return done({ authorizer: null, userOf: () => null, own: null, onChange: () => undefined });
-  // Most databases within a program do without.
+  // Loaded lazily, because most embedded databases have no users.
   const { watchCredentials } = await import("./watched-credentials.ts");
   return watchCredentials(ports, { ...config, authFile }, log, usesDatabases);
 }

@@ -4,7 +4,7 @@ import type { CheckPassword, PasswordChecked } from "./password-worker.ts";
 
 /** A password to compare with a hash. */
 export interface PasswordCheck {
-  /** Equal for equal names and passwords. */
+  /** Identifies the combination of name and password. */
   readonly digest: string;
   readonly password: string;
   readonly hash: string;
@@ -16,14 +16,14 @@ interface QueuedCheck extends PasswordCheck {
   settle(end: CheckResult): void;
 }
 
-/** Most waiting checks, for each address and in total. A check takes about 0.1 s. */
+/** Limits on queued checks, per address and in total. A check takes about 0.1 s. */
 const waitingMax = { each: 16, all: 256 };
-/** Time without checks after which the thread ends. */
+/** The worker thread exits after being idle for this long. */
 const idleMs = 60_000;
 
 /**
- * Compares passwords with bcrypt hashes on a thread of its own, since that is slow on purpose. Addresses take turns. So
- * an address with many requests delays only its own.
+ * Runs bcrypt on a worker thread, because it is slow by design. Client addresses are served round-robin, so that a client that sends
+ * many requests delays only itself.
  */
 export class PasswordChecks {
   readonly #workers: Workers;

@@ -1,18 +1,16 @@
-/** The request to the thread. There is one at a time. */
+/** A request to the worker, which handles one at a time. */
 export interface CheckPassword {
   readonly password: string;
   /** In bcrypt's format: `$2b$10$…`. */
   readonly hash: string;
 }
 
-/** The thread's answer. */
+/** The worker's reply. */
 export interface PasswordChecked {
   readonly matches: boolean;
 }
 
-/**
- * Starts the program of the thread that checks passwords. Returns the receiver of requests. `post` sends the answers.
- */
+/** Starts the worker that checks passwords, and returns its request handler. Replies are sent through `post`. */
 export async function startPasswordWorker(
   post: (checked: PasswordChecked) => void,
 ): Promise<(message: CheckPassword) => void> {

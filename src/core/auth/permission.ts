@@ -1,4 +1,4 @@
-/** `all` stands for all others, and for some operations that no other permission allows. */
+/** `all` implies every other permission, and allows some operations that no other permission does. */
 export const clientPermissions = [
   "execute",
   "query",
@@ -23,7 +23,7 @@ export const dataPermissions: readonly Permission[] = ["execute", "query", "back
 /** Returns whether a permission is about the content of a database. */
 export const isAboutData = (permission: Permission): boolean => dataPermissions.includes(permission);
 
-/** Another name for `join-read-only`. */
+/** An alias for `join-read-only`. */
 const replicaName = "join-read-replica";
 
 export const isPermission = (name: string): boolean =>
@@ -38,6 +38,6 @@ export const permissionsOf = (names: readonly string[]): Permissions =>
 export const hasPermission = (permissions: Permissions, permission: Permission): boolean =>
   permissions.has(permission) || permissions.has("all");
 
-/** Returns those of `kept` that `permissions` include. */
+/** Returns the permissions in `kept` that `permissions` grants. */
 export const narrowed = (permissions: Permissions, kept: readonly Permission[]): Permissions =>
   new Set(kept.filter((permission) => hasPermission(permissions, permission)));

@@ -3,7 +3,7 @@ import type { HttpTlsConfig, NodeTlsConfig, ReadFiles } from "../config/mod.ts";
 import type { PeerTls, ServerTls } from "../ports/mod.ts";
 import { readAuthorities, readPair } from "./certificates.ts";
 
-/** Reads the certificates for connections between nodes. Fails with the node's last log line. */
+/** Reads the certificates for node-to-node connections. The error is what the node logs before it exits. */
 export function readNodeTls(files: ReadFiles, config: NodeTlsConfig): Outcome<PeerTls> {
   const pair = readPair(files, config);
   if (!pair.ok) {
@@ -25,7 +25,7 @@ export function readNodeTls(files: ReadFiles, config: NodeTlsConfig): Outcome<Pe
   });
 }
 
-/** Reads the certificates of the HTTP API. Fails with the end of `failed to start HTTP server: …`. */
+/** Reads the certificates of the HTTP API. The error is logged after `failed to start HTTP server: `. */
 export function readHttpTls(files: ReadFiles, config: HttpTlsConfig): Outcome<ServerTls> {
   const pair = readPair(files, config);
   if (!pair.ok) return pair;

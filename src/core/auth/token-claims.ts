@@ -4,12 +4,12 @@ export type Access = "ro" | "rw";
 
 /** The claims of a valid token that quolite understands. */
 export interface Claims {
-  /** Name of a user. Null: the token stands for itself. */
+  /** The user's name, or null if the token is not tied to a user. */
   readonly subject: string | null;
   readonly mayWrite: boolean;
-  /** The only database that the token reaches. Absent: those of its user. */
+  /** The only database that the token can access. If absent, its user's restrictions apply. */
   readonly database?: string;
-  /** The only databases that the token reaches according to libSQL's claims, which call them namespaces. */
+  /** The only databases that the token can access according to libSQL's claims, which call them namespaces. */
   readonly namespaces?: ReadonlyMap<string, Access>;
   /** The period of validity, in Unix seconds. */
   readonly from: number;

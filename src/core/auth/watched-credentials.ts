@@ -10,11 +10,11 @@ import { readTokenKeys, WebTokens } from "./web-tokens.ts";
 
 /** Permissions of clients, and this node's own credentials. */
 export interface NodeCredentials {
-  /** Null: everybody may do everything. */
+  /** Null if authentication is disabled. */
   readonly authorizer: Authorizer | null;
-  /** Without users it knows nobody. */
+  /** Always returns null if authentication is disabled. */
   readonly userOf: FindUser;
-  /** The `Authorization` header for this node's own calls to others (`-join-as`); null: none. */
+  /** The `Authorization` header for this node's calls to its peers (`-join-as`), or null. */
   readonly own: string | null;
   /** Calls `changed` after each change of the users or of the key for tokens. */
   onChange(changed: () => void): void;
@@ -26,7 +26,7 @@ export type CredentialPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" 
 
 export type CredentialConfig = Pick<Config, "authFile" | "authTokenKeyFile" | "authAudience" | "joinAs">;
 
-/** Users, and what checks their tokens. */
+/** The parsed contents of the watched files. */
 interface Sources {
   readonly users: readonly User[];
   readonly tokens: WebTokens | null;
@@ -35,7 +35,7 @@ interface Sources {
 
 type WatchedConfig = CredentialConfig & { readonly authFile: string };
 
-/** Reads the file of users and the keys for tokens, and again after each change. */
+/** Loads the credentials file and the token keys, and reloads them when they change. */
 export function watchCredentials(
   ports: CredentialPorts,
   config: WatchedConfig,

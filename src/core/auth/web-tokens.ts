@@ -5,18 +5,15 @@ import type { Clock } from "../ports/mod.ts";
 import { byteText, textOfBytes } from "./basic-header.ts";
 import { type Claims, readClaims, restrictsDatabases } from "./token-claims.ts";
 
-/**
- * `immature`: its time has not begun. `unsupported`: it has a restriction that quolite can't enforce. `audience`: it was issued for
- * another service.
- */
-export type TokenFault = "invalid" | "expired" | "immature" | "unsupported" | "audience";
+/** `immature`: not valid yet. `unsupported`: has a restriction that quolite can't enforce. `audience`: issued for another service. */
+export type TokenRejection = "invalid" | "expired" | "immature" | "unsupported" | "audience";
 
-/** Difference between the clocks of the issuer and this node that does not matter. */
+/** Tolerated clock skew between the issuer and this node. */
 const skewSeconds = 60;
-/** Number of valid tokens that are remembered, so that repeating them costs little. */
+/** How many verified tokens are cached, so that reusing one skips the signature check. */
 const tokensMax = 1024;
 
-/** Beginning of every public key of Ed25519 in DER. 32 bytes follow. */
+/** The DER prefix of every Ed25519 public key. The 32 bytes of the key follow. */
 const keyHead = "\x30\x2a\x30\x05\x06\x03\x2b\x65\x70\x03\x21\x00";
 const keyBytes = keyHead.length + 32;
 const pemKey = /-----BEGIN PUBLIC KEY-----([\sa-z0-9+/=]+)-----END PUBLIC KEY-----/gi;
@@ -46,11 +43,11 @@ function toJwk(der: string): JWK {
   return { kty: "OKP", crv: "Ed25519", x };
 }
 
-/** Returns the token in an `Authorization` header. Null: there is none. */
+/** Returns the token in an `Authorization` header, or null if there is none. */
 export const webTokenOf = (header: string | null): string | null =>
   /^bearer ([\w-]+\.[\w-]+\.[\w-]*)$/i.exec(header ?? "")?.[1] ?? null;
 
-/** Returns whether a token, valid or not, names its databases, or is made for one of these users (`byteText`). */
+/** Returns whether a token, valid or not, restricts its databases or was issued for one of these users (encoded by `byteText`). */
 export function claimsBinding(token: string, bound: ReadonlySet<string>): boolean {
   const claims = payloadOf(token) ?? {};
   return restrictsDatabases(claims) || (typeof claims["sub"] === "string" && bound.has(byteText(claims["sub"])));
@@ -69,13 +66,13 @@ export class WebTokens {
     this.#clock = clock;
   }
 
-  /** Returns the token's claims, or the reason why it does not count. */
-  check(token: string): Claims | TokenFault | Promise<Claims | TokenFault> {
+  /** Returns the token's claims, or the reason why it is rejected. */
+  check(token: string): Claims | TokenRejection | Promise<Claims | TokenRejection> {
     const known = this.#valid.get(token);
     return known === undefined ? this.#checkNew(token) : this.#atThisTime(known);
   }
 
-  async #checkNew(token: string): Promise<Claims | TokenFault> {
+  async #checkNew(token: string): Promise<Claims | TokenRejection> {
     const payload = payloadOf(token);
     if (payload === null || !(await this.#isSigned(token))) return "invalid";
     const claims = readClaims(payload, this.#audience);
@@ -97,7 +94,7 @@ export class WebTokens {
     return false;
   }
 
-  #atThisTime(claims: Claims): Claims | TokenFault {
+  #atThisTime(claims: Claims): Claims | TokenRejection {
     const now = this.#clock.nowMs() / 1000;
     if (now > claims.until + skewSeconds) return "expired";
     return now < claims.from - skewSeconds ? "immature" : claims;
@@ -112,7 +109,7 @@ function payloadOf(token: string): JsonObject | null {
 
 const decodeBase64Url = (text: string): string | null => decodeBase64(text.replaceAll("-", "+").replaceAll("_", "/"));
 
-/** Returns one character for each byte. Null: it is no base64. */
+/** Returns one character per byte, or null for invalid base64. */
 function decodeBase64(text: string): string | null {
   try {
     return atob(text);

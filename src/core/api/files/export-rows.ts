@@ -7,7 +7,7 @@ import { ResultSplitter } from "./result-splitter.ts";
 
 const encoder = new TextEncoder();
 
-/** A fault of the query or of the request's form. */
+/** An error in the query, or a malformed request. */
 class QueryError extends Error {}
 
 /** Returns the context in which a query gives its values as they are stored, in the form that `ResultSplitter` reads. */
@@ -28,7 +28,7 @@ interface CsvForm {
   readonly lineOf: (row: Row) => string;
 }
 
-/** Throws a `InvalidFileError` for a wrong parameter. */
+/** Throws `InvalidFileError` for an invalid parameter. */
 function csvFormOf(query: URLSearchParams, isLossless: boolean): CsvForm {
   const separator = chosen(query, "separator", { comma: ",", semicolon: ";" } as const);
   const format = { separator, mark: markOf(query), isLossless };
@@ -63,7 +63,7 @@ async function* piecesOf(
   if (csv !== null && lineOf === null && columns !== undefined) yield csv.start + csv.lineOf(columns);
 }
 
-/** Answers a query as CSV or NDJSON. An error after the first pieces cuts the answer off, so that no client takes it for whole. */
+/** Returns a query's rows as CSV or NDJSON. A later error aborts the response, so that no client mistakes it for complete. */
 export async function exportRows(
   context: RouteContext,
   run: (context: RouteContext) => ApiResponse | Promise<ApiResponse>,
@@ -78,13 +78,13 @@ export async function exportRows(
     if (!(error instanceof InvalidFileError)) throw error;
     return textError(400, error.message);
   }
-  const answer = await run(exactly(context));
-  if (answer.status !== 200) return answer;
-  const { body } = answer;
+  const response = await run(exactly(context));
+  if (response.status !== 200) return response;
+  const { body } = response;
   const json = (body instanceof ReadableStream ? body : new Blob([body ?? ""]).stream()).getReader();
   const pieces = piecesOf(json, csv, isLossless);
   const type = csv !== null ? "text/csv; charset=utf-8" : contentTypes.ndjson;
-  const headers = { ...answer.headers, "Content-Type": type, "X-Content-Type-Options": "nosniff" };
+  const headers = { ...response.headers, "Content-Type": type, "X-Content-Type-Options": "nosniff" };
   let first = "";
   try {
     // A response that is in memory is read to its end, so that each error gets its status.
@@ -95,7 +95,7 @@ export async function exportRows(
     } while (!(body instanceof ReadableStream));
   } catch (error) {
     return textError(
-      error instanceof QueryError && answer.hasFailed !== true ? 400 : 500,
+      error instanceof QueryError && response.hasFailed !== true ? 400 : 500,
       error instanceof Error ? error.message : String(error),
     );
   }

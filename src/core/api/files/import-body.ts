@@ -9,8 +9,8 @@ import {
 } from "../../tabular/reading/mod.ts";
 import {
   type ApiResponse,
-  bodyFaultAnswer,
-  jsonAnswer,
+  invalidBodyResponse,
+  jsonResponse,
   type RouteContext,
   textError,
   unpack,
@@ -24,7 +24,7 @@ import { TableWriter } from "./table-writer.ts";
 
 /** The leader needs longer for a large file than for other requests. */
 const timeoutMsDefault = 600_000;
-/** A parsed line of JSON takes many times its length. */
+/** A parsed line of JSON takes many times its length in memory. */
 const linesInBodyLeast = 16;
 /** Memory for the pieces of a file while it is received and read. */
 const piecesBytes = 128 * 1024;
@@ -61,7 +61,7 @@ async function store(
   const all = [...(created ? addedKey(plan) : []), ...plan.columns];
   const columns = all.map(({ name, type }) => ({ name, type: types.get(name) ?? type }));
   const report = { table, created, rows: reading.rowCount, columns, warnings: [...remarks, ...plan.remarks] };
-  return jsonAnswer(JSON.stringify(report, null, parameters.pretty ? 4 : 0));
+  return jsonResponse(JSON.stringify(report, null, parameters.pretty ? 4 : 0));
 }
 
 async function receive(request: Request, context: RouteContext): Promise<ApiResponse> {
@@ -72,7 +72,7 @@ async function receive(request: Request, context: RouteContext): Promise<ApiResp
     return textError(400, "an import is a transaction of its own: tx and queue can't be used");
   const choices = choicesOf(query);
   const unpacked = await unpack(request.body, 2, bodyMemory);
-  if (!unpacked.ok) return bodyFaultAnswer(unpacked.error, config);
+  if (!unpacked.ok) return invalidBodyResponse(unpacked.error, config);
   const [file, budget] = [new ReceivedFile(context), new ImportBudget(context)];
   try {
     budget.take(Math.min(piecesBytes, config.bodyBytesMax / 8));
@@ -87,7 +87,7 @@ async function receive(request: Request, context: RouteContext): Promise<ApiResp
 /** Stores the file in a request's body in a table, all rows or none. */
 export const importBody = (request: Request, context: RouteContext): Promise<ApiResponse> =>
   receive(request, context).catch((error: unknown) => {
-    if (error instanceof ImportEnd) return error.answer;
+    if (error instanceof ImportEnd) return error.response;
     if (error instanceof InvalidFileError) return textError(400, error.message);
     throw error;
   });

@@ -1,19 +1,19 @@
 import { Reservation } from "../../base/mod.ts";
 import { endOfTurn } from "../../ports/mod.ts";
 import { InvalidFileError, type Work } from "../../tabular/reading/mod.ts";
-import { type ApiResponse, bodyFaultAnswer, type RouteContext } from "../http/mod.ts";
+import { type ApiResponse, invalidBodyResponse, type RouteContext } from "../http/mod.ts";
 
-/** Ends an import with an answer. */
+/** Thrown to end an import with a response. */
 export class ImportEnd extends InvalidFileError {
-  readonly answer: ApiResponse;
+  readonly response: ApiResponse;
 
-  constructor(answer: ApiResponse) {
+  constructor(response: ApiResponse) {
     super("the import has ended");
-    this.answer = answer;
+    this.response = response;
   }
 }
 
-/** Longest work on the main thread without a pause. */
+/** How long an import may run on the main thread before it yields. */
 const sliceMs = 4;
 
 /** The memory and the time that an import takes. */
@@ -34,10 +34,10 @@ export class ImportBudget {
       throw new InvalidFileError(
         `This file needs more than ${config.bodyBytesMax} bytes of memory (-http-body-max). Split it. Excel files need far less as CSV.`,
       );
-    if (!this.#memory.add(bytes)) throw new ImportEnd(bodyFaultAnswer("no-memory", config));
+    if (!this.#memory.add(bytes)) throw new ImportEnd(invalidBodyResponse("no-memory", config));
   }
 
-  /** Gives back some memory, or all. */
+  /** Releases some or all of the reserved memory. */
   release(bytes = this.#memory.bytes): void {
     this.#memory.resize(this.#memory.bytes - bytes);
   }
@@ -46,16 +46,16 @@ export class ImportBudget {
     return this.#context.config.clock.monotonicMs() >= this.#sliceEndMs;
   }
 
-  /** Lets the node's other work run if it is time. Throws once the client has gone. */
+  /** Yields to the event loop if the time slice is used up. Throws if the client has disconnected. */
   async pause(): Promise<void> {
     if (!this.isPauseDue) return;
     const { config, caller } = this.#context;
     await endOfTurn(config.timers);
-    if (caller.isClosed()) throw new ImportEnd(bodyFaultAnswer("aborted", config));
+    if (caller.isClosed()) throw new ImportEnd(invalidBodyResponse("aborted", config));
     this.#sliceEndMs = config.clock.monotonicMs() + sliceMs;
   }
 
-  /** Does long work with pauses. */
+  /** Runs long work in time slices. */
   async finish<T>(work: Work<T>): Promise<T> {
     for (;;) {
       const step = work.next();

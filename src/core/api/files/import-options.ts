@@ -62,7 +62,7 @@ function columnsOf(json: string | null): Choices["columns"] {
   );
 }
 
-/** Returns the choices in the query string of an import. Throws a `InvalidFileError` for a wrong one. */
+/** Parses the options in an import's query string. Throws `InvalidFileError` for an invalid one. */
 export function choicesOf(query: URLSearchParams): Choices {
   const separator = query.get("separator");
   const isLossless = isLosslessIn(query);
@@ -86,7 +86,7 @@ export function choicesOf(query: URLSearchParams): Choices {
   };
 }
 
-/** Returns the place of an Excel file's sheet by its name, and a remark if others are left out unasked. */
+/** Returns the index of the named sheet of an Excel file, and a remark if other sheets are skipped implicitly. */
 export function pageOf(
   source: Source,
   name: string | null,

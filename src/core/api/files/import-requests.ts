@@ -1,7 +1,7 @@
 import { freeBytes, joinBytes, plainMessage } from "../../base/mod.ts";
 import { type BodyFormat, choiceOf, plainOptions } from "../../sql/results/mod.ts";
 import { InvalidFileError } from "../../tabular/reading/mod.ts";
-import { type Bytes, type RouteContext, refusalAnswer, textError } from "../http/mod.ts";
+import { type Bytes, type RouteContext, refusalResponse, textError } from "../http/mod.ts";
 import { type ImportBudget, ImportEnd } from "./import-budget.ts";
 
 const encoder = new TextEncoder();
@@ -19,8 +19,8 @@ export interface Failure {
 const spareBytesMax = 64 * 1024 * 1024;
 
 const fullDatabase = "database or disk is full";
-/** Errors that say nothing about a row. */
-export const noRoom = new RegExp(`^(?:out of memory|${fullDatabase}|the disk is full|no room for the log)`);
+/** Errors that are not caused by a particular row. */
+export const noSpace = new RegExp(`^(?:out of memory|${fullDatabase}|the disk is full|no room for the log)`);
 
 /** Sends the requests of an import to the leader. The caller needs only the permission `execute`. */
 export class ImportRequests {
@@ -44,8 +44,8 @@ export class ImportRequests {
   }
 
   /**
-   * Bytes by which a request may grow to avoid waiting tables. They are a small part of the memory for bodies, and concurrent
-   * imports share them. Named databases get none, so that tenants can't exhaust that memory.
+   * Bytes by which a request may grow to avoid staging tables. Concurrent imports share this small part of the budget for bodies. Named
+   * databases get none of it, so that tenants can't exhaust that budget.
    */
   get spareBytes(): number {
     const { bodyMemory, config } = this.#context;
@@ -59,7 +59,7 @@ export class ImportRequests {
     return reply.type === "leader" && reply.node.id === this.#context.config.nodeId;
   }
 
-  /** Returns the rows of a query whose values are all texts. */
+  /** Returns the rows of a query whose values are all strings. */
   async read(sql: string): Promise<readonly (readonly string[])[]> {
     const body = encoder.encode(JSON.stringify({ stmt: { sql } }));
     const { result } = await this.#submit<{ result: { rows: { value: string }[][] } }>("single", body);
@@ -82,7 +82,7 @@ export class ImportRequests {
     [this.#parts, this.#spans, this.bytes] = [[], [], 0];
   }
 
-  /** Runs the added statements in one transaction. Returns null if it is committed. `isCleanup`: even if the client has left. */
+  /** Runs the added statements in one transaction, and returns null if it commits. With `isCleanup`, runs even after a disconnect. */
   async send(isCleanup = false): Promise<Failure | null> {
     if (this.#parts.length === 0) return null;
     const body = joinBytes([...this.#parts, encoder.encode("]")]);
@@ -96,8 +96,8 @@ export class ImportRequests {
     }
   }
 
-  /** Returns the end of an import whose error matches `noRoom`. A quota is no fault of the server, and a retry would not help. */
-  roomFault(message: string): ImportEnd {
+  /** Ends an import that ran out of space. Exceeding a quota is not a server error, and a retry would not help. */
+  outOfSpace(message: string): ImportEnd {
     const { database } = this.#context.parameters;
     if (database === null || !message.startsWith(fullDatabase)) return new ImportEnd(textError(507, message));
     return new ImportEnd(textError(409, `${message}: the rows exceed the bytes_max of database ${database}`));
@@ -114,12 +114,12 @@ export class ImportRequests {
     const reply = await service.submit({ endpoint: "execute", format, body, requestOptions }, caller);
     if (reply.type === "error") throw new ImportEnd(textError(500, reply.message));
     if (reply.type !== "json" && reply.type !== "stream")
-      throw new ImportEnd(refusalAnswer(reply, { status: 503, message: "store not open" }, this.#context));
+      throw new ImportEnd(refusalResponse(reply, { status: 503, message: "store not open" }, this.#context));
     const response = JSON.parse(await new Response(reply.body).text());
     const error: string | undefined = response.error ?? response.message;
     if (error === undefined) return response;
     const message = plainMessage({ message: error });
-    if (noRoom.test(message)) throw this.roomFault(message);
+    if (noSpace.test(message)) throw this.outOfSpace(message);
     throw /constraint failed/.test(message) ? new InvalidFileError(message) : new ImportEnd(textError(500, message));
   }
 }

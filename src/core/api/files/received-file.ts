@@ -1,20 +1,20 @@
 import { freeBytes } from "../../base/mod.ts";
 import { FileError, type FileHandle, isDiskFull } from "../../ports/mod.ts";
 import type { FileBytes } from "../../tabular/reading/mod.ts";
-import { bodyFaultAnswer, type RouteContext, textError, type Unpacked } from "../http/mod.ts";
+import { invalidBodyResponse, type RouteContext, textError, type Unpacked } from "../http/mod.ts";
 import { type ImportBudget, ImportEnd } from "./import-budget.ts";
 
-/** Free disk space that each byte of a file needs: its rows go into the log, the waiting table and their own table. */
-const roomPerByte = 3;
+/** Free disk space needed per byte of a file, because its rows are written to the log, a staging table and the target table. */
+const spacePerByte = 3;
 const roomCheckBytes = 1024 * 1024;
-const noRoom = textError(507, "the disk has no room for this file");
+const noSpace = textError(507, "the disk has no room for this file");
 
-/** An upload in a temporary file. The guesses need all lines before the first row is stored. */
+/** An upload in a temporary file. Format and type detection need to see all lines before the first row is stored. */
 export class ReceivedFile implements FileBytes {
   readonly #context: RouteContext;
   #handle: FileHandle | null = null;
   #checkedBytes = 0;
-  /** Serves all reads, so that they leave no garbage. */
+  /** Reused for all reads, to avoid allocations. */
   #piece = new Uint8Array(0);
   length = 0;
 
@@ -29,7 +29,7 @@ export class ReceivedFile implements FileBytes {
     try {
       for (;;) {
         const next = await bodyMemory.withTimeout(reader.read()).catch(() => (isDamaged() ? "damaged" : "aborted"));
-        if (typeof next === "string") throw new ImportEnd(bodyFaultAnswer(next, config));
+        if (typeof next === "string") throw new ImportEnd(invalidBodyResponse(next, config));
         if (next.done) return;
         this.#append(next.value);
         freeBytes(next.value);
@@ -39,14 +39,14 @@ export class ReceivedFile implements FileBytes {
       reader.cancel().catch(() => undefined);
       if (!(error instanceof FileError)) throw error;
       const other = textError(503, `the file can't be kept: ${error.code}`);
-      throw new ImportEnd(isDiskFull(error) ? noRoom : other);
+      throw new ImportEnd(isDiskFull(error) ? noSpace : other);
     }
   }
 
   #append(chunk: Uint8Array): void {
     const { temporaryFiles } = this.#context.config;
     if (this.length - this.#checkedBytes >= roomCheckBytes) {
-      if (this.length * roomPerByte > temporaryFiles.freeBytes()) throw new ImportEnd(noRoom);
+      if (this.length * spacePerByte > temporaryFiles.freeBytes()) throw new ImportEnd(noSpace);
       this.#checkedBytes = this.length;
     }
     this.#handle ??= temporaryFiles.open();

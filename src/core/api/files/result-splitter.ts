@@ -10,11 +10,11 @@ export interface Envelope {
 const rowDepth = 5;
 const [quote, backslash] = [0x22, 0x5c];
 
-/** Takes the rows of the first result out of a response that comes in pieces. The response is neither pretty nor associative. */
+/** Extracts the rows of the first result from a streamed response, which must be neither pretty nor associative. */
 export class ResultSplitter {
   /** The text before the first row, and all of it after the last one. */
   #envelope = "";
-  /** The text behind the last whole row. */
+  /** The text after the last complete row. */
   #rest = "";
   #part: "before" | "rows" | "after" = "before";
   #depth = 0;

@@ -4,9 +4,9 @@ import { InvalidFileError, insertOf, type Plan, rowsOf, type TableColumn } from 
 import { literal } from "../../tabular/writing/mod.ts";
 import { type HttpConfig, textError } from "../http/mod.ts";
 import { type ImportBudget, ImportEnd } from "./import-budget.ts";
-import { type Failure, type ImportRequests, noRoom, type Span } from "./import-requests.ts";
+import { type Failure, type ImportRequests, noSpace, type Span } from "./import-requests.ts";
 
-/** Further errors that say nothing about a row. */
+/** More errors that are not caused by a particular row. */
 const stopped = /^(?:execute timeout|interrupted|disk I\/O)/;
 /** A statement that always fails, and so undoes its transaction. */
 const undoing = "INSERT INTO";
@@ -14,15 +14,15 @@ const undoing = "INSERT INTO";
 const requestBytesMax = 4 * 1024 * 1024;
 /** Usual growth from a CSV file to its SQL, by quotes and brackets. */
 const sqlPerFileByte = 1.15;
-/** Parts into which a span is cut to find its wrong line. */
+/** Number of parts into which a span is split to locate its invalid line. */
 const partsMax = 1000;
-/** Age at which a waiting table counts as left behind by a node that died. */
+/** Age at which a staging table counts as abandoned by a node that crashed. */
 const waitingMsMax = 24 * 3600 * 1000;
 
-/** The rows so far, divided by the size of the next waiting table. The database grows by one such table more than the rows need. */
+/** The ratio of the rows so far to the size of the next staging table. The database grows by one such table more than the rows need. */
 const waitingShare = 16;
 
-/** A table with the rows of some lines, which are its key. Its columns have no types, so values stay as they are. */
+/** A staging table, keyed by line number. Its columns have no types, so that values are not converted. */
 interface WaitingTable {
   readonly name: string;
   span: Span;
@@ -32,8 +32,8 @@ interface WaitingTable {
 type AddRows = (suspects: Span | null) => Promise<void> | void;
 
 /**
- * Stores the rows of a file with one transaction, in one request. Rows that are too many for that go into waiting tables first, in
- * many short writes. An open transaction would hold all its pages in memory, and end after `-tx-lock-max` on a busy database.
+ * Stores the rows of a file in one transaction and one request. If there are too many, they first go into staging tables, in many short
+ * writes. An open transaction would hold all its pages in memory, and time out after `-tx-lock-max` on a busy database.
  */
 export class TableWriter {
   readonly #config: HttpConfig;
@@ -62,7 +62,7 @@ export class TableWriter {
   }
 
   /**
-   * Stores all rows of a file, or none. Throws a `InvalidFileError` that names the line which SQLite refuses. `isIdle`: no other client is
+   * Stores all rows of a file, or none. Throws an `InvalidFileError` that names the line which SQLite refuses. `isIdle`: no other client is
    * writing. Only then a large file may go in one request, which is faster but keeps the writer busy for twice as long at a time.
    */
   async store(plan: Plan, creation: string | null, fileBytes: number, isIdle: boolean): Promise<void> {
@@ -78,7 +78,7 @@ export class TableWriter {
     try {
       await this.#fill(tables, plan).catch((error: unknown) => {
         // Even a write with an unknown outcome has left the user's table alone.
-        if (!(error instanceof ImportEnd && error.answer.status === 500)) throw error;
+        if (!(error instanceof ImportEnd && error.response.status === 500)) throw error;
         throw new ImportEnd(textError(503, "the import was interrupted, and has stored no row"));
       });
       if (creation !== null) requests.add(creation);
@@ -107,7 +107,7 @@ export class TableWriter {
     return true;
   }
 
-  /** Writes all rows to waiting tables, which it adds to `tables`. */
+  /** Writes all rows to staging tables, which it adds to `tables`. */
   async #fill(tables: WaitingTable[], plan: Plan): Promise<void> {
     const requests = this.#requests;
     const { clock, entropy } = this.#config;
@@ -117,7 +117,7 @@ export class TableWriter {
       if (/^[a-z_]+_\d{13}_[\da-f]{8}$/.test(name)) requests.add(`DROP TABLE IF EXISTS ${name}`);
     const send = async (): Promise<void> => {
       const failure = await requests.send();
-      if (failure !== null) throw faultOf({ ...failure, span: null }, requests);
+      if (failure !== null) throw importErrorOf({ ...failure, span: null }, requests);
     };
     let [length, fullLength] = [0, 0];
     for (const rows of rowsOf(plan, { isNumbered: true })) {
@@ -140,8 +140,8 @@ export class TableWriter {
   }
 
   /**
-   * Adds `INSERT`s that copy from the waiting tables. Each table is dropped at once, so that the next rows take its pages. Deleting
-   * the copied rows doubles the time, so that is done only where a quota may have no room for a table more.
+   * Adds `INSERT`s that copy from the staging tables. Each table is dropped right away, so that the next rows reuse its pages. Deleting
+   * the copied rows doubles the time, so that is done only if a quota may leave no space for an extra table.
    */
   #addCopies(tables: readonly WaitingTable[], plan: Plan, suspects: Span | null): void {
     const start = `${insertOf(plan)} SELECT ${placesOf(plan)} FROM`;
@@ -159,7 +159,7 @@ export class TableWriter {
     }
   }
 
-  /** Sends the added statements. After a failure it runs the rows again without a commit, until one line is left. */
+  /** Sends the added statements. After a failure it reruns the rows without committing, to narrow the error down to one line. */
   async #commit(creation: string | null, addRows: AddRows): Promise<void> {
     let failure = await this.#requests.send();
     if (failure === null) return;
@@ -175,18 +175,18 @@ export class TableWriter {
       if (closer?.span == null || closer.span[0] < suspects[0]) break;
       failure = closer;
     }
-    throw faultOf(failure, this.#requests);
+    throw importErrorOf(failure, this.#requests);
   }
 }
 
-/** Returns the names of a waiting table's columns. */
+/** Returns the names of a staging table's columns. */
 const placesOf = ({ columns }: Plan): string => columns.map((_, at) => `c${at}`).join();
 
-const isAboutRow = ({ message }: Failure): boolean => !noRoom.test(message) && !stopped.test(message);
+const isAboutRow = ({ message }: Failure): boolean => !noSpace.test(message) && !stopped.test(message);
 
-function faultOf(failure: Failure, requests: ImportRequests): InvalidFileError {
+function importErrorOf(failure: Failure, requests: ImportRequests): InvalidFileError {
   const { span, message } = failure;
-  if (noRoom.test(message)) return requests.roomFault(message);
+  if (noSpace.test(message)) return requests.outOfSpace(message);
   if (span === null || !isAboutRow(failure)) return new InvalidFileError(message);
   return new InvalidFileError(
     `${span[0] === span[1] ? `Line ${span[0]}` : `Lines ${span[0]} to ${span[1]}`}: ${message}`,

@@ -10,7 +10,7 @@ import {
   utf8Of,
 } from "../../sql/request/mod.ts";
 
-/** Stands for a list, an object or an overlong string in place of a simple value. */
+/** Placeholder for an array, an object or an overlong string where a scalar was expected. */
 export const invalid = Symbol("invalid value");
 type Simple = string | number | boolean | null | typeof invalid;
 
@@ -25,7 +25,7 @@ export type ClientRequest = { [Name in (typeof simpleMembers)[number]]?: Simple 
   readonly textIds: Set<Simple>;
 };
 
-/** A message of a WebSocket's client. `request` is null if it is no object. */
+/** A message from a WebSocket client. `request` is null if it is not an object. */
 export interface ClientMessage {
   type?: Simple;
   jwt?: Simple;
@@ -33,13 +33,13 @@ export interface ClientMessage {
   request?: ClientRequest | null;
 }
 
-/** A token is limited like an HTTP header, and an ID like a long number. `storeText` refuses any text that was cut. */
+/** Tokens have the size limit of an HTTP header, and IDs that of a long number. `storeText` rejects truncated SQL. */
 const lengthsMax = { jwt: 64 * 1024, sql: 2 * 1024 * 1024, other: 64 } as const;
 /** More than a client can store. */
 const textIdsMax = 1_000;
 const encoder = new TextEncoder();
 
-/** Reads a message in JSON without building its tree, which could take 30 times its length. Returns null if it is no JSON object. */
+/** Reads a JSON message without building its tree, which could take 30 times its size. Returns null if it is not a JSON object. */
 export function readMessage(bytes: Uint8Array): ClientMessage | null {
   const json = new JsonScanner(bytes);
   const message: ClientMessage = {};
@@ -95,7 +95,7 @@ export function withTexts(
   return added > addedMax ? null : joinBytes([...parts, request.subarray(copied)]);
 }
 
-/** Reads a request or one of its parts. Calls `found` at the end of each object that has a `sql_id`, with the place of that value. */
+/** Reads a request or a part of one. Calls `found` at the end of each object that has a `sql_id`, with the position of that value. */
 function findTextIds(json: JsonScanner, found: (id: Simple, start: number, end: number) => void, depth = 0): void {
   let use: Parameters<typeof found> | undefined;
   // A statement lies three objects deep: in the request, its batch and a step.

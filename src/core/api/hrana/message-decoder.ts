@@ -9,16 +9,16 @@ import { clientMessage } from "./protobuf-schema.ts";
 const shortBytesMax = 64 * 1024;
 type DecoderApi = Pick<Api, "config" | "bodyMemory">;
 
-/** Converts a client's protobuf messages into JSON, in their order. Other clients don't wait while a long one is decoded. */
+/** Converts a client's protobuf messages to JSON, in order. Long messages are decoded incrementally, so that other clients don't wait. */
 export class MessageDecoder {
   readonly #api: DecoderApi;
   readonly #decoded: (json: Uint8Array) => void;
   readonly #failed: (error: unknown) => void;
-  /** Settles once the messages that wait are decoded. Null: there are none. */
+  /** Settles once the queued messages are decoded. Null if there are none. */
   #waiting: Promise<void> | null = null;
   #hasEnded = false;
 
-  /** `decoded` gets each message as JSON, or nothing for bytes that are no message. */
+  /** `decoded` receives each message as JSON, or nothing if the message is malformed. */
   constructor(api: DecoderApi, decoded: (json: Uint8Array) => void, failed: (error: unknown) => void) {
     this.#api = api;
     this.#decoded = decoded;
@@ -43,7 +43,7 @@ export class MessageDecoder {
     return true;
   }
 
-  /** Drops the messages that wait, because the client has left. */
+  /** Drops the queued messages after the client has disconnected. */
   end(): void {
     this.#hasEnded = true;
   }
@@ -51,7 +51,7 @@ export class MessageDecoder {
   async #decodeAfter(before: Promise<void> | null, message: Uint8Array): Promise<void> {
     const pause = (): Promise<void> => delay(this.#api.config.timers, 0);
     await before;
-    // A message with one long text has no pause of its own.
+    // Decoding a message that is one long string never yields by itself.
     if (before !== null && message.length > shortBytesMax) await pause();
     if (this.#hasEnded) return;
     this.#decoded(jsonOf(await protobufToJsonInPieces(clientMessage, message, requestBytesMax, pause)));

@@ -1,5 +1,5 @@
-/** Largest request over a WebSocket or in protobuf, in JSON. The main thread reads them as a whole. */
+/** Size limit, as JSON, for a WebSocket or protobuf request, because the main thread reads those in one piece. */
 export const requestBytesMax = 64 * 1024 * 1024;
 
-/** Size of the JSON above which results of reads are refused in protobuf: a message can be sent only as a whole. */
+/** Read results that are larger than this as JSON are refused in protobuf, because a message can't be streamed. */
 export const protobufResultBytesMax = 10 * 1024 * 1024;

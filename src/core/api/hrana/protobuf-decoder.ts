@@ -3,7 +3,7 @@ import { isUtf8, JsonOutput } from "../../sql/results/mod.ts";
 import type { Bytes } from "../http/mod.ts";
 import { type Field, type Message, tagOf } from "./protobuf-schema.ts";
 
-/** Conditions of 100 levels take 200. */
+/** Allows conditions that are nested 100 deep, at two levels each. */
 const levelsMax = 256;
 const varintBytesMax = 10;
 /** Length of varints that a double can hold. Reading all as bigints would make a batch's conversion 30 % slower in Bun. */
@@ -47,7 +47,7 @@ interface Level extends Span {
   numbers: number | null;
   /** Position of the current field in `message`. */
   place: number;
-  /** Position behind the last item of the current list. Null before a list. */
+  /** Position after the last item of the current list. Null before a list. */
   itemEnd: number | null;
 }
 
@@ -68,7 +68,7 @@ class ProtobufDecoder {
   readonly #view: DataView;
   readonly #output: JsonOutput;
   readonly #levels: Level[] = [];
-  /** Position behind the last varint. */
+  /** Position after the last varint. */
   #at = 0;
   /** Number and wire type of the field that was read last. */
   #tag = 0;
@@ -212,12 +212,12 @@ class ProtobufDecoder {
     return null;
   }
 
-  /** Reads the field at `at`. Returns the position behind its value. */
+  /** Reads the field at `at`, and returns the position after its value. */
   #next(at: number, end: number): number {
     this.#tag = this.#varint(at, end);
     this.#start = this.#at;
     const wireType = this.#tag % 8;
-    // A number, or the length of the value behind it.
+    // A number, or the length of the value that follows.
     const varint = wireType === 0 || wireType === 2 ? this.#varint(this.#start, end) : 0;
     if (wireType === 2) this.#start = this.#at;
     const next = this.#at + (wireType === 2 ? varint : (fixedBytes[wireType] ?? Number.POSITIVE_INFINITY));

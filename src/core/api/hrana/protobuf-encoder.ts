@@ -9,8 +9,8 @@ const pieceBytes = 128 * 1024;
 const encoder = new TextEncoder();
 
 /**
- * Converts JSON of this node into the protobuf message that means the same. Bytes or a base64 string in place of a message are
- * whole fields in protobuf already.
+ * Converts JSON from this node to the equivalent protobuf message. Bytes or a base64 string where a message is expected are fields that
+ * are already encoded.
  */
 export function jsonToProtobuf(message: Message, json: unknown): Uint8Array<ArrayBuffer> {
   const output = new ProtobufOutput(1024);
@@ -18,7 +18,7 @@ export function jsonToProtobuf(message: Message, json: unknown): Uint8Array<Arra
   return output.take();
 }
 
-/** Does the same with the bytes of JSON, and calls `pause` between the pieces of a long text. */
+/** Converts UTF-8 JSON, and calls `pause` between the chunks of a long input. */
 export async function jsonToProtobufInPieces(
   message: Message,
   json: Uint8Array,
@@ -96,7 +96,7 @@ function* writeLong(output: ProtobufOutput, field: Field, value: unknown): Gener
   output.endDelimited(start);
 }
 
-/** Writes a message with its length before it. */
+/** Writes a length-prefixed message. */
 export function writeDelimited(output: ProtobufOutput, message: Message, json: unknown): void {
   const start = output.beginDelimited();
   for (const field of message) writeField(output, field, json);

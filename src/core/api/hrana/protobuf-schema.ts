@@ -1,5 +1,5 @@
 /**
- * A field of a protobuf message, and its place in the JSON object that means the same. `int` is int32, uint32 or uint64, a number in
+ * A field of a protobuf message, and its location in the equivalent JSON object. `int` is int32, uint32 or uint64, a number in
  * JSON. `decimal` is sint64, a string in JSON. `bytes` are base64.
  */
 export interface Field {
@@ -11,7 +11,7 @@ export interface Field {
   readonly type: string | null;
   /** The member that has the object. Null: the object is the message's own. */
   readonly within: string | null;
-  /** `required` has the value zero if it is missing. `map` has the items of a list that are not null, with their places. */
+  /** `required` has the value zero if it is missing. `map` has the items of a list that are not null, with their indexes. */
   readonly count: "optional" | "required" | "list" | "map";
 }
 

@@ -3,14 +3,14 @@ import { hasOpenTransaction, isResting, textOf, textsLengthMax } from "../../sql
 import { emptyResult, type HranaFormat } from "../../sql/results/mod.ts";
 import { readTransactionVerb, WordReader } from "../../sql/words/mod.ts";
 import type { ApiResponse, Bytes } from "../http/mod.ts";
-import { AnswerText, cursorEnd, responseTooLarge, wholeAnswer } from "./answer-text.ts";
 import { type ClientRequest, withTexts } from "./client-message.ts";
+import { bufferResponse, cursorEnd, ResponseText, responseTooLarge } from "./response-text.ts";
 import { noTexts } from "./stored-texts.ts";
 
-/** The JSON of a response, as a text or in UTF-8, or that of an error. */
+/** The JSON of a response, as a string or in UTF-8, or the JSON of an error. */
 export type SocketResponse = Outcome<string | Uint8Array>;
 
-/** Runs the body of an HTTP request. `always`: also if the client has left. */
+/** Runs the body of an HTTP request. With `always`, it runs even if the client has disconnected. */
 export type RunBody = (format: HranaFormat, body: Bytes, always?: "always") => Promise<ApiResponse>;
 
 /** A request with the stored SQL texts that it names, and its memory, which grows by the response. */
@@ -36,14 +36,14 @@ const encoder = new TextEncoder();
 export const errorText = (code: string, message: string): string => JSON.stringify({ message, code });
 
 /**
- * One stream of a WebSocket. It sends each request as an HTTP client would, and keeps the baton. So any node can be the
- * leader, and the same rules apply to both protocols.
+ * One stream of a WebSocket. It submits each request as an HTTP client would and keeps the baton, so that it works wherever the leader
+ * is, and both transports follow the same rules.
  */
 export class SocketStream {
   readonly #run: RunBody;
   readonly #responseBytesMax: number;
   #baton: string | null = null;
-  #cursor: AnswerText | null = null;
+  #cursor: ResponseText | null = null;
   /** IDs of the SQL texts that are stored on the stream itself (`#storeTexts`). */
   #textIds: readonly unknown[] = [];
   /** The error with which the server has ended the transaction, or has lost temporary objects. Requests get it until a COMMIT or ROLLBACK. */
@@ -58,7 +58,7 @@ export class SocketStream {
     return this.#baton !== null && hasOpenTransaction(this.#baton);
   }
 
-  /** True if a node has a transaction or temporary objects of the stream. */
+  /** True if a node holds a transaction or temporary objects for the stream. */
   get #hasState(): boolean {
     return this.hasTransaction || isResting(this.#baton ?? "");
   }
@@ -68,8 +68,8 @@ export class SocketStream {
     return this.#cursor?.bufferedLength ?? 0;
   }
 
-  /** Answers a request. The previous request must have its answer. */
-  async answer(asked: SocketRequest): Promise<SocketResponse> {
+  /** Handles a request. The previous request must have finished. */
+  async handle(asked: SocketRequest): Promise<SocketResponse> {
     const { request } = asked;
     const { type } = request;
     if (type === "fetch_cursor")
@@ -80,7 +80,7 @@ export class SocketStream {
     return responseTo(type);
   }
 
-  /** Rolls back what is open. */
+  /** Rolls back any open transaction. */
   async close(): Promise<void> {
     await this.#closeCursor();
     if (this.#hasState) await this.#run("pipeline", this.#pipelineOf(encoder.encode('{"type":"close"}')), "always");
@@ -112,7 +112,7 @@ export class SocketStream {
       "pipeline",
       encoder.encode(JSON.stringify({ baton: this.#baton, requests })),
     );
-    const text = await new AnswerText(body).whole();
+    const text = await new ResponseText(body).whole();
     if (status !== 200) return this.#failed(status, text);
     this.#baton = JSON.parse(text).baton;
     this.#textIds = [...texts.keys()];
@@ -125,7 +125,7 @@ export class SocketStream {
 
   async #execute(request: Uint8Array, memory: Reservation): Promise<SocketResponse> {
     const { status, body } = await this.#run("pipeline", this.#pipelineOf(request));
-    const json = await wholeAnswer(body, memory, this.#responseBytesMax);
+    const json = await bufferResponse(body, memory, this.#responseBytesMax);
     // The next baton is lost, too.
     if (json === null) return this.#failed(400, JSON.stringify(responseTooLarge(this.#pipelineOf(request))));
     if (status !== 200) {
@@ -140,7 +140,7 @@ export class SocketStream {
       : failed(textOf(result.subarray(errorHead.length)));
   }
 
-  /** Answers a request on a transaction that the server has ended. */
+  /** Handles a request in a transaction that the server has ended. */
   #afterLoss(request: Uint8Array, lost: string): SocketResponse {
     const ending = endingIn(request);
     if (ending !== null) this.#lost = null;
@@ -162,7 +162,7 @@ export class SocketStream {
     const baton = `"baton":${JSON.stringify(this.#baton)}`;
     const members = request.subarray(request.indexOf(0x7b) + 1, -1);
     const { status, body } = await this.#run("cursor", enclosed(`{${baton},`, members, `,${baton}}`));
-    const text = new AnswerText(body);
+    const text = new ResponseText(body);
     const head = await text.line();
     if (status !== 200 || head === null) return this.#failed(status, await text.whole());
     this.#baton = JSON.parse(head).baton;
@@ -198,7 +198,7 @@ function hasAt(bytes: Uint8Array, at: number, ascii: string): boolean {
   return same === ascii.length;
 }
 
-/** Returns JSON in UTF-8 between two more pieces. */
+/** Returns UTF-8 JSON with a prefix and a suffix. */
 export const enclosed = (head: string, middle: Uint8Array, end: string): Bytes =>
   joinBytes([encoder.encode(head), middle, encoder.encode(end)]);
 
@@ -206,7 +206,7 @@ const responseTo = (type: string): SocketResponse => done(JSON.stringify({ type 
 
 const rolledBack = JSON.stringify({ type: "execute", result: emptyResult });
 
-/** Returns how a client ends its transaction. Null: the request does something else. */
+/** Returns how a request ends its transaction, or null if it doesn't. */
 function endingIn(request: Uint8Array): "commit" | "rollback" | null {
   if (request.length > endingBytesMax) return null;
   const { type, stmt } = JSON.parse(textOf(request));

@@ -9,16 +9,16 @@ import {
   boundText,
   type Parameters,
   type RouteContext,
-  tokenFaults,
+  tokenErrors,
   useBody,
 } from "../http/mod.ts";
 
-/** libSQL's clients would not read the body of an error if its type named a charset. */
+/** libSQL clients ignore the body of an error if its content type has a charset. */
 const jsonHeaders = { "Content-Type": "application/json" } as const;
 const linesHeaders = { "Content-Type": "text/plain; charset=utf-8" } as const;
 const retryHeaders = { ...jsonHeaders, "Retry-After": "1" } as const;
 
-/** Error codes by the status of an answer. */
+/** Error codes by HTTP status. */
 const codes = {
   400: "INVALID_REQUEST",
   401: "AUTH_BASIC_REJECTED",
@@ -41,7 +41,7 @@ export type SubmitBody = (
   context: RouteContext,
 ) => Promise<ApiResponse>;
 
-/** Runs the requests in a body of one of libSQL's clients, and returns their results. `submit` knows the body's encoding. */
+/** Runs the requests in a libSQL client's body, and returns their results. `submit` handles the body's encoding. */
 export async function submitHrana(
   format: HranaFormat,
   request: HttpRequest,
@@ -53,9 +53,9 @@ export async function submitHrana(
   if (!access.ok) return access.error;
   return useBody(request, config.bodyBytesMax, bodyMemory, access.value.parameters.database, (body) => {
     if (body.ok) return submit(format, body.value, access.value, context);
-    if (body.error === "no-memory") return errorAnswer(503, "too many requests under way");
-    if (body.error === "too-large") return errorAnswer(400, `the body is larger than ${config.bodyBytesMax} bytes`);
-    return errorAnswer(400, "the body is incomplete");
+    if (body.error === "no-memory") return errorResponse(503, "too many requests under way");
+    if (body.error === "too-large") return errorResponse(400, `the body is larger than ${config.bodyBytesMax} bytes`);
+    return errorResponse(400, "the body is incomplete");
   });
 }
 
@@ -65,18 +65,18 @@ interface Access {
   readonly parameters: Parameters;
 }
 
-/** Returns what the caller may do. The error is the answer to a caller who may not even read. */
+/** Returns what the caller may do. The error is the response for a caller who may not even read. */
 export async function accessOf(context: HranaContext): Promise<Outcome<Access, ApiResponse>> {
   let entry = await admit(context, ["query", "execute"]);
   if (entry.ok) return done({ endpoint: "request", parameters: entry.value });
   if (entry.error === "deny") entry = await admit(context, ["query"]);
   if (entry.ok) return done({ endpoint: "query", parameters: entry.value });
   const decision = entry.error;
-  if (typeof decision === "object") return failed(errorAnswer(401, boundText(decision)));
-  if (isUnchecked(decision)) return failed(errorAnswer(503, uncheckedTexts[decision]));
-  if (decision !== "deny") return failed(errorAnswer(401, tokenFaults[decision], tokenCode(decision)));
+  if (typeof decision === "object") return failed(errorResponse(401, boundText(decision)));
+  if (isUnchecked(decision)) return failed(errorResponse(503, uncheckedTexts[decision]));
+  if (decision !== "deny") return failed(errorResponse(401, tokenErrors[decision], tokenCode(decision)));
   const message = "unauthorized: the token must be name:password of a user with the permission query";
-  return failed(errorAnswer(401, message, refusalCode(context.caller.authorization)));
+  return failed(errorResponse(401, message, refusalCode(context.caller.authorization)));
 }
 
 /** Runs the requests in a JSON body. `protobufRows`: see `StatementOptions`. */
@@ -92,29 +92,29 @@ export async function submitBody(
   const requestOptions = { ...query, options, level: "linearizable", redirect: false } as const;
   const reply = await service.submit({ endpoint, format, body, requestOptions }, caller);
   if (reply.type === "json" || reply.type === "stream") config.metrics.http.request_stmts_rx += reply.statements ?? 0;
-  return answerOf(reply, format);
+  return responseOf(reply, format);
 }
 
-function answerOf(reply: Reply, format: HranaFormat): ApiResponse {
+function responseOf(reply: Reply, format: HranaFormat): ApiResponse {
   switch (reply.type) {
     case "json":
     case "stream":
-      if (reply.type === "json" && reply.failed) return failedAnswer(reply.body, format);
+      if (reply.type === "json" && reply.failed) return failedResponse(reply.body, format);
       return { status: 200, headers: format === "cursor" ? linesHeaders : jsonHeaders, body: reply.body };
     case "text":
-      return errorAnswer(reply.status === 408 ? 503 : reply.status, reply.message);
+      return errorResponse(reply.status === 408 ? 503 : reply.status, reply.message);
     case "error":
-      return errorAnswer(500, reply.message, reply.code);
+      return errorResponse(500, reply.message, reply.code);
     case "no-leader":
     case "redirect":
-      return errorAnswer(503, "leader not found");
+      return errorResponse(503, "leader not found");
     case "not-open":
-      return errorAnswer(503, "store not open");
+      return errorResponse(503, "store not open");
   }
 }
 
-/** Returns the answer to a request that failed as a whole. On a stream of its own, the error may be that of its statement. */
-function failedAnswer(body: Bytes, format: HranaFormat): ApiResponse {
+/** Returns the response for a request that failed as a whole. If it had a stream to itself, the error may be its statement's. */
+function failedResponse(body: Bytes, format: HranaFormat): ApiResponse {
   if (format !== "single") return { status: 400, headers: jsonHeaders, body };
   const { code, message }: HranaError = JSON.parse(decoder.decode(body));
   if (retryLater.has(code)) return { status: 503, headers: retryHeaders, body };
@@ -123,8 +123,8 @@ function failedAnswer(body: Bytes, format: HranaFormat): ApiResponse {
   return { status: code.startsWith("SQLITE_") && !isOverQuota ? 500 : 400, headers: jsonHeaders, body };
 }
 
-const tokenCode = (fault: keyof typeof tokenFaults): string =>
-  fault === "expired" || fault === "immature" ? `AUTH_JWT_${fault.toUpperCase()}` : "AUTH_JWT_INVALID";
+const tokenCode = (error: keyof typeof tokenErrors): string =>
+  error === "expired" || error === "immature" ? `AUTH_JWT_${error.toUpperCase()}` : "AUTH_JWT_INVALID";
 
 /** Returns the code for a header whose credentials are missing or refused. */
 function refusalCode(authorization: string | null): string {
@@ -134,8 +134,8 @@ function refusalCode(authorization: string | null): string {
   return /^(?:basic|bearer)$/i.test(scheme) ? codes[401] : "AUTH_HTTP_HEADER_UNSUPPORTED_SCHEME";
 }
 
-/** Returns the answer with an error. Some clients read `error`, others `message`. */
-export function errorAnswer(status: keyof typeof codes, message: string, code: string = codes[status]): ApiResponse {
+/** Returns an error response. Some clients read `error`, and others `message`. */
+export function errorResponse(status: keyof typeof codes, message: string, code: string = codes[status]): ApiResponse {
   const body = JSON.stringify({ message, code, error: message });
   return { status, headers: status === 503 ? retryHeaders : jsonHeaders, body };
 }

@@ -1,12 +1,12 @@
 import { Reservation } from "../../base/mod.ts";
 import { delay } from "../../ports/mod.ts";
 import { ProtobufOutput } from "../../sql/results/mod.ts";
-import { AnswerText, cursorEnd, responseTooLarge, wholeAnswer } from "./answer-text.ts";
 import { protobufResultBytesMax, requestBytesMax } from "./message-limits.ts";
 import { protobufToJsonInPieces } from "./protobuf-decoder.ts";
 import { jsonToProtobufInPieces, writeDelimited } from "./protobuf-encoder.ts";
 import { cursorEntry, cursorRequest, cursorResponse, pipelineRequest, pipelineResponse } from "./protobuf-schema.ts";
-import { errorAnswer, type SubmitBody, submitBody } from "./submit-hrana.ts";
+import { bufferResponse, cursorEnd, ResponseText, responseTooLarge } from "./response-text.ts";
+import { errorResponse, type SubmitBody, submitBody } from "./submit-hrana.ts";
 
 const messageHeaders = { "Content-Type": "application/x-protobuf" } as const;
 const messagesHeaders = { "Content-Type": "application/octet-stream" } as const;
@@ -14,10 +14,10 @@ const messagesHeaders = { "Content-Type": "application/octet-stream" } as const;
 const chunkBytesMin = 64 * 1024;
 
 /**
- * Runs the requests in a protobuf body as those of the JSON that means the same. Errors are JSON.
+ * Runs the requests in a protobuf body by converting them to the equivalent JSON. Errors are JSON.
  *
- * So threads, sessions and other nodes know one form of a request. The conversion takes 3 to 4 % of the processor time of a point read
- * or a lone insert, and 14 to 20 % of a batch of 100 inserts. Saving that time would take a second reader of outlines and a second parser.
+ * This way threads, sessions and peers handle only one format. The conversion takes 3 to 4 % of the processor time of a point read
+ * or a single insert, and 14 to 20 % of a batch of 100 inserts. Saving that time would take a second summarizer and a second parser.
  */
 export const submitProtobuf: SubmitBody = async (format, body, access, context) => {
   const { config, bodyMemory } = context;
@@ -25,17 +25,17 @@ export const submitProtobuf: SubmitBody = async (format, body, access, context) 
   const message = format === "cursor" ? cursorRequest : pipelineRequest;
   const pause = (): Promise<void> => delay(config.timers, 0);
   const request = await protobufToJsonInPieces(message, body, bytesMax, pause);
-  if (!request.ok) return errorAnswer(400, request.error);
-  const answer = await submitBody(format, request.value, access, context, true);
-  if (answer.status !== 200) return answer;
+  if (!request.ok) return errorResponse(400, request.error);
+  const response = await submitBody(format, request.value, access, context, true);
+  if (response.status !== 200) return response;
   if (format === "cursor")
-    return { status: 200, headers: messagesHeaders, body: entriesOf(new AnswerText(answer.body)) };
+    return { status: 200, headers: messagesHeaders, body: entriesOf(new ResponseText(response.body)) };
   const memory = new Reservation(bodyMemory, access.parameters.database);
   try {
-    const json = await wholeAnswer(answer.body, memory, protobufResultBytesMax);
+    const json = await bufferResponse(response.body, memory, protobufResultBytesMax);
     if (json === null) {
       const { message: text, code } = responseTooLarge(request.value);
-      return errorAnswer(400, text, code);
+      return errorResponse(400, text, code);
     }
     return { status: 200, headers: messageHeaders, body: await jsonToProtobufInPieces(pipelineResponse, json, pause) };
   } finally {
@@ -44,7 +44,7 @@ export const submitProtobuf: SubmitBody = async (format, body, access, context) 
 };
 
 /** Converts the lines of a cursor into messages. */
-function entriesOf(lines: AnswerText): ReadableStream<Uint8Array> {
+function entriesOf(lines: ResponseText): ReadableStream<Uint8Array> {
   let message = cursorResponse;
   return new ReadableStream({
     async pull(controller) {

@@ -7,12 +7,12 @@ import {
   type WebSocketPeer,
 } from "../../ports/mod.ts";
 import { type Api, type Bytes, ordinaryBodyBytes, type Parameters } from "../http/mod.ts";
-import { AnswerText } from "./answer-text.ts";
 import { type ClientRequest, invalid, readMessage } from "./client-message.ts";
 import { MessageDecoder } from "./message-decoder.ts";
 import { protobufResultBytesMax, requestBytesMax } from "./message-limits.ts";
 import { jsonToProtobufInPieces } from "./protobuf-encoder.ts";
 import { hasRequest, serverMessage } from "./protobuf-schema.ts";
+import { ResponseText } from "./response-text.ts";
 import {
   enclosed,
   errorText,
@@ -22,17 +22,17 @@ import {
   SocketStream,
 } from "./socket-stream.ts";
 import { noTexts, SocketTexts } from "./stored-texts.ts";
-import { accessOf, errorAnswer, type HranaContext, submitBody } from "./submit-hrana.ts";
+import { accessOf, errorResponse, type HranaContext, submitBody } from "./submit-hrana.ts";
 
 /** Subprotocols in the order of preference. */
 const subprotocols = ["hrana3", "hrana3-protobuf", "hrana2", "hrana1"];
-/** Limit for the streams of one WebSocket. A node has the same limit for requests under way. */
+/** Limit on the streams of one WebSocket. A node has the same limit on requests in flight. */
 const streamsMax = 16_384;
-/** Limit for unanswered requests. Each stream may exceed it by one request to open and one to close. */
-const unansweredMax = 2 * streamsMax;
+/** Limit on pending requests. Each stream may exceed it by one request to open and one to close. */
+const pendingMax = 2 * streamsMax;
 /** Memory of a waiting request besides its text. */
 const requestBytes = 1024;
-/** Memory of an open stream, and of a message that waits for its answer. */
+/** Memory of an open stream, and of a message that awaits its response. */
 const entryBytes = 768;
 /** Memory that a WebSocket's entries and its incomplete message may always take. The limit on connections bounds it. */
 const unreservedBytes = 32 * 1024;
@@ -41,13 +41,13 @@ const responseBytes = 256 * 1024;
 const mebibyte = 1024 * 1024;
 /** Limit for one response in JSON, unless `-http-body-max` is higher. */
 const responseBytesMax = 256 * mebibyte;
-/** Size of unsent responses above which the next requests wait. */
+/** Backpressure: further requests wait while more than this many response bytes are unsent. */
 const unsentBytesMax = 1024 * 1024;
 const unsentCheckMs = 20;
-/** Longest time for open transactions once the node stops. */
+/** Grace period for open transactions when the node shuts down. */
 const leaveMsMax = 5_000;
 
-/** Codes with which a WebSocket ends. */
+/** WebSocket close codes. */
 const closing = {
   leaving: 1001,
   wrongKind: 1003,
@@ -83,7 +83,7 @@ export function hranaWebSockets(api: Api): WebSocketApp {
 const appOf = (api: Api, budgets: SocketBudgets): WebSocketApp => ({
   messageBytesMax: Math.min(requestBytesMax, api.config.bodyBytesMax),
   subprotocolFor(headers) {
-    // Browsers let any page open a WebSocket. So the node itself has to keep foreign pages out.
+    // Browsers let any page open a WebSocket, so the node itself must reject foreign pages.
     if (api.guard.pageAtPort(headers).type === "foreign") return null;
     const offered = headers.get("sec-websocket-protocol")?.split(/\s*,\s*/);
     return offered === undefined ? "" : (subprotocols.find((name) => offered.includes(name)) ?? null);
@@ -100,7 +100,7 @@ const appOf = (api: Api, budgets: SocketBudgets): WebSocketApp => ({
   },
 });
 
-/** A request that waits for its stream, or runs. */
+/** A request that is queued on its stream or running. */
 interface Waiting extends SocketRequest {
   readonly id: number;
 }
@@ -109,17 +109,17 @@ interface OpenStream {
   readonly stream: SocketStream;
   readonly waiting: Waiting[];
   isBusy: boolean;
-  /** The client's number for the cursor. A stream has one at most. Null: there is none. */
+  /** The client's ID for the stream's only cursor, or null if it has none. */
   cursorId: unknown;
   cursorMemory: Reservation | null;
 }
 
-/** One client's WebSocket. Its streams run beside one another, the requests of each in order. */
+/** One client's WebSocket. Its streams run concurrently, and the requests of each stream run in order. */
 class HranaWebSocket implements WebSocketListener {
   readonly #api: Api;
   readonly #peer: WebSocketPeer;
   /** The reason why the client is refused at its `hello`, or null. */
-  readonly #urlFault: string | null;
+  readonly #urlError: string | null;
   readonly #isProtobuf: boolean;
   readonly #decoder: MessageDecoder;
   readonly #version: number;
@@ -135,28 +135,28 @@ class HranaWebSocket implements WebSocketListener {
   /** Number of requests that run SQL, and the streams that wait for memory to run theirs. */
   #running = 0;
   readonly #blocked: (() => void)[] = [];
-  /** Streams by the client's numbers, and by those of their cursors. */
+  /** Streams by their client-assigned IDs, and by the IDs of their cursors. */
   readonly #streams = new Map<unknown, OpenStream>();
   readonly #cursors = new Map<unknown, OpenStream>();
-  /** Number of streams that answer requests. */
+  /** Number of streams that are processing requests. */
   #busyStreams = 0;
-  /** Number of messages without an answer. */
-  #unanswered = 0;
-  /** Settles once the client has taken its responses. Null: nothing waits for that. */
+  /** Number of messages that await a response. */
+  #pending = 0;
+  /** Settles once the client has read its responses. Null if nothing is waiting for that. */
   #taking: Promise<void> | null = null;
   #authorization: string | null = null;
-  /** Settles once the last `hello` is answered. Null: there was none. */
+  /** Settles once the last `hello` has its response. Null before the first `hello`. */
   #greeted: Promise<void> | null = null;
   #isClosed = false;
   #isLeaving = false;
 
-  constructor(api: Api, budgets: SocketBudgets, peer: WebSocketPeer, parameters: Parameters, urlFault: string | null) {
-    this.#urlFault = urlFault;
+  constructor(api: Api, budgets: SocketBudgets, peer: WebSocketPeer, parameters: Parameters, urlError: string | null) {
+    this.#urlError = urlError;
     this.#api = api;
     this.#peer = peer;
     this.#isProtobuf = peer.subprotocol === "hrana3-protobuf";
     this.#decoder = new MessageDecoder(api, (json) => this.#read(json), this.#broken);
-    // Clients that name no subprotocol speak the first version.
+    // Clients that request no subprotocol speak version 1.
     this.#version = Number(/\d/.exec(peer.subprotocol)?.[0] ?? 1);
     this.#parameters = parameters;
     this.#budgets = budgets;
@@ -174,7 +174,7 @@ class HranaWebSocket implements WebSocketListener {
     this.#incompleteBytes = 0;
     if (this.#isProtobuf === isText)
       this.#peer.close(closing.wrongKind, `messages must be ${this.#isProtobuf ? "binary" : "text"}`);
-    else if (++this.#unanswered > unansweredMax) this.#misused("too many requests without an answer");
+    else if (++this.#pending > pendingMax) this.#misused("too many requests without an answer");
     else if (!this.#account()) return;
     else if (isText) this.#read(bytes);
     else if (!this.#decoder.decode(bytes, this.#database)) this.#misused("too many requests under way");
@@ -199,9 +199,9 @@ class HranaWebSocket implements WebSocketListener {
     return new Reservation(budget, this.#database);
   }
 
-  /** Reserves memory for the streams, the unanswered messages and the incomplete one. Closes the connection if there is none. */
+  /** Reserves memory for the streams, the pending messages and the incomplete one. Closes the connection if there is none. */
   #account(): boolean {
-    const neededBytes = (this.#streams.size + this.#unanswered) * entryBytes + this.#incompleteBytes - unreservedBytes;
+    const neededBytes = (this.#streams.size + this.#pending) * entryBytes + this.#incompleteBytes - unreservedBytes;
     const bytes = this.#isClosed ? 0 : Math.max(0, neededBytes);
     const fits = this.#memory.covers(bytes);
     if (fits) this.#memory.resize(bytes);
@@ -252,22 +252,22 @@ class HranaWebSocket implements WebSocketListener {
     this.#peer.close(closing.leaving, "the node stops");
   }
 
-  /** Checks a client's token. Requests behind it wait. */
+  /** Checks a client's token. Later requests wait for the result. */
   #greet(token: unknown): void {
     this.#authorization = typeof token === "string" ? `Bearer ${token}` : null;
     const before = this.#greeted;
-    const answer = async (): Promise<void> => {
+    const greet = async (): Promise<void> => {
       await before;
       const access = await this.#accessOf(this.#contextOf());
       if (access.ok) {
         this.#chargeTo(access.value.parameters.database);
         return this.#send(encoder.encode('{"type":"hello_ok"}'));
       }
-      const error = await new AnswerText(access.error.body).whole();
+      const error = await new ResponseText(access.error.body).whole();
       await this.#send(encoder.encode(`{"type":"hello_error","error":${error}}`));
       this.#misused("unauthorized");
     };
-    this.#greeted = answer().catch(this.#broken);
+    this.#greeted = greet().catch(this.#broken);
   }
 
   #request(id: number, request: ClientRequest): void {
@@ -295,7 +295,7 @@ class HranaWebSocket implements WebSocketListener {
     }
   }
 
-  /** Returns the stream for a request. Null: the client has used a wrong number. */
+  /** Returns the stream for a request, or null if the client has used an invalid ID. */
   #streamOf({ type, stream_id: id, cursor_id: cursorId }: ClientRequest): OpenStream | null {
     if (type === "fetch_cursor" || type === "close_cursor") {
       const open = this.#cursors.get(cursorId) ?? null;
@@ -328,14 +328,14 @@ class HranaWebSocket implements WebSocketListener {
     if (!open.isBusy) this.#work(open).catch(this.#broken);
   }
 
-  /** Answers the waiting requests of a stream. Rolls back what is open if the client has left. */
+  /** Processes a stream's queued requests. Rolls back any open transaction if the client has disconnected. */
   async #work(open: OpenStream): Promise<void> {
     const { stream, waiting } = open;
     open.isBusy = true;
     this.#busyStreams++;
     await this.#greeted;
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
-      await this.#answer(open, next);
+      await this.#handle(open, next);
       this.#texts.release(next.texts);
       next.memory.resize(0);
     }
@@ -348,8 +348,8 @@ class HranaWebSocket implements WebSocketListener {
     this.#leaveWhenIdle();
   }
 
-  /** Answers a request as soon as there is memory for its response. The memory stays reserved while the client does not read. */
-  async #answer(open: OpenStream, next: Waiting): Promise<void> {
+  /** Runs a request as soon as there is memory for its response. The memory stays reserved until the client reads it. */
+  async #handle(open: OpenStream, next: Waiting): Promise<void> {
     const { stream } = open;
     const { type, json } = next.request;
     const response = this.#reservation(this.#budgets.responses);
@@ -364,7 +364,7 @@ class HranaWebSocket implements WebSocketListener {
       open.cursorMemory ??= this.#reservation();
       // The length of a cursor's entries is known only after its statements have run.
       const isRefused = type === "open_cursor" && !open.cursorMemory.add(entryBytes);
-      await this.#reply(next.id, isRefused ? noMemory : await stream.answer(next).catch(brokenOff));
+      await this.#reply(next.id, isRefused ? noMemory : await stream.handle(next).catch(brokenOff));
       open.cursorMemory.resize(stream.cursorLength);
       await this.#untilTaken();
     }
@@ -395,7 +395,7 @@ class HranaWebSocket implements WebSocketListener {
   };
 
   #accessOf(context: HranaContext): ReturnType<typeof accessOf> {
-    return this.#urlFault === null ? accessOf(context) : Promise.resolve(failed(errorAnswer(400, this.#urlFault)));
+    return this.#urlError === null ? accessOf(context) : Promise.resolve(failed(errorResponse(400, this.#urlError)));
   }
 
   #contextOf(always?: "always"): HranaContext {
@@ -405,7 +405,7 @@ class HranaWebSocket implements WebSocketListener {
     return { service, config, parameters: this.#parameters, caller };
   }
 
-  /** Sends a reply after the answer to `hello`. */
+  /** Sends a reply, but not before the response to `hello`. */
   #replyLater(id: number, reply: SocketResponse): void {
     this.#greeted
       ?.then(() => this.#untilTaken())
@@ -420,15 +420,15 @@ class HranaWebSocket implements WebSocketListener {
     await this.#send(json);
   }
 
-  /** Sends the answer to one message. */
+  /** Sends the response to one message. */
   async #send(json: Bytes): Promise<void> {
     const pause = (): Promise<void> => delay(this.#api.config.timers, 0);
     const message = this.#isProtobuf ? await jsonToProtobufInPieces(serverMessage, json, pause) : json;
-    this.#unanswered--;
+    this.#pending--;
     this.#account();
     this.#peer.send(message, !this.#isProtobuf);
   }
 }
 
-/** Returns the reply to a long read that has broken off. */
+/** Returns the reply for a long read that failed midway. */
 const brokenOff = (error: unknown): SocketResponse => failed(errorText("FAILED", messageOf(error)));

@@ -18,7 +18,7 @@ export interface Api {
   readonly recorder: RequestRecorder;
 }
 
-/** Creates it for one app. */
+/** Creates the shared state of one app. */
 export function createApi(service: Service, config: HttpConfig): Api {
   const guard = new PageGuard(service, config);
   return {

@@ -1,12 +1,12 @@
-import type { Binding, Decision, Permission, TokenFault } from "../../auth/mod.ts";
+import type { Binding, Decision, Permission, TokenRejection } from "../../auth/mod.ts";
 import { andThen, done, failed, isUnchecked, type Outcome, uncheckedTexts } from "../../base/mod.ts";
 import type { Caller } from "../../service/mod.ts";
-import { type ApiResponse, textError } from "./answers.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
 import { inDatabase, type Parameters } from "./parameters.ts";
+import { type ApiResponse, textError } from "./responses.ts";
 
-/** Checks the permissions of a request, and counts that as one check. */
+/** Checks a request's permissions, and counts the outcome in `auth_ok` or `auth_fail`. */
 export function authorize(
   caller: Caller,
   permissions: readonly Permission[],
@@ -27,10 +27,10 @@ export function authorize(
 /** The parts of a `RouteContext` that decide whether, and in which database, a request runs. */
 type Asking = Pick<RouteContext, "caller" | "config" | "parameters">;
 
-/** The reason why a request may not run. A `Binding`: its user reaches only that database. */
+/** Why a request is refused. A `Binding` means that the user is bound to another database. */
 export type Refused = Exclude<Decision, "allow">;
 
-/** Checks the permissions of a request within a database. Returns its parameters: a bound user's name that user's database. */
+/** Authorizes a request within a database. For a bound user, the returned parameters select that user's database. */
 export function admit(
   { caller, config, parameters }: Asking,
   permissions: readonly Permission[],
@@ -38,7 +38,7 @@ export function admit(
   return andThen(authorize(caller, permissions, config, parameters), (decision) => admitted(decision, parameters));
 }
 
-/** Does the same for a decision that was made. */
+/** Like `admit`, for a decision that has already been made. */
 export function admitted(decision: Decision, parameters: Parameters): Outcome<Parameters, Refused> {
   if (decision === "allow") return done(parameters);
   if (typeof decision === "string" || (parameters.database ?? decision.database) !== decision.database)
@@ -49,8 +49,8 @@ export function admitted(decision: Decision, parameters: Parameters): Outcome<Pa
 export const boundText = ({ database }: Binding): string =>
   `unauthorized: this user reaches only the database ${database}`;
 
-/** Messages for tokens that don't count. */
-export const tokenFaults: Readonly<Record<TokenFault | "elsewhere", string>> = {
+/** Error messages for rejected tokens. */
+export const tokenErrors: Readonly<Record<TokenRejection | "elsewhere", string>> = {
   invalid:
     "unauthorized: the token is damaged, or not signed with a key of -auth-jwt-key, or its claim db, sub, a, id, p, exp or nbf has an impossible value",
   expired: "unauthorized: the token has expired",
@@ -60,11 +60,11 @@ export const tokenFaults: Readonly<Record<TokenFault | "elsewhere", string>> = {
   elsewhere: "unauthorized: the token is not valid for this database: name one that its claim id or p lists",
 };
 
-/** Returns the answer to a caller who is not allowed to go on. */
-export function deniedAnswer(decision: Refused, permissions: readonly Permission[]): ApiResponse {
+/** Returns the response for a caller who failed authorization. */
+export function deniedResponse(decision: Refused, permissions: readonly Permission[]): ApiResponse {
   if (typeof decision === "object") return textError(401, boundText(decision));
   if (isUnchecked(decision)) return textError(503, uncheckedTexts[decision]);
-  if (decision !== "deny") return textError(401, tokenFaults[decision]);
+  if (decision !== "deny") return textError(401, tokenErrors[decision]);
   const needed = permissions.join(" and ");
   return textError(401, `unauthorized: this takes the name and password of a user with the permission ${needed}`);
 }

@@ -12,21 +12,21 @@ import { beginsAsGzip, gunzip } from "../../base/streams/mod.ts";
 import type { HttpRequest, Timers } from "../../ports/mod.ts";
 
 /**
- * Reason why a body was not read. `no-memory`: other bodies take it. `aborted`: the client has closed the connection.
- * `damaged`: it can't be unpacked.
+ * Why a body could not be read. `no-memory`: other bodies have exhausted the budget. `aborted`: the client closed the connection.
+ * `damaged`: decompression failed.
  */
 export type InvalidBodyError = "too-large" | "no-memory" | "aborted" | "timeout" | "damaged";
 export type Bytes = Uint8Array<ArrayBuffer>;
 
-/** Smaller bodies are not counted: the number of connections limits their memory. */
+/** Smaller bodies bypass the budget, because the connection limit already bounds their memory. */
 const uncountedBytesMax = 64 * 1024;
-/** Memory that must be there before a long body is read: the runtime receives the first part of it in advance. */
+/** Reserved before a large body is read, because the runtime buffers its first part ahead of time. */
 const firstBytesMax = 1024 * 1024;
 
-/** The longest body that the smallest node takes. */
+/** The largest body that even a node with minimal memory accepts. */
 export const ordinaryBodyBytes = 2 * 1024 * 1024;
 
-/** Checks of all reads within one timeout: a single timer serves them all. */
+/** How often pending reads are checked per timeout period. They all share one timer. */
 const checksMax = 4;
 
 /** A read that waits for its client. */
@@ -42,14 +42,14 @@ export class BodyMemoryLimit extends Budget {
   readonly #reads = new Set<PendingRead>();
   #isChecking = false;
 
-  /** `readTimeoutMs` 0: no limit. */
+  /** A `readTimeoutMs` of 0 disables the timeout. */
   constructor(bytes: number, timers: Timers, readTimeoutMs: number, processMemory?: ProcessMemory) {
     super(bytes, { processMemory, ordinaryBytes: ordinaryBodyBytes });
     this.#timers = timers;
     this.#readTimeoutMs = readTimeoutMs;
   }
 
-  /** Waits for the next part of a body. Returns "timeout" if none comes in time. */
+  /** Waits for the next chunk of a body, and returns "timeout" if it doesn't arrive in time. */
   withTimeout<T>(next: Promise<T>): Promise<T | "timeout"> {
     if (this.#readTimeoutMs === 0) return next;
     return new Promise((resolve, reject) => {
@@ -72,12 +72,12 @@ export class BodyMemoryLimit extends Budget {
   }
 }
 
-/** Receives a body, or the reason why there is none. Returns the answer to its request. */
+/** Receives a body or the reason why it could not be read, and returns the response. */
 type UseBody<T> = (body: Outcome<Bytes, InvalidBodyError>) => T | Promise<T>;
 
 /**
- * Reads a request's whole body, `bytesMax` at most, and returns what `use` makes of it. Until then the body counts for `database`.
- * Calls `use` at once if the server has read the body already.
+ * Reads a request's body, up to `bytesMax`, and returns the result of `use`. The memory is charged to `database` until `use` finishes.
+ * Calls `use` synchronously if the server has already buffered the body.
  */
 export function useBody<T>(
   request: HttpRequest,
@@ -118,7 +118,7 @@ async function readNext(
   return next;
 }
 
-/** Does the same as `useBody` with a stream. `expectedBytes` is its probable length, or 0. */
+/** Like `useBody`, for a stream. `expectedBytes` is its expected length, or 0 if unknown. */
 export async function useStream<T>(
   stream: ReadableStream<Uint8Array> | null,
   bytesMax: number,
@@ -139,13 +139,13 @@ export async function useStream<T>(
 }
 
 /**
- * The received parts of a body. Joining them at the end would take twice their memory. So they go into one buffer of the
- * expected length once a quarter has come. A client can't make the node allocate much by a mere header.
+ * Collects the chunks of a body. Joining them at the end would double the memory, so they move into one buffer of the expected length
+ * once a quarter has arrived. Waiting that long keeps a client from forcing a large allocation with just a header.
  */
 class BodyParts {
   readonly #expectedBytes: number;
   #whole: Bytes | null = null;
-  /** Parts that are not in `#whole`. */
+  /** Chunks that have not been copied into `#whole`. */
   readonly #chunks: Uint8Array[] = [];
   #length = 0;
   #copiedBytes = 0;
@@ -210,7 +210,7 @@ async function collect(
   }
 }
 
-/** The first bytes of a body, and the whole body with them. */
+/** The first bytes of a body, and a stream of the whole body including them. */
 export interface Peeked {
   readonly head: Bytes;
   readonly body: ReadableStream<Uint8Array>;
@@ -242,7 +242,7 @@ export async function peek(
   return done({ head, body: startingWith(head, reader, memory) });
 }
 
-/** Returns a stream of `head` and the rest of the body. Reads no faster than the stream is read. */
+/** Returns a stream of `head` followed by the rest of the body, with backpressure. */
 function startingWith(head: Bytes, reader: Reader, memory: BodyMemoryLimit): ReadableStream<Uint8Array> {
   let isHeadDue = head.length > 0;
   return new ReadableStream<Uint8Array>(
@@ -268,13 +268,16 @@ function emptyStream(): ReadableStream<Uint8Array> {
   return new ReadableStream<Uint8Array>({ start: (controller) => controller.close() });
 }
 
-/** A body that was unpacked if it was compressed. */
+/** A body that is decompressed if necessary. */
 export interface Unpacked extends Peeked {
-  /** Returns whether reading the body has failed because it can't be unpacked. */
+  /** Returns whether reading failed because the compressed data is corrupt. */
   isDamaged(): boolean;
 }
 
-/** Reads the first `count` bytes of a body, unpacked if it is gzip. Only the content decides. */
+/**
+ * Reads the first `count` bytes of a body, and decompresses it if it is gzip. Compression is detected from the content, not from
+ * headers.
+ */
 export async function unpack(
   stream: ReadableStream<Uint8Array> | null,
   count: number,
@@ -294,7 +297,7 @@ export async function unpack(
 
 const sqliteMagic = "SQLite format";
 
-/** Returns whether bytes begin as every SQLite file does. */
+/** Returns whether the bytes begin with SQLite's magic string. */
 export function beginsAsSqlite(bytes: Uint8Array): boolean {
   for (let i = 0; i < sqliteMagic.length; i++) if (bytes[i] !== sqliteMagic.charCodeAt(i)) return false;
   return true;

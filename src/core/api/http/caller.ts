@@ -2,7 +2,7 @@ import type { ConnectionInfo, HttpRequest } from "../../ports/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import type { Logins } from "./logins.ts";
 
-/** The sender of a request. Reads the header and the address on demand: most requests need neither. */
+/** The sender of a request. The header and the address are read lazily, because most requests need neither. */
 export class RequestCaller implements Caller {
   readonly #request: HttpRequest;
   readonly #connection: ConnectionInfo;

@@ -4,7 +4,7 @@ import type { ProcessMemory } from "../../base/mod.ts";
 import type { Metrics, Registry } from "../../metrics/mod.ts";
 import type { Clock, Entropy, FileHandle, Timers } from "../../ports/mod.ts";
 
-/** A request in the log of requests. */
+/** An entry of the request log. */
 export interface AnsweredRequest {
   readonly remoteAddress: string;
   readonly method: string;
@@ -16,31 +16,31 @@ export interface AnsweredRequest {
 
 /** Settings of the HTTP API, and the objects that it uses. */
 export interface HttpConfig {
-  /** Value of `X-Rqlite-Version`. Empty: "unknown". */
+  /** The value of `X-Rqlite-Version`. An empty string is sent as "unknown". */
   readonly versionHeader: string;
   readonly nodeId: string;
   /** Advertised address of this API, for `X-Rqlite-Served-By`. */
   readonly servedBy: string;
-  /** Value of `Access-Control-Allow-Origin`. Null or empty: no such header. */
+  /** The value of `Access-Control-Allow-Origin`. The header is omitted if this is null or empty. */
   readonly allowOrigin: string | null;
-  /** The node's own port, with the host names of its flags. Null: other machines can reach the port. */
+  /** The node's loopback port and the host names from its flags. Null if other machines can reach the port. */
   readonly loopback: { readonly names: readonly string[]; readonly port: number; readonly hasTls: boolean } | null;
-  /** Null: every caller may do everything. */
+  /** Null if authentication is disabled. */
   readonly authorizer: Authorizer | null;
   readonly userOf: FindUser;
   /** Whether the node has a key for JSON Web Tokens. */
   readonly takesTokens: boolean;
   /** Finds a client's address if another Hono app has mounted this one: the runtime's own `getConnInfo`. */
   readonly getConnInfo?: GetConnInfo;
-  /** Largest request body with statements. Database files are streamed and have no limit. */
+  /** Size limit for a request body with statements. Database files are streamed and have no limit. */
   readonly bodyBytesMax: number;
-  /** Memory for all such bodies together, from their first bytes to their answers. */
+  /** Memory budget for all such bodies together, from their first byte until the response. */
   readonly bodiesBytesMax: number;
   /** The budgets for bodies and WebSockets draw from it. */
   readonly processMemory?: ProcessMemory;
-  /** Files without names on the disk of the data folder, for uploads. `open` throws `FileError`. */
+  /** Anonymous files for uploads, on the same disk as the data directory. `open` throws `FileError`. */
   readonly temporaryFiles: { open(): FileHandle; freeBytes(): number };
-  /** Longest pause of a client within a request. 0: no limit. */
+  /** How long a client may pause while it sends a request. 0 disables the timeout. */
   readonly readTimeoutMs: number;
   readonly clock: Clock;
   readonly entropy: Entropy;
@@ -48,7 +48,7 @@ export interface HttpConfig {
   readonly metrics: Metrics;
   /** The content of `/metrics`. The API adds the duration of requests. */
   readonly registry: Registry;
-  /** Called for every request when its answer begins. Null: no log of requests. */
+  /** Called for every request when its response begins. Null if request logging is off. */
   readonly answered: ((about: AnsweredRequest) => void) | null;
   /** Called with a line for the operator's log. */
   notice(text: string): void;

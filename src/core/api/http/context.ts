@@ -18,7 +18,7 @@ export interface RouteContext {
 
 /** The app's types for Hono. */
 export interface ApiEnv {
-  /** The connection, if a server of this project calls the app. Other servers pass objects of their own. */
+  /** The connection, if one of quolite's own servers calls the app. Other servers pass unrelated objects. */
   Bindings: Partial<ConnectionInfo>;
   /** `c.var` in every route. */
   Variables: RouteContext & {
@@ -30,5 +30,5 @@ export interface ApiEnv {
 export type ApiContext = Context<ApiEnv>;
 export type ApiHandler = Handler<ApiEnv>;
 
-/** Returns whether a server of this project has received the request. */
+/** Returns whether one of quolite's own servers received the request. */
 export const isAtOwnPort = (c: ApiContext): c is ApiContext & { env: ConnectionInfo } => c.env?.isClosed !== undefined;

@@ -1,8 +1,8 @@
 import type { PlainObject, PlainStruct, PlainValue } from "../../service/mod.ts";
 
 /**
- * Returns a value as JSON text, byte for byte as rqlite writes it: compact, or `pretty` with an indent of four spaces.
- * Results of statements are written by the threads that run them.
+ * Serializes a value byte for byte as rqlite does: compact, or `pretty` with an indent of four spaces. Statement results are serialized
+ * elsewhere, by the threads that run the statements.
  */
 export function writeJson(value: PlainValue, pretty: boolean): string {
   return write(value, pretty ? "\n" : "", pretty ? ": " : ":");
@@ -77,7 +77,7 @@ export function membersOf(value: PlainObject | PlainStruct): readonly (readonly 
   return Object.entries(value).sort(([left], [right]) => compareByBytes(left, right));
 }
 
-/** Compares texts by their UTF-8 bytes, which gives the order of their code points. */
+/** Compares strings by their UTF-8 bytes, which is the same as code point order. */
 export function compareByBytes(left: string, right: string): number {
   for (let i = 0; i < left.length && i < right.length; i++) {
     const leftCode = left.codePointAt(i) ?? 0;

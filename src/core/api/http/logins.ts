@@ -5,11 +5,11 @@ import { type PageGuard, portOf } from "./page-guard.ts";
 type Headers = HttpRequest["headers"];
 
 const loginMsMax = 12 * 3_600_000;
-/** Beyond that, a new login ends the oldest. */
+/** Beyond this limit, a new login evicts the oldest one. */
 const loginsMax = 1_000;
 const keyBytes = 24;
 
-/** Browsers send a host's cookies to all its ports, so the name has the port. */
+/** Browsers send a host's cookies to all of its ports, so the cookie's name includes the port. */
 const cookieName = (headers: Headers): string => `quolite-login-${portOf(headers.get("host") ?? "")}`;
 
 function keyOf(headers: Headers): string | null {
@@ -18,13 +18,13 @@ function keyOf(headers: Headers): string | null {
   return new RegExp(`(?:^|[;,] *)${cookieName(headers)}=(\\w+)`).exec(cookies)?.[1] ?? null;
 }
 
-/** Returns whether the sender has a login page, so that the browser must not ask for a password itself. */
+/** Returns whether the client has its own login page, in which case the browser must not prompt for a password. */
 export const hasLoginPage = (headers: Headers): boolean =>
   headers.get("x-quolite-console") !== null || keyOf(headers) !== null;
 
 /**
- * The logins of browsers, in this node's memory. A cookie stands for an `Authorization` header, which every request has checked
- * anew. So a changed password ends a login.
+ * Browser logins, kept in this node's memory. A cookie maps to an `Authorization` header that is checked again on every request, so
+ * changing a password ends its logins.
  */
 export class Logins {
   readonly #config: Pick<HttpConfig, "clock" | "entropy">;
@@ -37,7 +37,7 @@ export class Logins {
     this.#guard = guard;
   }
 
-  /** Replaces the request's login. Returns the header `Set-Cookie`. */
+  /** Replaces the request's login, and returns the `Set-Cookie` header. */
   begin(headers: Headers, authorization: string): string {
     this.end(headers);
     const key = randomHex(this.#config.entropy, keyBytes);
@@ -47,13 +47,13 @@ export class Logins {
     return cookie(headers, key, loginMsMax);
   }
 
-  /** Returns the header `Set-Cookie` that removes the cookie. */
+  /** Returns the `Set-Cookie` header that removes the cookie. */
   end(headers: Headers): string {
     this.#logins.delete(keyOf(headers) ?? "");
     return cookie(headers, "", 0);
   }
 
-  /** Returns the `Authorization` header for which the request's cookie stands. Only the node's own pages may use a login. */
+  /** Returns the `Authorization` header that the request's cookie maps to. Only the node's own pages may use a login. */
   authorizationOf({ headers, url }: HttpRequest): string | null {
     const login = this.#logins.size === 0 ? undefined : this.#logins.get(keyOf(headers) ?? "");
     if (login === undefined || login.endMs <= this.#config.clock.monotonicMs()) return null;

@@ -1,21 +1,7 @@
 /** api/http: requests and responses: parameters, bodies, errors, permissions. */
 
-export {
-  type ApiResponse,
-  type ContentType,
-  contentTypes,
-  fileWarning,
-  internalError,
-  jsonAnswer,
-  refusalAnswer,
-  refuse,
-  requestTimeout,
-  send,
-  servedBy,
-  textError,
-} from "./answers.ts";
 export { type Api, createApi } from "./api.ts";
-export { admit, admitted, authorize, boundText, deniedAnswer, tokenFaults } from "./authorize.ts";
+export { admit, admitted, authorize, boundText, deniedResponse, tokenErrors } from "./authorize.ts";
 export {
   type BodyMemoryLimit,
   type Bytes,
@@ -44,14 +30,28 @@ export { nodeStruct } from "./node-report.ts";
 export { type NoResults, type OwnRow, ownQuery } from "./own-query.ts";
 export type { Page } from "./page-guard.ts";
 export { commaList, type Parameters } from "./parameters.ts";
+export {
+  type ApiResponse,
+  type ContentType,
+  contentTypes,
+  fileWarning,
+  internalError,
+  jsonResponse,
+  refusalResponse,
+  refuse,
+  requestTimeout,
+  send,
+  servedBy,
+  textError,
+} from "./responses.ts";
 export { headersFor, standardHeadersOf } from "./standard-headers.ts";
 export {
-  bodyFaultAnswer,
   bodyFormat,
   emptyEnvelope,
   enqueueBody,
+  invalidBodyResponse,
   runVerb,
-  statementAnswer,
+  statementResponse,
   submit,
   submitBody,
 } from "./statements.ts";

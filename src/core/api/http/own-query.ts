@@ -6,7 +6,7 @@ export type OwnRow = readonly (string | number | null)[];
 /** A reply without results. */
 export type NoResults = Exclude<Reply, { type: "json" | "stream" }>;
 
-/** Runs a route's own query at the request's level, in its database. An error of the query is a 500. */
+/** Runs an internal query with the request's consistency level and database. If the query fails, the result is a 500. */
 export async function ownQuery(
   sql: string,
   dbTimeoutMs: number,
@@ -17,10 +17,10 @@ export async function ownQuery(
   const body = new TextEncoder().encode(sql);
   const reply = await service.submit({ endpoint: "query", format: "text", body, requestOptions }, caller);
   if (reply.type !== "json" && reply.type !== "stream") return reply;
-  const answer: { results: { values?: OwnRow[]; error?: string }[]; error?: string } = JSON.parse(
+  const response: { results: { values?: OwnRow[]; error?: string }[]; error?: string } = JSON.parse(
     await new Response(reply.body).text(),
   );
-  const [result] = answer.results;
-  if (answer.error !== undefined) return { type: "error", message: answer.error };
+  const [result] = response.results;
+  if (response.error !== undefined) return { type: "error", message: response.error };
   return result?.error === undefined ? (result?.values ?? []) : { type: "text", status: 500, message: result.error };
 }

@@ -4,9 +4,9 @@ import type { HttpConfig } from "./config.ts";
 
 type Headers = HttpRequest["headers"];
 
-/** The web page that has caused a request. */
+/** The web page that initiated a request. */
 export type Page =
-  /** A page of this node, or no page at all. */
+  /** A page served by this node, or a client that is not a browser. */
   | { readonly type: "own" }
   /** A page that `-http-allow-origin` names. */
   | { readonly type: "named" }
@@ -23,7 +23,7 @@ const loopbackName = /\/\/(?:127\.0\.0\.1|\[::1\])(?=:|$)/;
 const proxyHeaders = ["x-forwarded-for", "x-forwarded-host", "x-real-ip", "forwarded", "via"] as const;
 const shownLengthMax = 200;
 
-/** Tells the requests of foreign web pages from all others. Browsers send them to any address, also to localhost. */
+/** Detects cross-site requests. Any web page can make a browser send requests to any address, including localhost. */
 export class PageGuard {
   readonly #service: Pick<Service, "memberUrls">;
   readonly #allowOrigin: string | null;
@@ -34,11 +34,11 @@ export class PageGuard {
   constructor(service: Pick<Service, "memberUrls">, { allowOrigin, loopback, authorizer }: HttpConfig) {
     this.#service = service;
     this.#allowOrigin = allowOrigin;
-    // A page that has rebound its name has no credentials.
+    // With authentication enabled, DNS rebinding gains nothing, because the page has no credentials.
     this.#loopback = authorizer === null && allowOrigin !== "*" ? loopback : null;
   }
 
-  /** Judges a request to the node's own port. Health checks may use any host name, since their answer holds no data. */
+  /** Classifies a request to the node's own port. Health checks may use any host name, because their response holds no data. */
   pageAtPort(headers: Headers, route = "/"): Page {
     const host = headers.get("host");
     if (host === null || host === this.#knownHost || route === "/readyz" || !this.#mayBeRebound(host, headers))
@@ -47,7 +47,7 @@ export class PageGuard {
     return foreign(`a browser sent the host name ${shown(host)}, which is not a local one: ${cure}`);
   }
 
-  /** Judges a request whose host name is another server's concern. `url` is the request's own, since a `Request` may lack `Host`. */
+  /** Classifies a request without checking its host name. `url` is the request's URL, because a `Request` may lack `Host`. */
   pageOf(headers: Headers, url = ""): Page {
     const origin = headers.get("origin");
     const site = headers.get("sec-fetch-site");
@@ -63,7 +63,7 @@ export class PageGuard {
     return foreign(`a web page of ${shown(source)} may not use this node: see -http-allow-origin`);
   }
 
-  /** A page can point its own name at 127.0.0.1 (DNS rebinding). Then only `Host` gives the page away. */
+  /** A page can point its own host name at 127.0.0.1 (DNS rebinding), and then only the `Host` header reveals it. */
   #mayBeRebound(host: string, headers: Headers): boolean {
     const loopback = this.#loopback;
     const name = nameOf(host);
@@ -104,7 +104,7 @@ const nameOf = (host: string): string => host.replace(/:\d*$/, "").toLowerCase()
 /** Returns the port of a `Host` header in plain HTTP. */
 export const portOf = (host: string): number => Number(/:(\d+)$/.exec(host)?.[1] ?? 80);
 
-/** Writes an origin as browsers do, with one name for loopback. */
+/** Normalizes an origin as browsers do, and maps loopback addresses to `localhost`. */
 const canonical = (origin: string): string =>
   origin
     .toLowerCase()

@@ -14,12 +14,12 @@ import { parseQueryString } from "./query-string.ts";
 
 /** The parameters of a query string. Frozen, and shared by all requests with the same query string. */
 export interface Parameters {
-  /** The terms of a statement request, by endpoint. */
+  /** The options of a statement request, by endpoint. */
   readonly requestOptions: Readonly<Record<StatementEndpoint, RequestOptions>>;
-  /** Name of the open transaction to which the request belongs, with the request's number. Null without `tx`. */
+  /** Identifies the request's open transaction and its sequence number in it. Null without `tx`. */
   readonly baton: string | null;
   readonly compress: boolean;
-  /** Name of the request's database, which `requestOptions` have too. Null: the first one. */
+  /** The request's database, as in `requestOptions`. Null for the default database. */
   readonly database: string | null;
   readonly format: BackupFormat;
   readonly key: string;
@@ -37,10 +37,10 @@ export interface Parameters {
   readonly rowFormat: "csv" | "ndjson" | null;
   readonly sync: boolean;
   readonly tables: readonly string[];
-  /** Limit for calls to other nodes. Zero and negative values expire at once. */
+  /** Timeout for calls to other nodes. Zero and negative values expire immediately. */
   readonly timeoutMs: number;
   readonly timings: boolean;
-  /** Names without a meaning. They are ignored, as in rqlite. */
+  /** Unknown parameters, which are ignored as in rqlite. */
   readonly unknownNames: readonly string[];
   readonly vacuum: boolean;
   /** `ver=2`: `/nodes` returns an array. */
@@ -52,7 +52,7 @@ const timeoutMsDefault = 30_000;
 const queryLinearizableTimeoutMsDefault = 10_000;
 const linearizableTimeoutMsFallback = 1_000;
 const durationNames = ["timeout", "freshness", "db_timeout", "linearizable_timeout"] as const;
-/** `trailing_logs` is checked only: a checkpoint keeps no entries behind it. */
+/** `trailing_logs` is validated but has no effect, because a checkpoint keeps no older entries. */
 const integerNames = ["retries", "trailing_logs"] as const;
 const rowFormats = ["csv", "ndjson"] as const;
 const limitNames = ["rows_max", "value_max"] as const;
@@ -121,7 +121,7 @@ const knownNameSet: ReadonlySet<string> = new Set(knownNames);
 const int64Min = -(2n ** 63n);
 const int64Max = 2n ** 63n - 1n;
 
-/** Parses and checks a whole query string, in the order of rqlite. The error is the body of the 400. */
+/** Parses and validates a query string in the same order as rqlite. The error is the body of the 400 response. */
 export function parseParameters(rawQuery: string): Outcome<Parameters> {
   const query = parseQueryString(rawQuery);
   if (!query.ok) return query;
@@ -158,8 +158,8 @@ export function parseParameters(rawQuery: string): Outcome<Parameters> {
   const baton = readBaton(values);
   if (!baton.ok) return baton;
   const database = values.get("db");
-  const nameFault = database === undefined ? null : databaseNameFault(database);
-  if (nameFault !== null) return failed(nameFault);
+  const nameError = database === undefined ? null : databaseNameFault(database);
+  if (nameError !== null) return failed(nameError);
 
   const timeoutMs = durationsMs.get("timeout") ?? timeoutMsDefault;
   const retries = integers.get("retries") ?? 0;
@@ -247,7 +247,7 @@ export function inDatabase(parameters: Parameters, database: string, isConfined:
   return { ...parameters, database, requestOptions };
 }
 
-/** Parameters that a statement of an open transaction can't have. */
+/** Parameters that are not allowed inside an open transaction. */
 const notInTransaction = ["queue", "level", "transaction", "db_timeout"] as const;
 
 function readBaton(values: ReadonlyMap<string, string>): Outcome<string | null> {
@@ -261,7 +261,7 @@ function readBaton(values: ReadonlyMap<string, string>): Outcome<string | null> 
   return baton === null ? failed("tx is not the token of a transaction") : done(baton);
 }
 
-/** Does the same as Go's `strconv.ParseInt(text, 10, 64)`. Rounds values beyond 2^53. */
+/** Equivalent to Go's `strconv.ParseInt(text, 10, 64)`, except that values beyond 2^53 are rounded. */
 function parseInt64(text: string): number | null {
   if (!/^[+-]?[0-9]+$/.test(text)) return null;
   const digits = text.replace(/^[+-]?0*/, "");
@@ -270,7 +270,7 @@ function parseInt64(text: string): number | null {
   return value < int64Min || value > int64Max ? null : Number(value);
 }
 
-/** Returns null for a text that is no level. */
+/** Returns null if the string is not a consistency level. */
 function readLevel(text: string | undefined): ReadLevel | null {
   const level = text?.toLowerCase();
   switch (level) {
@@ -296,7 +296,7 @@ function backupFormat(text: string | undefined): BackupFormat {
   return format === "sql" || format === "delete" ? format : "binary";
 }
 
-/** Returns the names in a text, without blanks around them. */
+/** Splits a comma-separated list, and trims its items. */
 export function commaList(text: string | undefined): readonly string[] {
   return (text ?? "")
     .split(",")

@@ -36,21 +36,21 @@ function percentDecodeBytes(text: string, plusIsSpace: boolean): Outcome<Uint8Ar
   return done(bytes.subarray(0, length));
 }
 
-/** Returns the same as text. Invalid UTF-8 becomes U+FFFD. */
+/** Decodes to a string, in which invalid UTF-8 becomes U+FFFD. */
 export function percentDecode(text: string, plusIsSpace: boolean): Outcome<string> {
   if (!text.includes("%") && !(plusIsSpace && text.includes("+"))) return done(text);
   const bytes = percentDecodeBytes(text, plusIsSpace);
   return bytes.ok ? done(decoder.decode(bytes.value)) : bytes;
 }
 
-/** The parameters of a URL by name. Only the first value of a name counts. */
+/** A URL's parameters by name. If a name repeats, its first value wins. */
 interface QueryString {
   readonly values: ReadonlyMap<string, string>;
   /** The bytes of `q`, which may be invalid UTF-8. Null without `q`. */
   readonly q: Uint8Array<ArrayBuffer> | null;
 }
 
-/** Parses the text behind the `?` by Go's rules. The error is the body of the 400. */
+/** Parses a query string by Go's rules. The error is the body of the 400 response. */
 export function parseQueryString(raw: string): Outcome<QueryString> {
   if (raw.includes(";")) return failed("invalid semicolon separator in query");
   const values = new Map<string, string>();

@@ -2,12 +2,12 @@ import { type Histogram, secondsBounds } from "../../metrics/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import type { HttpConfig } from "./config.ts";
 
-/** A request whose answer begins. */
-export interface AnsweredExchange {
+/** A request whose response is about to be sent. */
+export interface FinishedRequest {
   readonly method: string;
   /** Without the query, which may hold SQL and values. */
   readonly path: string;
-  /** The path of the route in the table of routes, or "other". */
+  /** The route's path in the route table, or "other". */
   readonly route: string;
   readonly caller: Caller;
   readonly status: number;
@@ -21,7 +21,7 @@ const outcomes = ["ok", "refused", "error"] as const;
 type Outcome = (typeof outcomes)[number];
 type Outcomes = Readonly<Record<Outcome, Histogram>>;
 
-/** Measures the time until answers begin, by route and outcome, and logs requests. */
+/** Measures the time to the start of each response, by route and outcome, and writes the request log. */
 export class RequestRecorder {
   readonly #config: HttpConfig;
   readonly #histogramsOf: (route: string) => Outcomes;
@@ -29,7 +29,7 @@ export class RequestRecorder {
 
   constructor(config: HttpConfig) {
     this.#config = config;
-    // Its series exist from the start. Prometheus does not see the first increase of a series that begins with it.
+    // These series exist from the start, because Prometheus misses the first increment of a series that is created on demand.
     config.registry.counter("quolite_http_requests_total", "Requests answered, by outcome", () =>
       outcomes.map((outcome) => {
         const series = family.series.filter(({ labels }) => labels["outcome"] === outcome);
@@ -48,7 +48,7 @@ export class RequestRecorder {
     });
   }
 
-  record({ method, path, route, caller, status, hasFailed, startedMs }: AnsweredExchange): void {
+  record({ method, path, route, caller, status, hasFailed, startedMs }: FinishedRequest): void {
     const { clock, answered } = this.#config;
     const elapsedMs = clock.monotonicMs() - startedMs;
     let histograms = this.#routes.get(route);

@@ -3,7 +3,7 @@ import type { HttpConfig } from "./config.ts";
 import { hasLoginPage } from "./logins.ts";
 import type { Page } from "./page-guard.ts";
 
-/** Returns the headers of every answer: version, CORS, and the realm if there are users. */
+/** Returns the headers of every response: version, CORS, and the realm if authentication is enabled. */
 export function standardHeadersOf({ versionHeader, allowOrigin, authorizer }: HttpConfig): HttpResponse["headers"] {
   const origin = allowOrigin ?? "";
   const hasUsers = authorizer !== null;
@@ -17,8 +17,8 @@ export function standardHeadersOf({ versionHeader, allowOrigin, authorizer }: Ht
 }
 
 /**
- * Returns the standard headers for a request. Pages of other members may read their answers, and a page with a login gets no realm.
- * Returns the same object for all other requests.
+ * Adjusts the standard headers: pages served by other members get CORS access, and clients with their own login page get no realm. For
+ * all other requests it returns `standard` itself.
  */
 export function headersFor(
   page: Page,

@@ -2,20 +2,20 @@ import { andThen, done, encodeContinuation, failed, type Outcome, plainMessage }
 import { endOfTurn, type HttpRequest } from "../../ports/mod.ts";
 import type { PlainValue, Reply, StatementCall } from "../../service/mod.ts";
 import { choiceOf, type HranaError, type StatementEndpoint } from "../../sql/results/mod.ts";
-import { type ApiResponse, refusalAnswer, requestTimeout, servedBy, textError } from "./answers.ts";
 import { type Bytes, type InvalidBodyError, useBody } from "./body.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
 import { writeJson } from "./json-text.ts";
+import { type ApiResponse, refusalResponse, requestTimeout, servedBy, textError } from "./responses.ts";
 
-/** Returns the JSON body of a request without results. Leaves out members that are null or zero. */
+/** Returns the JSON body of a response without results. Omits fields that are null or zero. */
 export function emptyEnvelope(
   error: string | null,
   elapsedMs: number | null,
   pretty: boolean,
   sequenceNumber: bigint | null = null,
 ): string {
-  // The usual answer to a queued write.
+  // Fast path for the usual response to a queued write.
   if (error === null && elapsedMs === null && !pretty && sequenceNumber !== null)
     return `{"results":[],"sequence_number":${sequenceNumber}}`;
   const members = new Map<string, PlainValue>([["results", []]]);
@@ -25,7 +25,7 @@ export function emptyEnvelope(
   return writeJson(members, pretty);
 }
 
-/** Reads a request's body and runs its statements. The threads that run them parse the body and write the answer's. */
+/** Reads a request's body and runs its statements. The thread that runs them also parses the body and serializes the results. */
 export function submitBody(
   endpoint: StatementEndpoint,
   format: "json" | "text",
@@ -35,7 +35,7 @@ export function submitBody(
   const { config, bodyMemory } = context;
   return useBody(request, config.bodyBytesMax, bodyMemory, context.parameters.database, (body) =>
     !body.ok
-      ? bodyFaultAnswer(body.error, config)
+      ? invalidBodyResponse(body.error, config)
       : format === "text" && beginsAsJson(body.value)
         ? jsonAsText
         : submit(endpoint, format, body.value, context),
@@ -73,16 +73,16 @@ export function submit(
     if (endpoint !== "load" && (reply.type === "json" || reply.type === "stream"))
       config.metrics.http[`${endpoint}_stmts_rx`] += reply.statements ?? 0;
     if (baton !== null && reply.type === "json" && reply.failed) return failedRequest(reply.body);
-    return statementAnswer(reply, startedMs, context);
+    return statementResponse(reply, startedMs, context);
   });
 }
 
-/** Returns the answer to a request with statements. `startedMs` counts only with `timings`. */
-export function statementAnswer(reply: Reply, startedMs: number, context: RouteContext): ApiResponse {
+/** Converts the service's reply into a response. `startedMs` is used only with `timings`. */
+export function statementResponse(reply: Reply, startedMs: number, context: RouteContext): ApiResponse {
   switch (reply.type) {
     case "json":
     case "stream":
-      // No node has served a body with a top-level `error`.
+      // A response with a top-level `error` does not name a node that served it.
       if (reply.failed) return { status: 200, headers: {}, body: reply.body, hasFailed: true };
       return { status: 200, headers: servedBy(reply.servedBy ?? context.config.servedBy), body: reply.body };
     case "not-open":
@@ -90,7 +90,7 @@ export function statementAnswer(reply: Reply, startedMs: number, context: RouteC
     case "error":
       return error(reply.message);
     default:
-      return refusalAnswer(reply, { status: 503, message: "store not open" }, context);
+      return refusalResponse(reply, { status: 503, message: "store not open" }, context);
   }
 
   function error(message: string): ApiResponse {
@@ -100,9 +100,9 @@ export function statementAnswer(reply: Reply, startedMs: number, context: RouteC
   }
 }
 
-/** Returns the answer to a body that was not read. rqlite has no status 413. */
-export function bodyFaultAnswer(fault: InvalidBodyError, { bodyBytesMax }: HttpConfig): ApiResponse {
-  switch (fault) {
+/** Returns the response for a body that could not be read. rqlite never returns 413. */
+export function invalidBodyResponse(error: InvalidBodyError, { bodyBytesMax }: HttpConfig): ApiResponse {
+  switch (error) {
     case "no-memory":
       return textError(503, "too many requests under way");
     case "timeout":
@@ -121,12 +121,12 @@ export function bodyFormat(request: HttpRequest): "json" | "text" {
   return request.headers.get("content-type")?.startsWith("text/plain") === true ? "text" : "json";
 }
 
-/** Puts the statements of a body into the queue (`/db/execute?queue`). They run later, in a batch with others. */
+/** Queues the statements of a body (`/db/execute?queue`). They run later, batched with other queued writes. */
 export function enqueueBody(request: HttpRequest, context: RouteContext): ApiResponse | Promise<ApiResponse> {
   const { config, bodyMemory } = context;
   const startedMs = context.parameters.timings ? config.clock.monotonicMs() : 0;
   return useBody(request, config.bodyBytesMax, bodyMemory, context.parameters.database, (body) =>
-    body.ok ? enqueue(body.value, startedMs, context) : bodyFaultAnswer(body.error, config),
+    body.ok ? enqueue(body.value, startedMs, context) : invalidBodyResponse(body.error, config),
   );
 }
 
@@ -135,7 +135,7 @@ async function enqueue(body: Bytes, startedMs: number, context: RouteContext): P
   const { wait, noleader, timeoutMs, timings, pretty } = parameters;
   const choice = choiceOf(parameters.requestOptions.execute.options);
   const reply = await service.enqueue({ body, wait, noleader, timeoutMs, ...choice }, caller);
-  // An answer between two requests would wake the client each time. That costs 64 clients a tenth of their rate on Node.
+  // Responding between two requests would wake the client for each response, which costs 10 % of the throughput with 64 clients on Node.
   await endOfTurn(config.timers);
   const elapsedMs = timings ? config.clock.monotonicMs() - startedMs : null;
   switch (reply.type) {
@@ -144,7 +144,7 @@ async function enqueue(body: Bytes, startedMs: number, context: RouteContext): P
     case "error":
       return envelope(emptyEnvelope(reply.message, elapsedMs, pretty));
     default:
-      return refusalAnswer(reply, { status: 503, message: "leader not found" }, context);
+      return refusalResponse(reply, { status: 503, message: "leader not found" }, context);
   }
 }
 
@@ -153,18 +153,18 @@ const envelope = (body: string): ApiResponse => ({ status: 200, headers: noHeade
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
-/** Errors in the words of this API, whose clients know no batons and streams. */
+/** Replaces Hrana's error messages, because clients of this API know nothing of batons and streams. */
 const messages: Readonly<Record<string, string>> = {
   STREAM_EXPIRED: "no such transaction: it has ended, or there was no request for too long",
   ANSWER_LOST: "the transaction was committed",
   INVALID_REQUEST: "seq is not the number of this transaction's next request",
 };
-/** A transaction that was lost with its leader. Its message has the cause. */
+/** Matches a transaction that was lost with its leader. That message is kept, because it states the cause. */
 const isRolledBack = /^transaction rolled back/;
 const retryLater: ReadonlySet<string> = new Set(["TRANSACTION_BUSY", "UNAVAILABLE"]);
 const unknownEnds: ReadonlySet<string> = new Set(["OUTCOME_UNKNOWN", "FAILED"]);
 
-function failureAnswer({ code, message }: HranaError): ApiResponse {
+function failureResponse({ code, message }: HranaError): ApiResponse {
   const text = (isRolledBack.test(message) ? undefined : messages[code]) ?? plainMessage({ message });
   if (code === "INVALID_BODY") return textError(400, text);
   if (code === "SQLITE_AUTH") return textError(401, text);
@@ -174,10 +174,10 @@ function failureAnswer({ code, message }: HranaError): ApiResponse {
 
 const errorIn = (body: Uint8Array): HranaError => JSON.parse(decoder.decode(body));
 
-/** Returns the answer to a request on an open transaction that failed as a whole. */
-const failedRequest = (body: Uint8Array): ApiResponse => failureAnswer(errorIn(body));
+/** Returns the response for a request in an open transaction that failed as a whole. */
+const failedRequest = (body: Uint8Array): ApiResponse => failureResponse(errorIn(body));
 
-/** Runs a BEGIN, COMMIT or ROLLBACK. Returns the next baton, or the answer of a failure. */
+/** Runs BEGIN, COMMIT or ROLLBACK. Returns the next baton, or an error response. */
 export async function runVerb(
   sql: string,
   baton: string | null,
@@ -191,18 +191,18 @@ export async function runVerb(
     case "json": {
       if (reply.failed) {
         const error = errorIn(reply.body);
-        return sql === "COMMIT" && error.code === "ANSWER_LOST" ? done(null) : failed(failureAnswer(error));
+        return sql === "COMMIT" && error.code === "ANSWER_LOST" ? done(null) : failed(failureResponse(error));
       }
       const { results, baton: next } = JSON.parse(decoder.decode(reply.body));
       const [result] = results;
-      return result.type === "error" ? failed(failureAnswer(result.error)) : done(next);
+      return result.type === "error" ? failed(failureResponse(result.error)) : done(next);
     }
     case "stream":
     case "error":
       return failed(textError(500, reply.type === "error" ? reply.message : "internal error"));
     default: {
       const notOpen = { status: 503, message: "store not open" } as const;
-      return failed(refusalAnswer(reply, notOpen, { service, parameters, caller, ...context }));
+      return failed(refusalResponse(reply, notOpen, { service, parameters, caller, ...context }));
     }
   }
 }

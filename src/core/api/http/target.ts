@@ -4,9 +4,9 @@ import { percentDecode } from "./query-string.ts";
 
 /** The parts of a request's URL. Frozen, and shared by all requests with the same URL. */
 export interface Target {
-  /** Percent-decoded, otherwise as it came: `..` and `//` stay. */
+  /** Percent-decoded but not normalized: `..` and `//` are kept. */
   readonly path: string;
-  /** The text behind the `?`, as it came. Null without a `?`. */
+  /** The undecoded text after the `?`, or null if there is no `?`. */
   readonly rawQuery: string | null;
   /** The path for the router: see `routedPath`. */
   readonly route: string;
@@ -17,7 +17,7 @@ export interface Target {
 const cachedUrlLengthMax = 512;
 const cachedUrlsMax = 256;
 
-/** A few hundred short URLs. There are two generations, so a flood of different URLs neither grows the cache nor empties it. */
+/** Caches a few hundred short URLs in two generations, so that a flood of distinct URLs neither grows the cache nor flushes it. */
 class TargetCache {
   #young = new Map<string, Target>();
   #old = new Map<string, Target>();
@@ -40,15 +40,15 @@ class TargetCache {
   }
 }
 
-/** A URL with the name of a database: all before the name, and the name. */
+/** Matches a URL that names a database, and captures the text before the name and the name itself. */
 const namedUrl = /^([^?#]*(?:\?(?:[^#]*?&)??db=|\/dev\/))([a-z0-9_-]{1,64})(?=[&/]|$)/;
-/** Stands for any name in the cache. */
+/** Placeholder for the database name in cache keys. */
 const anyName = "-";
 
-/** Parses URLs and caches them: clients send the same ones again and again. */
+/** Parses URLs and caches the results, because clients keep sending the same ones. */
 export class Targets {
   readonly #plain = new TargetCache();
-  /** There may be a million names. So they have a cache of their own, and the rest of their URL is parsed once for all. */
+  /** There may be a million database names, so their URLs get a separate cache, and the rest of the URL is parsed only once. */
   readonly #named = new TargetCache();
   readonly #parsed: (target: Target) => void;
 
@@ -96,8 +96,8 @@ function parseTarget(url: string): Target {
 }
 
 /**
- * The path of a named database for libSQL's clients: `/dev/NAME/`. The clients replace all behind the last
- * slash of their URL, so a URL without that slash loses the name.
+ * The path of a named database for libSQL clients: `/dev/NAME/`. They replace everything after the last slash of their URL, so without
+ * the trailing slash the name is lost.
  */
 const namedPath = /\/dev\/(?:(.*)\/)?(?:v1\/(?:execute|batch)|v2\/pipeline|v3(?:-protobuf)?\/(?:pipeline|cursor))$/;
 
@@ -106,28 +106,27 @@ function withNameIn(path: string, parameters: Outcome<Parameters>): Outcome<Para
   if (found === null || !parameters.ok) return parameters;
   const [, name] = found;
   if (name === undefined) return failed("the URL of a named database ends with a slash: /dev/NAME/");
-  const fault = parameters.value.database === null ? databaseNameFault(name) : "db can't be used with /dev/NAME/";
-  return fault === null ? done(inDatabase(parameters.value, name, false)) : failed(fault);
+  const error = parameters.value.database === null ? databaseNameFault(name) : "db can't be used with /dev/NAME/";
+  return error === null ? done(inDatabase(parameters.value, name, false)) : failed(error);
 }
 
 const prefixes = /^\/(?:db\/(?:execute|query|request|backup|load|sql)|remove|status|nodes|readyz)/;
-/** Clients of libSQL append their paths to the path in their URL. That prefix is ignored, except `namedPath`. */
+/** libSQL clients append their paths to the path of their base URL. That prefix is ignored unless it matches `namedPath`. */
 const hrana = /^\/.+(\/(?:v1\/(?:execute|batch)|v2\/pipeline|v3(?:-protobuf)?\/(?:pipeline|cursor)))$/;
-/** The clients first ask which versions of the protocol the server knows. */
+/** libSQL clients first probe which protocol versions the server supports. */
 const hranaVersion = /\/dev\/[^/]+(\/v(?:[123]|3-protobuf))$/;
-const folders = /^\/(?:console|debug\/pprof)(?=[^/])/;
+const directories = /^\/(?:console|debug\/pprof)(?=[^/])/;
 
 /**
- * Returns the path for Hono's router. Some routes of rqlite match every path that begins with theirs: `/db/queryfoo` is
- * `/db/query`, and `/consoleX` is a missing file of the console. `/debug/pprofheap` is no profile, so it must not become
- * `/debug/pprof/heap`.
+ * Returns the path for Hono's router. Some rqlite routes match by prefix: `/db/queryfoo` is `/db/query`, and `/consoleX` is a missing
+ * console file. `/debug/pprofheap` is not a profile, so it must not become `/debug/pprof/heap`.
  */
 function routedPath(path: string): string {
   return (
     prefixes.exec(path)?.[0] ??
     hrana.exec(path)?.[1] ??
     hranaVersion.exec(path)?.[1] ??
-    path.replace(folders, (folder) => (folder === "/console" ? `${folder}/` : `${folder}//`))
+    path.replace(directories, (prefix) => (prefix === "/console" ? `${prefix}/` : `${prefix}//`))
   );
 }
 

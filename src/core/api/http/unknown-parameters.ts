@@ -3,11 +3,11 @@ import type { HttpConfig } from "./config.ts";
 import { type Parameters, similarParameter } from "./parameters.ts";
 import type { Target } from "./target.ts";
 
-/** Names that are logged, so that clients can't fill the log. */
+/** Limits on the names that are logged, so that clients can't flood the log. */
 const namesMax = 100;
 const nameLengthMax = 40;
 
-/** Returns a function that logs each unknown URL parameter once: a misspelt one is ignored, as in rqlite. */
+/** Returns a function that logs each unknown URL parameter once, because a misspelt one is otherwise ignored, as in rqlite. */
 export function unknownParameterLog({ notice }: Pick<HttpConfig, "notice">): (target: Target) => void {
   const logged = new Set<string>();
   return ({ path, parameters }) => {
@@ -22,7 +22,7 @@ export function unknownParameterLog({ notice }: Pick<HttpConfig, "notice">): (ta
   };
 }
 
-/** Also finds `queue?db`, where a second `?` stands in place of `&`. */
+/** Also matches `queue?db`, where a second `?` was typed instead of `&`. */
 const isForDatabase = (name: string): boolean =>
   /(?:^|\?)(?:(?:db|database)(?:[_-]?name)?|namespace)$/i.test(name.trim());
 
@@ -32,7 +32,7 @@ export function strayDatabaseWord(
   headers: HttpRequest["headers"],
 ): string | null {
   if (database !== null) return null;
-  // `default` is the first database of libSQL's server.
+  // `default` is what libSQL's server calls the default database.
   if ((headers.get("x-namespace") ?? "default") !== "default") return "x-namespace";
   return unknownNames.find(isForDatabase) ?? null;
 }

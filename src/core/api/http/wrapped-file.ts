@@ -1,6 +1,6 @@
 import { hexOf } from "../../base/mod.ts";
 
-/** Wrappers that a node does not unpack, by their first bytes in hex. */
+/** Container formats that a node does not unpack, by their magic bytes in hex. */
 const wrappers: readonly (readonly [start: RegExp, name: string])[] = [
   [/^504b0304/, "a zip archive"],
   [/^377abcaf271c/, "a 7z archive"],
@@ -9,10 +9,10 @@ const wrappers: readonly (readonly [start: RegExp, name: string])[] = [
   [/^425a683.314159265359/, "compressed with bzip2"],
   [/^.{514}7573746172(?:00|202000)/, "a tar archive"],
 ];
-/** A tar archive has its mark after the first file's name. */
+/** A tar archive has its magic string after the first file's name. */
 const markEndBytes = 265;
 
-/** Returns the error for an upload that is not the file itself but an archive or a form. Null for all others. */
+/** Returns the error for an upload that is an archive or a form instead of the file itself, and null otherwise. */
 export function wrappedFileError(head: Uint8Array): string | null {
   const start = head.subarray(0, markEndBytes);
   if (/^--\S+\r\nContent-Disposition: form-data/i.test(new TextDecoder().decode(start)))

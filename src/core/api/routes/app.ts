@@ -69,7 +69,7 @@ async function serve(api: Api, endpoint: Endpoint<Route>, c: ApiContext, next: N
     if (!admission.ok) return send(c, admission.error);
     const context = admission.value;
     for (const name of Object.keys(context) as (keyof typeof context)[]) c.set(name, context[name]);
-    return "handler" in route ? route.handler(c, next) : send(c, await route.answer(c.req.raw, context));
+    return "handler" in route ? route.handler(c, next) : send(c, await route.respond(c.req.raw, context));
   };
   const response = await respond().catch((error: unknown) => send(c, internalError(error, api.config)));
   exchange.finish(response.status, c.get("hasFailed") === true);

@@ -5,10 +5,10 @@ import {
   type ApiContext,
   type ApiHandler,
   beginsAsSqlite,
-  bodyFaultAnswer,
   contentTypes,
   emptyEnvelope,
   fileWarning,
+  invalidBodyResponse,
   refuse,
   requestTimeout,
   send,
@@ -34,16 +34,16 @@ export const backup: ApiHandler = async (c) => {
   return c.body(compress ? gzip(reply.body) : reply.body, 200, servedBy(reply.servedBy));
 };
 
-/** One byte more than the text with which every SQLite file begins. */
+/** One byte more than SQLite's magic string. */
 const headBytes = 14;
 
-/** `/db/load`: loads a SQLite file or runs SQL text, compressed or not. Only the content decides which. */
+/** `/db/load`: loads a SQLite file or runs SQL text, compressed or not. The format is detected from the content. */
 export const load: ApiHandler = async (c) => {
   const { config, bodyMemory } = c.var;
   const unpacked = await unpack(c.req.raw.body, headBytes, bodyMemory);
-  if (!unpacked.ok) return send(c, bodyFaultAnswer(unpacked.error, config));
+  if (!unpacked.ok) return send(c, invalidBodyResponse(unpacked.error, config));
   const response = await loadUnpacked(c, unpacked.value);
-  return unpacked.value.isDamaged() ? send(c, bodyFaultAnswer("damaged", config)) : response;
+  return unpacked.value.isDamaged() ? send(c, invalidBodyResponse("damaged", config)) : response;
 };
 
 async function loadUnpacked(c: ApiContext, { head, body }: Unpacked): Promise<Response> {
@@ -54,14 +54,14 @@ async function loadUnpacked(c: ApiContext, { head, body }: Unpacked): Promise<Re
     body.cancel().catch(() => undefined);
     return send(c, textError(400, wrapped));
   }
-  // SQL text becomes one log entry. So it has to fit into memory.
+  // SQL text becomes a single log entry, so it has to fit in memory.
   return useStream(
     body,
     config.bodyBytesMax,
     bodyMemory,
     c.var.parameters.database,
     async (sql) => {
-      if (!sql.ok) return send(c, bodyFaultAnswer(sql.error, config));
+      if (!sql.ok) return send(c, invalidBodyResponse(sql.error, config));
       // rqlite sends this JSON as text.
       c.header("Content-Type", contentTypes.text);
       return send(c, await submit("load", "text", sql.value, c.var));
@@ -93,10 +93,10 @@ async function loadFile(c: ApiContext, body: ReadableStream<Uint8Array>): Promis
   }
 }
 
-/** Length of the beginning that decides. */
+/** How many leading bytes are needed to detect the format. */
 const bootHeadBytes = 32;
 
-/** `/boot`: loads a SQLite file, which may be compressed, into a node that is alone. */
+/** `/boot`: loads a SQLite file, which may be compressed, into a single node. */
 export const boot: ApiHandler = async (c) => {
   const { config, bodyMemory } = c.var;
   const unpacked = await unpack(c.req.raw.body, bootHeadBytes, bodyMemory);
@@ -104,11 +104,11 @@ export const boot: ApiHandler = async (c) => {
     if (unpacked.error === "timeout") return send(c, requestTimeout);
     return send(
       c,
-      unpacked.error === "aborted" ? textError(503, "unexpected EOF") : bodyFaultAnswer("damaged", config),
+      unpacked.error === "aborted" ? textError(503, "unexpected EOF") : invalidBodyResponse("damaged", config),
     );
   }
   const response = await bootFile(c, unpacked.value);
-  return unpacked.value.isDamaged() ? send(c, bodyFaultAnswer("damaged", config)) : response;
+  return unpacked.value.isDamaged() ? send(c, invalidBodyResponse("damaged", config)) : response;
 };
 
 async function bootFile(c: ApiContext, { head, body }: Unpacked): Promise<Response> {

@@ -6,11 +6,11 @@ import {
   type ApiHandler,
   type BodyMemoryLimit,
   compareByBytes,
-  jsonAnswer,
+  jsonResponse,
   nodeStruct,
   parseJson,
   readBody,
-  refusalAnswer,
+  refusalResponse,
   refuse,
   send,
   servedBy,
@@ -23,16 +23,16 @@ import { asksForEvents, eventsCallOf, sendEvents } from "./subscriptions.ts";
 /** `/nodes`: every node as this one sees it. */
 export const nodes: FastPathRoute = {
   permissions: ["status"],
-  async answer(_, context) {
+  async respond(_, context) {
     const { nonvoters, timeoutMs, retries, nodesAsArray, pretty } = context.parameters;
     const reply = await context.service.nodes({ nonvoters, timeoutMs, retries });
     if (reply.type !== "nodes")
-      return refusalAnswer(reply, { status: 503, message: "store nodes: store not open" }, context);
+      return refusalResponse(reply, { status: 503, message: "store nodes: store not open" }, context);
     const sorted = [...reply.nodes].sort((left, right) => compareByBytes(left.id, right.id));
     const report = nodesAsArray
       ? { nodes: sorted.map(nodeStruct) }
       : new Map(sorted.map((node) => [node.id, nodeStruct(node)]));
-    return jsonAnswer(writeJson(report, pretty));
+    return jsonResponse(writeJson(report, pretty));
   },
 };
 
@@ -50,7 +50,7 @@ export const cluster: ApiHandler = async (c) => {
 
 const bodyBytesMax = 65_536;
 
-/** `GET /leader`: the node that leads. */
+/** `GET /leader`: the current leader. */
 export const leader: ApiHandler = async (c) => {
   const { timeoutMs, retries, pretty } = c.var.parameters;
   const reply = await c.var.service.leader({ timeoutMs, retries });
@@ -73,7 +73,7 @@ export const stepDown: ApiHandler = async (c) => {
   return refuse(c, reply, { status: 503, message: "stepdown: store not open" });
 };
 
-/** Reads the `id` of a JSON body: the node that is to lead. Null: any node. */
+/** Reads the `id` of the next leader from a JSON body. Null means any node. */
 async function targetNode(request: HttpRequest, bodyMemory: BodyMemoryLimit): Promise<Outcome<string | null>> {
   if (request.headers.get("content-type") !== "application/json") return done(null);
   if (!(Number(request.headers.get("content-length") ?? "0") > 0)) return done(null);

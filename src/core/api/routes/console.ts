@@ -16,7 +16,7 @@ import {
   type ApiContext,
   type ApiHandler,
   contentTypes,
-  deniedAnswer,
+  deniedResponse,
   type Logins,
   parseJson,
   readBody,
@@ -43,29 +43,29 @@ function consolePath(c: ApiContext): string {
   return c.env?.isClosed === undefined ? "console/" : "/console/";
 }
 
-const folder = "/console/";
+const prefix = "/console/";
 
 /** Returns whether a browser needs the file for the login page. Such files hold no data. */
 export function isLoginFile({ headers }: HttpRequest, { path }: Target): boolean {
-  return path === folder ? headers.get("accept")?.includes("text/html") === true : path.startsWith(`${folder}static/`);
+  return path === prefix ? headers.get("accept")?.includes("text/html") === true : path.startsWith(`${prefix}static/`);
 }
 
 /** `/console/…`: the console's page and its files. */
 export const consoleFile: ApiHandler = async (c) => {
   const { target, service, config } = c.var;
   const { path, rawQuery } = target;
-  if (path === `${folder}index.html`) return c.newResponse(null, 301, { Location: rawQuery ? `./?${rawQuery}` : "./" });
+  if (path === `${prefix}index.html`) return c.newResponse(null, 301, { Location: rawQuery ? `./?${rawQuery}` : "./" });
   const files = await consoleFiles();
   if (files === null)
     return send(c, textError(500, "the console is not built: run npm run build, and start the node again"));
-  const file = path.startsWith(folder) ? files.get(path.slice(folder.length)) : undefined;
+  const file = path.startsWith(prefix) ? files.get(path.slice(prefix.length)) : undefined;
   if (file === undefined) return send(c, textError(404, "404 page not found"));
   const isGzip = file.isGzip && acceptsGzip(c.req.header("Accept-Encoding"));
   c.header("ETag", `W/"${file.hash}"`);
   c.header("Cache-Control", "no-cache");
   c.header("Vary", "Accept-Encoding", { append: true });
   c.header("X-Content-Type-Options", "nosniff");
-  if (path === folder) c.header("Content-Security-Policy", policyOf(service.memberUrls(), config.loopback !== null));
+  if (path === prefix) c.header("Content-Security-Policy", policyOf(service.memberUrls(), config.loopback !== null));
   if (c.req.header("If-None-Match")?.includes(`"${file.hash}"`)) return c.body(null, 304);
   c.header("Content-Type", file.type);
   if (isGzip) c.header("Content-Encoding", "gzip");
@@ -78,7 +78,7 @@ const notStored = { "Cache-Control": "no-store" };
 /** `GET /console/session`: the caller's user and permissions. The status is 200 without a login, too. */
 export const session: ApiHandler = (c) => describe(c, c.var.caller.authorization);
 
-/** `POST /console/session`: checks a password or a token, and sets a cookie that stands for it. */
+/** `POST /console/session`: checks a password or a token, and sets a login cookie. */
 export const logIn =
   (logins: Logins): ApiHandler =>
   async (c) => {
@@ -99,7 +99,7 @@ export const logIn =
       return describe(c, authorization);
     }
     config.metrics.http.auth_fail++;
-    if (decision !== "allow" && decision !== "deny") return send(c, deniedAnswer(decision, []));
+    if (decision !== "allow" && decision !== "deny") return send(c, deniedResponse(decision, []));
     const reason = isKnown ? "this user lacks the permission ui" : "the name, the password or the token is wrong";
     return send(c, textError(401, `unauthorized: ${reason}`));
   };
@@ -131,7 +131,7 @@ async function describe(c: ApiContext, authorization: string | null): Promise<Re
   const origin = { authorization, remoteAddress: caller.remoteAddress };
   const methods = authorizer === null ? [] : ["password", ...(config.takesTokens ? ["token"] : [])];
   const decision = authorizer === null ? "allow" : await admit(authorizer, origin);
-  if (isUnchecked(decision)) return send(c, deniedAnswer(decision, []));
+  if (isUnchecked(decision)) return send(c, deniedResponse(decision, []));
   if (decision !== "allow") return c.json({ login: "needed", methods }, 200, notStored);
   const user = await config.userOf(origin);
   const permissions: string[] = [];

@@ -26,7 +26,7 @@ import {
 const pageLengthDefault = 1_000;
 const pageLengthMax = 10_000;
 const bodyBytesMax = 8_192;
-const folder = "/databases/";
+const pathPrefix = "/databases/";
 
 async function list(range: ListRange, c: ApiContext): Promise<readonly ListedDatabase[] | NoResults> {
   const rows = await ownQuery(listQuery(range), 0, c.var);
@@ -46,14 +46,14 @@ const refusal = (c: ApiContext, reply: NoResults): Response =>
 
 const invalid = (c: ApiContext, message: string): Response => send(c, textError(400, message));
 const searchOf = (c: ApiContext): URLSearchParams => new URLSearchParams(c.var.target.rawQuery ?? "");
-const nameOf = (c: ApiContext): string => c.var.target.path.slice(folder.length);
+const nameOf = (c: ApiContext): string => c.var.target.path.slice(pathPrefix.length);
 
 /** `GET /databases`: a page of the named databases, in the order of their names. */
 export const listDatabases: ApiHandler = async (c) => {
   const search = searchOf(c);
   const [prefix, after] = [search.get("prefix") ?? "", search.get("after") ?? ""];
-  const [fault] = [prefix, after].flatMap((text) => (text === "" ? [] : (databaseNameFault(text) ?? [])));
-  if (fault !== undefined) return invalid(c, fault);
+  const [error] = [prefix, after].flatMap((text) => (text === "" ? [] : (databaseNameFault(text) ?? [])));
+  if (error !== undefined) return invalid(c, error);
   const limit = Number(search.get("limit") ?? pageLengthDefault);
   if (!Number.isInteger(limit) || limit < 1 || limit > pageLengthMax)
     return invalid(c, `limit must be a number from 1 to ${pageLengthMax}`);
@@ -66,8 +66,8 @@ export const listDatabases: ApiHandler = async (c) => {
 /** `GET /databases/NAME`: its size and limits. */
 export const describeDatabase: ApiHandler = async (c) => {
   const name = nameOf(c);
-  const fault = databaseNameFault(name);
-  if (fault !== null) return invalid(c, fault);
+  const error = databaseNameFault(name);
+  if (error !== null) return invalid(c, error);
   const rows = await list({ name }, c);
   if ("type" in rows) return refusal(c, rows);
   return rows[0] === undefined ? refusal(c, noSuchDatabase(name)) : report(c, reportOf(rows[0]));
@@ -98,7 +98,7 @@ export const changeDatabase: ApiHandler = async (c) => {
 /** `DELETE /databases/NAME` */
 export const dropDatabase: ApiHandler = (c) => order(c, { type: "drop" }, 200);
 
-/** `POST /erase`: answers once no member's files hold anything of the databases that were dropped before. */
+/** `POST /erase`: responds once no member's files hold any data of previously dropped databases. */
 export const eraseDropped: ApiHandler = (c) => submit(c, { type: "erase" }, { erased: true }, 200);
 
 /** Reads a body, which may be empty, and gives its limits the names of `DatabaseLimits`. The service checks the values. */
@@ -117,16 +117,16 @@ async function wishesOf(c: ApiContext, members: readonly string[]): Promise<Outc
   return done({ ...parsed.value, limits });
 }
 
-/** Submits an order for the database in the path. */
+/** Submits a command for the database in the path. */
 const order = (c: ApiContext, members: JsonObject, status: 200 | 201): Promise<Response> =>
   submit(c, { ...members, name: nameOf(c) }, { name: members["newName"] ?? nameOf(c) }, status);
 
-async function submit(c: ApiContext, members: JsonObject, answer: object, status: 200 | 201): Promise<Response> {
+async function submit(c: ApiContext, members: JsonObject, response: object, status: 200 | 201): Promise<Response> {
   const { service, parameters, caller } = c.var;
   const body = new TextEncoder().encode(JSON.stringify(members));
   const requestOptions = { ...parameters.requestOptions.execute, options: plainOptions };
   const reply = await service.submit({ endpoint: "execute", format: "databases", body, requestOptions }, caller);
   if (reply.type !== "json" && reply.type !== "stream") return refusal(c, reply);
   if (reply.failed) return send(c, textError(500, JSON.parse(await new Response(reply.body).text()).error));
-  return c.body(JSON.stringify(answer), status, servedBy(reply.servedBy ?? c.var.config.servedBy));
+  return c.body(JSON.stringify(response), status, servedBy(reply.servedBy ?? c.var.config.servedBy));
 }

@@ -8,7 +8,7 @@ import {
   type ApiResponse,
   admitted,
   authorize,
-  deniedAnswer,
+  deniedResponse,
   headersFor,
   type Page,
   type Parameters,
@@ -125,9 +125,9 @@ export class Exchange {
     const { permissions, isInDatabase } = this.#endpoint.rules;
     if (isInDatabase) {
       const scoped = admitted(decision, parameters);
-      return scoped.ok ? this.#accept(scoped.value) : failed(deniedAnswer(scoped.error, permissions ?? []));
+      return scoped.ok ? this.#accept(scoped.value) : failed(deniedResponse(scoped.error, permissions ?? []));
     }
-    if (decision !== "allow") return failed(deniedAnswer(decision, permissions ?? []));
+    if (decision !== "allow") return failed(deniedResponse(decision, permissions ?? []));
     if (parameters.database === null || !permissions?.some(isAboutData)) return this.#accept(parameters);
     return failed(textError(400, "db can't be used with this route"));
   }

@@ -15,7 +15,7 @@ export function fastPathTo(table: RouteTable, api: Api): HttpApp["fastPath"] {
   const endpoints = new Map<string, Map<string, FastEndpoint>>();
   for (const [path, methods] of Object.entries(table))
     for (const [method, route] of Object.entries(methods)) {
-      if (!("answer" in route) || method === "HEAD") continue;
+      if (!("respond" in route) || method === "HEAD") continue;
       const endpoint = { ...endpointOf(api, path, route), merged: new WeakMap() };
       endpoints.set(method, (endpoints.get(method) ?? new Map()).set(path, endpoint));
     }
@@ -42,7 +42,7 @@ export function fastPathTo(table: RouteTable, api: Api): HttpApp["fastPath"] {
 
     try {
       const response = andThen(exchange.admit(), (admission) =>
-        admission.ok ? endpoint.rules.answer(request, admission.value) : admission.error,
+        admission.ok ? endpoint.rules.respond(request, admission.value) : admission.error,
       );
       return response instanceof Promise ? response.then(finish, fail) : finish(response);
     } catch (error) {

@@ -7,7 +7,7 @@ import type { FastPathRoute } from "./route.ts";
 const hranaRoute = (format: HranaFormat, submit?: SubmitBody): FastPathRoute => ({
   counter: "requests",
   permissions: null,
-  answer: (request, context) => submitHrana(format, request, context, submit),
+  respond: (request, context) => submitHrana(format, request, context, submit),
 });
 
 /** `/v2/pipeline`, `/v3/pipeline`: requests on a stream. */
@@ -25,7 +25,7 @@ export const protobufPipeline = hranaRoute("pipeline", submitProtobuf);
 /** `/v3-protobuf/cursor` */
 export const protobufCursor = hranaRoute("cursor", submitProtobuf);
 
-/** Requests of embedded replicas and offline writes. Their clients look for another way after this status. */
+/** Requests of embedded replicas and offline writes. Their clients try a fallback after this status. */
 export const refuseSync: ApiHandler = (c) =>
   c.text("embedded replicas and offline writes are not supported: connect without syncUrl\n", 404);
 
@@ -35,5 +35,5 @@ const unimplemented = {
   "grpc-message": "embedded replicas are not supported",
 };
 
-/** The same for the calls of older clients, in their own protocol. */
+/** Refuses the gRPC calls of older embedded replicas. */
 export const refuseCall: ApiHandler = (c) => c.body(null, 200, unimplemented);

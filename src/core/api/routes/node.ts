@@ -10,10 +10,10 @@ import {
   contentTypes,
   isAtOwnPort,
   isObject,
-  jsonAnswer,
+  jsonResponse,
   licenseText,
   membersOf,
-  refusalAnswer,
+  refusalResponse,
   send,
   textError,
   writeJson,
@@ -25,13 +25,13 @@ import type { FastPathRoute, RouteTable } from "./route.ts";
 export const status: FastPathRoute = {
   counter: "num_status",
   permissions: ["status"],
-  async answer(_, context) {
+  async respond(_, context) {
     const { key, pretty } = context.parameters;
     const reply = await context.service.status();
     if (reply.type !== "status")
-      return refusalAnswer(reply, { status: 500, message: "store stats: store not open" }, context);
+      return refusalResponse(reply, { status: 500, message: "store stats: store not open" }, context);
     // rqlite ignores `pretty` if there is a key.
-    return jsonAnswer(key === "" ? writeJson(reply.report, pretty) : writeJson(select(reply.report, key), false));
+    return jsonResponse(key === "" ? writeJson(reply.report, pretty) : writeJson(select(reply.report, key), false));
   },
 };
 
@@ -62,10 +62,10 @@ const headers: ApiResponse["headers"] = { "Content-Type": contentTypes.text };
 export const readyz: FastPathRoute = {
   counter: "num_readyz",
   permissions: ["ready"],
-  async answer(_, { service, parameters: { noleader, sync, timeoutMs, retries } }) {
+  async respond(_, { service, parameters: { noleader, sync, timeoutMs, retries } }) {
     if (noleader) return { status: 200, headers, body: "[+]node ok" };
     const readiness = await service.readiness({ sync, timeoutMs, retries });
-    // A lone node must stay in service: no other one could take the reads, and the deletes that make room.
+    // A single node must stay in service, because no other node could serve the reads, or the deletes that free up space.
     const status = readiness.type === "ready" || (readiness.type === "disk-full" && readiness.isAlone) ? 200 : 503;
     return { status, headers, body: readinessLines(readiness, sync).join("\n") };
   },

@@ -26,7 +26,7 @@ const hranaVersion = readable({ type: text, permissions: null, handler: (c) => c
 const noSync: HonoRoute = { type: text, permissions: null, handler: refuseSync };
 const noCall: HonoRoute = { permissions: null, handler: refuseCall };
 
-/** Returns all routes. The first path that fits a request counts. A new route also needs an entry in `api/openapi`. */
+/** Returns all routes. The first path that matches a request wins. A new route also needs an entry in `api/openapi`. */
 export const routeTable = (api: Api): RouteTable => ({
   // Console
   "/": { "*": { permissions: null, handler: consoleRedirect(302, "Found") } },

@@ -19,7 +19,7 @@ export interface RouteRules {
 
 /** A route that does not need Hono's context, so that the fast path can serve it. */
 export interface FastPathRoute extends RouteRules {
-  answer(request: HttpRequest, context: RouteContext): ApiResponse | Promise<ApiResponse>;
+  respond(request: HttpRequest, context: RouteContext): ApiResponse | Promise<ApiResponse>;
 }
 
 /** A route that only Hono serves. */

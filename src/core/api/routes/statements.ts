@@ -14,17 +14,17 @@ import {
   type ApiResponse,
   admit,
   type Bytes,
-  bodyFaultAnswer,
   bodyFormat,
-  deniedAnswer,
+  deniedResponse,
   enqueueBody,
+  invalidBodyResponse,
   ownQuery,
   type RouteContext,
   type OwnRow as Row,
   refuse,
   runVerb,
   send,
-  statementAnswer,
+  statementResponse,
   submit,
   submitBody,
   textError,
@@ -37,15 +37,15 @@ export const execute: FastPathRoute = {
   counter: "executions",
   permissions: ["execute"],
   isInDatabase: true,
-  answer(request, context) {
+  respond(request, context) {
     if (context.parameters.queue) return enqueueBody(request, context);
     return submitBody("execute", bodyFormat(request), request, context);
   },
 };
 
-function answerAsJson(request: HttpRequest, context: RouteContext): ApiResponse | Promise<ApiResponse> {
+function queryAsJson(request: HttpRequest, context: RouteContext): ApiResponse | Promise<ApiResponse> {
   if (request.method === "POST") return submitBody("query", bodyFormat(request), request, context);
-  // A copy, because the service may transfer the bytes to another thread. Without `q`, the statement is empty.
+  // Copied, because the service may transfer the bytes to another thread. Without `q`, the statement is empty.
   return submit("query", "text", context.parameters.q?.slice() ?? new Uint8Array(0), context);
 }
 
@@ -54,10 +54,10 @@ export const query: FastPathRoute = {
   counter: "queries",
   permissions: ["query"],
   isInDatabase: true,
-  answer(request, context) {
-    if (context.parameters.rowFormat === null) return answerAsJson(request, context);
+  respond(request, context) {
+    if (context.parameters.rowFormat === null) return queryAsJson(request, context);
     return import("../files/mod.ts").then(({ exportRows }) =>
-      exportRows(context, (exact) => answerAsJson(request, exact)),
+      exportRows(context, (exact) => queryAsJson(request, exact)),
     );
   },
 };
@@ -67,16 +67,16 @@ export const request: FastPathRoute = {
   counter: "requests",
   permissions: ["query", "execute"],
   isInDatabase: true,
-  answer: (request, context) => submitBody("request", "json", request, context),
+  respond: (request, context) => submitBody("request", "json", request, context),
 };
 
 const modes: ReadonlySet<string> = new Set(["deferred", "immediate", "concurrent", "readonly"]);
 const noHeaders = {};
 
-const ownRoute = (answer: (request: HttpRequest, context: RouteContext) => Promise<ApiResponse>): FastPathRoute => ({
+const ownRoute = (respond: (request: HttpRequest, context: RouteContext) => Promise<ApiResponse>): FastPathRoute => ({
   counter: "requests",
   permissions: null,
-  answer,
+  respond,
 });
 
 /** `/db/transaction`: begins a transaction that stays open between requests. */
@@ -85,7 +85,7 @@ export const begin = ownRoute(async (_request, context) => {
   if (!modes.has(mode)) return textError(400, "mode must be deferred, immediate, concurrent or readonly");
   const endpoint = mode === "readonly" ? "query" : "execute";
   const entry = await admit(context, [endpoint]);
-  if (!entry.ok) return deniedAnswer(entry.error, [endpoint]);
+  if (!entry.ok) return deniedResponse(entry.error, [endpoint]);
   const begun = await runVerb(`BEGIN ${mode.toUpperCase()}`, null, endpoint, { ...context, parameters: entry.value });
   if (!begun.ok) return begun.error;
   return { status: 200, headers: noHeaders, body: JSON.stringify({ tx: tokenOf(begun.value ?? "") }) };
@@ -101,7 +101,7 @@ const endRoute = (sql: "COMMIT" | "ROLLBACK"): FastPathRoute =>
       endpoint = "query";
       entry = await admit(context, [endpoint]);
     }
-    if (!entry.ok) return deniedAnswer(entry.error, [endpoint]);
+    if (!entry.ok) return deniedResponse(entry.error, [endpoint]);
     const ended = await runVerb(sql, baton, endpoint, { ...context, parameters: entry.value });
     return ended.ok ? { status: 200, headers: noHeaders, body: "{}" } : ended.error;
   });
@@ -120,7 +120,7 @@ export const sql: ApiHandler = async (c) => {
     return analyse(c, "text", parameters.q.slice());
   }
   return useBody(c.req.raw, config.bodyBytesMax, bodyMemory, parameters.database, (body) =>
-    body.ok ? analyse(c, "json", body.value) : send(c, bodyFaultAnswer(body.error, config)),
+    body.ok ? analyse(c, "json", body.value) : send(c, invalidBodyResponse(body.error, config)),
   );
 };
 
@@ -130,34 +130,34 @@ async function analyse(c: ApiContext, format: "json" | "text", body: Bytes): Pro
   const startedMs = config.clock.monotonicMs();
   const choice = choiceOf(parameters.requestOptions.query.options);
   const reply = await service.analyse({ format, body, pretty, timings, ...choice }, caller);
-  // No node has run anything, so the answer names none.
+  // No node has run anything, so the response names none.
   if (reply.type === "json") return c.body(reply.body);
-  return send(c, statementAnswer(reply, startedMs, c.var));
+  return send(c, statementResponse(reply, startedMs, c.var));
 }
 
-const answer = async (request: Request, context: RouteContext): Promise<ApiResponse> =>
+const runImport = async (request: Request, context: RouteContext): Promise<ApiResponse> =>
   (await import("../files/mod.ts")).importBody(request, context);
 
 /** `/db/import`: stores a CSV, NDJSON or Excel file in a table. */
-export const importFile: ApiHandler = async (c) => send(c, await answer(c.req.raw, c.var));
+export const importFile: ApiHandler = async (c) => send(c, await runImport(c.req.raw, c.var));
 
-/** The same for the node's own program, which needs no permission. */
+/** Imports a file for the embedding application. That is an in-process call, so the rules of `Exchange` don't apply. */
 export type ImportAs = (caller: Caller, request: Request) => Promise<ApiResponse>;
 
-/** Returns the import of an API for its own program. */
+/** Creates the `ImportAs` function of an API. */
 export const importWithin =
   ({ service, config, bodyMemory, targets }: Api): ImportAs =>
   async (caller, request) => {
     const target = targets.read(request.url);
     if (!target.parameters.ok) return textError(400, target.parameters.error);
-    return answer(request, { service, config, bodyMemory, caller, target, parameters: target.parameters.value });
+    return runImport(request, { service, config, bodyMemory, caller, target, parameters: target.parameters.value });
   };
 
-/** Limit for counting the rows or the bytes of one table. */
+/** Timeout for counting the rows or the bytes of one table. */
 const countMsMax = 250;
 /** No count begins after this time. */
 const countsMsMax = 2_000;
-/** Least size of a row with its pointer. It limits the estimate if row IDs have gaps. */
+/** Minimum size of a row with its cell pointer. It caps the estimate if row IDs have gaps. */
 const rowBytesLeast = 6;
 
 /** Lists names and types, and the definitions of virtual tables. */
@@ -193,7 +193,7 @@ export const tables: ApiHandler = async (c) => {
   return c.body(JSON.stringify({ tables: reports }, null, parameters.pretty ? 4 : 0));
 };
 
-/** Returns the user's tables, each with its inner ones. SQLite takes some tables of users for inner ones, by their names alone. */
+/** Returns the user's tables, each with its shadow tables. SQLite mistakes some user tables for shadow tables because of their names. */
 function tablesOf(listed: readonly Row[]): readonly { name: string; type: Row[number]; inner: readonly string[] }[] {
   const suspects = listed.flatMap(([name, type]) => (type === "shadow" ? [String(name)] : []));
   const virtual = listed.flatMap(([name, type, sql]) =>

@@ -18,7 +18,7 @@ import {
 export const asksForEvents = (c: ApiContext): boolean =>
   /text\/event-stream|application\/x-ndjson/.test(c.req.header("Accept") ?? "");
 
-/** Returns the terms that all requests for events have in common. */
+/** Returns the options that all event streams have in common. */
 export function eventsCallOf(c: ApiContext, permission: Permission = "query"): EventsCall {
   const { caller, config, parameters } = c.var;
   return {
@@ -33,8 +33,8 @@ export function eventsCallOf(c: ApiContext, permission: Permission = "query"): E
 }
 
 /**
- * Answers with events that no proxy may hold back. Browsers never come back after an error status, so they get a temporary
- * refusal as a stream that ends at once.
+ * Sends an event stream that proxies must not buffer. Browsers don't reconnect after an error status, so a temporary refusal is sent as
+ * a stream that ends immediately.
  */
 export function sendEvents(c: ApiContext, reply: EventsReply, { format }: EventsCall): Response {
   const isFinal = reply.type === "text" && reply.status < 500;
@@ -42,7 +42,7 @@ export function sendEvents(c: ApiContext, reply: EventsReply, { format }: Events
     return refuse(c, reply, { status: 503, message: notOpen });
   return c.body(reply.type === "stream" ? reply.body : endOf(reply.type === "text" ? reply.message : notOpen), 200, {
     "Content-Type": contentTypes[format],
-    // Compressing proxies hold events back, unless `no-transform` forbids compression.
+    // Compressing proxies buffer events unless `no-transform` forbids compression.
     "Cache-Control": "no-store, no-transform",
     "X-Accel-Buffering": "no",
   });

@@ -14,7 +14,7 @@ const routes = Object.entries(table).flatMap(([path, methods]) =>
   Object.entries(methods).map(([method, route]) => ({
     method: method === "*" ? "GET" : method,
     path: path.replace("*", "x"),
-    isFast: "answer" in route && method !== "HEAD",
+    isFast: "respond" in route && method !== "HEAD",
   })),
 );
 const requests = [

@@ -20,38 +20,38 @@ export type ContentType = (typeof contentTypes)[keyof typeof contentTypes];
 type Headers = HttpResponse["headers"];
 const noHeaders: Headers = {};
 
-/** An answer made without Hono. Its headers are those that middleware has not set. */
+/** A response that is independent of Hono. `headers` are added to the standard headers. */
 export interface ApiResponse extends HttpResponse {
   readonly status: StatusCode;
   /** The request has failed although the status is 200. */
   readonly hasFailed?: boolean;
 }
 
-/** Makes a response of an answer and of the headers that middleware has set. */
+/** Converts a response for Hono, and merges in the headers that are already set on the context. */
 export function send(c: ApiContext, { status, headers, body, hasFailed = false }: ApiResponse): Response {
   if (hasFailed) c.set("hasFailed", true);
   return c.newResponse(body, status, headers);
 }
 
-/** Returns an error as text: the message and a newline. */
+/** Returns a plain-text error: the message and a newline. */
 export function textError(status: StatusCode, message: string, headers: Headers = {}): ApiResponse {
   const retry: Headers = status === 503 ? { "Retry-After": "1" } : {};
   const own: Headers = { "Content-Type": contentTypes.text, "X-Content-Type-Options": "nosniff", ...retry, ...headers };
   return { status, headers: own, body: `${message}\n` };
 }
 
-/** Returns JSON for a route that answers nothing else, so that the type is already set. */
-export const jsonAnswer = (text: string): ApiResponse => ({ status: 200, headers: noHeaders, body: text });
+/** For routes whose content type in the route table is already JSON. */
+export const jsonResponse = (text: string): ApiResponse => ({ status: 200, headers: noHeaders, body: text });
 
-/** The client has not finished its request in time. Nothing more is read from its connection. */
+/** The client did not finish sending its request in time, so its connection is closed. */
 export const requestTimeout = textError(408, "request timeout", { Connection: "close" });
 
 const addressesMax = 64;
 const servedByHeaders = new Map<string, Headers>();
 
 /**
- * Returns the header with the address of the node that has run a request. Null: no header. Returns the same object for the
- * same address: servers cache the text that they make of it.
+ * Returns the header that names the node which ran a request, or no header for null. The same address yields the same object, so that
+ * the server can cache its serialized form.
  */
 export function servedBy(address: string | null): Headers {
   if (address === null) return noHeaders;
@@ -65,26 +65,26 @@ export function servedBy(address: string | null): Headers {
 
 const warningLengthMax = 2000;
 
-/** Returns the header with a warning about a loaded file. Null: no header. Other characters than ASCII become `\\u…`. */
+/** Returns the header with a warning about a loaded file, or no header for null. Non-ASCII characters are escaped as `\\u…`. */
 export function fileWarning(warning: string | null): Headers {
   if (warning === null) return noHeaders;
   const ascii = warning.replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
   return { "X-Quolite-Warning": ascii.slice(0, warningLengthMax) };
 }
 
-/** A route's answer while the node is starting. */
+/** A route's response while the node is starting. */
 export interface NotOpen {
   readonly status: StatusCode;
   readonly message: string;
 }
 
-/** Returns the answer of most routes to a refusal. */
-export function refusalAnswer(refusal: Refusal, notOpen: NotOpen, { target, config }: RouteContext): ApiResponse {
+/** Returns the usual response to a refusal by the service. */
+export function refusalResponse(refusal: Refusal, notOpen: NotOpen, { target, config }: RouteContext): ApiResponse {
   switch (refusal.type) {
     case "text":
       return textError(refusal.status, refusal.message, servedBy(refusal.servedBy ?? null));
     case "redirect":
-      // 500 in rqlite too, not 503.
+      // rqlite also returns 500 here, not 503.
       if (refusal.leaderUrl === null) return textError(500, "leader not found");
       // Without `no-store`, browsers and proxies may keep a 301 for ever.
       return {
@@ -100,11 +100,11 @@ export function refusalAnswer(refusal: Refusal, notOpen: NotOpen, { target, conf
   }
 }
 
-/** Sends the answer of most routes to a refusal. */
+/** Sends the usual response to a refusal by the service. */
 export const refuse = (c: ApiContext, refusal: Refusal, notOpen: NotOpen): Response =>
-  send(c, refusalAnswer(refusal, notOpen, c.var));
+  send(c, refusalResponse(refusal, notOpen, c.var));
 
-/** Reports an error that a route has thrown, and returns its answer. */
+/** Reports an error that a route has thrown, and returns the 500 response. */
 export function internalError(error: unknown, config: HttpConfig): ApiResponse {
   config.failed(error);
   return textError(500, "internal error");

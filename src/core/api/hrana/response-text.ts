@@ -3,10 +3,10 @@ import { hasOpenTransaction, summaryOf } from "../../sql/request/mod.ts";
 import type { HranaError } from "../../sql/results/mod.ts";
 import type { ApiResponse, Bytes } from "../http/mod.ts";
 
-/** Beginning of a cursor's last line if all went well. */
+/** The start of a cursor's last line after a successful run. */
 export const cursorEnd = '{"type":"replication_index"';
 
-/** Returns the error for a pipeline whose response `whole` could not return. Its writes have happened all the same. */
+/** Returns the error for a pipeline whose response could not be buffered. Its writes have still been applied. */
 export function responseTooLarge(pipeline: Bytes): HranaError {
   const { baton, commits, isPartial } = summaryOf("pipeline", pipeline);
   // Other writes are lost with their open transaction.
@@ -17,8 +17,8 @@ export function responseTooLarge(pipeline: Bytes): HranaError {
     : { code: "RESPONSE_TOO_LARGE", message: "there is no memory for the whole response: read it through a cursor" };
 }
 
-/** Returns the bytes of an answer. Null: it is a stream of more than `bytesMax`, or `memory` has no room for it. */
-export async function wholeAnswer(
+/** Buffers a response's body. Returns null if it is a stream that exceeds `bytesMax` or the memory budget. */
+export async function bufferResponse(
   body: ApiResponse["body"],
   memory: Reservation,
   bytesMax: number,
@@ -42,8 +42,8 @@ export async function wholeAnswer(
   }
 }
 
-/** The body of an answer as text, read line by line or as a whole. */
-export class AnswerText {
+/** Reads a response's body as text, line by line or all at once. */
+export class ResponseText {
   readonly #reader: ReadableStreamDefaultReader<Uint8Array> | null = null;
   readonly #decoder = new TextDecoder();
   #text = "";
@@ -61,7 +61,7 @@ export class AnswerText {
     return this.#text.length;
   }
 
-  /** Returns the next line without its end. Null: there is none. */
+  /** Returns the next line without its line feed, or null at the end. */
   async line(): Promise<string | null> {
     for (;;) {
       const end = this.#text.indexOf("\n", this.#searched);
@@ -76,7 +76,7 @@ export class AnswerText {
     }
   }
 
-  /** Returns all that was not read yet. */
+  /** Returns the rest of the body. */
   async whole(): Promise<string> {
     while (await this.#more());
     return this.#text;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { responseTooLarge } from "../../../../src/core/api/hrana/answer-text.ts";
+import { responseTooLarge } from "../../../../src/core/api/hrana/response-text.ts";
 
 test("a pipeline whose body the engine thread has taken counts as carried out", () => {
   const body = new TextEncoder().encode('{"requests":[{"type":"execute","stmt":{"sql":"SELECT 1"}}]}');
