@@ -69,7 +69,7 @@ export class NoResponse extends Error {
   }
 }
 
-export interface Request {
+interface Request {
   readonly method?: "GET" | "POST" | "DELETE";
   /** A file is sent as it is, anything else as JSON. */
   readonly body?: unknown;

@@ -15,7 +15,7 @@ export interface Session {
   readonly recording_changes?: boolean;
 }
 
-export type Credentials = { readonly user: string; readonly password: string } | { readonly token: string };
+type Credentials = { readonly user: string; readonly password: string } | { readonly token: string };
 
 const path = "console/session";
 

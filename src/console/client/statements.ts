@@ -18,7 +18,7 @@ export interface ApiResponse {
   readonly error?: string;
 }
 
-export interface Limits {
+interface Limits {
   readonly rowsMax?: number;
   readonly valueBytesMax?: number;
   readonly timeoutMs?: number;

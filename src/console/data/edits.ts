@@ -10,7 +10,7 @@ import { expectsNumber, isSame } from "../sql/values.ts";
 import { touch } from "../state/counts.ts";
 import { notify } from "../state/notice.ts";
 
-export interface Edit {
+interface Edit {
   readonly kind: "update" | "delete" | "insert";
   readonly table: Table;
   /** The row's condition, or a name for a new row. */

@@ -7,7 +7,7 @@ import { touched } from "../state/counts.ts";
 import { tableNamed } from "../state/schema.ts";
 
 /** The name of a row, which is null if it has none. */
-export type Label = { readonly name: Value } | "missing";
+type Label = { readonly name: Value } | "missing";
 
 const labelsMax = 20_000;
 

@@ -11,7 +11,7 @@ import { followLabels, loadLabels } from "./labels.ts";
 import type { RowQueries } from "./row-queries.ts";
 
 /** A number of rows, and how sure it is. */
-export interface Total {
+interface Total {
   readonly rows: number;
   readonly is: "exact" | "about" | "at least";
 }

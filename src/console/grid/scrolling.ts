@@ -7,7 +7,7 @@ export const [rowPx, headPx] = [30, 34];
 /** Browsers limit an element's height, and place things inexactly long before that. */
 const bodyPxMax = 6_000_000;
 
-export interface Scrolling {
+interface Scrolling {
   /** Height of the element that holds the rows. */
   readonly bodyPx: number;
   /** Distance by which each row lies above its true place. */

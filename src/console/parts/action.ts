@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import { messageOf } from "./wording.ts";
 
-export interface Action {
+interface Action {
   readonly isBusy: boolean;
   readonly fault: string | null;
   /** Does nothing while earlier work is under way. */

@@ -4,7 +4,7 @@ import { equals, insertInto, stillIs } from "./quoting.ts";
 import { hasKey, keyOf, type Table, witnessesOf } from "./table.ts";
 import { isSame } from "./values.ts";
 
-export type Fields = Readonly<Record<string, Value>>;
+type Fields = Readonly<Record<string, Value>>;
 
 export interface Change {
   readonly op: "INSERT" | "UPDATE" | "DELETE" | "SCHEMA";

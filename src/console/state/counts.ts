@@ -4,7 +4,7 @@ import { pause, sendWithRetries } from "../client/connection.ts";
 import { follower, isVisible } from "../client/stream.ts";
 import { tables } from "./schema.ts";
 
-export interface Count {
+interface Count {
   readonly rows: number;
   readonly isExact: boolean;
 }

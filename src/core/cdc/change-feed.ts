@@ -57,7 +57,7 @@ export interface FeedPlace extends RowPosition {
 }
 
 /** The events that follow a position. */
-export interface FeedBatch {
+interface FeedBatch {
   /** May be empty. */
   readonly events: Uint8Array<ArrayBuffer>;
   readonly next: FeedPlace;

@@ -25,13 +25,13 @@ export interface ChangeSelection {
 }
 
 /** A larger commit is written in parts. */
-export interface PartLimits {
+interface PartLimits {
   readonly rowsMax: number;
   readonly bytesMax: number;
 }
 
 /** A commit as JSON, or a part of it. */
-export interface CommitPart {
+interface CommitPart {
   /** Null if nothing in it matches the receiver's selection. */
   readonly json: Uint8Array<ArrayBuffer> | null;
   readonly next: RowPosition;

@@ -5,7 +5,7 @@ import { type ChangeFeed, FeedForm, type FeedPlace } from "./change-feed.ts";
 import type { EventSource } from "./event-stream.ts";
 
 /** The callbacks that a client of `/db/changes` uses. */
-export interface FollowingClientEvents {
+interface FollowingClientEvents {
   /** Returns the newest committed entry on this node. */
   index(): LogIndex;
   /** There may be something to send. */

@@ -26,14 +26,14 @@ const retryMs = 1_000;
 const growthBytes = 4 * 1024 * 1024;
 
 /** The node whose database is watched. */
-export interface LiveQueriesNode {
+interface LiveQueriesNode {
   readonly committedLog: CommittedLog;
   readonly snapshots: Snapshots;
   readonly reads: LiveReads;
 }
 
 /** The ports that live queries use. */
-export interface LiveQueriesPorts {
+interface LiveQueriesPorts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly hasher: Hasher;

@@ -9,7 +9,7 @@ import type { QueryResult } from "./query-result.ts";
 const encoder = new TextEncoder();
 
 /** The callbacks that a client and its queries use. */
-export interface WatchingClientEvents {
+interface WatchingClientEvents {
   /** Returns the newest committed entry on this node. */
   index(): LogIndex;
   /** There may be something to send. */

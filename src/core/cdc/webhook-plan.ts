@@ -41,7 +41,7 @@ export type WebhookEndpoint =
     };
 
 /** Access to the files and credentials that the configuration refers to. */
-export interface PlanSources {
+interface PlanSources {
   /** Reads a text file. */
   read(path: string): Outcome<string>;
   /** Returns the header for a name and a password. */

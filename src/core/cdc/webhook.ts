@@ -6,7 +6,7 @@ import type { WebhookPlan } from "./webhook-plan.ts";
 import { logModule, type WebhookCounters, type WebhookPorts, WebhookSender } from "./webhook-sender.ts";
 
 /** The node whose changes are sent. */
-export interface WebhookNode {
+interface WebhookNode {
   readonly id: string;
   readonly rowChanges: RowChanges;
   readonly settings: SettingsService;

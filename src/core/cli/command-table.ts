@@ -6,7 +6,7 @@ import { type Described, runCompletion, runHelp, runMan } from "./run-manual.ts"
 import { runRepair } from "./run-repair.ts";
 
 /** A command of `quolite`: its first word. */
-export interface Command extends DocumentedCommand {
+interface Command extends DocumentedCommand {
   /** Runs the command with the words after its name. Returns the exit code. */
   run(ports: RuntimePorts, args: readonly string[]): Promise<number>;
 }

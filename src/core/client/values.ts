@@ -40,7 +40,7 @@ export type StreamRequest =
   | { readonly type: "sequence"; readonly sql: string };
 
 /** Statements that run one after another, each if its condition holds. */
-export interface HranaBatch {
+interface HranaBatch {
   readonly steps: readonly { readonly stmt: EncodedStatement; readonly condition?: object }[];
 }
 

@@ -31,7 +31,7 @@ export const refusedFunctions: ReadonlySet<string> = new Set(
  * On a connection for inline statements, returns the stub that replaces an extension's function, and otherwise null. Such a connection gets
  * no modules or collations either, so statements that need them fail to prepare there.
  */
-export type Refusal = () => number | null;
+type Refusal = () => number | null;
 
 /** Returns the functions that extensions call and that the build lacks, or that must not be called directly. */
 export function apiFunctions(heap: Heap, guards: Guards, refusal: Refusal): Readonly<Record<string, CalledFromC>> {

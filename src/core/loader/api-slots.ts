@@ -1,5 +1,5 @@
 /** A function of SQLite's C interface. */
-export interface ApiSlot {
+interface ApiSlot {
   readonly name: string;
   /** See `TypedFunction`. Variable arguments are one pointer. */
   readonly types: string;

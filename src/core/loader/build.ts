@@ -2,7 +2,7 @@ import type { Heap } from "../sql/sqlite/mod.ts";
 import type { WasmFunction } from "./typed-functions.ts";
 
 /** Functions of SQLite's build that only extensions need, by their C names. */
-export interface BuildFunctions {
+interface BuildFunctions {
   readonly __indirect_function_table: WebAssembly.Table;
   emscripten_builtin_memalign(alignment: number, bytes: number): number;
   malloc(bytes: number): number;

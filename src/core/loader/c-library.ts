@@ -3,14 +3,14 @@ import { printed } from "./printf.ts";
 import type { TypedFunction, WasmFunction } from "./typed-functions.ts";
 
 /** The functions of SQLite's build on which our libc is built. */
-export interface Allocator {
+interface Allocator {
   malloc(bytes: number): number;
   free(pointer: number): void;
   realloc(pointer: number, bytes: number): number;
 }
 
 /** The services that our libc needs. */
-export interface LibraryPorts extends Allocator {
+interface LibraryPorts extends Allocator {
   readonly heap: Heap;
   nowMs(): number;
   /** Returns the C function that a function pointer refers to. */

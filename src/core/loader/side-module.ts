@@ -1,7 +1,7 @@
 import { WasmReader, withExtensionChecks } from "../sql/wasm/mod.ts";
 
 /** The requirements of a position-independent module, from its "dylink.0" section (WebAssembly tool conventions). */
-export interface ModuleNeeds {
+interface ModuleNeeds {
   readonly memoryBytes: number;
   readonly memoryAlignment: number;
   readonly tableSlots: number;

@@ -15,7 +15,7 @@ import {
 } from "../ports/mod.ts";
 
 /** The guard reads the process's memory use from `/proc`. */
-export interface MemoryGuardPorts {
+interface MemoryGuardPorts {
   readonly clock: Clock;
   readonly timers: Pick<Timers, "after">;
   readonly files: Pick<Files, "exists" | "open">;

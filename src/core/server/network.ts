@@ -5,7 +5,7 @@ import { type Network, type NetworkEvents, PeerNetwork } from "../peers/transpor
 import type { PeerTls, RuntimePorts } from "../ports/mod.ts";
 import { listenFault } from "./error-hints.ts";
 
-export interface NetworkUser {
+interface NetworkUser {
   /** Null until the data directory is open, which happens after the port is opened. */
   identity(): Identity | null;
   /** Null if the node is not in a cluster. */

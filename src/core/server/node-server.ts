@@ -64,7 +64,7 @@ const queueGraceMs = 5_000;
 /** Grace period for sending finished responses after a failure. */
 const failureGraceMs = 200;
 
-export interface NodeServerOptions {
+interface NodeServerOptions {
   readonly ports: RuntimePorts;
   readonly config: Config;
   readonly log: Logger;
@@ -87,7 +87,7 @@ export interface NodeServerOptions {
 type NodeFailureType = "configuration" | "address" | "data-folder" | "cluster" | "internal" | "stopped";
 
 /** Reason why a node did not start, or stopped on its own. */
-export interface NodeFailure {
+interface NodeFailure {
   readonly type: NodeFailureType;
   readonly message: string;
 }

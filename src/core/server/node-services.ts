@@ -31,7 +31,7 @@ import { isLoopback } from "./bound-address.ts";
 import { type MaintainedNode, Maintenance } from "./maintenance.ts";
 import { ClusterWatch } from "./monitoring/mod.ts";
 
-export interface NodeServicesOptions {
+interface NodeServicesOptions {
   readonly host: NodeHost;
   readonly identity: Identity;
   readonly config: Config;

@@ -8,7 +8,7 @@ const periodMs = 10_000;
 const periodEntriesMax = 32_768;
 
 /** A database version with its time. */
-export interface TimedVersion extends DatabaseVersion {
+interface TimedVersion extends DatabaseVersion {
   /** Unix time on the leader, or null if unknown. */
   readonly timeMs: number | null;
 }

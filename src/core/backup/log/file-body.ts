@@ -10,7 +10,7 @@ export interface FilePacker {
 }
 
 /** A file that is being encoded. Each call waits for the previous one. */
-export interface PackedFile {
+interface PackedFile {
   /** Returns the first bytes. */
   begin(): Promise<Bytes>;
   /** Adds pages in ascending order. Returns the file's next bytes. */
@@ -24,7 +24,7 @@ export interface PackedFile {
 /** Bytes of pages that are read and packed at once. */
 const batchBytes = 256 * 1024;
 
-export interface FileBodyOptions {
+interface FileBodyOptions {
   /** The pages to include, except for those beyond the end of the database. */
   readonly pages: PageSet;
   /** Called before each read. Throwing aborts the file. */

@@ -37,7 +37,7 @@ export interface ShippingOptions {
 }
 
 /** The ports that shipping uses itself. */
-export interface ShippingPorts {
+interface ShippingPorts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly log: Logger;

@@ -1,7 +1,7 @@
 /** backup/log: continuous backup to a backup replica in Litestream's format; loaded only if configured. */
 export { LogShipper, type ShippedNode, type ShippingOptions } from "./log-shipper.ts";
 export { BackupReplica } from "./replica.ts";
-export { ReplicaReader, type ReplicaState, type RestoreEvents } from "./replica-reader.ts";
+export { ReplicaReader } from "./replica-reader.ts";
 export { ReplicaSource } from "./replica-source.ts";
 export { RestoreProgress } from "./restore-progress.ts";
 export { parseRestoreTarget, type RestoreTarget } from "./restore-target.ts";

@@ -14,7 +14,7 @@ export const changesLevel = 0;
 /** Files with the whole database. */
 export const snapshotLevel = 9;
 /** Levels of compacted files. quolite reads level 1 but never writes it, because that stops Litestream's read replicas. */
-export const compactedLevels = [1, 2, 3] as const;
+const compactedLevels = [1, 2, 3] as const;
 /** The order in which levels are listed. Every state appears in level 0 first, so that level always has the newest. */
 export const allLevels = [snapshotLevel, ...compactedLevels, changesLevel] as const;
 

@@ -21,7 +21,7 @@ const oldFolder = "generations";
 const levels: readonly number[] = Array.from({ length: 10 }, (_, level) => level);
 
 /** A state that can be restored. */
-export interface ReplicaState {
+interface ReplicaState {
   readonly txid: Txid;
   /** Unix time of its newest change. */
   readonly timeMs: number;

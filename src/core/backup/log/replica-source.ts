@@ -7,7 +7,7 @@ import { ReplicaReader } from "./replica-reader.ts";
 import { RestoreProgress } from "./restore-progress.ts";
 import type { RestoreTarget } from "./restore-target.ts";
 
-export interface ReplicaSourcePorts {
+interface ReplicaSourcePorts {
   readonly clock: Clock;
   readonly timers: Timers;
   /** Creates a file that the system removes when it is closed. */

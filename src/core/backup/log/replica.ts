@@ -20,7 +20,7 @@ const tailBytesMin = 4096;
 const readsMax = 8;
 
 /** The clusters recorded in a backup replica. */
-export interface ReplicaOwner {
+interface ReplicaOwner {
   /** ID of the cluster that ships there, or null if none is recorded. */
   readonly clusterId: string | null;
   /** ID of a cluster that was restored from there and takes over once the owner is silent, or null. */
@@ -28,7 +28,7 @@ export interface ReplicaOwner {
 }
 
 /** Identifies a file within a backup replica. */
-export type FilePlace = Pick<ReplicaFile, "level" | "first" | "last">;
+type FilePlace = Pick<ReplicaFile, "level" | "first" | "last">;
 
 /** The files of a backup replica in its store. Calls reject with an error written for the operator. */
 export class BackupReplica {

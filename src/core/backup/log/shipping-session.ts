@@ -11,7 +11,7 @@ import { changesLevel, isRestorable, prunableFiles, snapshotLevel } from "./repl
 import type { ShippingReport } from "./shipping-report.ts";
 
 /** The dependencies of a shipping session. */
-export interface ShippingSessionParts {
+interface ShippingSessionParts {
   readonly replica: BackupReplica;
   readonly snapshots: Snapshots;
   readonly packer: FilePacker;
@@ -26,7 +26,7 @@ export interface ShippingSessionParts {
 }
 
 /** The state from which a leader resumes shipping. */
-export interface ShippingStart {
+interface ShippingStart {
   /** The newest level 0 file, or null if there is none. */
   readonly newest: LtxHeader | null;
   /** The pages that have changed since. */

@@ -3,7 +3,7 @@ import type { ChangeHistory } from "./change-history.ts";
 import { PageSet } from "./page-set.ts";
 
 /** What a leader needs to know about a backup replica to decide whether to continue it. */
-export interface FoundReplica {
+interface FoundReplica {
   /** ID of the cluster that ships there, or null if none is recorded. */
   readonly owner: string | null;
   /** Null if there is no file with changes. */
@@ -15,7 +15,7 @@ export interface FoundReplica {
 }
 
 /** The node that is about to ship. */
-export interface NewShipper {
+interface NewShipper {
   readonly clusterId: string;
   /** Whether it may take over from another cluster, because the operator allows it or it was restored from there. */
   readonly mayReplace: boolean;

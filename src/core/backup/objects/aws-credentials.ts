@@ -46,7 +46,7 @@ function parseIni(text: string): ReadonlyMap<string, ReadonlyMap<string, string>
 }
 
 /** Base URLs of the services that issue AWS credentials, without a trailing slash. */
-export interface AwsAddresses {
+interface AwsAddresses {
   /** The security token service, or null for Amazon's in the bucket's region. */
   readonly tokenService: string | null;
   /** For `AWS_CONTAINER_CREDENTIALS_RELATIVE_URI`. */

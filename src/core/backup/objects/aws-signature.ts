@@ -8,7 +8,7 @@ export interface AwsKeys {
   readonly sessionToken: string | null;
 }
 
-export interface UnsignedRequest {
+interface UnsignedRequest {
   readonly method: string;
   readonly host: string;
   /** Percent-encoded. */

@@ -16,7 +16,7 @@ export interface Opened {
 }
 
 /** Opens an object, at `version` if part of it was already read. Returns null if there is no such object or version. */
-export type OpenObject = (range: ByteRange | null, version: string | null) => Promise<Opened | null>;
+type OpenObject = (range: ByteRange | null, version: string | null) => Promise<Opened | null>;
 
 /** Reads an object, resuming from the last byte after an interruption. */
 export async function download(

@@ -17,7 +17,7 @@ import {
 } from "./object-store.ts";
 import { PartReader } from "./part-reader.ts";
 
-export interface GcsOptions {
+interface GcsOptions {
   readonly bucket: string;
   /** URL without a trailing slash. */
   readonly endpoint: string;

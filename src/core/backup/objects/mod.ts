@@ -1,23 +1,10 @@
 /** backup/objects: object stores (S3, GCS, SFTP and local directories) behind one interface. */
-export { type AwsAddresses, AwsCredentials, type AwsEnvironment } from "./aws-credentials.ts";
+export { AwsCredentials, type AwsEnvironment } from "./aws-credentials.ts";
 export type { AwsKeys } from "./aws-signature.ts";
 export { FileStore } from "./file-store.ts";
 export { GcsStore } from "./gcs-store.ts";
-export {
-  type GoogleAddresses,
-  GoogleCredentials,
-  parseServiceAccount,
-  type ServiceAccount,
-} from "./google-credentials.ts";
-export type {
-  ByteRange,
-  ObjectBody,
-  ObjectHead,
-  ObjectInfo,
-  ObjectStore,
-  PutOptions,
-  StorePorts,
-} from "./object-store.ts";
+export { type GoogleAddresses, GoogleCredentials, parseServiceAccount } from "./google-credentials.ts";
+export type { ObjectBody, ObjectInfo, ObjectStore, PutOptions, StorePorts } from "./object-store.ts";
 export { S3Store } from "./s3-store.ts";
 export { type OpenedBucket, objectFault, openGcs, openS3, type StoreSources } from "./store-sources.ts";
-export { openStoreUrl, type ReplicaLayout, type ReplicaPlace } from "./store-url.ts";
+export { openStoreUrl, type ReplicaPlace } from "./store-url.ts";

@@ -1,7 +1,7 @@
 import type { ObjectBody } from "./object-store.ts";
 
 /** Size of the parts in which streams are uploaded. S3 allows 10,000 parts of at least 5 MiB. */
-export const partBytes = 8 * 1024 * 1024;
+const partBytes = 8 * 1024 * 1024;
 
 export interface Part {
   /** Valid until the next call. */

@@ -19,7 +19,7 @@ import { PartReader } from "./part-reader.ts";
 import { type S3Call, S3Refusal, S3Uploader } from "./s3-upload.ts";
 import { xmlElements, xmlText } from "./xml-text.ts";
 
-export interface S3Options {
+interface S3Options {
   readonly bucket: string;
   /** The bucket's region. If it is wrong, the first response corrects it. */
   readonly region: string;

@@ -40,7 +40,7 @@ interface Bucket {
 }
 
 /** An object to store. */
-export interface S3Upload {
+interface S3Upload {
   readonly key: string;
   readonly ifAbsent: boolean;
   readonly metadata: Headers;

@@ -58,7 +58,7 @@ export function openS3(settings: S3Settings, { ports, aws, env }: StoreSources):
 }
 
 /** A bucket's configured settings. Empty strings fall back to the environment. */
-export interface GcsSettings {
+interface GcsSettings {
   readonly bucket: string;
   readonly endpoint: string;
   /** Path of a service account's key file. */

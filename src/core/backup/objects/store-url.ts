@@ -14,7 +14,7 @@ import {
 } from "./store-sources.ts";
 
 /** Keys of the files in a Litestream replica. */
-export interface ReplicaLayout {
+interface ReplicaLayout {
   /** Returns a file's key. With an empty name it is the prefix of the level's files. */
   fileKey(level: number, name: string): string;
   /** Returns the key of a file that is stored next to the levels, such as `quolite-cluster`. */

@@ -4,7 +4,7 @@ import { unlessAborted } from "../../ports/mod.ts";
 
 type Body = ReadableStream<Uint8Array>;
 
-export interface BodyEvents {
+interface BodyEvents {
   /** Called with the size of each chunk. */
   passed(sizeBytes: number): void;
   /** Called before the stream errors. */

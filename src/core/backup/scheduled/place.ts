@@ -11,7 +11,7 @@ import {
 } from "../objects/mod.ts";
 
 /** Where a backup's ID is stored. */
-export type IdPlace =
+type IdPlace =
   /** In the object's metadata, under this name. */
   | { readonly type: "metadata"; readonly name: string }
   /** In a file next to the backups in this directory. */

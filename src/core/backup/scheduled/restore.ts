@@ -41,7 +41,7 @@ export interface RestoreSource {
   download(receiver: Receiver, signal: AbortSignal): Promise<Outcome<CheckedFile>>;
 }
 
-export interface RestorePorts {
+interface RestorePorts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly log: Logger;

@@ -14,7 +14,7 @@ export interface BackedUpNode {
   isLeader(): boolean;
 }
 
-export interface ScheduledBackupPorts {
+interface ScheduledBackupPorts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly log: Logger;

@@ -3,7 +3,7 @@ import type { Guide, GuideCommand } from "./guide.ts";
 type Option = GuideCommand["options"][number];
 
 export const completedShells = ["bash", "zsh", "fish"] as const;
-export type CompletedShell = (typeof completedShells)[number];
+type CompletedShell = (typeof completedShells)[number];
 
 /** Returns a script that completes command lines of quolite, and of its other names. */
 export function completionFor(shell: CompletedShell, guide: Guide): string {

@@ -28,7 +28,7 @@ export interface ApiRequest {
   readonly isUnlimited?: boolean;
 }
 
-export interface ApiClientPorts {
+interface ApiClientPorts {
   readonly httpClient: HttpClient;
   readonly timers: Timers;
   readonly clock: Clock;

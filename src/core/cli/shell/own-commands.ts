@@ -29,7 +29,7 @@ const listing = (
 });
 
 /** Sets the mode by its name. `insert` may have the name of a table after it, and `csv` the option `--lossless`. */
-export function setMode(session: Session, argument: string): void {
+function setMode(session: Session, argument: string): void {
   const [name, table = "table"] = wordsOf(argument);
   const mode = allModes.find((known) => known === name);
   if (mode === undefined) throw new CommandError(`invalid mode '${argument}'. Use ${allModes.join(", ")}`);

@@ -12,7 +12,7 @@ import { isList, isNumber, isObject, type Json, parseVerbatim, textOf } from "./
 const answerBytesMax = 1024 * 1024 * 1024;
 
 export const levels = ["none", "weak", "linearizable", "strong"] as const;
-export type Level = (typeof levels)[number];
+type Level = (typeof levels)[number];
 
 /** Lines of a window for all but the rows of a result: statement, frame, head, note and prompt. */
 const marginLines = 7;
@@ -21,7 +21,7 @@ const windowRowsLeast = 10;
 type WindowSize = NonNullable<ReturnType<Terminal["window"]>>;
 
 /** Behaviour of a shell that depends on its command line and its terminal. */
-export interface ShellEnvironment {
+interface ShellEnvironment {
   /** Whether it has only rqlite's commands. */
   readonly isRqlite: boolean;
   /** Whether the first error ends it. */
@@ -40,7 +40,7 @@ export interface ShellEnvironment {
 }
 
 /** Settings that dot commands change. */
-export interface SessionSettings {
+interface SessionSettings {
   blobarray: boolean;
   changes: boolean;
   consistency: Level;

@@ -25,7 +25,7 @@ export async function saveBody(files: Files, path: string, { body }: HttpClientR
 }
 
 /** A file that is sent as a request's body. */
-export interface SentFile {
+interface SentFile {
   /** The first bytes. */
   readonly head: Uint8Array;
   readonly body: StreamedBody;

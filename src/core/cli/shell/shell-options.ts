@@ -109,7 +109,7 @@ export interface ShellSettings {
   readonly timeoutMs: number;
 }
 
-export type ShellCommandLine =
+type ShellCommandLine =
   | { readonly type: "run"; readonly settings: ShellSettings; readonly work: ShellWork }
   | { readonly type: "help" }
   | { readonly type: "version" };

@@ -1,10 +1,10 @@
 /** A number as the server wrote it. JavaScript would round integers beyond 2^53. */
-export interface JsonNumber {
+interface JsonNumber {
   readonly "#number": string;
 }
 export type Json = null | boolean | string | JsonNumber | readonly Json[] | JsonObject;
 /** A JSON object; missing members are undefined. */
-export interface JsonObject {
+interface JsonObject {
   readonly [name: string]: Json;
 }
 

@@ -5,7 +5,7 @@ import { RemoteNode, type WebPorts } from "./remote-node.ts";
 const silenceMsMax = { several: 4_000, alone: 30_000 };
 
 /** A member in the response of `/nodes`. An unreachable one has no URL. */
-export interface Member {
+interface Member {
   readonly id: string;
   readonly api_addr?: string;
 }

@@ -13,7 +13,7 @@ import type { NodeTimers } from "./node-timers.ts";
 const restAfterMs = 2_000;
 
 /** The parts of a node that are started or stopped with it. */
-export interface LifeCycleParts {
+interface LifeCycleParts {
   readonly node: ClusterNode;
   readonly cluster: ClusterState;
   readonly requests: RequestTable;

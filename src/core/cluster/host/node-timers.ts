@@ -5,7 +5,7 @@ import { type TickReceiver, TickTimer, type TickTiming } from "./tick-timer.ts";
 export type NodeTimerEvent = "turn-ended" | "group-delay-passed" | "checkpoint-due";
 
 /** Callbacks of a node's timers. */
-export interface NodeTimersEvents extends TickReceiver {
+interface NodeTimersEvents extends TickReceiver {
   passed(type: NodeTimerEvent): void;
   /** Checks the requests in progress. Returns whether any are left. */
   checkRequests(): boolean;

@@ -20,7 +20,7 @@ import { loadInlineReader } from "../../storage/workers/mod.ts";
 export type RecoveredStore = Extract<FromEngine, { type: "recovered" }>;
 
 /** Settings and shared parts of an open store. */
-export interface OpenStoreOptions {
+interface OpenStoreOptions {
   readonly ports: Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files" | "workers">;
   readonly cancelTokens: CancelTokenPool;
   readonly readers: ReaderPoolOptions;
@@ -30,7 +30,7 @@ export interface OpenStoreOptions {
 }
 
 /** Callbacks of an open store. `dispatch` receives the events that affect checkpoints. */
-export interface OpenStoreEvents extends Pick<ReaderPoolEvents, "pagesRead" | "ran" | "slow" | "log" | "failed"> {
+interface OpenStoreEvents extends Pick<ReaderPoolEvents, "pagesRead" | "ran" | "slow" | "log" | "failed"> {
   dispatch(event: NodeEvent): void;
 }
 

@@ -22,7 +22,7 @@ export interface KnownConfiguration {
 }
 
 /** The state that Raft starts with. */
-export interface RecoveredNode {
+interface RecoveredNode {
   readonly event: Recovered;
   /** The cluster that the log belongs to. Null: the log has no membership entry. */
   readonly clusterId: string | null;

@@ -18,7 +18,7 @@ const stuckMs = 15_000;
 const needed: Ability = "disk-room";
 
 /** Bytes by which the database could grow on a voter's disk. */
-export interface VoterSpace {
+interface VoterSpace {
   readonly id: NodeId;
   readonly roomBytes: number;
 }

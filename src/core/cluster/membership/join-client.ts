@@ -40,7 +40,7 @@ export interface FormationPorts {
 }
 
 /** Outcome of a join attempt. `failed` is permanent. */
-export type JoinEnd =
+type JoinEnd =
   | { readonly type: "joined" }
   | { readonly type: "not-joined" }
   | { readonly type: "failed"; readonly reason: string };
@@ -163,7 +163,7 @@ export class JoinClient {
 }
 
 /** Why a call failed: a message for the log, and a code to act on. */
-export interface CallFault {
+interface CallFault {
   readonly reason: string;
   readonly code?: ConnectionFault | CallError["type"] | undefined;
 }

@@ -9,7 +9,7 @@ import {
 } from "../../consensus/raft/mod.ts";
 
 /** Next step for a node that wants to join. */
-export type JoinDecision =
+type JoinDecision =
   /** The node is already a member. Joining again never changes whether it votes. */
   | { readonly type: "member" }
   | { readonly type: "change"; readonly change: ConfigurationChange }
@@ -18,7 +18,7 @@ export type JoinDecision =
   | { readonly type: "refused"; readonly reason: string };
 
 /** What the leader has found out about the joiner. */
-export interface JoinEvidence {
+interface JoinEvidence {
   /** The node that responded at the joiner's address, if any. */
   readonly found: NodeId | null;
   /** Whether a member with the joiner's ID and another data directory is still running. */

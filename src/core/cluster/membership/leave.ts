@@ -6,7 +6,7 @@ import type { NodeHost } from "../host/mod.ts";
 import { faultOf } from "./join-client.ts";
 
 /** Parts of the node that take part in leaving. */
-export interface LeaveContext {
+interface LeaveContext {
   readonly host: Pick<NodeHost, "cluster" | "network">;
   readonly credentials: NodeCredentials;
   readonly local: LocalOperations;

@@ -16,7 +16,7 @@ const electionsMax = 4;
 const stepsMax = 4;
 
 /** This node's current address and data directory ID. The configuration may have an older address, and no directory ID. */
-export interface OwnPlace {
+interface OwnPlace {
   readonly address: string;
   readonly folder: string;
 }

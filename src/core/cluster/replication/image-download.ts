@@ -4,7 +4,7 @@ import type { PageRequest } from "../../storage/pages/mod.ts";
 import type { FromBackground, ToBackground } from "../../storage/work/mod.ts";
 
 /** Download of a whole database from another node. */
-export interface ImageJob {
+interface ImageJob {
   readonly shape: ImageShape;
   /** Fetches a chunk of pages. Null if there was no reply. */
   request(pages: PageRequest): Promise<Uint8Array<ArrayBuffer> | null>;

@@ -8,7 +8,7 @@ const entryBytes = 256;
 const pageBytes = 16;
 
 /** The node whose log is followed. */
-export interface LogFeedHost {
+interface LogFeedHost {
   history(): FrameHistory;
   log(text: string): void;
 }

@@ -2,7 +2,7 @@ import { done, failed, nodeId, type Outcome } from "../../base/mod.ts";
 import { type Configuration, configuration, type Member } from "../../consensus/raft/mod.ts";
 
 /** Content of a membership entry: the cluster's ID, and its members from this entry on. */
-export interface StoredConfiguration {
+interface StoredConfiguration {
   readonly clusterId: string;
   readonly configuration: Configuration;
 }

@@ -9,13 +9,13 @@ import type { FromBackground, ToBackground } from "../../storage/work/mod.ts";
 import { ImageDownload } from "./image-download.ts";
 
 /** Encoded entries, and the downloaded files of the image entries among them. */
-export interface StoredBodies {
+interface StoredBodies {
   readonly bytes: Uint8Array<ArrayBuffer>;
   readonly images: readonly CheckedImage[];
 }
 
 /** Clock and network for downloads. */
-export interface SnapshotReceiverPorts {
+interface SnapshotReceiverPorts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly network: Pick<PeerNetwork, "call">;
@@ -23,7 +23,7 @@ export interface SnapshotReceiverPorts {
 }
 
 /** The node and its background thread. */
-export interface SnapshotReceiverEvents {
+interface SnapshotReceiverEvents {
   /** Returns whether the message passes Raft's consistency check against the node's log. */
   continuesLog(message: AppendEntries): boolean;
   toBackground(message: ToBackground, transfer?: readonly ArrayBuffer[]): void;

@@ -7,7 +7,7 @@ import type { FrameHistory } from "../../storage/threads/mod.ts";
 import type { ToBackground, ToEngine } from "../../storage/work/mod.ts";
 
 /** The node whose database is read. */
-export interface SnapshotServerHost {
+interface SnapshotServerHost {
   history(): FrameHistory;
   nowMs(): number;
   delay(delayMs: number): Promise<void>;

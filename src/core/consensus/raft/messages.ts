@@ -79,7 +79,7 @@ export interface InstallSnapshotResponse extends Envelope {
 }
 
 /** TimeoutNow RPC: the leader tells its successor to start an election immediately (thesis §3.10). */
-export interface TimeoutNow extends Envelope {
+interface TimeoutNow extends Envelope {
   readonly type: "timeout-now";
 }
 

@@ -14,7 +14,7 @@ export interface CollectorTls {
   readonly trustsAnyServer: boolean;
 }
 
-export interface CollectorOptions {
+interface CollectorOptions {
   /** `host:port`. */
   readonly endpoint: string;
   /** Null to connect without TLS. */

@@ -3,7 +3,7 @@ import { AggregationTemporality, DataPointType, type MetricData, type ScopeMetri
 import type { Family, Labels, Metrics } from "../mod.ts";
 
 /** The time range of an export, in Unix time. Sums start at `startedMs`. */
-export interface TimeRange {
+interface TimeRange {
   readonly startedMs: number;
   readonly nowMs: number;
 }

@@ -45,7 +45,7 @@ export interface HandshakeFailure {
 }
 
 /** Why an acceptor refuses a dialler: a message for humans, and a code if the dialler acts on it. */
-export interface Refusal {
+interface Refusal {
   readonly reason: string;
   readonly code?: ReasonCode;
 }

@@ -7,7 +7,7 @@ import type { ConnectionEvents, Ending, PeerConnection } from "./peer-connection
 import type { EntryPayload } from "./raft-link.ts";
 
 /** Handler of what an accepted connection delivers. */
-export interface InboundEvents extends CallHandler {
+interface InboundEvents extends CallHandler {
   readonly id: NodeId;
   /** Undefined until the data directory is open. */
   readonly folder: string | undefined;

@@ -21,7 +21,7 @@ export interface MembershipClaim {
 }
 
 /** Handler of what other nodes send. */
-export interface InboundHandler {
+interface InboundHandler {
   raft(message: Message, batch: EntryPayload | null): void;
   called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>>;
   /** A peer has opened a link for its Raft messages. */

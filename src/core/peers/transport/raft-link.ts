@@ -26,7 +26,7 @@ export interface EntryPayload {
   readonly images: readonly ImageEntry[];
 }
 
-export interface LinkPorts {
+interface LinkPorts {
   readonly clock: Clock;
   readonly timers: Timers;
   /** Returns an error message if the address is invalid. */

@@ -6,7 +6,7 @@ import type { LocalNode } from "./handshake.ts";
 import type { ConnectionEvents, PeerConnection } from "./peer-connection.ts";
 import { type EntryPayload, RaftLink } from "./raft-link.ts";
 
-export interface RaftLinksPorts {
+interface RaftLinksPorts {
   readonly clock: Clock;
   readonly timers: Timers;
   /** Returns an error message if the address is invalid. */

@@ -79,7 +79,7 @@ export type StatementsValue =
   | { readonly type: "error"; readonly message: string };
 
 /** Row changes that a node has. `pieces`: all of them up to `end`. `later`: only those after entry `after`. */
-export type RowsValue =
+type RowsValue =
   | { readonly type: "pieces"; readonly end: RowPosition }
   | { readonly type: "later"; readonly after: LogIndex };
 

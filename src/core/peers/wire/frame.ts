@@ -30,7 +30,7 @@ export function writeFrame(into: DataView, at: number, head: Uint8Array, tail: U
 }
 
 /** Frame whose checksum was correct. */
-export interface Frame {
+interface Frame {
   /** Valid until the next call of the reader. */
   readonly head: Uint8Array;
   /** The receiver owns this buffer, which has no other data. */

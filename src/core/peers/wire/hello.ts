@@ -26,7 +26,7 @@ export interface Hello {
 }
 
 /** The acceptor's reply. */
-export type HelloReply =
+type HelloReply =
   | { readonly type: "welcome"; readonly clusterId: string | null; readonly from: NodeAddress }
   | { readonly type: "refused"; readonly reason: string };
 

@@ -42,7 +42,7 @@ export interface LeaderCall<N extends CallName> {
 }
 
 /** A forwarded request in progress. Its signal is aborted if the client disconnects. */
-export interface ForwardTask {
+interface ForwardTask {
   readonly task: Task;
   readonly signal: StopSignal;
 }

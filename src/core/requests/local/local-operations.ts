@@ -26,7 +26,7 @@ import { type HeldUpload, type UploadEnd, UploadTask } from "./upload-task.ts";
 const pauseMs = 50;
 
 /** The part of named database management that loads depend on. */
-export interface DatabaseDuties {
+interface DatabaseDuties {
   /** Enables named databases once all members support them. Returns the refusal otherwise. */
   use(): Promise<Refusal | null>;
   /** Starts to free unreferenced pages. */

@@ -44,7 +44,7 @@ interface Locks {
 }
 
 /** The parts of the node that a transaction uses. */
-export interface OpenTransactionParts {
+interface OpenTransactionParts {
   readonly host: RequestContext;
   readonly timers: Pick<Timers, "after">;
   readonly limits: TransactionLimits;
@@ -63,7 +63,7 @@ export interface OpenTransactionParts {
 }
 
 /** Candidate batons for the next request. The state that this request leaves behind selects one. */
-export interface NextBatons {
+interface NextBatons {
   /** The same transaction is still open. */
   readonly baton: string;
   /** A new transaction has begun after a COMMIT. */

@@ -13,7 +13,7 @@ export interface RecentWrite {
 }
 
 /** Size limits of the reply cache. */
-export interface RecentWritesLimits {
+interface RecentWritesLimits {
   readonly writesMax: number;
   readonly bytesMax: number;
 }

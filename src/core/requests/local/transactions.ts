@@ -49,7 +49,7 @@ const reachOf = ({ requestOptions: { options } }: StatementWork): string =>
 export type FindUser = (caller: Caller) => string | null | Promise<string | null>;
 
 /** The operations of this node that transactions use. */
-export interface TransactionOperations {
+interface TransactionOperations {
   readonly userOf: FindUser;
   statements(work: StatementWork, caller: Caller): LocalReply | Promise<LocalReply>;
   readIndex(requester: null, caller: ConnectionInfo): Promise<IndexEnd>;

@@ -9,7 +9,7 @@ import { unknownOutcome } from "../local/mod.ts";
 import type { Batch, BatchEnd, BatchWriter } from "./batch-writer.ts";
 
 /** A write for the queue. Its body has been checked. */
-export interface QueuedWrite extends DatabaseChoice {
+interface QueuedWrite extends DatabaseChoice {
   /** Empty for a client that only waits for earlier writes. */
   readonly body: Uint8Array<ArrayBuffer>;
   readonly statements: number;

@@ -17,7 +17,7 @@ interface Known {
   readonly isReachable: boolean;
 }
 
-export interface ClusterWatchOptions {
+interface ClusterWatchOptions {
   readonly clock: Clock;
   readonly process: Pick<Process, "memory" | "pid">;
   /** The process ID is reported only if the HTTP API listens on loopback. */

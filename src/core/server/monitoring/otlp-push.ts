@@ -9,7 +9,7 @@ import type { PlainObject } from "../../service/mod.ts";
 const lastExportMs = 5_000;
 const module = "otlp-metrics";
 
-export interface OtlpPushOptions {
+interface OtlpPushOptions {
   readonly config: OtlpConfig;
   readonly ports: Pick<RuntimePorts, "clock" | "timers" | "files" | "process">;
   readonly log: Logger;

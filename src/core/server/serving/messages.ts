@@ -63,13 +63,13 @@ export interface ReadView {
 }
 
 /** A request or response in transit between threads. */
-export interface Relayed {
+interface Relayed {
   readonly headers: [name: string, value: string][];
   readonly body: Body;
 }
 
 /** A call of `Service.submit`. `requestOptions` is null if unchanged since the last call with this `slot`. */
-export type Submission = Pick<StatementCall, "endpoint" | "format" | "body"> &
+type Submission = Pick<StatementCall, "endpoint" | "format" | "body"> &
   RequestOrigin & { readonly slot: number; readonly requestOptions: RequestOptions | null };
 
 /** The methods that the main thread offers to a serving thread. */

@@ -16,7 +16,7 @@ import { type ApiSettings, type ListenSettings, readsCell, type ServingData, use
 import { type ServedNode, ServingThread } from "./serving-thread.ts";
 
 /** The node, and the settings of its serving threads. */
-export interface ServingThreadsParts extends ServedNode, Pick<ServingData, "polls" | "wasm"> {
+interface ServingThreadsParts extends ServedNode, Pick<ServingData, "polls" | "wasm"> {
   readonly ports: Pick<RuntimePorts, "timers" | "workers" | "peers" | "process">;
   readonly credentials: NodeCredentials;
   readonly count: number;

@@ -38,7 +38,7 @@ export interface FunctionCalls {
 }
 
 /** The means to run functions in another thread. */
-export interface ScriptThreads {
+interface ScriptThreads {
   /** Starts a thread that calls `runScripts`, and ends the previous thread. */
   start(data: ScriptThreadData): void;
   /** Runs functions in SQLite's thread, which is ten times as fast. Null if that thread must never be terminated. */

@@ -2,7 +2,7 @@ import { joinBytes } from "../../base/mod.ts";
 
 /** The side that may send. `nobody`: the thread has ended. */
 export const Turn = { thread: 0, caller: 1, nobody: 2 } as const;
-export type Turn = (typeof Turn)[keyof typeof Turn];
+type Turn = (typeof Turn)[keyof typeof Turn];
 
 /** Words before the bytes: the turn, the length of this part, and the length of all later parts. */
 const headBytes = 12;

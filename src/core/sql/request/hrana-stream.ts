@@ -3,7 +3,7 @@ import type { HranaError } from "../results/mod.ts";
 import type { ChangeCounters, ConnectionSettings, SqlConnection } from "../sqlite/mod.ts";
 
 /** The connection state that a Hrana stream keeps between requests. */
-export interface ConnectionState {
+interface ConnectionState {
   readonly counters: ChangeCounters;
   readonly totalChanges: number;
   readonly settings: ConnectionSettings;

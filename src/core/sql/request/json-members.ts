@@ -4,7 +4,7 @@ import { closeList, closeObject, type JsonScanner, openList, openObject } from "
 import { type JsonString, textOf, utf8Of } from "./json-text.ts";
 
 /** Reads the next JSON value. `context` has whatever it needs from outside of that value. */
-export type Read<T, Context = unknown> = (json: BodyReader, context: Context) => T;
+type Read<T, Context = unknown> = (json: BodyReader, context: Context) => T;
 
 /** A member's name, and the reader for its value, which is not called for a JSON null. */
 type Member<T, Context> = readonly [name: string, read: Read<T, Context>];

@@ -31,7 +31,7 @@ const known = new Map<string, ColumnType>();
 const knownMax = 256;
 
 /** Returns the type for a declared type name, which is empty if there is none. */
-export function columnType(declared: string): ColumnType {
+function columnType(declared: string): ColumnType {
   const seen = known.get(declared);
   if (seen !== undefined) return seen;
   const name = declared.toLowerCase();

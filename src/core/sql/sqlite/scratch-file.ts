@@ -11,7 +11,7 @@ const bytesMaxDefault = 1024 * 1024 * 1024;
 /** Most transactions and sorts need less. */
 const memoryBytesMaxDefault = 8 * 1024 * 1024;
 
-export type ScratchLimits = Pick<SqlitePorts, "scratchBytesMax" | "scratchMemoryBytesMax" | "openScratchDisk">;
+type ScratchLimits = Pick<SqlitePorts, "scratchBytesMax" | "scratchMemoryBytesMax" | "openScratchDisk">;
 
 /** The tenant that a file is charged to, and whether the file holds temporary tables. */
 interface Owner {

@@ -1,5 +1,5 @@
 /** A statement that the cache can hold. */
-export interface CachedStatement {
+interface CachedStatement {
   /** SQL text from the statement's first byte to the end of the text passed to `prepare`. */
   readonly text: Uint8Array;
 }

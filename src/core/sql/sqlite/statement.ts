@@ -12,7 +12,7 @@ export const bindScratchBytes = 16 * 1024;
 const nothing = new Uint8Array(0);
 
 /** Properties of a statement that are known once it is prepared. */
-export interface StatementInfo {
+interface StatementInfo {
   readonly pointer: number;
   readonly kind: StatementKind;
   /** The statement's text as the cache's key. Empty if the statement must not be cached. */

@@ -10,13 +10,13 @@ export const Kind = { function: 0, table: 1, memory: 2, global: 3 } as const;
 export type Parts = readonly Uint8Array[];
 
 /** The codes of the value types that a function takes and returns. */
-export interface FunctionType {
+interface FunctionType {
   readonly parameters: readonly number[];
   readonly results: readonly number[];
 }
 
 /** An instruction of interest. `at` is the position after a loop's start, and before any other instruction. */
-export type Landmark =
+type Landmark =
   | Loop
   /** `bulk`: a copy or fill of memory whose length is not a constant. */
   | { readonly type: "bulk" | "return"; readonly at: number };

@@ -12,4 +12,4 @@ export {
   type TransactionMode,
   type TransactionVerb,
 } from "./statement-words.ts";
-export { isBlankFrom, isSpace, skipBlanks, WordReader } from "./word-reader.ts";
+export { isBlankFrom, isSpace, WordReader } from "./word-reader.ts";

@@ -1,7 +1,7 @@
 // White space, byte order marks and comments, as SQLite's tokenizer defines them.
 
 /** Returns the position of the first byte at or after `from` that is not in white space or a comment. */
-export function skipBlanks(sql: Uint8Array, from: number): number {
+function skipBlanks(sql: Uint8Array, from: number): number {
   let at = from;
   for (;;) {
     const byte = sql[at] ?? -1;

@@ -19,7 +19,7 @@ export interface LogPlace {
 }
 
 /** An entry without its pages. */
-export interface EntryHead {
+interface EntryHead {
   readonly header: EntryHeader;
   /** The part of the body that its checksum covers. Valid until the cursor moves. */
   readonly head: Uint8Array;

@@ -19,7 +19,7 @@ export interface CheckedPages {
 }
 
 /** A file to check. `receivedBytes` includes bytes after the database's end, which may be missing in `file`. */
-export interface ReceivedFile {
+interface ReceivedFile {
   readonly file: FileHandle;
   readonly receivedBytes: number;
 }

@@ -6,7 +6,7 @@ export const PageType = { indexInterior: 0x02, tableInterior: 0x05, indexLeaf: 0
 const reservedBytesAt = 20;
 const pgnoBytes = 4;
 
-export interface TreePage {
+interface TreePage {
   readonly pgno: number;
   /** Valid until the next page is asked for. */
   readonly page: Uint8Array;

@@ -33,7 +33,7 @@ export interface StoredDatabase {
 }
 
 /** A search among the pages of the base `id` that follow `pgno`. See `unreadPages`. */
-export interface PageSearch {
+interface PageSearch {
   readonly id: number;
   readonly pgno: number;
   readonly steps: Generator<number, readonly number[]>;

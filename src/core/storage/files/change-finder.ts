@@ -14,7 +14,7 @@ export interface Changes {
 }
 
 /** The pages of a replicated entry, with their hashes. */
-export type NewPages = Pick<Changes, "pgnos" | "hashes">;
+type NewPages = Pick<Changes, "pgnos" | "hashes">;
 
 /** Finds the pages that a transaction has changed. Modifies only the cache of page hashes. Throws FileError. */
 export class ChangeFinder {

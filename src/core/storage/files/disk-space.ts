@@ -11,7 +11,7 @@ const scarceSegments = 8;
 const noGrowth = "the disk is full: the database can't grow, but rows can be deleted and replaced";
 
 /** The parts of `Storage` that consume disk space. */
-export interface SpaceUsers {
+interface SpaceUsers {
   readonly writer: { readonly segment: SegmentId; readonly roomBytes: number };
   readonly spares: Pick<Spares, "readyBytes" | "trim">;
   readonly appender: Pick<EntryAppender, "writerStore" | "pendingBytes">;

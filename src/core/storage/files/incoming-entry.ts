@@ -15,7 +15,7 @@ import { pageHash } from "../pages/mod.ts";
 import type { CheckedImage } from "./shapes.ts";
 
 /** A replicated entry: either complete, or as deltas against this node's pages. */
-export type IncomingEntry = { readonly bodyBytes: number } & (
+type IncomingEntry = { readonly bodyBytes: number } & (
   | { readonly type: "whole"; readonly entry: VerifiedEntry; readonly body: Uint8Array }
   | { readonly type: "changes"; readonly changes: WireChanges }
 );

@@ -8,7 +8,7 @@ const chunkBytes = 64 * 1024;
 const chunksKept = 64;
 
 /** Further limits for pending pages. */
-export interface PendingLimits {
+interface PendingLimits {
   /** Is charged for the pages in memory. Once it can't grow, further pages spill to the file. */
   readonly reservation?: Reservation;
   /** See `MemorySizes`. */

@@ -10,7 +10,7 @@ const optionalBytesMax = 64 * 1024;
 const unreservedBytes = 16 * 1024;
 
 /** Limits on the captured row changes of a session. */
-export interface SessionRowLimits {
+interface SessionRowLimits {
   /** Is charged for the changes in memory. Once it can't grow, they spill to the file. */
   readonly reservation?: Reservation;
   /** Size limit for `handOver`, which loads all changes into memory. */

@@ -33,7 +33,7 @@ export function makeSpare(files: Files, path: string, sizeBytes: number): void {
 }
 
 /** A file that can become a segment. */
-export interface Spare {
+interface Spare {
   readonly path: string;
   readonly sizeBytes: number;
 }
@@ -42,7 +42,7 @@ export interface Spare {
 export type SegmentSource = Pick<Spares, "ensure" | "take" | "ask">;
 
 /** Options of the spares: see `StorageOptions`. */
-export interface SparesOptions {
+interface SparesOptions {
   readonly files: Files;
   readonly folder: string;
   readonly segmentBytes: number;

@@ -16,7 +16,7 @@ export function membershipAtCheckpoint(disk: Files, folder: string, hasher: Hash
 }
 
 /** The archived row changes in a data directory. */
-export interface ArchivedChanges {
+interface ArchivedChanges {
   /** The changes belong to the entries after `after`, up to `through`. */
   readonly after: number;
   readonly through: number;

@@ -110,7 +110,7 @@ export interface DecodedHeader extends EntryHeader {
 }
 
 /** Returns whether the bytes at `position` begin like an entry of this segment. Verifies nothing. */
-export function looksLikeEntry(view: DataView, id: SegmentId, position: number): boolean {
+function looksLikeEntry(view: DataView, id: SegmentId, position: number): boolean {
   return (
     position + entryHeaderBytes <= view.byteLength &&
     view.getUint32(position + at.magic, true) === magic &&

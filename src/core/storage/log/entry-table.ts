@@ -25,7 +25,7 @@ export interface LogPoint {
 }
 
 /** What the table stores about an entry besides its `LogPoint`. */
-export interface EntrySize {
+interface EntrySize {
   /** False for a non-final part of a transaction, where no checkpoint may end. */
   readonly isWhole: boolean;
   /** Size with header and padding. Deltas count as whole pages, because memory, messages and checkpoints grow with the page count. */

@@ -5,7 +5,7 @@ import { type DecodedPages, noRows } from "./pages-body.ts";
 import type { VerifiedEntry } from "./verify-entry.ts";
 
 /** Position of the pages of one entry. */
-export interface Frames {
+interface Frames {
   readonly segment: SegmentId;
   /** Position of the first whole page in the segment. */
   readonly pagesAt: number;

@@ -34,7 +34,7 @@ const inWords = (bytes: number): number => Math.ceil(bytes / wordBytes) * wordBy
  * The header of a `pages` or `part` entry's body, which the pages follow. Between its fixed fields and the frame table are
  * the replies to idempotent requests (`encodeAnswers`, in a `pages` entry only) and the row changes (`storage/rows`).
  */
-export interface PagesHead {
+interface PagesHead {
   readonly pageSize: number;
   /** Number of pages in the database after the entry. In a part: after the whole transaction. */
   readonly pageCount: number;
@@ -141,7 +141,7 @@ export const partCountOf = (body: Uint8Array): number =>
   new DataView(body.buffer, body.byteOffset, body.byteLength).getUint32(at.partCount, true);
 
 /** Row changes in a `pages` or `part` entry, and what a reader has to know of the entry. */
-export interface RecordedRows extends Pick<PagesHead, "leaderTimeMs" | "partCount"> {
+interface RecordedRows extends Pick<PagesHead, "leaderTimeMs" | "partCount"> {
   /** A view of the changes; empty if they were not recorded. */
   readonly rows: Uint8Array;
 }

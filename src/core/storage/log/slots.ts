@@ -47,7 +47,7 @@ export function slotPositions(sequence: number): readonly number[] {
 }
 
 /** The latest value in a file. */
-export interface FoundSlot extends Slot {
+interface FoundSlot extends Slot {
   /** False if a copy is missing or damaged. The value must then be saved again before it is used. */
   readonly hasBothCopies: boolean;
 }

@@ -51,7 +51,7 @@ const refused = (reason: string): NoEntry => ({ kind: "refused", reason });
 export type HashPage = (pgno: number, bytes: Uint8Array) => bigint;
 
 /** An entry whose header and checked part of the body are valid. Its pages are not verified yet. */
-export interface FoundEntry {
+interface FoundEntry {
   readonly header: DecodedHeader;
   readonly body: Uint8Array;
   /** Positions in the segment: of the body, and after the entry. */

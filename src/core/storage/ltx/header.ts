@@ -35,7 +35,7 @@ export function parseLtxName(name: string): TxidRange | null {
 }
 
 /** The last entry of quolite's log that a level 0 file contains. */
-export interface EntryMark {
+interface EntryMark {
   readonly index: LogIndex;
   /** Rolling checksum of the database after the entry. */
   readonly checksum: bigint;

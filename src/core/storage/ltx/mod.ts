@@ -1,6 +1,5 @@
 /** storage/ltx: encodes and decodes LTX files, Litestream's format for changed pages. */
 export {
-  type EntryMark,
   type LtxHeader,
   ltxHeaderBytes,
   ltxName,
@@ -14,5 +13,5 @@ export {
 } from "./header.ts";
 export { type LtxPage, LtxReader } from "./ltx-reader.ts";
 export { LtxWriter } from "./ltx-writer.ts";
-export { type PageIndexRead, readPageIndex, trailerBytes as ltxTrailerBytes } from "./page-index.ts";
+export { readPageIndex, trailerBytes as ltxTrailerBytes } from "./page-index.ts";
 export { lockPage } from "./page-order.ts";

@@ -35,7 +35,7 @@ export function encodeFrame(into: Uint8Array, pgno: number, page: Uint8Array, ha
 }
 
 /** A frame's first fields. */
-export interface FrameHead {
+interface FrameHead {
   /** 0: there are no more pages. */
   readonly pgno: number;
   /** Size of the whole frame. */

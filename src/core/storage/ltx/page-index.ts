@@ -42,7 +42,7 @@ export class PageIndexWriter {
   }
 }
 
-export type PageIndexRead =
+type PageIndexRead =
   /** Numbers of all pages in the file, ascending. */
   | { readonly type: "pages"; readonly pgnos: Uint32Array }
   /** The index is longer than the bytes given: read this many bytes from the file's end. */

@@ -8,7 +8,7 @@ import { NamedSessionPages } from "./named-session-pages.ts";
 import type { SnapshotConnection, SnapshotConnections } from "./snapshot-connections.ts";
 
 /** What a `NamedSession` needs from its thread and its session. */
-export interface NamedSessionParts {
+interface NamedSessionParts {
   /** Connections to the default database. */
   readonly connections: SnapshotConnections;
   readonly hasher: Hasher;

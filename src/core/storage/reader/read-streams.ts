@@ -7,7 +7,7 @@ import type { FromReader, RequestLimit, ThreadPorts } from "../work/mod.ts";
 export type ChunkSource = Pick<ReadRun, "next" | "close">;
 
 /** One streamed response in progress. */
-export interface ReadStream {
+interface ReadStream {
   readonly source: ChunkSource;
   readonly database: string | undefined;
   /** Approximate size of each chunk. */

@@ -12,7 +12,7 @@ export interface RowPosition {
  * - `load`: the entry has replaced the whole database.
  * - `none`: no entry since the piece before has changed anything, up to `index`.
  */
-export type PieceType = "rows" | "load" | "none";
+type PieceType = "rows" | "load" | "none";
 
 /** The row changes of one entry, or a self-contained part of them. */
 export interface ArchivedPiece {
@@ -40,7 +40,7 @@ const flagBits = { isLast: 1, load: 2, none: 4 } as const;
 const countBit = 8;
 
 /** Returns the size of an encoded piece with this many bytes of changes. */
-export const pieceBytes = (changeBytes: number): number => headBytes + Math.ceil(changeBytes / alignment) * alignment;
+const pieceBytes = (changeBytes: number): number => headBytes + Math.ceil(changeBytes / alignment) * alignment;
 
 /** Encodes a piece in the format of the archive's files and of replies to other nodes. */
 export function encodePiece(piece: ArchivedPiece, hasher: Hasher): Uint8Array<ArrayBuffer> {

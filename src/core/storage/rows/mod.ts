@@ -10,14 +10,7 @@ export {
   noChanges,
   type RowPosition,
 } from "./archived-piece.ts";
-export {
-  type ChangedColumn,
-  type ChangedTable,
-  type EntryRows,
-  pieceBytesMax,
-  RecordKind,
-  type ResetReason,
-} from "./format.ts";
+export { type ChangedTable, type EntryRows, pieceBytesMax, RecordKind, type ResetReason } from "./format.ts";
 export { type IsErased, RowCutter } from "./row-cutter.ts";
 export { type DatabaseReset, type RowChange, RowDecoder, type RowValue, type SchemaChange } from "./row-decoder.ts";
 export { RowEncoder } from "./row-encoder.ts";

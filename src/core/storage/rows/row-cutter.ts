@@ -2,7 +2,7 @@ import { assert, present } from "../../base/mod.ts";
 import { ColumnFlag, RecordKind, type ResetReason, resetReasons, rowsFormat, TableFlag, ValueKind } from "./format.ts";
 
 /** A self-contained part of an entry's changes. */
-export interface CutPiece {
+interface CutPiece {
   /** Number of the first change in the entry. */
   readonly firstRow: number;
   /** Number of changes. */

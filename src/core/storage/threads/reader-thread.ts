@@ -51,7 +51,7 @@ export interface ReaderThreadParts {
 }
 
 /** Callbacks of a reader thread. */
-export interface ReaderThreadEvents extends Pick<ReaderPoolEvents, "ran" | "slow" | "pagesRead" | "failed"> {
+interface ReaderThreadEvents extends Pick<ReaderPoolEvents, "ran" | "slow" | "pagesRead" | "failed"> {
   /** Keeps the snapshot `at` readable. Returns a function that unpins it. */
   pin(at: LogIndex): () => void;
   /** The thread has started calling user-defined functions. Call `checkCalls` periodically while it does. */

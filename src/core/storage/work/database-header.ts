@@ -1,7 +1,7 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
 
 /** Values of the first 100 bytes of a SQLite file (SQLite: Database File Format, §1.3). */
-export interface DatabaseHeader {
+interface DatabaseHeader {
   readonly pageSize: number;
   /** Page count from the header. Null if an old SQLite version wrote the file, so that only the file size is reliable. */
   readonly pageCount: number | null;

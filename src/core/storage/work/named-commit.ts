@@ -40,7 +40,7 @@ export interface NamedLoad {
 }
 
 /** Pages for named databases that bypass SQLite: the body of a write in the format `commit` that names a database. */
-export type NamedCommit = NamedTransaction | NamedLoad;
+type NamedCommit = NamedTransaction | NamedLoad;
 
 const lengthBytes = Uint32Array.BYTES_PER_ELEMENT;
 

@@ -1,7 +1,7 @@
 import type { GrowthCheck, SharedMemory } from "../../sql/sqlite/mod.ts";
 
 /** Sizes of caches and buffers in each thread that runs SQL. */
-export interface MemorySizes {
+interface MemorySizes {
   /** Page cache of a connection that writes. */
   readonly writerCacheBytes: number;
   /** Page cache of a connection that reads. Null: SQLite's own size, 16 MiB. */

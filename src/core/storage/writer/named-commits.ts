@@ -26,7 +26,7 @@ import type { RowCapture } from "./row-capture.ts";
  * What a commit of pages needs. Pages that don't fit into a message are read from the data directory. The default
  * database's transaction is open, and must be rolled back if the commit is rejected.
  */
-export interface CommitPlace extends FolderPorts {
+interface CommitPlace extends FolderPorts {
   readonly rows: DatabaseRows;
   /** Null while change capture is off. */
   readonly capture: RowCapture | null;

@@ -24,7 +24,7 @@ export const decoded = (xml = ""): string =>
   );
 
 /** Receives the elements of a part. Names have no namespace prefix, and attributes still have their entities. */
-export interface Visitor {
+interface Visitor {
   open?(name: string, attributes: () => Readonly<Record<string, string>>, parent: string): void;
   /** `text` is the content of an element without children. */
   close?(name: string, text: string, parent: string): void;

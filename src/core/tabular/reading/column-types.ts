@@ -360,7 +360,7 @@ export class KeyTally {
   }
 }
 
-export interface MarkGuess {
+interface MarkGuess {
   readonly mark: DecimalMark;
   /** Whether no column proves the mark, or one contradicts it. */
   readonly isDoubtful: boolean;

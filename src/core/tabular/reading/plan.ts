@@ -8,7 +8,7 @@ import { type DecimalMark, numberIn } from "./numbers.ts";
 import type { Column, Reading } from "./reading.ts";
 
 /** A column of a file with its place in a table. */
-export interface TargetColumn extends Column {
+interface TargetColumn extends Column {
   /** Whether an empty text stays one, because the column takes no NULL. */
   readonly isRequired?: boolean;
 }
@@ -109,7 +109,7 @@ export const insertOf = ({ table, columns }: Plan): string =>
   `INSERT INTO ${quoted(table)} (${columns.map(({ name }) => quoted(name)).join(", ")})`;
 
 /** The rows from one line to another, for the `VALUES` of one statement. */
-export interface Rows {
+interface Rows {
   readonly values: string;
   readonly firstLine: number;
   readonly lastLine: number;

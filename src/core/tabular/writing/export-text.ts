@@ -3,7 +3,7 @@ import { literal } from "./quoting.ts";
 import { isBlob, isNumber, type Row, textOf, type Value } from "./values.ts";
 
 /** The format of a CSV file. A `lossless` one quotes every text and has no guards, so that an import needs no guess. */
-export interface CsvFormat {
+interface CsvFormat {
   readonly separator?: string | undefined;
   readonly mark?: "." | "," | undefined;
   readonly isLossless?: boolean;

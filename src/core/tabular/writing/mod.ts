@@ -1,6 +1,5 @@
 /** tabular/writing: values and rows as CSV, JSON and SQL text. The console uses it, too. */
 export {
-  type CsvFormat,
   csvLine,
   csvParts,
   distinctNames,

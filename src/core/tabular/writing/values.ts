@@ -55,7 +55,7 @@ export function textOf(value: Value): string {
   return "text" in value ? value.text : `x'${hexOf(bytesOf(value))}'`;
 }
 
-export type Affinity = "INTEGER" | "TEXT" | "BLOB" | "REAL" | "NUMERIC";
+type Affinity = "INTEGER" | "TEXT" | "BLOB" | "REAL" | "NUMERIC";
 
 /** Returns SQLite's affinity for a declared type. */
 export function affinityOf(type: string): Affinity {
