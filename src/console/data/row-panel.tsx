@@ -1,18 +1,90 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
-import { cutBytes, type Row, type Value } from "../../core/tabular/writing/mod.ts";
-import { readRows } from "../client/statements.ts";
+import { cutBytes, quoted, type Row, type Value } from "../../core/tabular/writing/mod.ts";
+import { ChangeValues } from "../changes/change-values.tsx";
+import { type Result, read, readRows } from "../client/statements.ts";
 import { Button } from "../parts/controls.tsx";
 import { Panel } from "../parts/panel.tsx";
-import { lineOf } from "../parts/wording.ts";
+import { clockText, grouped, lineOf } from "../parts/wording.ts";
+import { keyAfter } from "../sql/changes.ts";
+import { equals } from "../sql/quoting.ts";
 import { labelColumn, selectFrom, type Table } from "../sql/table.ts";
+import { commits } from "../state/commits.ts";
 import { complain } from "../state/notice.ts";
+import { tables } from "../state/schema.ts";
 import { deleteRow, dropEdit, editOf, setValue, shownValue } from "./edits.ts";
 import { Field, fieldBytesMax } from "./field.tsx";
 import { loadLabels } from "./labels.ts";
-import { Lately, Referrers } from "./row-links.tsx";
+import { rowsLink } from "./reference-value.tsx";
 import { isEditable } from "./table-grid.tsx";
+
+// The parts of the row panel that lead beyond the row's values.
+
+/** The latest changes of a row, with its old values. */
+function Lately({ table, rowKey }: { readonly table: Table; readonly rowKey: string }): VNode | null {
+  const found = commits.value.flatMap(({ changes, timeMs }) =>
+    changes
+      .filter((change) => change.op === "UPDATE" && change.table === table.name && keyAfter(table, change) === rowKey)
+      .map((change) => ({ change, timeMs }))
+      .reverse(),
+  );
+  if (found.length === 0) return null;
+  return (
+    <>
+      <h3>Lately</h3>
+      {found.slice(0, 5).map(({ change, timeMs }, at) => (
+        <p key={at} class="lately">
+          <time>{clockText(timeMs)}</time>
+          <ChangeValues change={change} />
+        </p>
+      ))}
+    </>
+  );
+}
+
+/** The tables whose foreign keys refer to a row, with the number of such rows. */
+function Referrers({ table, row }: { readonly table: Table; readonly row: Row }): VNode | null {
+  const links = (tables.value ?? []).flatMap((child) =>
+    child.columns.flatMap(({ name, reference }) => {
+      const key = row[table.columns.findIndex((column) => column.name === reference?.column)] ?? null;
+      return reference?.table === table.name && key !== null && cutBytes(key) === null
+        ? [{ table: child.name, column: name, key }]
+        : [];
+    }),
+  );
+  const queries = links.map(
+    (link) => `SELECT count(*) FROM ${quoted(link.table)} WHERE ${equals(link.column, link.key)}`,
+  );
+  const results = useSignal<readonly Result[]>([]);
+  useEffect(() => {
+    const controller = new AbortController();
+    const show = (counted: readonly Result[]): void => {
+      results.value = counted;
+    };
+    show([]);
+    // The links work without counts.
+    read(queries, { timeoutMs: 500, signal: controller.signal }).then(show, () => undefined);
+    return () => controller.abort();
+  }, [queries.join()]);
+  if (links.length === 0) return null;
+  return (
+    <>
+      <h3>Refer to this row</h3>
+      {links.map((link, at) => {
+        const count = results.value[at]?.values?.[0]?.[0];
+        return (
+          <a key={at} class="referrer" href={rowsLink(link, link.key)}>
+            <span>
+              {link.table} <small>{link.column}</small>
+            </span>
+            {typeof count === "number" && grouped(count)}
+          </a>
+        );
+      })}
+    </>
+  );
+}
 
 interface Props {
   readonly table: Table;

@@ -3,18 +3,43 @@ import type { VNode } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { exportQuery } from "../files/download.ts";
 import { Cursor } from "../grid/cursor.ts";
+import { useAction } from "../parts/action.ts";
 import { Button, Choice, Fault, LiveSwitch } from "../parts/controls.tsx";
 import { isTelephone } from "../parts/hooks.ts";
-import { counted } from "../parts/wording.ts";
+import { counted, grouped } from "../parts/wording.ts";
 import type { Table } from "../sql/table.ts";
 import { address, go, type Parameters, queryLink, tableLink } from "../state/address.ts";
+import { counts } from "../state/counts.ts";
 import { complain } from "../state/notice.ts";
-import { Count } from "./count.tsx";
 import { addRow, afterSave, deleteRow } from "./edits.ts";
 import { useWindow } from "./open-window.ts";
+import type { RowWindow } from "./row-window.ts";
 import { Structure } from "./structure.tsx";
 import { isEditable } from "./table-grid.tsx";
 import { TableRows } from "./table-rows.tsx";
+
+/** The number of rows. If it is not exact, a button counts them without a time limit. */
+function Count({ window, isFiltered }: { readonly window: RowWindow; readonly isFiltered: boolean }): VNode {
+  const { rows, is } = window.total.value;
+  const all = counts.value.get(window.table.name);
+  const counting = useAction();
+  if (is === "exact")
+    return (
+      <span class="count">
+        {isFiltered && all?.isExact && all.rows >= rows
+          ? `${grouped(rows)} of ${counted(all.rows, "row")}`
+          : counted(rows, "row")}
+      </span>
+    );
+  return (
+    <span class="count">
+      {is} {counted(rows, "row")}{" "}
+      <Button kind="link" class="late" isBusy={counting.isBusy} onClick={() => counting.start(() => window.count())}>
+        {counting.isBusy ? "Counting…" : "Count"}
+      </Button>
+    </span>
+  );
+}
 
 const typingMs = 250;
 

@@ -9,6 +9,8 @@ import {
   readingOf,
   type Source,
   sourceOf,
+  startOf,
+  textIn,
 } from "../../core/tabular/reading/mod.ts";
 import { tableNameOf } from "../../core/tabular/writing/mod.ts";
 import { NoResponse, sendOnce } from "../client/connection.ts";
@@ -17,16 +19,60 @@ import { useAction } from "../parts/action.ts";
 import { Button, Fault } from "../parts/controls.tsx";
 import { Dialog } from "../parts/dialog.tsx";
 import { useFirstFocus } from "../parts/hooks.ts";
-import { counted, sizeText } from "../parts/wording.ts";
+import { counted, lineOf, sizeText } from "../parts/wording.ts";
 import { go, tableLink } from "../state/address.ts";
 import { touch } from "../state/counts.ts";
 import { notify } from "../state/notice.ts";
 import { loadSchema, tableNamed, tables } from "../state/schema.ts";
 import { importedFile, isGzip } from "./chosen-file.ts";
-import { FirstLines } from "./first-lines.tsx";
 import { ImportChoices } from "./import-choices.tsx";
 import { orFault, planInto, targetsOf } from "./import-plan.ts";
 import { Preview } from "./import-preview.tsx";
+
+const [linesShown, bytesRead] = [50, 200_000];
+
+/** Returns the first lines that aren't empty, by their numbers. It doesn't parse text, since that may be what has failed. */
+function firstLines(source: Source, { page = 0, encoding, skip = 0 }: Choices): ReadonlyMap<number, string> {
+  const lines = isWorkbook(source)
+    ? (source[page]?.lines() ?? [])
+    : startOf(source, bytesRead, encoding)
+        .split(/\r\n?|\n/)
+        .map((text, at) => ({ number: at + 1, fields: [text] }));
+  const found = new Map<number, string>();
+  for (const { number, fields } of lines) {
+    const texts = Array.from(fields, textIn);
+    if (number > skip - linesShown / 2 && texts.join("").trim() !== "") found.set(number, texts.join(" | "));
+    if (found.size === linesShown) break;
+  }
+  return found;
+}
+
+interface Props {
+  readonly source: Source;
+  readonly choices: Choices;
+  readonly isOpen: boolean;
+  readonly choose: (choices: Choices) => void;
+}
+
+/** The start of a file as it is written, in which the user picks the header row. */
+const FirstLines = ({ source, choices, isOpen, choose }: Props): VNode => (
+  <details class="first-lines" open={isOpen}>
+    <summary>Choose the header row</summary>
+    <div role="radiogroup" aria-label="Header row">
+      {[...firstLines(source, choices)].map(([number, text]) => (
+        <label key={number} class={number <= (choices.skip ?? 0) ? "quiet" : ""}>
+          <input
+            type="radio"
+            name="header"
+            checked={choices.skip === number - 1}
+            onChange={() => choose({ skip: number - 1, hasHead: true })}
+          />
+          <small>{number}</small> <code>{lineOf(text, 200)}</code>
+        </label>
+      ))}
+    </div>
+  </details>
+);
 
 /** A tab holds a file several times over while it reads it. */
 const fileBytesMax = 200_000_000;

@@ -1,6 +1,5 @@
 import { type BatchResponse, batchResults, encodeBatch } from "./batch.ts";
 import { type Call, splitCall, untilAborted } from "./call-arguments.ts";
-import { changeEvents, liveResults } from "./change-events.ts";
 import { ClientTransaction } from "./client-transaction.ts";
 import type {
   BatchResult,
@@ -27,10 +26,9 @@ import { closedFailure, failure, fromCall, type HranaFailure, hasCode, statement
 import { importPath, importResult } from "./file-import.ts";
 import { Link } from "./link.ts";
 import { withLiterals } from "./literals.ts";
-import { type BatonHolder, type RawDatabase, rawCalls } from "./raw-calls.ts";
-import { encodeCursor, rowsOfCursor } from "./row-stream.ts";
+import { changeEvents, encodeCursor, liveResults, rowsOfCursor } from "./streamed-results.ts";
 import type { TransactionQueue } from "./transaction-queue.ts";
-import type { Transport } from "./transport.ts";
+import { type BatonHolder, type RawDatabase, rawCalls, type Transport } from "./transport.ts";
 import {
   type EncodedStatement,
   encodeScript,

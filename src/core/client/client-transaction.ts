@@ -5,7 +5,7 @@ import { splitCall, untilAborted } from "./call-arguments.ts";
 import type { CallOptions, CallParameters, Execution, Row, Sql, Transaction, TransactionMode } from "./database.ts";
 import { closedFailure, failure, fromCall, hasCode } from "./failure.ts";
 import type { Link } from "./link.ts";
-import { type BatonHolder, type RawRun, rawCalls } from "./raw-calls.ts";
+import { type BatonHolder, type RawRun, rawCalls } from "./transport.ts";
 import {
   encodeExecution,
   encodeScript,

@@ -12,16 +12,19 @@ export {
   refusalCode,
   statementFailure,
 } from "./failure.ts";
-export { type BatonHolder, type RawDatabase, type RawRun, rawCalls } from "./raw-calls.ts";
 export { sql } from "./sql-template.ts";
 export { TransactionQueue } from "./transaction-queue.ts";
 export {
+  type BatonHolder,
   type DirectCalls,
   type EventSource,
   eventsOf,
   formatOf,
   type ImportResponse,
   type NodeEvent,
+  type RawDatabase,
+  type RawRun,
+  rawCalls,
   type Transport,
 } from "./transport.ts";
 export {

@@ -1,7 +1,16 @@
+import type { Timers } from "../ports/mod.ts";
 import type { ClientOrder } from "../sql/request/mod.ts";
-import type { ChangeEvent, Execution, ImportData, ImportResult, Row, SqlParameters } from "./database.ts";
+import type {
+  ChangeEvent,
+  Execution,
+  ImportData,
+  ImportResult,
+  Row,
+  SqlParameters,
+  TransactionMode,
+} from "./database.ts";
 import { linesOf } from "./protocol/mod.ts";
-import type { HranaRequest } from "./values.ts";
+import type { HranaRequest, HranaResult, StreamRequest } from "./values.ts";
 
 /** Carries requests to a node. Its promises reject with a `DatabaseError`, or with the reason of their signal. */
 export interface Transport {
@@ -64,4 +73,22 @@ export async function* eventsOf(
   signal: AbortSignal | null,
 ): AsyncGenerator<readonly NodeEvent[], void> {
   for await (const lines of linesOf(body, signal)) yield lines.map((line) => JSON.parse(line));
+}
+
+/** The key of the low-level calls for ORM adapters. It is a global symbol because adapters are bundled separately. */
+export const rawCalls: unique symbol = Symbol.for("quolite.raw-calls");
+
+/** Runs a request in a transaction. Its result keeps the order and the types of its columns. */
+export type RawRun = (signal: AbortSignal | null, request: StreamRequest) => Promise<HranaResult>;
+
+/** Holds the baton that continues a stream, or null if the stream hasn't started or is lost. */
+export interface BatonHolder {
+  baton: string | null;
+}
+
+/** The low-level calls for adapters, which manage their own streams. */
+export interface RawDatabase extends Pick<Timers, "after"> {
+  send<T>(request: HranaRequest, signal: AbortSignal | null): Promise<T>;
+  /** Runs a transaction on the caller's stream, and leaves the stream open. `work` gets an object with a `RawRun` as `rawCalls`. */
+  transaction(work: (transaction: object) => Promise<void>, mode: TransactionMode, stream: BatonHolder): Promise<void>;
 }
