@@ -66,7 +66,7 @@ if (values.write && (isPartial || values.rqlite === undefined))
   );
 
 const executable = resolve(values["single-file"] ?? join(root, "dist/quolite"));
-const singleFile: Contestant = { name: "single file", runtime: "compiled", binary: executable };
+const singleFile: Contestant = { name: "executable", runtime: "compiled", binary: executable };
 const rqlited = values.rqlite === undefined ? null : resolve(values.rqlite);
 const contests: Contest[] = [];
 if (rqlited !== null) {
@@ -114,7 +114,7 @@ function conditions(): string {
     `Machine: ${availableParallelism()} cores (${cpus()[0]?.model}), ${Math.round(totalmem() / 2 ** 30)} GiB, ${process.platform}, ` +
       `data ${statfsSync(values.folder).type === tmpfs ? "in memory" : "on one disk"}`,
     `Node: ${process.version}, running the source`,
-    `Single file: ${versionOf(executable)}`,
+    `Executable: ${versionOf(executable)}`,
     ...(rqlited === null ? [] : [`rqlite: ${versionOf(rqlited)}`]),
     `Load: ${hasWrk ? "`wrk`" : "the built-in client"}; turns for each row: ${turns}; rows in the table: ${short(tableRows)}`,
   ]

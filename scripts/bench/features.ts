@@ -159,7 +159,7 @@ async function importCsv(subject: Subject): Promise<number> {
 }
 
 interface Feature extends Pick<Contestant, "flags" | "prepare"> {
-  /** Either all of them have a plain case, or none has. */
+  /** Either all of them have a baseline, or none has. */
   readonly rows: readonly Row[];
 }
 
@@ -182,10 +182,10 @@ const features: readonly Feature[] = [
       ),
     ],
   },
-  { rows: [paired("inserts with a stream of changes open", insertsWithStream, inserts())] },
+  { rows: [paired("inserts with a change stream open", insertsWithStream, inserts())] },
   {
     flags: (home) => ["-replicate", `file://${replicaIn(home)}`],
-    rows: [paired("inserts with `-replicate` to a folder", insertsWithReplica, longInserts)],
+    rows: [paired("inserts with `-replicate` to a directory", insertsWithReplica, longInserts)],
   },
   {
     rows: [
@@ -208,7 +208,7 @@ const features: readonly Feature[] = [
 export const featureRows: readonly Row[] = features.flatMap(({ rows }) => rows);
 
 export function featureContests(program: Contestant): readonly Contest[] {
-  const plain: Contestant = { ...program, name: "plain case" };
+  const plain: Contestant = { ...program, name: "baseline" };
   return features.map(({ rows, ...setup }) => ({
     title: "what features cost",
     nodes: 1,

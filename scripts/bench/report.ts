@@ -67,7 +67,7 @@ export function summaryOf(figures: string): string {
     if (line === undefined) throw new Error(`expected the row "${name}" in the table "${title}"`);
     return [`${title}: ${name}`, ...line.slice(2, -2).split(" | ").slice(-2)];
   });
-  return markdown(["measurement", "quolite's single file", "rqlite"], rows);
+  return markdown(["measurement", "quolite (single executable)", "rqlite"], rows);
 }
 
 /** Returns the text between a page's markers. Throws if the page has none. */

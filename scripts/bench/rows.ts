@@ -103,7 +103,7 @@ export const loadRows: readonly Row[] = [
   inserts("inserts, 256 clients", 256),
   inserts("inserts, 1 client", 1),
   inserts("queued inserts, 64 clients", 64, "?queue"),
-  inserts("inserts, 100 rows a transaction, 4 clients", 4, "?transaction", 100),
+  inserts("inserts, 100 rows per transaction, 4 clients", 4, "?transaction", 100),
   byRandomId(
     "random updates, 64 clients",
     64,

@@ -17,7 +17,8 @@ test("the page lists what /metrics prints, and the dashboard asks for no other l
   const printed = [...text.matchAll(/^# HELP (\S+) (.*)$/gm)].map(([, name, help]) => `| \`${name}\` | ${help} |`);
   const listed = page.match(/^\| `(?:quolite|process)_[a-z_]+` \| .*$/gm);
   // Only a follower has this metric.
-  const contact = "| `quolite_raft_leader_contact_seconds` | On a follower: time since the leader's last word |";
+  const contact =
+    "| `quolite_raft_leader_contact_seconds` | On a follower: time since the last message from the leader |";
   expect(listed).toEqual([...printed, contact].sort());
 
   // Known labels: those printed, those that Prometheus adds, and those of series that a single node does not have.

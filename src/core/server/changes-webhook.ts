@@ -109,12 +109,12 @@ export class ChangesWebhook {
     const registry = this.#registry;
     registry.gauge(
       "quolite_webhook_lag_entries",
-      "On the leader: entries behind the one that the receiver has confirmed",
+      "On the leader: entries that the webhook's endpoint has not acknowledged",
       () => webhook.lagEntries,
     );
     registry.counter(
       "quolite_webhook_gaps_total",
-      "Times that changes were gone before the receiver had them",
+      "Times that changes were discarded before the webhook delivered them",
       () => webhook.gaps,
     );
   }

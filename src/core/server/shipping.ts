@@ -80,17 +80,29 @@ export class Shipping {
 function addMetrics(registry: Registry, shipper: LogShipper): void {
   registry.gauge(
     "quolite_shipping_lag_seconds",
-    "On the leader: age of the oldest change that the replica lacks",
+    "On the leader: age of the oldest change not yet in the backup replica",
     () => shipper.lagMs && shipper.lagMs / 1000,
   );
   registry.gauge(
     "quolite_shipping_lag_entries",
-    "On the leader: entries that the replica lacks",
+    "On the leader: entries not yet in the backup replica",
     () => shipper.lagEntries,
   );
   const byLevel = (unit: "files" | "bytes") => (): readonly Sample[] =>
     Array.from(shipper.stored, ([level, counts]) => ({ labels: { level: String(level) }, value: counts[unit] }));
-  registry.counter("quolite_shipping_files_total", "Files stored in the replica, by level", byLevel("files"));
-  registry.counter("quolite_shipping_bytes_total", "Bytes stored in the replica, by level", byLevel("bytes"));
-  registry.counter("quolite_shipping_failures_total", "Failed attempts to ship", () => shipper.failures);
+  registry.counter(
+    "quolite_shipping_files_total",
+    "Files uploaded to the backup replica, by compaction level",
+    byLevel("files"),
+  );
+  registry.counter(
+    "quolite_shipping_bytes_total",
+    "Bytes uploaded to the backup replica, by compaction level",
+    byLevel("bytes"),
+  );
+  registry.counter(
+    "quolite_shipping_failures_total",
+    "Failed attempts to upload to the backup replica",
+    () => shipper.failures,
+  );
 }

@@ -30,7 +30,7 @@ export class RequestRecorder {
   constructor(config: HttpConfig) {
     this.#config = config;
     // These series exist from the start, because Prometheus misses the first increment of a series that is created on demand.
-    config.registry.counter("quolite_http_requests_total", "Requests answered, by outcome", () =>
+    config.registry.counter("quolite_http_requests_total", "HTTP requests, by outcome", () =>
       outcomes.map((outcome) => {
         const series = family.series.filter(({ labels }) => labels["outcome"] === outcome);
         return { labels: { outcome }, value: series.reduce((total, { histogram }) => total + histogram.count, 0) };
@@ -38,7 +38,7 @@ export class RequestRecorder {
     );
     const family = config.registry.histograms(
       "quolite_http_request_duration_seconds",
-      "Time from a request's head to the beginning of its answer",
+      "Time from receiving a request's headers to starting its response",
       secondsBounds,
     );
     this.#histogramsOf = (route) => ({

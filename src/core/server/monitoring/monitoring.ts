@@ -29,7 +29,7 @@ export class LoopLag {
     this.#ports = ports;
     this.#lags = registry.histogram(
       "quolite_event_loop_lag_seconds",
-      "By how much the main thread was late for a timer, looked at twice a second, or less often on an idle node",
+      "Event loop delay of the main thread, sampled twice a second, or less often when idle",
       secondsBounds,
     );
   }
@@ -50,16 +50,16 @@ export class LoopLag {
 /** Registers CPU time and memory under the standard Prometheus names. `startedMs` is Unix time. */
 function addProcessGauges(registry: Registry, system: Process, startedMs: number): void {
   const { version } = build;
-  registry.gauge("quolite_build_info", "Which version runs, on what; always 1", () => [
+  registry.gauge("quolite_build_info", "Version and runtime, as labels; always 1", () => [
     { labels: { version, runtime: system.runtime }, value: 1 },
   ]);
-  registry.counter(
-    "process_cpu_seconds_total",
-    "Processor time that all threads have used",
-    () => system.cpuMs() / 1000,
+  registry.counter("process_cpu_seconds_total", "CPU time used by all threads", () => system.cpuMs() / 1000);
+  registry.gauge("process_start_time_seconds", "Start time of the process, in Unix time", () => startedMs / 1000);
+  registry.gauge(
+    "process_resident_memory_bytes",
+    "Resident memory of the process",
+    () => system.memory().residentBytes,
   );
-  registry.gauge("process_start_time_seconds", "When the process began, in Unix time", () => startedMs / 1000);
-  registry.gauge("process_resident_memory_bytes", "Memory of all threads", () => system.memory().residentBytes);
   registry.gauge(
     "quolite_heap_bytes",
     "JavaScript heap in use on the main thread",

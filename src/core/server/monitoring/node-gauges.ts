@@ -19,7 +19,7 @@ export function addNodeGauges(
       return open === null ? null : read(open);
     });
 
-  registry.gauge("quolite_store_open", "1 once the node takes requests", () => (host() === null ? 0 : 1));
+  registry.gauge("quolite_store_open", "1 once the node accepts requests", () => (host() === null ? 0 : 1));
   addRequests();
   addTransactions();
   addRaft();
@@ -27,19 +27,19 @@ export function addNodeGauges(
   addNetwork();
 
   function addRequests(): void {
-    gauge("quolite_requests_active", "Requests under way", ({ requestsInFlight }) => requestsInFlight);
-    gauge("quolite_write_queue_requests", "Writes that wait for the writer", ({ node }) => node.writesWaiting);
-    gauge("quolite_read_queue_requests", "Reads that wait for a reader", ({ pool }) => pool.waiting);
-    gauge("quolite_readers", "Reader threads, by what they do", ({ pool: { readers, readersInUse } }) => [
+    gauge("quolite_requests_active", "Requests in flight", ({ requestsInFlight }) => requestsInFlight);
+    gauge("quolite_write_queue_requests", "Writes waiting for the writer", ({ node }) => node.writesWaiting);
+    gauge("quolite_read_queue_requests", "Reads waiting for a reader thread", ({ pool }) => pool.waiting);
+    gauge("quolite_readers", "Reader threads, by state", ({ pool: { readers, readersInUse } }) => [
       { labels: { state: "busy" }, value: readersInUse },
       { labels: { state: "idle" }, value: readers - readersInUse },
     ]);
     registry.counter(
       "quolite_http_auth_failures_total",
-      "Requests without the permission that they needed",
+      "Requests rejected for lack of a permission",
       () => metrics.http.auth_fail,
     );
-    registry.counter("quolite_forwarded_requests_total", "Requests taken to the leader, by what they asked for", () => {
+    registry.counter("quolite_forwarded_requests_total", "Requests forwarded to the leader, by kind", () => {
       const { proxy } = metrics;
       return byLabel("kind", {
         backup: proxy.remote_backups,
@@ -55,12 +55,8 @@ export function addNodeGauges(
 
   function addTransactions(): void {
     const { transactions } = metrics;
-    registry.gauge(
-      "quolite_transactions_open",
-      "Transactions that stay open between requests",
-      () => transactions.open,
-    );
-    registry.counter("quolite_transactions_begun_total", "Open transactions by the mode in which they began", () =>
+    registry.gauge("quolite_transactions_open", "Interactive transactions currently open", () => transactions.open);
+    registry.counter("quolite_transactions_begun_total", "Interactive transactions started, by mode", () =>
       byLabel("mode", {
         concurrent: transactions.begun_concurrent,
         deferred: transactions.begun_deferred,
@@ -74,13 +70,13 @@ export function addNodeGauges(
       "Age of the oldest snapshot that a transaction or a long read uses; it holds back checkpoints",
       ({ pool }) => pool.snapshotAgeMs / 1000,
     );
-    registry.counter("quolite_transactions_total", "Open transactions by how they ended", () => {
+    registry.counter("quolite_transactions_total", "Interactive transactions ended, by outcome", () => {
       const { committed, rolled_back, timed_out, broken_off } = transactions;
       return byLabel("end", { committed, rolled_back, timed_out, broken_off });
     });
     registry.counter(
       "quolite_transaction_lock_seconds_total",
-      "Time in which open transactions kept others from writing",
+      "Time for which interactive transactions blocked other writes",
       () => transactions.lock_duration_ms / 1000,
     );
     registry.counter(
@@ -92,8 +88,8 @@ export function addNodeGauges(
 
   function addRaft(): void {
     gauge("quolite_raft_term", "Raft's current term", ({ cluster }) => cluster.term);
-    gauge("quolite_raft_leader", "1 on the leader, else 0", ({ cluster }) => (cluster.role === "leader" ? 1 : 0));
-    gauge("quolite_raft_leader_known", "1 where a leader is known, else 0", ({ cluster }) =>
+    gauge("quolite_raft_leader", "1 on the leader, otherwise 0", ({ cluster }) => (cluster.role === "leader" ? 1 : 0));
+    gauge("quolite_raft_leader_known", "1 if the node knows a leader, otherwise 0", ({ cluster }) =>
       cluster.leader === null ? 0 : 1,
     );
     gauge("quolite_raft_members", "Members of the cluster, by whether they vote", ({ cluster }) => {
@@ -101,33 +97,48 @@ export function addNodeGauges(
       const voters = members.filter(({ voter }) => voter).length;
       return byLabel("suffrage", { voter: voters, nonvoter: members.length - voters });
     });
-    gauge("quolite_raft_last_index", "The newest entry of this node's log", ({ node }) => node.lastIndex);
+    gauge("quolite_raft_last_index", "Index of the last entry in this node's log", ({ node }) => node.lastIndex);
     gauge(
       "quolite_raft_commit_index",
-      "The newest entry that is known to be committed",
+      "Index of the latest entry known to be committed",
       ({ node }) => node.raftStatus.commitIndex,
     );
-    gauge("quolite_raft_applied_index", "The newest entry that reads on this node see", ({ node }) => node.commitIndex);
-    gauge("quolite_raft_leader_contact_seconds", "On a follower: time since the leader's last word", (open) => {
-      const { leaderContactMs } = open.node;
-      return open.cluster.role === "leader" || leaderContactMs === null
-        ? null
-        : (open.nowMs() - leaderContactMs) / 1000;
-    });
+    gauge(
+      "quolite_raft_applied_index",
+      "Index of the latest entry visible to reads on this node",
+      ({ node }) => node.commitIndex,
+    );
+    gauge(
+      "quolite_raft_leader_contact_seconds",
+      "On a follower: time since the last message from the leader",
+      (open) => {
+        const { leaderContactMs } = open.node;
+        return open.cluster.role === "leader" || leaderContactMs === null
+          ? null
+          : (open.nowMs() - leaderContactMs) / 1000;
+      },
+    );
     registry.counter(
       "quolite_raft_leader_changes_total",
-      "Leaders that this node has seen come",
+      "Leader changes seen by this node",
       () => metrics.store.leader_changes_observed,
     );
-    gauge("quolite_replication_lag_entries", "On the leader: entries that a follower's disk lacks", ({ node }) => {
-      const { peers, last } = node.raftStatus;
-      return peers.map(({ id, matchIndex }) => ({ labels: { node: id }, value: last.index - matchIndex }));
-    });
-    gauge("quolite_replication_contact_seconds", "On the leader: time since a follower's last word", ({ node }) =>
-      node.raftStatus.peers.map(({ id, silentTicks }) => ({
-        labels: { node: id },
-        value: (silentTicks * raftTickMs) / 1000,
-      })),
+    gauge(
+      "quolite_replication_lag_entries",
+      "On the leader: entries that each follower has not stored yet",
+      ({ node }) => {
+        const { peers, last } = node.raftStatus;
+        return peers.map(({ id, matchIndex }) => ({ labels: { node: id }, value: last.index - matchIndex }));
+      },
+    );
+    gauge(
+      "quolite_replication_contact_seconds",
+      "On the leader: time since the last message from each follower",
+      ({ node }) =>
+        node.raftStatus.peers.map(({ id, silentTicks }) => ({
+          labels: { node: id },
+          value: (silentTicks * raftTickMs) / 1000,
+        })),
     );
   }
 
@@ -136,10 +147,10 @@ export function addNodeGauges(
     gauge("quolite_database_bytes", "Size of the database as readers see it", ({ databaseBytes }) => databaseBytes);
     gauge(
       "quolite_log_bytes",
-      "Log behind the newest checkpoint. A difference of a page counts as the whole page",
+      "Size of the log since the last checkpoint; a page difference counts as a whole page",
       ({ node }) => node.logBytes,
     );
-    gauge("quolite_data_bytes", "Files of the data folder, by what they hold", ({ sizes: { newest: last } }) =>
+    gauge("quolite_data_bytes", "Size of the data directory's files, by kind", ({ sizes: { newest: last } }) =>
       byLabel("kind", {
         log: last.logBytes,
         changes: last.changeBytes,
@@ -148,27 +159,27 @@ export function addNodeGauges(
     );
     gauge(
       "quolite_page_index_versions",
-      "Versions of pages that lie in the log and not in db.sqlite yet",
+      "Page versions in the log that have not been checkpointed into db.sqlite",
       ({ store }) => store.history.pageVersions,
     );
     gauge(
       "quolite_writer_busy_seconds",
-      "Time that the writer has spent on its current group of writes; all other writes wait for it",
+      "Time spent so far on the current group commit, which blocks all other writes",
       ({ writer }) => writer.busyMs / 1000,
     );
-    registry.counter("quolite_checkpoints_total", "Checkpoints, by how they ended", () =>
+    registry.counter("quolite_checkpoints_total", "Checkpoints, by outcome", () =>
       byLabel("outcome", { ok: store.num_snapshots, error: store.num_snapshots_failed }),
     );
     registry.counter(
       "quolite_snapshots_installed_total",
-      "Databases taken over whole from a leader",
+      "Database snapshots installed from a leader",
       () => store.num_restores,
     );
-    registry.counter("quolite_backups_total", "Backups begun", () => store.num_backups);
+    registry.counter("quolite_backups_total", "Backups started", () => store.num_backups);
   }
 
   function addNetwork(): void {
-    counter("quolite_peer_bytes_total", "Bytes between this node and others", ({ network: { stats } }) =>
+    counter("quolite_peer_bytes_total", "Bytes exchanged with other nodes", ({ network: { stats } }) =>
       byLabel("direction", { received: stats.bytesReceived, sent: stats.bytesSent }),
     );
     counter(
@@ -176,7 +187,7 @@ export function addNodeGauges(
       "Raft messages that could not be sent",
       ({ network }) => network.stats.dropped,
     );
-    gauge("quolite_peer_connections", "Connections between this node and others", ({ network: { stats } }) =>
+    gauge("quolite_peer_connections", "Open connections with other nodes", ({ network: { stats } }) =>
       byLabel("direction", { inbound: stats.inbound, outbound: stats.links + stats.callClients }),
     );
   }

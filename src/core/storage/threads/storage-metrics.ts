@@ -78,7 +78,7 @@ export class StorageMetrics {
     this.#metrics = metrics;
     this.#groupRequests = registry.histogram(
       "quolite_write_group_requests",
-      "Writes that were committed together, in one entry of the log and with one sync",
+      "Writes per group commit, which share one log entry and one sync",
       requestsBounds,
     );
     this.#syncs = registry.histogram(
