@@ -310,16 +310,12 @@ export interface RaftStatus {
   readonly role: RoleName;
   readonly hardState: HardState;
   readonly leader: NodeId | null;
-  /** Ticks since the leader's last message. 0 on the leader, null if no leader is known. */
-  readonly leaderSilentTicks: number | null;
   readonly base: EntryId;
   readonly last: EntryId;
   readonly durableIndex: LogIndex;
   readonly commitIndex: LogIndex;
   readonly latest: IndexedConfiguration;
   readonly joining: Member | null;
-  readonly readsWaiting: number;
-  readonly uncommittedBytes: number;
   /** On a leader, all servers that it replicates to, in order of their IDs. Empty on others. */
   readonly peers: readonly PeerStatus[];
 }
@@ -334,15 +330,12 @@ export function statusOf(server: Server): RaftStatus {
     role: role.name,
     hardState: { term: server.currentTerm, votedFor: server.votedFor },
     leader: server.leader,
-    leaderSilentTicks: leader !== null ? 0 : server.leader === null ? null : nowTick - server.leaderContactTick,
     base: log.base,
     last: { index: log.lastIndex, term: log.lastTerm },
     durableIndex: server.durableIndex,
     commitIndex: server.commitIndex,
     latest: log.latest,
     joining: leader?.joining?.member ?? null,
-    readsWaiting: leader?.reads.size ?? 0,
-    uncommittedBytes: log.bytesAfter(server.commitIndex),
     peers: peers.map(([id, progress]) => ({
       id,
       state: progress.state,
