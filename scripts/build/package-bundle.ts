@@ -92,11 +92,6 @@ export default fileURLToPath(new URL("../quolite.wasm", import.meta.url));`,
   },
 };
 
-/** Node 22 warns that its own SQLite is experimental. It only locks the data folder. */
-const quietSqlite = `const warn = process.emitWarning;
-process.emitWarning = () => undefined;
-try { module.exports = require("node:sqlite"); } finally { process.emitWarning = warn; }`;
-
 /**
  * Loads modules of the runtime by `require`. Node makes a list of all their exports for an `import`, and so `node:http` would
  * load `fetch`, and `node:process` the standard streams.
@@ -110,7 +105,7 @@ const builtins: Plugin = {
         : { path, external: true },
     );
     bundler.onLoad({ filter: /./, namespace: "builtin" }, ({ path }) => ({
-      contents: path === "node:sqlite" ? quietSqlite : `module.exports = require("${path}");`,
+      contents: `module.exports = require("${path}");`,
     }));
   },
 };
@@ -121,7 +116,7 @@ const builtins: Plugin = {
  */
 const builtinImports = (source: string): string =>
   source.replace(
-    /^import (?:(\w+)|\{([^{}]*)\}) from "(node:(?!sqlite)[^"]*)";$/gm,
+    /^import (?:(\w+)|\{([^{}]*)\}) from "(node:[^"]*)";$/gm,
     (_, whole: string | undefined, names = "", path: string) => {
       const values = valuesOf(names).map(([name, as]) => `${name}: ${as}`);
       return `const ${whole ?? `{ ${values.join()} }`} = /* @__PURE__ */ require("${path}");`;

@@ -433,6 +433,9 @@ export const table: Readonly<Record<string, Module>> = {
     modules: ["base", "ports", "auth", "sql/words", "tabular/writing", "client/protocol"],
     types: ["config"],
   },
-  "runtime/shared": { modules: ["base", "ports", "sql/wasm"] },
-  "runtime/http": { modules: ["base", "ports", "runtime/shared"] },
+  "runtime/shared": { modules: ["base", "ports", "sql/wasm"], packages: ["ssh2"] },
+  "runtime/http": {
+    modules: ["base", "base/streams", "ports", "runtime/shared"],
+    packages: ["@hono/node-server", "web-socket-library"],
+  },
 };

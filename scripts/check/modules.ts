@@ -16,7 +16,7 @@ const filesMax = 40;
 /** `web` has only the client, for browsers and edge functions. */
 const runtimes = ["node", "bun", "deno", "web"];
 
-/** The modules outside `src/core`: code that the adapters of several runtimes share. */
+/** The modules outside `src/core`: the adapter that all runtimes share, which may import `node:` modules. */
 const shared = ["runtime/shared", "runtime/http"];
 
 /** The console runs in a browser and knows a node only through its HTTP API. */
@@ -65,6 +65,7 @@ function judge(path: string, specifier: string, typeOnly: boolean): string | nul
     return `${path} lies outside the modules; put it in a module of src/core or in src/runtime/<runtime>`;
   if (!specifier.startsWith(".")) {
     if (from.kind === "runtime") return null;
+    if (shared.includes(from.name) && specifier.startsWith("node:")) return null;
     if (isRuntimeModule(specifier)) return `core is neutral: use "${specifier}" through a port of src/core/ports`;
     const allowed = table[from.name]?.packages ?? [];
     return allowed.includes(packageOf(specifier))

@@ -15,7 +15,7 @@ interface Rule {
   readonly message: string;
 }
 
-const core = /^src\/(?:core|runtime\/(?:shared|http))\//;
+const core = /^src\/core\//;
 const anywhere = /^(?:src|scripts|test)\//;
 
 const rules: readonly Rule[] = [
@@ -65,7 +65,7 @@ const rules: readonly Rule[] = [
   },
   {
     pattern: /(?<![.\w]|function )fetch\(/g,
-    where: /^src\/(?:core\/(?!api\/)|runtime\/(?:shared|http)\/)/,
+    where: /^src\/core\/(?!api\/)/,
     within: "code",
     message: "fetch is banned in core, use a port",
   },

@@ -5,12 +5,14 @@ import { parseParameters } from "../../src/core/api/http/parameters.ts";
 import { createHasher, logIndex, nodeId, term } from "../../src/core/base/mod.ts";
 import { PeerNetwork } from "../../src/core/peers/transport/peer-network.ts";
 import type { CallArguments, CallName } from "../../src/core/peers/wire/mod.ts";
-import { clock, timers } from "../../src/runtime/node/clock.ts";
-import { peers } from "../../src/runtime/node/peers.ts";
+import { ports as nodePorts } from "../../src/runtime/node/ports.ts";
+import { clock, timers } from "../../src/runtime/shared/mod.ts";
 import type { MemberProcess } from "../support/cluster-process.ts";
 import type { RuntimeName } from "../support/server-process.ts";
 import { ask, expectMembers, later, refusedStart, sharedCluster } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
+
+const { peers } = nodePorts;
 
 const hasher = await createHasher();
 const basic = (name: string): string => `Basic ${Buffer.from(`${name}:of ${name}`).toString("base64")}`;

@@ -1,4 +1,4 @@
-import { runInScope } from "../../src/runtime/bun/worker-scope.ts";
+import { runInScope } from "../../src/runtime/bun/workers.ts";
 import { echo } from "./echo-program.ts";
 
 runInScope({ prepare: () => undefined, run: echo });

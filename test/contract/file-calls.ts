@@ -1,8 +1,9 @@
 /** Makes the calls of one group commit on a log file, to be observed by `strace`: `file-calls.ts RUNTIME PATH`. */
-import type { Files } from "../../src/core/ports/mod.ts";
+import type { RuntimePorts } from "../../src/core/ports/mod.ts";
 
 const [runtime = "", path = ""] = process.argv.slice(2);
-const { files }: { files: Files } = await import(`../../src/runtime/${runtime}/files.ts`);
+const { ports }: { ports: RuntimePorts } = await import(`../../src/runtime/${runtime}/ports.ts`);
+const { files } = ports;
 const handle = files.open(path, "create");
 handle.writeAt(new Uint8Array(4096), 8192);
 handle.dataSync();

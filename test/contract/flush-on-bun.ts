@@ -2,8 +2,8 @@
 import { closeSync, openSync, writeSync } from "node:fs";
 
 const [runtime = "", path = ""] = process.argv.slice(2);
-const { flushBy } = await import(`../../src/runtime/${runtime}/drive-flush.ts`);
-const flush: (descriptor: number) => void = flushBy({ library: "libc.so.6", name: "fdatasync", command: 0 });
+const { flushBy } = await import(`../../src/runtime/${runtime}/files.ts`);
+const flush: (descriptor: number) => void = flushBy("libc.so.6", "fdatasync", 0);
 const descriptor = openSync(path, "w");
 flush(descriptor);
 closeSync(descriptor);

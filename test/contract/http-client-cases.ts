@@ -1,5 +1,7 @@
 import { strict as assert } from "node:assert";
 import { createHash } from "node:crypto";
+import type { AgentOptions } from "node:http";
+import nodeTls from "node:tls";
 import {
   type ClientTls,
   type HttpClient,
@@ -8,7 +10,8 @@ import {
   type HttpClientResponse,
   readResponse,
 } from "../../src/core/ports/mod.ts";
-import { type HttpClientCalls, type IdleLimits, NodeHttpClient } from "../../src/runtime/shared/mod.ts";
+import { NodeHttpClient } from "../../src/runtime/shared/http-client.ts";
+import type { SocketQuirks } from "../../src/runtime/shared/mod.ts";
 import type { Arrival, ServicePorts, ServiceStats } from "./http-service.ts";
 import { later, until } from "./peer-ends.ts";
 import { pem } from "./pem.ts";
@@ -56,10 +59,7 @@ class Source {
 }
 
 /** Returns the cases for the adapter of one runtime. They need an `HttpService` at `ports`. */
-export function httpClientCases<Agent>(
-  { httpClient, httpClientCalls }: { httpClient: HttpClient; httpClientCalls: HttpClientCalls<Agent> },
-  ports: ServicePorts,
-): Cases {
+export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, ports: ServicePorts): Cases {
   const plain = `http://127.0.0.1:${ports.http}`;
   const secure = `https://127.0.0.1:${ports.https}`;
   const never = new AbortController().signal;
@@ -77,7 +77,7 @@ export function httpClientCases<Agent>(
     JSON.parse(await textOf(await ask(...request)));
   const stats = async (): Promise<ServiceStats> => JSON.parse(await textOf(await ask(`${plain}/stats`)));
   /** Creates a client with connections of its own. */
-  const clientWith = (limits?: IdleLimits): HttpClient => new NodeHttpClient(httpClientCalls, limits);
+  const clientWith = (options?: AgentOptions): HttpClient => new NodeHttpClient(quirks, options);
   const faultOf = async (failing: Promise<unknown>): Promise<readonly [code: string, message: string]> => {
     try {
       await failing;
@@ -137,7 +137,7 @@ export function httpClientCases<Agent>(
       assert.notEqual((await arrival(secure, { tls: tlsOf() }, never, client)).connection, first.connection);
     },
     "few connections are kept when idle, and not for long": async () => {
-      const client = clientWith({ connectionsMax: 2, idleMsMax: 700 });
+      const client = clientWith({ maxFreeSockets: 2, timeout: 700 });
       const { open } = await stats();
       const asked = Array.from({ length: 9 }, () => arrival(`${plain}/slow?count=200`, {}, never, client));
       assert.equal(new Set((await Promise.all(asked)).map(({ connection }) => connection)).size, 9);
@@ -318,17 +318,18 @@ export function httpClientCases<Agent>(
       );
     },
     "a system without authorities: the runtime's own are taken": async () => {
-      const { peers } = httpClientCalls;
+      const { createSecureContext, getCACertificates } = nodeTls;
       const authorities: unknown[] = [];
-      const tls = {
-        ...peers.tls,
-        createSecureContext(keys: Parameters<typeof peers.tls.createSecureContext>[0]) {
-          authorities.push(keys.ca);
-          return peers.tls.createSecureContext(keys);
-        },
+      nodeTls.getCACertificates = () => [];
+      nodeTls.createSecureContext = (options) => {
+        authorities.push(options?.ca);
+        return createSecureContext(options);
       };
-      const bare = { ...httpClientCalls, peers: { ...peers, tls, systemAuthorities: () => [] } };
-      await assertFault(ask(secure, { tls: null }, never, new NodeHttpClient(bare)), "tls", /unknown authority$/);
+      try {
+        await assertFault(ask(secure, { tls: tlsOf({ authorities: null }) }), "tls", /unknown authority$/);
+      } finally {
+        Object.assign(nodeTls, { createSecureContext, getCACertificates });
+      }
       assert.deepEqual(authorities, [undefined]);
     },
     "certificates of clients": async () => {
@@ -347,7 +348,7 @@ export function httpClientCases<Agent>(
     "proxies of the environment": async () => {
       const proxy = `http://ada:secret@127.0.0.1:${ports.proxy}`;
       const environment = { HTTP_PROXY: proxy, HTTPS_PROXY: proxy, NO_PROXY: "localhost" };
-      const client = new NodeHttpClient({ ...httpClientCalls, environment });
+      const client = clientWith({ proxyEnv: environment });
       const through = { usesProxy: true };
       assert.equal(await textOf(await ask("http://far.test/a?b", through, never, client)), "by the proxy");
       assert.equal((await arrival(secure, through, never, client)).method, "GET");

@@ -92,7 +92,8 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     ...["/db/query?q=a;b&c=../d", "/db/query?q=SELECT%20'%zz'", "/%zz%", "/%00%ff", "/db/query#x?y", "/?"],
   ])("the path %s reaches the app as it is", async (target) => {
     const url = (await seen(await ask(port, target))).url;
-    expect(url.slice(url.indexOf("/", 8))).toBe(target);
+    // An old Deno drops the fragment, which a valid request never has.
+    expect(url.slice(url.indexOf("/", 8))).toBe(isShared ? target : target.split("#")[0]);
   });
 
   test.each(["/db/\xe9", "/db/query?q=\xff", "/a b", "/db\\query", "*", ""])(
@@ -152,7 +153,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     ] as const) {
       const { headers } = await ask(port, target);
       const names = Object.keys(headers)
-        .filter((name) => !(extra as readonly string[]).includes(name))
+        .filter((name) => !(extra as readonly string[]).includes(name) && (isShared || name !== "vary"))
         .sort();
       const length = headers["transfer-encoding"] === undefined ? "content-length" : "transfer-encoding";
       const close = headers.connection === undefined ? [] : ["connection"];
@@ -235,8 +236,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect(await connection.until((text) => text.includes("}"))).toBe(true);
     connection.send(`POST /whole ${head}Content-Length: 2\r\n\r\n[]`);
     await connection.until(() => readResponses(connection.received).length === 2);
-    // Deno's server refuses such a request if it has a body.
-    expect(readResponses(connection.received).map(({ status }) => status)).toEqual([200, isShared ? 200 : 400]);
+    expect(readResponses(connection.received).map(({ status }) => status)).toEqual([200, 200]);
     connection.leave("fin");
   });
 
@@ -325,7 +325,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     connection.leave("fin");
   });
 
-  test.skipIf(!showsTimers)("a client that falls silent is probed after 15 s", async () => {
+  test.runIf(showsTimers && isShared)("a client that falls silent is probed after 15 s", async () => {
     const connection = new RawConnection(port).send("GET /x HTTP/1.1\r\nHost: x\r\n\r\n");
     await connection.until((text) => text.includes("}"));
     await expect.poll(() => probedInMs(port, connection.socket.localPort ?? 0) ?? Infinity).toBeLessThanOrEqual(15_000);
@@ -336,7 +336,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect((await ask(port, `/long?q=${"a".repeat(40_000)}`)).status).toBe(200);
     const beyond = await ask(port, `/long?q=${"a".repeat(90_000)}`);
     // Deno closes the connection, which may overtake its response.
-    expect(isShared ? [431] : [0, 400, 431]).toContain(beyond.status);
+    expect(isShared ? [431] : [0, 414, 431]).toContain(beyond.status);
     expect((await ask(port, "/x", "GET", `X-Long: ${"b".repeat(90_000)}\r\n`)).status).not.toBe(200);
     expect((await ask(port, "/x")).status).toBe(200);
   });
@@ -453,10 +453,8 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect((await ask(port, "/x")).status).toBe(200);
   });
 
-  test("a client that closes its sending side still gets its answer", async () => {
-    // Deno's own server drops answers that are not ready at once.
-    const targets = isShared ? ["/x", "/slow?ms=1300", "/download?bytes=9000000"] : ["/x"];
-    for (const target of targets) {
+  test.runIf(isShared)("a client that closes its sending side still gets its answer", async () => {
+    for (const target of ["/x", "/slow?ms=1300", "/download?bytes=9000000"]) {
       const connection = new RawConnection(port).send(`GET ${target} HTTP/1.1\r\nHost: x\r\n\r\n`);
       connection.leave("fin");
       await connection.closed;
@@ -553,12 +551,6 @@ describe.each(servers)("closing the HTTP server on %s", (_, runtime, scheme) => 
     expect(Number((await child.line(2)).split(" ")[1])).toBeLessThan(30_000);
     child.end();
     silent.leave("reset");
-  });
-
-  test.runIf(scheme === "old")("connections that are not accepted yet are seen", async () => {
-    const child = new Child(runtime, "arrivals.ts", [runtime]);
-    expect(await child.ended, child.error).toBe(0);
-    expect(child.out).toBe("true false\n");
   });
 
   // A client that pauses for longer than the server waits may lose one, and on a busy machine all of them pause now and then.

@@ -1,8 +1,9 @@
 /** Waits for three signals, then prints 2 MB and exits with 7: `signals-fixture.ts RUNTIME`. */
-import type { Process } from "../../src/core/ports/mod.ts";
+import type { RuntimePorts } from "../../src/core/ports/mod.ts";
 
 const [runtime = ""] = process.argv.slice(2);
-const { thisProcess }: { thisProcess: Process } = await import(`../../src/runtime/${runtime}/process.ts`);
+const { ports }: { ports: RuntimePorts } = await import(`../../src/runtime/${runtime}/ports.ts`);
+const { process: thisProcess } = ports;
 let received = 0;
 thisProcess.onSignal((signal) => {
   thisProcess.writeOut(`${signal}\n`);

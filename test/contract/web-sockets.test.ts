@@ -152,8 +152,7 @@ describe.each(runtimes)("WebSockets on %s", (runtime) => {
       slow.leave("fin");
     });
 
-    // `Deno.serve` closes no idle connections.
-    test.skipIf(scheme === "old")("a silent WebSocket outlives an idle connection", async () => {
+    test("a silent WebSocket outlives an idle connection", async () => {
       const impatient = new Child(runtime, "http-fixture.ts", [runtime, "localhost", scheme, "1500", "60000"]);
       onTestFinished(() => impatient.end());
       const its = await portOf(impatient);

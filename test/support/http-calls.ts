@@ -1,7 +1,9 @@
 /** Plain requests to a node, for tests, benchmarks and stress tests. */
 import { openAsBlob } from "node:fs";
 import { type HttpClientResponse, readResponse, type StreamedBody } from "../../src/core/ports/mod.ts";
-import { httpClient } from "../../src/runtime/node/http-client.ts";
+import { ports as nodePorts } from "../../src/runtime/node/ports.ts";
+
+const { httpClient } = nodePorts;
 
 const answerBytesMax = 1024 * 1024;
 

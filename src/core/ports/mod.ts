@@ -82,7 +82,6 @@ export {
   type SftpLogin,
   type SftpSession,
 } from "./sftp.ts";
-export type { VerifyEd25519 } from "./signatures.ts";
 export type { Completed, OpenTerminal, Terminal, TerminalInput, TerminalOptions } from "./terminal.ts";
 export { type FileReply, startFilesWorker, ThreadFiles } from "./thread-files.ts";
 export type {

@@ -7,7 +7,6 @@ import type { Peers } from "./peers.ts";
 import type { Process } from "./process.ts";
 import type { Profiler } from "./profiler.ts";
 import type { Sftp } from "./sftp.ts";
-import type { VerifyEd25519 } from "./signatures.ts";
 import type { OpenTerminal } from "./terminal.ts";
 import type { Workers } from "./workers.ts";
 
@@ -19,7 +18,6 @@ export interface RuntimePorts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly entropy: Entropy;
-  readonly verifyEd25519: VerifyEd25519;
   readonly workers: Workers;
   readonly serveHttp: ServeHttp;
   /** Loaded with the first request. */

@@ -1,30 +1,33 @@
+import { dlopen } from "bun:ffi";
 import fs from "node:fs";
 import process from "node:process";
 import { PosixFiles } from "../shared/mod.ts";
-import { flushBy, macFlush } from "./drive-flush.ts";
 
-/** Descriptors that this thread has open. Unlike Node and Deno, Bun leaves them open when the thread ends. */
-const descriptors = new Set<number>();
+/** Returns an fsync that calls a function of libc with a descriptor and `command`. */
+export function flushBy(libc: string, name: string, command: number): (descriptor: number) => void {
+  const call = dlopen(libc, { [name]: { args: ["int", "int"], returns: "int" } }).symbols[name];
+  return (descriptor) => {
+    // Some file systems don't support the command. SQLite falls back in the same way.
+    if (call?.(descriptor, command) !== 0) fs.fsyncSync(descriptor);
+  };
+}
 
-const flush = process.platform === "darwin" ? flushBy(macFlush) : null;
+/** On macOS, Bun's fsync leaves data in the drive's cache: 51 is `F_FULLFSYNC`. Contract: "the call that flushes the drive…". */
+const flush = process.platform === "darwin" ? flushBy("libSystem.B.dylib", "fcntl", 51) : null;
 
-export const files = new PosixFiles({
+/** Bun leaves a thread's descriptors open when the thread ends, so they are tracked. The library's contract counts open files. */
+export const openDescriptors: Set<number> = new Set();
+
+export const files: PosixFiles = new PosixFiles({
   ...fs,
-  // Bun's own calls leave data in the drive's cache on macOS.
   ...(flush !== null && { fdatasyncSync: flush, fsyncSync: flush }),
   openSync(path, flags, mode) {
     const descriptor = fs.openSync(path, flags, mode);
-    descriptors.add(descriptor);
+    openDescriptors.add(descriptor);
     return descriptor;
   },
   closeSync(descriptor) {
-    descriptors.delete(descriptor);
+    openDescriptors.delete(descriptor);
     fs.closeSync(descriptor);
   },
 });
-
-/** Closes all files of this thread, which may not use them any more. */
-export function closeFiles(): void {
-  for (const descriptor of descriptors) fs.closeSync(descriptor);
-  descriptors.clear();
-}

@@ -1,70 +1,53 @@
 import { EventEmitter } from "node:events";
-import net from "node:net";
-import type { PlainHttpCalls } from "../http/mod.ts";
-import type { ClientSocket, NetServer, StreamCalls, TcpOptions } from "../shared/mod.ts";
+import { connect, type ServerOpts } from "node:net";
+import type { Tcp, TcpServer, TcpSocket } from "../shared/mod.ts";
 
 type Native = Bun.Socket<BunSocket>;
 
-/** Closes a connection normally, while `terminate` resets it. The method is missing in Bun's types. */
+/** Closes a connection gracefully, whereas `terminate` resets it. The method is missing from Bun's types. */
 const close = (native: Native): void => {
   if ("close" in native && typeof native.close === "function") native.close();
 };
 
 const ignore = (): void => undefined;
 
-/** A connection of Bun's own API, with the events of `node:net`. */
-class BunSocket extends EventEmitter implements ClientSocket {
+/** A native socket of Bun, with the events of `node:net`. */
+class BunSocket extends EventEmitter implements TcpSocket {
   bytesRead = 0;
-  /** Bytes that the system has accepted. */
+  /** The bytes that the kernel has accepted. */
   bytesWritten = 0;
   readableEnded = false;
-  readonly #options: TcpOptions;
+  writableLength = 0;
+  remoteAddress?: string;
+  remotePort?: number;
+  localAddress?: string;
+  localPort?: number;
+  readonly #options: ServerOpts;
   #native: Native | null = null;
-  /** Data that the system has not accepted yet. `from` counts the bytes that were sent. */
+  /** Data that the kernel hasn't accepted yet. `from` is the offset of the first unsent byte. */
   readonly #unsent: { readonly bytes: Uint8Array<ArrayBuffer>; from: number; readonly written: () => void }[] = [];
-  #unsentBytes = 0;
-  #state: "going" | "destroyed" | "over" = "going";
-  /** The part to close once all data is sent. */
+  #state: "open" | "destroyed" | "closed" = "open";
+  /** What to close once all data is sent. */
   #closing: "nothing" | "sending" | "all" = "nothing";
 
-  constructor(options: TcpOptions) {
+  constructor(options: ServerOpts) {
     super();
     this.#options = options;
   }
 
-  get remoteAddress(): string | undefined {
-    return this.#native?.remoteAddress;
-  }
-
-  get remotePort(): number | undefined {
-    return this.#native?.remotePort;
-  }
-
-  get localAddress(): string | undefined {
-    return this.#native?.localAddress;
-  }
-
-  get localPort(): number | undefined {
-    return this.#native?.localPort;
-  }
-
-  get writableLength(): number {
-    return this.#unsentBytes;
-  }
-
   get destroyed(): boolean {
-    return this.#state !== "going";
+    return this.#state !== "open";
   }
 
   write(bytes: Uint8Array<ArrayBuffer>, written = ignore): void {
-    if (this.#state !== "going" || this.#closing !== "nothing") return;
-    const from = this.#unsent.length > 0 ? 0 : this.#give(bytes, 0);
+    if (this.#state !== "open" || this.#closing !== "nothing") return;
+    const from = this.#unsent.length > 0 ? 0 : this.#send(bytes, 0);
     if (from === bytes.length) {
       written();
       return;
     }
     this.#unsent.push({ bytes, from, written });
-    this.#unsentBytes += bytes.length - from;
+    this.writableLength += bytes.length - from;
   }
 
   pause(): void {
@@ -88,30 +71,32 @@ class BunSocket extends EventEmitter implements ClientSocket {
 
   /** Closes the connection. Bun cannot cancel a connect: see `connect`. */
   destroy(): void {
-    if (this.#state !== "going") return;
+    if (this.#state !== "open") return;
     this.#state = "destroyed";
     if (this.#native !== null) close(this.#native);
     setImmediate(() => this.#end());
   }
 
   opened(native: Native): void {
-    if (this.#state !== "going") {
+    if (this.#state !== "open") {
       close(native);
       return;
     }
     this.#native = native;
+    const { remoteAddress, remotePort, localAddress, localPort } = native;
+    Object.assign(this, { remoteAddress, remotePort, localAddress, localPort });
     const { noDelay, keepAlive, keepAliveInitialDelay } = this.#options;
     native.setNoDelay(noDelay);
     native.setKeepAlive(keepAlive, keepAliveInitialDelay);
     this.emit("connect");
   }
 
-  /** Sends more data, since the system accepts it again. */
+  /** Called when the kernel accepts data again. */
   drained(): void {
     for (let first = this.#unsent[0]; first !== undefined; first = this.#unsent[0]) {
-      const given = this.#give(first.bytes, first.from);
-      first.from += given;
-      this.#unsentBytes -= given;
+      const sent = this.#send(first.bytes, first.from);
+      first.from += sent;
+      this.writableLength -= sent;
       if (first.from < first.bytes.length) return;
       this.#unsent.shift();
       first.written();
@@ -124,7 +109,7 @@ class BunSocket extends EventEmitter implements ClientSocket {
     this.emit("data", bytes);
   }
 
-  /** The other side has closed its sending side. */
+  /** Called when the peer has half-closed the connection. */
   ended(): void {
     this.readableEnded = true;
     this.emit("end");
@@ -134,16 +119,16 @@ class BunSocket extends EventEmitter implements ClientSocket {
   /** Called by Bun when a connect has failed or the connection is closed. */
   closed(error: Error | undefined): void {
     // Bun also calls this within `close`.
-    if (this.#state !== "going") return;
+    if (this.#state !== "open") return;
     if (error !== undefined) this.emit("error", error);
     this.#end();
   }
 
-  /** Returns the number of bytes that the system has accepted. */
-  #give(bytes: Uint8Array<ArrayBuffer>, from: number): number {
-    const given = Math.max(this.#native?.write(bytes, from, bytes.length - from) ?? 0, 0);
-    this.bytesWritten += given;
-    return given;
+  /** Returns the number of bytes that the kernel has accepted. */
+  #send(bytes: Uint8Array<ArrayBuffer>, from: number): number {
+    const sent = Math.max(this.#native?.write(bytes, from, bytes.length - from) ?? 0, 0);
+    this.bytesWritten += sent;
+    return sent;
   }
 
   #closeIfSent(): void {
@@ -153,10 +138,10 @@ class BunSocket extends EventEmitter implements ClientSocket {
   }
 
   #end(): void {
-    if (this.#state === "over") return;
-    this.#state = "over";
+    if (this.#state === "closed") return;
+    this.#state = "closed";
     this.#unsent.length = 0;
-    this.#unsentBytes = 0;
+    this.writableLength = 0;
     this.emit("close");
   }
 }
@@ -170,29 +155,27 @@ const handlers: Bun.SocketHandler<BunSocket> = {
   close: (native, error) => native.data.closed(error),
 };
 
-type ServerOptions = TcpOptions & { readonly allowHalfOpen?: boolean };
-
-class BunServer extends EventEmitter implements NetServer {
+class BunServer extends EventEmitter implements TcpServer {
   maxConnections = Number.POSITIVE_INFINITY;
-  readonly #options: ServerOptions;
-  readonly #accept: (socket: ClientSocket) => void;
+  readonly #options: ServerOpts;
+  readonly #accept: (socket: TcpSocket) => void;
   #listener: Bun.TCPSocketListener<BunSocket> | null = null;
   #connections = 0;
 
-  constructor(options: ServerOptions, accept: (socket: ClientSocket) => void) {
+  constructor(options: ServerOpts, accept: (socket: TcpSocket) => void) {
     super();
     this.#options = options;
     this.#accept = accept;
   }
 
-  listen({ host, port, reusePort }: Parameters<NetServer["listen"]>[0], opened: () => void): void {
+  listen({ host, port, reusePort }: Parameters<TcpServer["listen"]>[0], opened: () => void): void {
     const open = (native: Native): void => this.#opened(native);
     try {
       // `reusePort` is missing in the types.
       const options = { hostname: host, port, reusePort, allowHalfOpen: this.#options.allowHalfOpen === true };
       this.#listener = Bun.listen<BunSocket>({ ...options, socket: { ...handlers, open } });
     } catch (error) {
-      // Bun gives no code if the machine lacks the address's family.
+      // Bun's error has no code if the machine doesn't support the address family.
       const isCoded = !(error instanceof Error) || "code" in error;
       this.emit("error", isCoded ? error : Object.assign(error, { code: "EAFNOSUPPORT" }));
       return;
@@ -223,31 +206,30 @@ class BunServer extends EventEmitter implements NetServer {
   }
 }
 
-/** Addresses that Bun still tries to connect to after the attempt was given up. */
-const inVain = new Set<string>();
+/** The addresses that Bun is still connecting to although the attempt was abandoned. */
+const abandoned = new Set<string>();
 
 /**
- * Plain connections between nodes over Bun's own sockets. For single messages, the streams of `node:net` would take a
- * third of the time between request and answer.
+ * Connections without TLS over Bun's native sockets. With Bun's `node:net`, a leader of three nodes takes about twice the processor
+ * time for a short read over HTTP.
  */
-export const bunStreams: PlainHttpCalls["net"] & StreamCalls = {
-  createServer: (options: ServerOptions, accept: (socket: ClientSocket) => void) => new BunServer(options, accept),
+export const tcp: Tcp = {
+  createServer: (options, accept) => new BunServer(options, accept),
   connect(to) {
     const { host, port, ...options } = to;
     const address = `${host} ${port}`;
-    // The system tries for two minutes to reach a missing machine, with an open file for each attempt. `node:net` can
-    // cancel one.
-    if (inVain.has(address)) return net.connect(to);
+    // The kernel tries for two minutes to reach a missing machine, with one descriptor for each attempt. Only `node:net` can cancel an
+    // attempt.
+    if (abandoned.has(address)) return connect(to);
     const socket = new BunSocket(options);
-    const wasLeft = (): void => void inVain.add(address);
-    socket.on("close", wasLeft);
+    const abandon = (): void => void abandoned.add(address);
+    socket.on("close", abandon);
     Bun.connect({ hostname: host, port, data: socket, socket: handlers })
       .catch((error) => socket.closed(error))
       .finally(() => {
-        socket.off("close", wasLeft);
-        inVain.delete(address);
+        socket.off("close", abandon);
+        abandoned.delete(address);
       });
     return socket;
   },
-  isIP: net.isIP,
 };

@@ -1,9 +1,8 @@
-/** The program of a serving thread. As a part of `worker.ts` it would cost a small node 8 MB. */
+/** The entry point of a serving thread. As part of `worker.ts` it would cost a small node 8 MB. */
 import { servingWorker } from "../../core/server/serving/mod.ts";
-import { clock, timers } from "./clock.ts";
-import { entropy } from "./entropy.ts";
+import { clock, entropy, timers } from "../shared/mod.ts";
 import { files } from "./files.ts";
 import { serveHttp } from "./http-server.ts";
-import { runInScope } from "./worker-scope.ts";
+import { runInScope } from "./workers.ts";
 
 runInScope(servingWorker({ clock, timers, entropy, files, serveHttp }));

@@ -1,18 +1,20 @@
 import process from "node:process";
-import { isCompiled } from "./compiled.ts";
+
+/** The compiled executable keeps its files in a virtual file system. */
+export const isCompiled: boolean = /^(?:\/\$bunfs|[A-Z]:[\\/]~BUN)[\\/]/.test(Bun.main);
 
 const smallBytes = 256 * 1024 * 1024;
 const leanBytes = 192 * 1024 * 1024;
 const tinyBytes = 128 * 1024 * 1024;
 /**
- * JavaScriptCore counts the pages of the program's file as used memory: 60 MB. In a small group it therefore always sees
- * more than 80 % in use. Then every collection looks at all objects. 1 turns that off. The second setting makes each thread
- * collect after so many bytes, because its heap would otherwise grow by a share of SQLite's memory.
+ * JavaScriptCore counts the executable's 60 MB as used memory, so in a small cgroup it always sees more than 80 % in use and makes
+ * every collection a full one. A threshold of 1 turns that off. The second setting makes each thread collect after a fixed number of
+ * bytes, because its heap would otherwise grow in proportion to SQLite's memory.
  */
 const settings = { BUN_JSC_criticalGCMemoryThreshold: "1", BUN_JSC_gcMaxHeapSize: String(6 * 1024 * 1024) };
 /**
- * Less compiled code and earlier collections save 8 MB during a large import. Optimizing SQLite's largest functions would take
- * 25 MB for a moment, at a time that nobody can foresee. The allocator would keep up to 18 MB of freed buffers for a while.
+ * Less compiled code and earlier collections save 8 MB during a large import. Optimizing SQLite's largest functions would briefly take
+ * 25 MB at an unpredictable time, and the allocator would hold on to 18 MB of freed buffers.
  */
 const leanSettings = {
   ...settings,
@@ -21,7 +23,7 @@ const leanSettings = {
   BUN_JSC_maximumInliningDepth: "1",
   BUN_JSC_maximumOMGCandidateCost: "8000",
   MIMALLOC_PURGE_DELAY: "0",
-  // A collection that runs beside the program lets garbage pile up meanwhile.
+  // Garbage piles up during a concurrent collection.
   BUN_JSC_numberOfGCMarkers: "1",
   BUN_JSC_useConcurrentGC: "0",
   // Compiling only the functions that stay hot saves 10 MB, and slows down the first few thousand requests.
@@ -31,14 +33,14 @@ const leanSettings = {
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "20000",
   BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "20000",
 };
-/** The optimizing compiler for JavaScript takes 5 to 10 MB. SQLite's code, which is WASM, has one of its own. */
+/** The optimizing JavaScript compiler takes 5 to 10 MB. SQLite is WASM, which has its own compiler. */
 const tinySettings = { ...leanSettings, BUN_JSC_useDFGJIT: "0" };
 
 /**
- * Starts the compiled program again with these settings, which are only read from the environment. The process stays the
- * same. Returns if there is enough memory or the environment has settings already.
+ * Restarts the compiled executable in the same process with settings that are only read from the environment. Returns if there is
+ * enough memory, or if the user has set one of them.
  */
-export function restartIfSmall(): void {
+export function restartWithLeanJsc(): void {
   const { argv, argv0, env, execPath } = process;
   const isSet = Object.keys(tinySettings).some((name) => name.startsWith("BUN_") && env[name] !== undefined);
   const memoryBytes = process.constrainedMemory();
@@ -47,6 +49,6 @@ export function restartIfSmall(): void {
   try {
     process.execve?.(execPath, [argv0, ...argv.slice(2)], { ...env, ...fitting });
   } catch {
-    // The program is only slower without.
+    // Without the restart, the node is only slower.
   }
 }

@@ -1,4 +1,4 @@
-// The path of a file that is imported `with { type: "file" }`, in a checkout and in a compiled program.
+// Importing a file `with { type: "file" }` gives its path, both in a checkout and in the compiled executable.
 declare module "*.wasm" {
   const path: string;
   export default path;

@@ -1,16 +1,23 @@
-import { extname } from "node:path";
-import { createWorkers, type StartThread } from "../shared/mod.ts";
-import { endMessage } from "./worker-scope.ts";
+import { edenGC } from "bun:jsc";
+import { closeSync } from "node:fs";
+import process from "node:process";
+import type { WorkerMain } from "../../core/ports/mod.ts";
+import { Inbox, moduleUrlOf, type StartThread } from "../shared/mod.ts";
+import { openDescriptors } from "./files.ts";
 
-/** Time for a thread to end by itself. One that runs a long statement takes no messages. */
+/** Asks a thread to close its files and end. One that is running a long statement is terminated after `endMsMax`. */
+const endMessage = "end";
 const endMsMax = 250;
 
-/** Returns a function that starts threads with the module at `program`. */
-export function threadsOf(program: URL): StartThread {
+export const collect = (which: "young" | "all"): unknown => (which === "all" ? Bun.gc(true) : edenGC());
+
+/** Returns a function that starts threads from the URL of a module, or from its source. */
+export function threadsOf(source: URL | string): StartThread {
+  const url = moduleUrlOf(source);
   return (events) => {
-    const worker = new Worker(program);
+    const worker = new Worker(url);
     worker.onmessage = ({ data: message }) => events.message(message);
-    worker.onerror = ({ message }) => events.fault(message);
+    worker.onerror = ({ message }) => events.error(message);
     let force: ReturnType<typeof setTimeout> | undefined;
     worker.addEventListener("close", () => {
       clearTimeout(force);
@@ -26,12 +33,17 @@ export function threadsOf(program: URL): StartThread {
   };
 }
 
-/** Returns a function that starts threads with the program in this text. */
-export const threadsOfText = (program: string): StartThread =>
-  threadsOf(new URL(URL.createObjectURL(new Blob([program], { type: "text/javascript" }))));
-
-/** The programs are next to this file, in a checkout and in a compiled program. */
-export const workers = createWorkers(
-  threadsOf(new URL(`./worker${extname(import.meta.url)}`, import.meta.url)),
-  threadsOf(new URL(`./serving${extname(import.meta.url)}`, import.meta.url)),
-);
+/** Runs a worker inside a thread that `threadsOf` started. */
+export function runInScope(worker: WorkerMain): void {
+  // Bun adds the source line to an error, and in the compiled executable that line is the whole bundle.
+  process.on("uncaughtException", (error) => {
+    throw error.stack ?? String(error);
+  });
+  const inbox = new Inbox(worker, (message, transfer = []) => self.postMessage(message, { transfer: [...transfer] }));
+  self.onmessage = ({ data: message }) => {
+    if (message !== endMessage) return inbox.deliver(message);
+    for (const descriptor of openDescriptors) closeSync(descriptor);
+    // Ends only this thread.
+    process.exit(0);
+  };
+}

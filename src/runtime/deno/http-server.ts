@@ -1,8 +1,37 @@
+import http from "node:http";
+import { getRequestListener } from "@hono/node-server";
+import { garbage } from "../../core/base/mod.ts";
 import type { ServeHttp } from "../../core/ports/mod.ts";
-import { hasNodeServers } from "./old-deno.ts";
+import { createServeHttp, withNativeResponses } from "../http/mod.ts";
+import { hasNodeServers, sockets } from "./sockets.ts";
 
-export const serveHttp: ServeHttp = async (app, options) =>
-  (await (hasNodeServers() ? import("./shared-http-server.ts") : import("./old-http-server.ts"))).serveHttp(
-    app,
-    options,
-  );
+/** An idle parser keeps the memory of the longest headers that it has rejected, and Deno would keep a thousand parsers. */
+const idleParsersMax = 16;
+/**
+ * Garbage is collected after this much rejected data, which Deno copies several times without accounting for it. A thousand
+ * requests with 60 KB of headers then take a node to 145 MB instead of 166.
+ */
+const rejectedBytesMax = 4 * 1024 * 1024;
+let rejectedBytes = 0;
+
+function onHttpServer(server: http.Server): void {
+  // A server that isn't listening closes each connection after one response. Contract: "a connection is kept…".
+  Object.defineProperty(server, "listening", { value: true });
+  http.setMaxIdleHTTPParsers(idleParsersMax);
+  server.on("clientError", (error) => {
+    rejectedBytes += Reflect.get(error, "rawPacket")?.length ?? 0;
+    if (rejectedBytes < rejectedBytesMax) return;
+    rejectedBytes = 0;
+    garbage.collect("all");
+  });
+}
+
+export const serveHttp: ServeHttp = hasNodeServers()
+  ? createServeHttp({
+      ...sockets,
+      getRequestListener: withNativeResponses(getRequestListener),
+      // Deno's native server accepts it, so clients may rely on it. Contract: "a client may begin with HTTP/2, without TLS".
+      acceptsPlainHttp2: true,
+      onHttpServer,
+    })
+  : async (app, options) => (await import("./old-http-server.ts")).serveHttp(app, options);

@@ -1,7 +1,7 @@
 import { restartIfSmall } from "./small-memory.ts";
 
 restartIfSmall();
-// The first thread starts, and SQLite is compiled by `process.ts`, while the rest is loaded.
-await Promise.all([import("./workers.ts").then(({ workers }) => workers.prepare()), import("./process.ts")]);
-const [{ ports }, { runQuolite }] = await Promise.all([import("./ports.ts"), import("../../core/cli/mod.ts")]);
-await runQuolite(ports);
+// Imported late, so that the first thread starts and SQLite compiles while the rest is loading.
+const { ports } = await import("./ports.ts");
+ports.workers.prepare();
+await (await import("../../core/cli/mod.ts")).runQuolite(ports);

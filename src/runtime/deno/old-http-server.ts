@@ -1,160 +1,181 @@
-import { lookup } from "node:dns/promises";
+/**
+ * The HTTP server on Deno 2.5 to 2.7. Their `node:http` can't take over a connection. It also ignores backpressure, so a slow client
+ * would have its whole response buffered. Deno's own parser therefore reads the connections, and the shared guard limits them.
+ */
+import { EventEmitter } from "node:events";
+import { messageOf } from "../../core/base/mod.ts";
 import {
   answerRequest,
   asksForWebSocket,
-  type ClosingTimes,
-  type ConnectionInfo,
+  delay,
   listenOn,
   type ServeHttp,
+  webSocketRefusal,
 } from "../../core/ports/mod.ts";
-import { DrainingApp, untilParted, WebSockets } from "../http/mod.ts";
-import { timers } from "./clock.ts";
-import { ListeningSocket } from "./listening-socket.ts";
-import { tooOld } from "./old-deno.ts";
-import { peerCalls } from "./peers.ts";
-import { openSocketCalls } from "./system-calls.ts";
-import { upgrade } from "./web-sockets.ts";
+import { ConnectionGuard, DrainingApp, drain, type OpenWebSocket, WebSockets } from "../http/mod.ts";
+import { checkKeyPair, lookupFirst, timers } from "../shared/mod.ts";
+import { sockets, tooOld } from "./sockets.ts";
 
-type Server = Deno.HttpServer<Deno.NetAddr>;
-type Info = Deno.ServeHandlerInfo<Deno.NetAddr>;
-
-/** Pause before connections are accepted again after the system's limit was reached. */
-const restMs = 1_000;
-const shutdownMsMax = 1_000;
-
-/**
- * Serves HTTP on Deno before 2.8, whose `node:http` is only a wrapper of `Deno.serve`. That server limits a request's head to 64 KiB and
- * 100 headers, but not the number and the age of connections. At the system's limit it ends, and another server takes
- * its place. URLs arrive as sent. The program needs `no-legacy-abort` (deno.json). Without it, Deno marks answered
- * requests as aborted.
- */
-export const serveHttp: ServeHttp = async (app, options) => {
-  const { https } = options;
-  // `Deno.serve` shares a port only with `--unstable-net`.
-  if (options.sharing !== undefined) throw tooOld("-http-threads");
-  if (https?.tls.verifiesClients === true) throw tooOld("-http-verify-client");
-  const keyFault = https === null ? null : peerCalls.pairFault(https.tls.cert, https.tls.key);
-  if (keyFault !== null) throw new Error(keyFault);
-  const socketCalls = openSocketCalls();
-  return listenOn(
-    options,
-    async (name) => (await lookup(name, { order: "ipv4first" })).address,
-    (hostname) => {
-      const force = new AbortController();
-      const draining = new DrainingApp(app);
-      const webSockets = new WebSockets(options.webSockets, timers);
-      let inFlight = 0;
-      let closing = false;
-      /** The server's. Null: it could not be found. */
-      let socket: ListeningSocket | null = null;
-      const ended = (): void => {
-        inFlight--;
-      };
-      const handle = (request: Request, info: Info): Response | Promise<Response> => {
-        if (closing && socket === null) return refused();
-        mergeLengths(request);
-        if (asksForWebSocket(request)) return upgrade(request, info.remoteAddr.hostname, webSockets);
-        inFlight++;
-        info.completed.then(ended, ended);
-        const connection = new Connection(request, info);
-        const response = answerRequest(draining, request, connection);
-        // Deno never reports a disconnection from before the first check, and the client's statement would keep running.
-        if (response instanceof Promise) connection.isClosed();
-        return response;
-      };
-      const serve = (port: number): Server => {
-        const server = Deno.serve(
-          {
-            hostname,
-            port,
-            ...(https !== null && { cert: https.tls.cert, key: https.tls.key }),
-            tcpBacklog: 4096,
-            signal: force.signal,
-            onListen: () => undefined,
-            onError: () => new Response(null, { status: 500 }),
-          },
-          handle,
-        );
-        socket = ListeningSocket.probing(socketCalls, Deno.build.os, server.addr.port);
-        return server;
-      };
-      let server = serve(options.port);
-      const { port } = server.addr;
-      /** Starts another server. Open connections do not need the old one. */
-      const replace = (): void => {
-        if (closing) return;
-        try {
-          server = serve(port);
-          server.finished.catch(rest);
-        } catch {
-          rest();
-        }
-      };
-      const rest = (): void => void setTimeout(replace, restMs);
-      server.finished.catch(rest);
-      const close = async (times: ClosingTimes): Promise<void> => {
-        const stopListening = (): void => {
-          closing = true;
-          // `shutdown` also closes the connections of clients that are about to send a request.
-          if (socket?.close() !== true) socket = null;
-        };
-        webSockets.leave();
-        // `shutdown` cuts off the bodies of requests in progress, so it has to wait for them.
-        const parted = {
-          app: draining,
-          inFlight: () => inFlight + webSockets.inFlight(),
-          hasArrivals: () => socket?.hasArrivals === true,
-          stopListening,
-          closeIdle: () => undefined,
-        };
-        await untilParted(parted, timers, times);
-        webSockets.end();
-        if (inFlight === 0) return shutDown(server);
-        force.abort();
-        return server.finished;
-      };
-      const renewTls = (): void => {
-        throw tooOld("a new certificate without a restart");
-      };
-      return { port, renewTls, close };
-    },
-  );
-};
-
-/** Closes an idle server. Deno 2.5 would wait for ever for a client that has connected and sends nothing. */
-async function shutDown(server: Server): Promise<void> {
-  const late = Promise.withResolvers<void>();
-  const cancel = timers.after(shutdownMsMax, late.resolve);
-  await Promise.race([server.shutdown(), late.promise]).finally(cancel);
+interface RequestEvent {
+  readonly request: Request;
+  respondWith(response: Response): Promise<void>;
 }
 
-/** Deno accepts a repeated `Content-Length` if the values are equal, but reports them as a list. */
+/** The result of `Deno.serveHttp`, which is no longer in Deno's types. */
+interface HttpConn extends AsyncIterable<RequestEvent> {
+  close(): void;
+}
+
+/** The pause after a failed accept, which means that no descriptor is free. */
+const acceptRetryMs = 100;
+/** After this much silence Deno pings a WebSocket's client, and closes the connection unless it replies. */
+const silenceSeconds = 60;
+const arrived = { complete: true, httpVersion: "1.1", headers: {} };
+const decoder = new TextDecoder();
+
+export const serveHttp: ServeHttp = async (served, options) => {
+  const tls = options.https?.tls;
+  if (options.sharing !== undefined) throw tooOld("-http-threads");
+  if (tls?.verifiesClients === true) throw tooOld("-http-verify-client");
+  if (tls !== undefined) checkKeyPair(sockets, tls.cert, tls.key);
+  const listener = await listenOn<Deno.Listener<Deno.Conn<Deno.NetAddr>, Deno.NetAddr>>(
+    options,
+    lookupFirst,
+    (hostname) => {
+      const address = { hostname, port: options.port, tcpBacklog: 4096 };
+      if (tls === undefined) return Deno.listen(address);
+      return Deno.listenTls({ ...address, cert: tls.cert, key: tls.key, alpnProtocols: ["h2", "http/1.1"] });
+    },
+  );
+  const app = new DrainingApp(served);
+  const guard = new ConnectionGuard(options, timers);
+  const webSockets = new WebSockets(options.webSockets);
+  let isListening = true;
+
+  async function respond(request: Request, connection: Connection): Promise<Response> {
+    let refusal: Response | undefined;
+    const writeHead = (status: number, headers: Readonly<Record<string, string>>) => ({
+      end: (text: string) => (refusal = new Response(text, { status, headers })),
+    });
+    guard.begins(connection, arrived, { headersSent: true, writeContinue: () => undefined, writeHead });
+    if (refusal !== undefined) return refusal;
+    const headerBytes = [...request.headers].flat().join(": ").length + request.url.length;
+    if (headerBytes > options.headerBytesMax) return new Response(null, { status: 431 });
+    if (asksForWebSocket(request)) return upgrade(request, connection.remoteAddress, webSockets);
+    mergeLengths(request);
+    return answerRequest(app, request, connection);
+  }
+
+  async function serve(connection: Connection): Promise<void> {
+    guard.connected(connection);
+    for await (const { request, respondWith } of connection.http) {
+      connection.bytesRead++;
+      respond(request, connection)
+        .catch(() => new Response(null, { status: 500 }))
+        .then(respondWith)
+        .catch(() => connection.destroy())
+        .finally(() => guard.ended(connection));
+    }
+  }
+
+  async function acceptAll(): Promise<void> {
+    while (isListening) {
+      try {
+        const connection = new Connection(await listener.accept());
+        const close = (): void => connection.destroy();
+        serve(connection).then(close, close);
+      } catch {
+        if (isListening) await delay(timers, acceptRetryMs);
+      }
+    }
+  }
+
+  void acceptAll();
+  return {
+    port: listener.addr.port,
+    renewTls() {
+      throw tooOld("a new certificate without a restart");
+    },
+    async close(times) {
+      const stopListening = (): void => {
+        isListening = false;
+        listener.close();
+      };
+      await drain({ app, guard, webSockets, inFlight: () => 0, stopListening }, times);
+    },
+  };
+};
+
+/** A connection as the guard and the app see it. Deno hides its bytes, so `bytesRead` counts requests. */
+class Connection extends EventEmitter {
+  readonly http: HttpConn;
+  readonly remoteAddress: string;
+  readonly bytesWritten = 0;
+  readonly writableLength = 0;
+  readonly readableEnded = false;
+  bytesRead = 0;
+  destroyed = false;
+
+  constructor(tcp: Deno.Conn<Deno.NetAddr> & Partial<Deno.TcpConn>) {
+    super();
+    tcp.setNoDelay?.(true);
+    tcp.setKeepAlive?.(true);
+    this.remoteAddress = tcp.remoteAddr.hostname;
+    this.http = Reflect.get(Deno, "serveHttp")(tcp);
+  }
+
+  readonly isClosed = (): boolean => this.destroyed;
+  readonly end = (): void => this.destroy();
+  readonly destroySoon = this.end;
+
+  destroy(): void {
+    if (this.destroyed) return;
+    this.destroyed = true;
+    this.http.close();
+    this.emit("close");
+  }
+}
+
+/** Deno accepts a repeated `Content-Length` with equal values, but reports them as a list. */
 function mergeLengths(request: Request): void {
   const length = request.headers.get("content-length");
-  if (length === null || !length.includes(",")) return;
+  if (length?.includes(",")) replaceHeader(request, "content-length", length.slice(0, length.indexOf(",")));
+}
+
+function replaceHeader(request: Request, name: string, value: string): void {
   const headers = new Headers(request.headers);
-  headers.set("content-length", length.slice(0, length.indexOf(",")));
+  headers.set(name, value);
   Object.defineProperty(request, "headers", { value: headers });
 }
 
-/** Returns the answer of a closing server that can't stop listening. */
-const refused = (): Response => new Response(null, { status: 503, headers: { connection: "close" } });
-
-class Connection implements ConnectionInfo {
-  readonly #request: Request;
-  readonly #info: Info;
-
-  constructor(request: Request, info: Info) {
-    this.#request = request;
-    this.#info = info;
-  }
-
-  /** The first call only starts to watch the connection. That costs as much as a whole request. */
-  isClosed(): boolean {
-    return this.#request.signal.aborted;
-  }
-
-  get remoteAddress(): string {
-    return this.#info.remoteAddr.hostname;
+function upgrade(request: Request, remoteAddress: string, webSockets: WebSockets): Response {
+  const subprotocol = webSockets.app.subprotocolFor(request.headers);
+  if (subprotocol === null) return new Response(`${webSocketRefusal}\n`, { status: 400 });
+  // Deno only finds the subprotocol in a list that has a space after each comma.
+  if (subprotocol !== "") replaceHeader(request, "sec-websocket-protocol", subprotocol);
+  const { url } = request;
+  try {
+    const { socket, response } = Deno.upgradeWebSocket(request, {
+      idleTimeout: silenceSeconds,
+      ...(subprotocol !== "" && { protocol: subprotocol }),
+    });
+    socket.binaryType = "arraybuffer";
+    let open: OpenWebSocket | null = null;
+    socket.onopen = () => {
+      open = webSockets.add({
+        url,
+        remoteAddress,
+        subprotocol,
+        unsentBytes: () => socket.bufferedAmount,
+        send: (data, isText) => socket.send(isText && typeof data !== "string" ? decoder.decode(data) : data),
+        close: (code, reason) => socket.close(code, reason),
+        terminate: () => socket.close(),
+      });
+    };
+    socket.onmessage = ({ data }) => open?.received(typeof data === "string" ? data : new Uint8Array(data));
+    socket.onclose = () => open?.closed();
+    return response;
+  } catch (error) {
+    return new Response(`${messageOf(error)}\n`, { status: 400 });
   }
 }

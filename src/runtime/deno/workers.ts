@@ -1,16 +1,20 @@
-import { extname } from "node:path";
-import { createWorkers, type StartThread } from "../shared/mod.ts";
-import { endedMessage } from "./worker-scope.ts";
+// Web workers, because Deno's `node:worker_threads` loses the class of a thread's error, and has no `exit` event in 2.5.
+// Contract: "an error that nobody catches ends the thread…", "a thread that ends itself is told, too".
+import type { WorkerMain } from "../../core/ports/mod.ts";
+import { Inbox, moduleUrlOf, type StartThread } from "../shared/mod.ts";
 
-/** Returns a function that starts threads with the module at `program`. */
-export function threadsOf(program: URL): StartThread {
+/** The last message of a thread that calls `process.exit`. Deno has no event for that, nor for a terminated thread. */
+const endedMessage = "ended";
+
+/** Returns a function that starts threads from the URL of a module, or from its source. */
+export function threadsOf(source: URL | string): StartThread {
+  const url = moduleUrlOf(source);
   return (events) => {
-    const worker = new Worker(program, { type: "module" });
+    const worker = new Worker(url, { type: "module" });
     worker.onmessage = ({ data: message }) => (message === endedMessage ? events.ended() : events.message(message));
-    // Deno reports only errors. A terminated thread has no event.
     worker.onerror = (event) => {
       event.preventDefault();
-      events.fault(event.message);
+      events.error(event.message);
       events.ended();
     };
     return {
@@ -23,12 +27,9 @@ export function threadsOf(program: URL): StartThread {
   };
 }
 
-/** Returns a function that starts threads with the program in this text. */
-export const threadsOfText = (program: string): StartThread =>
-  threadsOf(new URL(URL.createObjectURL(new Blob([program], { type: "text/javascript" }))));
-
-/** The programs are next to this file, in a checkout and in a bundle. */
-export const workers = createWorkers(
-  threadsOf(new URL(`./worker${extname(import.meta.url)}`, import.meta.url)),
-  threadsOf(new URL(`./serving${extname(import.meta.url)}`, import.meta.url)),
-);
+/** Runs a worker inside a thread that `threadsOf` started. */
+export function runInScope(worker: WorkerMain): void {
+  const inbox = new Inbox(worker, (message, transfer = []) => self.postMessage(message, { transfer: [...transfer] }));
+  self.addEventListener("unload", () => self.postMessage(endedMessage));
+  self.onmessage = ({ data: message }) => inbox.deliver(message);
+}

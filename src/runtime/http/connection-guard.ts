@@ -1,81 +1,82 @@
 import { modestBytes } from "../../core/base/mod.ts";
 import type { ClientLimits, Timers } from "../../core/ports/mod.ts";
-import type { ClientSocket } from "../shared/mod.ts";
+import type { TcpSocket } from "../shared/mod.ts";
 
-/** The slice of a socket that the guard uses. */
-type GuardedSocket = Omit<ClientSocket, "on" | "write" | "pause" | "resume">;
+type GuardedSocket = Omit<TcpSocket, "on" | "write" | "pause" | "resume"> & {
+  on(event: "close", listener: () => void): unknown;
+};
 
-/** A request that may not have arrived completely. */
+/** A request, whose body may still be arriving. */
 export interface GuardedRequest {
   readonly complete: boolean;
   readonly httpVersion: string;
   readonly headers: Readonly<Partial<Record<"content-length" | "expect" | "host", string | undefined>>>;
 }
 
-/** The response, which the guard may send instead of the app. */
+/** The response to a request, which the guard may send in place of the app. */
 export interface GuardedResponse {
   readonly headersSent: boolean;
-  /** Sends the interim response 100, which clients of HTTP/1.1 skip. */
+  /** Sends a `100 Continue`, which HTTP/1.1 clients skip. */
   writeContinue(): void;
   writeHead(status: number, headers: Readonly<Record<string, string>>): { end(text: string): unknown };
 }
 
 const pollMs = 1_000;
 /**
- * Time for the answer to a client that has closed its sending side, and for each further piece of it. A client that has left looks
- * the same until the second write to it fails.
+ * How long a half-closed connection may wait for its response, or for the next part of it. A client that has disconnected looks the
+ * same until the second write to it fails.
  */
 const halfClosedMsMax = 5_000;
-/** Most unsent data for all clients together. Above it, connections of clients that read nothing are closed. */
-const untakenBytesMax = 64 * 1024 * 1024;
-/** Most bytes of requests that wait behind others: for each allowed connection, and at least. Bun receives up to 512 KiB at once. */
+/** The limit for unsent data over all clients. Above it, clients that don't read are disconnected. */
+const unreadBytesMax = 64 * 1024 * 1024;
+/** The budget for pipelined requests: this much per allowed connection, with a minimum because Bun receives up to 512 KiB at once. */
 const pipelinedBytesEach = 4096;
 const pipelinedBytesMin = 8 * 1024 * 1024;
-/** Number of checks without progress after which a client counts as stuck. */
-const stuckLooksMin = 5;
-/** Speed at which a node can produce answers. It sets how often `unsentBytesMax` is checked. */
-const answerBytesPerMs = 400_000;
-/** Number of connections above the limit that are accepted, to answer them with 503. */
-const excessMax = 256;
+/** A client counts as stuck after this many checks without progress. */
+const stuckChecksMin = 5;
+/** How fast a node can produce responses, which determines how often `unsentBytesMax` is checked. */
+const responseBytesPerMs = 400_000;
+/** This many connections above the limit are still accepted, so that they can get a 503. */
+export const excessMax = 256;
 
-/** The state of a connection. `looks` counts the checks since its last activity. */
-interface Guarded {
-  /** Number of unanswered requests. Pipelining allows several. */
-  inFlight: number;
-  request: GuardedRequest | null;
-  response: GuardedResponse | null;
-  looks: number;
-  bytesRead: number;
-  /** Bytes that belong to earlier requests. All later ones are the next head. */
-  earlierBytes: number;
-  /** The last request, if its body is still arriving after the answer. */
-  dropped: GuardedRequest | null;
-  /** Whether a head is incomplete. Its bytes may have come with an earlier request. */
-  hasBegunHead: boolean;
-  /** Number of checks since the next head has begun. */
-  headLooks: number;
-  pipelinedBytes: number;
-  stuckLooks: number;
-  bytesWritten: number;
-  /** Bytes that had been sent at the last check of `unsentBytesMax`. */
-  sentBytes: number;
-  /** Whether the client has sent invalid data. The connection closes after the responses to earlier requests. */
-  isBroken: boolean;
+class ConnectionState {
+  /** Requests without a response. Pipelining allows more than one. */
+  inFlight = 0;
+  request: GuardedRequest | null = null;
+  response: GuardedResponse | null = null;
+  /** The number of checks since the last activity. */
+  idleChecks = 0;
+  bytesRead = 0;
+  /** The bytes that belong to earlier requests. Any further bytes are the start of the next one. */
+  earlierBytes = 0;
+  /** The last request, if its body is still arriving after the response. */
+  dropped: GuardedRequest | null = null;
+  /** Whether a request's headers are incomplete. Their first bytes may have arrived with an earlier request. */
+  hasBegunHead = false;
+  /** The number of checks since the next request's headers began. */
+  headChecks = 0;
+  pipelinedBytes = 0;
+  stuckChecks = 0;
+  bytesWritten = 0;
+  /** The bytes that had been sent at the last check of `unsentBytesMax`. */
+  sentBytes = 0;
+  /** Whether the client has sent invalid data. The connection then closes after the responses to earlier requests. */
+  isBroken = false;
 }
 
 /**
- * Enforces the limits that a `node:http` server does not enforce itself. At the limit, the oldest idle connection is
- * closed for a new one. If all are busy, the new one is answered with 503.
+ * Enforces the limits that `node:http` doesn't. At the connection limit, a new connection evicts the oldest idle one, and gets a 503
+ * if none is idle.
  */
 export class ConnectionGuard {
   readonly #limits: ClientLimits;
   readonly #timers: Timers;
   /** Oldest first. */
-  readonly #connections = new Map<GuardedSocket, Guarded>();
-  /** Number of connections with a request. */
+  readonly #connections = new Map<GuardedSocket, ConnectionState>();
+  /** The number of connections with a request in flight. */
   #busy = 0;
   #pipelinedBytes = 0;
-  #isLooking = false;
+  #isChecking = false;
   #isWatchingUnsent = false;
 
   constructor(limits: ClientLimits, timers: Timers) {
@@ -85,70 +86,55 @@ export class ConnectionGuard {
 
   connected(socket: GuardedSocket): void {
     const { connectionsMax } = this.#limits;
-    if (this.#count() >= connectionsMax && !this.#makeRoom() && this.#count() >= connectionsMax + excessMax) {
+    if (this.#count() >= connectionsMax && !this.#evictIdle() && this.#count() >= connectionsMax + excessMax) {
       socket.destroy();
       return;
     }
-    this.#connections.set(socket, {
-      inFlight: 0,
-      request: null,
-      response: null,
-      looks: 0,
-      bytesRead: 0,
-      earlierBytes: 0,
-      dropped: null,
-      hasBegunHead: false,
-      headLooks: 0,
-      pipelinedBytes: 0,
-      stuckLooks: 0,
-      bytesWritten: 0,
-      sentBytes: 0,
-      isBroken: false,
-    });
+    this.#connections.set(socket, new ConnectionState());
     this.#count();
-    socket.once("close", () => this.#forget(socket));
-    if (!this.#isLooking) this.#check();
+    socket.on("close", () => this.#forget(socket));
+    if (!this.#isChecking) this.#check();
   }
 
-  /** Returns false if there are too many connections. The request has been answered then. */
+  /** Registers a request. If there are too many connections, sends a 503 and returns false. */
   begins(socket: GuardedSocket, request: GuardedRequest, response: GuardedResponse): boolean {
     const connection = this.#connections.get(socket);
     if (connection === undefined) return true;
     if (connection.inFlight++ === 0) this.#countBusy(1);
     connection.request = request;
     connection.response = response;
-    connection.looks = 0;
-    if (this.#hasRoom()) return true;
-    say(response, 503, "too many connections");
+    connection.idleChecks = 0;
+    if (this.#hasCapacity()) return true;
+    refuse(response, 503, "too many connections");
     return false;
   }
 
-  /** The connection has become a WebSocket, which is never idle. Returns false if there are too many connections. */
+  /** Marks the connection as upgraded, so that it never counts as idle. Returns false if there are too many connections. */
   upgraded(socket: GuardedSocket, request: GuardedRequest): boolean {
     const connection = this.#connections.get(socket);
     if (connection !== undefined) {
       if (connection.inFlight++ === 0) this.#countBusy(1);
       connection.request = request;
     }
-    return this.#hasRoom();
+    return this.#hasCapacity();
   }
 
   ended(socket: GuardedSocket): void {
     const connection = this.#connections.get(socket);
     if (connection === undefined) return;
     connection.inFlight--;
-    connection.looks = 0;
+    connection.idleChecks = 0;
     if (connection.inFlight > 0) return;
     this.#countBusy(-1);
     connection.earlierBytes = socket.bytesRead;
     connection.dropped = isReceiving(connection) ? connection.request : null;
-    connection.headLooks = 0;
+    connection.headChecks = 0;
     connection.request = null;
     connection.response = null;
     if (connection.isBroken) socket.destroySoon();
   }
 
-  /** Notes the bytes that wait behind a request of the connection. Closes it if they grow beyond the limit for all connections. */
+  /** Records how many pipelined bytes a connection holds, and closes it if they grow beyond the shared budget. */
   keepsPipelined(socket: GuardedSocket, bytes: number): void {
     const connection = this.#connections.get(socket);
     if (connection === undefined) return;
@@ -161,13 +147,13 @@ export class ConnectionGuard {
     socket.destroy();
   }
 
-  /** Notes whether the connection waits for the rest of a head. */
+  /** Records whether the connection is waiting for the rest of a request's headers. */
   awaitsHead(socket: GuardedSocket, hasBegunHead: boolean): void {
     const connection = this.#connections.get(socket);
     if (connection !== undefined) connection.hasBegunHead = hasBegunHead;
   }
 
-  /** Handles data that is not a valid request. Earlier requests are still answered before the connection closes. */
+  /** Handles an invalid request. Earlier requests still get their responses before the connection closes. */
   broken(socket: GuardedSocket, status: string, cause: string): void {
     const connection = this.#connections.get(socket);
     if (connection !== undefined && connection.inFlight > 0 && !isReceiving(connection)) {
@@ -179,14 +165,14 @@ export class ConnectionGuard {
   }
 
   closeIdle(): void {
-    while (this.#makeRoom());
+    while (this.#evictIdle());
   }
 
   closeAll(): void {
     for (const socket of this.#connections.keys()) socket.destroy();
   }
 
-  /** Returns the number of connections that wait for an answer, or for the rest of one. */
+  /** Counts the connections that are waiting for a response, or for the rest of one. */
   inFlight(): number {
     let count = 0;
     for (const [socket, { request, response }] of this.#connections)
@@ -194,7 +180,7 @@ export class ConnectionGuard {
     return count;
   }
 
-  /** Returns the number of connections to the port, and tells other threads that of this one. */
+  /** Publishes this thread's number of connections, and returns the total over all threads that share the port. */
   #count(): number {
     const { sharing } = this.#limits;
     if (sharing === undefined) return this.#connections.size;
@@ -209,8 +195,8 @@ export class ConnectionGuard {
     if (sharing !== undefined) sharing.busyConnections[sharing.place] = this.#busy;
   }
 
-  /** Returns whether a request may begin. Other threads close their idle connections for it at their next check. */
-  #hasRoom(): boolean {
+  /** Returns whether a request may begin. Other threads evict their idle connections for it at their next check. */
+  #hasCapacity(): boolean {
     const { sharing, connectionsMax } = this.#limits;
     return (sharing === undefined ? this.#connections.size : sum(sharing.busyConnections)) <= connectionsMax;
   }
@@ -222,8 +208,8 @@ export class ConnectionGuard {
     this.#count();
   }
 
-  /** Closes the connection that has been idle for longest. Returns false if there is none. */
-  #makeRoom(): boolean {
+  /** Closes the oldest idle connection. Returns false if there is none. */
+  #evictIdle(): boolean {
     for (const [socket, { inFlight }] of this.#connections) {
       if (inFlight > 0 || socket.writableLength > 0) continue;
       this.#forget(socket);
@@ -234,53 +220,53 @@ export class ConnectionGuard {
   }
 
   #check(): void {
-    this.#isLooking = this.#connections.size > 0;
-    if (!this.#isLooking) return;
+    this.#isChecking = this.#connections.size > 0;
+    if (!this.#isChecking) return;
     this.#timers.after(pollMs, () => {
-      let untakenBytes = 0;
+      let unreadBytes = 0;
       for (const [socket, connection] of this.#connections) {
-        untakenBytes += socket.writableLength;
+        unreadBytes += socket.writableLength;
         const sentBytes = sentBytesOf(socket);
-        connection.stuckLooks = connection.bytesWritten === sentBytes ? connection.stuckLooks + 1 : 0;
+        connection.stuckChecks = connection.bytesWritten === sentBytes ? connection.stuckChecks + 1 : 0;
         connection.bytesWritten = sentBytes;
-        this.#judge(socket, connection);
+        this.#enforceTimeouts(socket, connection);
       }
-      while (this.#limits.sharing !== undefined && this.#count() > this.#limits.connectionsMax && this.#makeRoom());
-      if (untakenBytes > untakenBytesMax) this.#cutStuck(untakenBytes);
+      while (this.#limits.sharing !== undefined && this.#count() > this.#limits.connectionsMax && this.#evictIdle());
+      if (unreadBytes > unreadBytesMax) this.#closeStuck(unreadBytes);
       this.#check();
     });
   }
 
-  #judge(socket: GuardedSocket, connection: Guarded): void {
+  #enforceTimeouts(socket: GuardedSocket, connection: ConnectionState): void {
     const { headMsMax, idleMsMax } = this.#limits;
     const { request, response } = connection;
-    connection.looks = connection.bytesRead === socket.bytesRead ? connection.looks + 1 : 0;
+    connection.idleChecks = connection.bytesRead === socket.bytesRead ? connection.idleChecks + 1 : 0;
     connection.bytesRead = socket.bytesRead;
-    const stillMs = connection.looks * pollMs;
+    const idleMs = connection.idleChecks * pollMs;
     if (request === null) {
-      if (idleMsMax > 0 && stillMs >= idleMsMax) socket.destroySoon();
-      else if (headMsMax > 0) this.#judgeHead(socket, connection);
+      if (idleMsMax > 0 && idleMs >= idleMsMax) socket.destroySoon();
+      else if (headMsMax > 0) this.#enforceHeadTimeout(socket, connection);
     } else if (socket.readableEnded && response?.headersSent === false) {
-      if (stillMs >= halfClosedMsMax) socket.destroy();
+      if (idleMs >= halfClosedMsMax) socket.destroy();
       else if (request.httpVersion === "1.1") response.writeContinue();
     } else if (socket.readableEnded && response !== null && socket.writableLength === 0) {
-      if (Math.min(stillMs, connection.stuckLooks * pollMs) >= halfClosedMsMax) socket.destroy();
-    } else if (response !== null && headMsMax > 0 && stillMs >= headMsMax && isReceiving(connection)) {
+      if (Math.min(idleMs, connection.stuckChecks * pollMs) >= halfClosedMsMax) socket.destroy();
+    } else if (response !== null && headMsMax > 0 && idleMs >= headMsMax && isReceiving(connection)) {
       refuseSlow(request, response);
     }
   }
 
-  /** Limits the time for a head. The rest of an answered request has the same limit. */
-  #judgeHead(socket: GuardedSocket, connection: Guarded): void {
+  /** Enforces the timeout for headers, which also applies to the rest of a body whose response has been sent. */
+  #enforceHeadTimeout(socket: GuardedSocket, connection: ConnectionState): void {
     if (connection.dropped?.complete === true) {
       connection.dropped = null;
       connection.earlierBytes = socket.bytesRead;
-      connection.headLooks = 0;
+      connection.headChecks = 0;
     }
     const hasNoNewBytes = socket.bytesRead > 0 && socket.bytesRead === connection.earlierBytes;
     const isIdle = hasNoNewBytes && connection.dropped === null && !connection.hasBegunHead;
-    // A client that has an answer to read may be waiting for the server to continue.
-    if (isIdle || socket.writableLength > 0 || connection.headLooks++ * pollMs < this.#limits.headMsMax) return;
+    // A client with an unread response may be waiting for the server to continue.
+    if (isIdle || socket.writableLength > 0 || connection.headChecks++ * pollMs < this.#limits.headMsMax) return;
     if (connection.dropped === null)
       this.broken(
         socket,
@@ -290,18 +276,18 @@ export class ConnectionGuard {
     else socket.destroySoon();
   }
 
-  /** Enforces `unsentBytesMax` while requests are in progress. Answers could fill the memory before `#cutStuck` acts. */
+  /** Enforces `unsentBytesMax` while requests are in flight, since responses could fill the memory before `#closeStuck` acts. */
   #watchUnsent(): void {
     const { unsentBytesMax = Number.POSITIVE_INFINITY, processMemory } = this.#limits;
     this.#isWatchingUnsent = unsentBytesMax < Number.POSITIVE_INFINITY;
     if (!this.#isWatchingUnsent) return;
-    this.#timers.after(Math.min(pollMs, Math.ceil(unsentBytesMax / answerBytesPerMs)), () => {
+    this.#timers.after(Math.min(pollMs, Math.ceil(unsentBytesMax / responseBytesPerMs)), () => {
       let unsentBytes = 0;
       for (const [socket, connection] of this.#connections) {
         const { writableLength } = socket;
         if (writableLength === 0) continue;
         const sentBytes = sentBytesOf(socket);
-        const isStuck = connection.stuckLooks > 0 && sentBytes === connection.bytesWritten;
+        const isStuck = connection.stuckChecks > 0 && sentBytes === connection.bytesWritten;
         const isExcess =
           unsentBytes > unsentBytesMax ||
           (unsentBytes > modestBytes && processMemory?.allows(0, isStuck ? unsentBytes : 0) === false);
@@ -314,11 +300,11 @@ export class ConnectionGuard {
     });
   }
 
-  #cutStuck(untakenBytes: number): void {
-    let leftBytes = untakenBytes;
-    for (const [socket, { stuckLooks }] of this.#connections) {
-      if (leftBytes <= untakenBytesMax) return;
-      if (socket.writableLength === 0 || stuckLooks < stuckLooksMin) continue;
+  #closeStuck(unreadBytes: number): void {
+    let leftBytes = unreadBytes;
+    for (const [socket, { stuckChecks }] of this.#connections) {
+      if (leftBytes <= unreadBytesMax) return;
+      if (socket.writableLength === 0 || stuckChecks < stuckChecksMin) continue;
       leftBytes -= socket.writableLength;
       socket.destroy();
     }
@@ -328,12 +314,10 @@ export class ConnectionGuard {
 /** Bodies of up to this size are received completely before the app gets the request. */
 export const collectedBytesMax = 16 * 1024;
 
-/**
- * Answers 408 to a request whose short body does not arrive. Returns false for long bodies, which the app waits for.
- */
+/** Sends a 408 if a short body is late. Returns false for a long body, whose timeout the app enforces. */
 export function refuseSlow({ complete, headers }: GuardedRequest, response: GuardedResponse): boolean {
   if (complete || response.headersSent || !(Number(headers["content-length"]) <= collectedBytesMax)) return false;
-  say(response, 408, "request timeout");
+  refuse(response, 408, "request timeout");
   return true;
 }
 
@@ -341,14 +325,14 @@ const sentBytesOf = (socket: GuardedSocket): number => socket.bytesWritten - (so
 
 const sum = (counts: Int32Array): number => counts.reduce((total, count) => total + count);
 
-const isReceiving = ({ request }: Guarded): boolean => request !== null && !request.complete;
+const isReceiving = ({ request }: ConnectionState): boolean => request !== null && !request.complete;
 
-/** Returns a whole response that ends its connection. `status` is the code and its words, and `cause` is ASCII. */
+/** Returns a complete response that closes its connection. `status` includes the reason phrase, and `cause` must be ASCII. */
 export const refusalText = (status: string, cause: string): string =>
   `HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: ${cause.length + 1}\r\n\r\n${cause}\n`;
 
-/** Refuses a request, and closes its connection. */
-export function say(response: GuardedResponse, status: 400 | 408 | 417 | 503, message: string): void {
+/** Rejects a request and closes its connection. */
+export function refuse(response: GuardedResponse, status: 400 | 408 | 417 | 503, message: string): void {
   const headers = { "Content-Type": "text/plain; charset=utf-8", Connection: "close" };
   response.writeHead(status, status === 503 ? { ...headers, "Retry-After": "1" } : headers).end(`${message}\n`);
 }

@@ -1,25 +1,21 @@
 import { andThen } from "../../core/base/mod.ts";
-import {
-  type ClosingTimes,
-  delay,
-  type HttpApp,
-  type HttpResponse,
-  type PortSharing,
-  type Timers,
-} from "../../core/ports/mod.ts";
+import { type ClosingTimes, delay, type HttpApp, type HttpResponse, type PortSharing } from "../../core/ports/mod.ts";
+import { timers } from "../shared/mod.ts";
+import type { ConnectionGuard } from "./connection-guard.ts";
+import type { WebSockets } from "./web-sockets.ts";
 
 const pollMs = 10;
-/** A client that sends one request after another sends the next one within this time. */
+/** A busy client sends its next request within this time. */
 const pauseMsMax = 100;
-/** Longest time without answers. */
+/** Responses are held back for at most this long. */
 const heldMsMax = 500;
 
-/** An app whose clients can be asked to leave. Until then it costs nothing. */
+/** Wraps an app for graceful connection draining. It adds no overhead until draining starts. */
 export class DrainingApp implements HttpApp {
   fetch: HttpApp["fetch"];
   fastPath: HttpApp["fastPath"];
   #lastRequests = 0;
-  /** Answers wait for this promise. */
+  /** Responses wait for this promise. */
   #held: Promise<void> | null = null;
 
   constructor({ fetch, fastPath }: HttpApp) {
@@ -27,39 +23,39 @@ export class DrainingApp implements HttpApp {
     this.fastPath = fastPath;
   }
 
-  /** Number of requests since `part`. */
+  /** The number of requests since draining started. */
   get lastRequests(): number {
     return this.#lastRequests;
   }
 
-  /** From now on, each answer closes its connection. So a client learns it before it sends another request. */
-  part(): void {
+  /** Adds `Connection: close` to every response from now on, so that clients find out before they send another request. */
+  startDraining(): void {
     const { fetch: handle, fastPath } = this;
     this.fetch = (request, connection) => {
       this.#lastRequests++;
       return andThen(handle(request, connection), (response) => this.#unlessHeld(lastResponse(response)));
     };
     this.fastPath = (request, connection) => {
-      const answer = fastPath(request, connection);
-      if (answer === null) return null;
+      const response = fastPath(request, connection);
+      if (response === null) return null;
       this.#lastRequests++;
-      return andThen(answer, (given) => this.#unlessHeld(lastAnswer(given)));
+      return andThen(response, (given) => this.#unlessHeld(lastFastResponse(given)));
     };
   }
 
-  /** Holds all answers back while `run` runs. Clients that wait for one open no connections. */
+  /** Holds back all responses during `run`. A client that is waiting for a response doesn't open a new connection. */
   async hold(run: () => Promise<void>): Promise<void> {
     this.#held = run();
     await this.#held;
     this.#held = null;
   }
 
-  #unlessHeld<T>(answer: T): T | Promise<T> {
-    return this.#held === null ? answer : this.#held.then(() => answer);
+  #unlessHeld<T>(response: T): T | Promise<T> {
+    return this.#held === null ? response : this.#held.then(() => response);
   }
 }
 
-const lastAnswer = ({ headers, ...rest }: HttpResponse): HttpResponse => ({
+const lastFastResponse = ({ headers, ...rest }: HttpResponse): HttpResponse => ({
   ...rest,
   headers: { ...headers, Connection: "close" },
 });
@@ -69,28 +65,24 @@ function lastResponse(response: Response): Response {
   return response;
 }
 
-/** A server that is about to close. */
 export interface DrainingServer {
   readonly app: DrainingApp;
+  readonly guard: ConnectionGuard;
+  readonly webSockets: WebSockets;
   readonly sharing?: PortSharing | undefined;
-  /** Returns the number of requests that are being answered. */
+  /** Counts the requests in flight that `guard` doesn't know about. */
   inFlight(): number;
-  /** Returns whether a client has connected that the server has not accepted yet. Absent: the runtime can't detect that. */
-  hasArrivals?(): boolean;
-  /** Accepts no more connections, but leaves open ones alone. The system resets those that were not accepted yet. */
+  /** Stops accepting connections but leaves open ones alone. The kernel resets those that it has queued. */
   stopListening(): void;
-  closeIdle(): void;
 }
 
 /**
- * Lets clients leave. Resolves once all requests are answered and no client is about to send another, or after `graceMs`.
- * The remaining connections can be closed then.
+ * Drains a server. Waits until every request has its response and no client is about to send another, but at most `graceMs`, and then
+ * closes the remaining connections.
  */
-export async function untilParted(
-  { app, sharing, inFlight, hasArrivals, stopListening, closeIdle }: DrainingServer,
-  timers: Timers,
-  { noticeMs, graceMs }: ClosingTimes,
-): Promise<void> {
+export async function drain(server: DrainingServer, { noticeMs, graceMs }: ClosingTimes): Promise<void> {
+  const { app, guard, webSockets, sharing } = server;
+  const inFlight = (): number => server.inFlight() + guard.inFlight() + webSockets.inFlight();
   let isLate = false;
   const cancel = timers.after(graceMs, () => {
     isLate = true;
@@ -100,15 +92,16 @@ export async function untilParted(
   const watch = async (): Promise<void> => {
     const seen = app.lastRequests;
     await delay(timers, pollMs);
-    // Clients of a serving thread may be silent because the main thread is late.
+    // The clients of a serving thread may be silent only because the main thread is slow.
     const isWaiting = isNoticing && sharing !== undefined && inFlight() > 0;
     silentMs = app.lastRequests === seen && !isWaiting ? silentMs + pollMs : 0;
   };
-  app.part();
+  webSockets.leave();
+  app.startDraining();
   const watchUntilSilent = async (limitMs: number): Promise<void> => {
     for (let atMs = 0; atMs <= limitMs && silentMs < pauseMsMax && !isLate; atMs += pollMs) await watch();
   };
-  // An answer of one thread would send its client to another one, which may be about to stop listening.
+  // A response from one thread would send its client to another thread, which may be about to stop listening.
   const awaitOthers = async (step: number): Promise<void> => {
     if (sharing === undefined) return;
     sharing.closingSteps[sharing.place] = step;
@@ -120,13 +113,14 @@ export async function untilParted(
   await app.hold(async () => {
     await watchUntilSilent(heldMsMax);
     await awaitOthers(2);
-    for (let atMs = 0; atMs <= heldMsMax && hasArrivals?.() === true; atMs += pollMs) await watch();
-    stopListening();
+    server.stopListening();
     await awaitOthers(3);
   });
   while (!isLate && (silentMs < pauseMsMax || inFlight() > 0)) {
     await watch();
-    if (silentMs >= pauseMsMax) closeIdle();
+    if (silentMs >= pauseMsMax) guard.closeIdle();
   }
   cancel();
+  webSockets.terminate();
+  guard.closeAll();
 }

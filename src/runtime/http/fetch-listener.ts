@@ -1,31 +1,56 @@
-import { answerRequest, type HttpApp, type HttpRequest } from "../../core/ports/mod.ts";
+import { Buffer } from "node:buffer";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
+import type { Readable, Writable } from "node:stream";
+import { gather } from "../../core/base/streams/mod.ts";
+import { answerRequest, type ConnectionInfo, type HttpApp, type HttpRequest } from "../../core/ports/mod.ts";
+import { type TcpSocket, timers } from "../shared/mod.ts";
 import { collectedBytesMax } from "./connection-guard.ts";
 import { escapeTarget } from "./head-repair.ts";
-import type { HttpCalls, HttpListener, IncomingRequest, OutgoingResponse, ResponseClass } from "./node-http.ts";
-import { SocketInfo } from "./socket-info.ts";
+import type { HttpQuirks } from "./quirks.ts";
+
+/** If `rawBody` is set, Hono's adapter takes it as the whole body and doesn't read the stream. */
+type Incoming = (IncomingMessage | Http2ServerRequest) & { rawBody?: Uint8Array };
+type Listener = (incoming: Incoming, outgoing: ServerResponse | Http2ServerResponse) => void;
+type Adapter = HttpQuirks["getRequestListener"];
+
+export class SocketInfo implements ConnectionInfo {
+  readonly #socket: TcpSocket;
+
+  constructor(socket: TcpSocket) {
+    this.#socket = socket;
+  }
+
+  isClosed(evenHalf = false): boolean {
+    return this.#socket.destroyed || (evenHalf && this.#socket.readableEnded);
+  }
+
+  get remoteAddress(): string {
+    return this.#socket.remoteAddress ?? "";
+  }
+}
 
 /** Returns a listener for `node:http` or `node:http2` that passes requests to the app. */
-export function fetchListener(calls: HttpCalls, app: HttpApp, version: "1.1" | "2.0"): HttpListener {
-  const listen = calls.requestListener(
-    // Always a promise. Otherwise a header that can't be sent would end the process, since the adapter does not catch
-    // it.
+export function fetchListener(quirks: HttpQuirks, app: HttpApp, version: "1.1" | "2.0"): Listener {
+  const listen = quirks.getRequestListener(
+    // Always async. Otherwise an invalid response header would end the process, since the adapter doesn't catch that error.
     async (request, { incoming, outgoing }) => {
       const raw = incoming.url ?? "/";
       // The adapter has resolved `..`, but rqlite's routes match the path as sent.
       if (!request.url.endsWith(raw)) Object.defineProperty(request, "url", { value: urlOf(raw) });
-      if (version === "1.1" && incoming.rawBody === undefined && request.method !== "GET") {
+      if (version === "1.1" && !("rawBody" in incoming) && request.method !== "GET") {
         let body: HttpRequest["body"] = null;
         Object.defineProperty(request, "body", { get: () => (body ??= bodyOf(incoming, outgoing)) });
       }
       return answerRequest(app, request, new SocketInfo(incoming.socket));
     },
-    // The adapter would close a connection half a second after an early answer. Clients that are still sending would lose it.
+    // The adapter would close the connection half a second after an early response, which a client that is still sending would lose.
     { hostname: "localhost", autoCleanupIncoming: version === "2.0", errorHandler },
   );
   return (incoming, outgoing) => {
     const { rawBody, headers, url = "/" } = incoming;
     incoming.url = url === "*" && incoming.method === "OPTIONS" ? "/" : escapeTarget(url);
-    // The adapter refuses a host that `URL` would write differently. The app still finds the original among the raw headers.
+    // The adapter rejects a host that `URL` would normalize. The app still finds the original among the raw headers.
     if (version === "1.1") headers.host = "localhost";
     else Object.defineProperty(incoming, "authority", { value: "localhost" });
     if (rawBody !== undefined || !(Number(headers["content-length"]) <= collectedBytesMax)) {
@@ -33,20 +58,20 @@ export function fetchListener(calls: HttpCalls, app: HttpApp, version: "1.1" | "
       return;
     }
     const chunks: Uint8Array[] = [];
-    incoming.on("data", (chunk) => chunks.push(chunk));
+    incoming.on("data", (chunk: Uint8Array) => chunks.push(chunk));
     incoming.on("end", () => {
       const [first] = chunks;
-      incoming.rawBody = first !== undefined && chunks.length === 1 ? first : calls.Buffer.concat(chunks);
+      incoming.rawBody = first !== undefined && chunks.length === 1 ? first : Buffer.concat(chunks);
       listen(incoming, outgoing);
     });
   };
 }
 
 /**
- * Returns a body whose chunks the app may free. The adapter's stream would copy each one, and leave the first as garbage. The body
- * fails once the answer is sent.
+ * Returns a body whose chunks the app may free, whereas the adapter's stream would copy each chunk and leave the original as garbage.
+ * The stream fails once the response has been sent.
  */
-function bodyOf(incoming: IncomingRequest, outgoing: OutgoingResponse): ReadableStream<Uint8Array> {
+function bodyOf(incoming: Readable, outgoing: Writable): ReadableStream<Uint8Array> {
   let isOver = false;
   const start = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
     const end = (isWhole: boolean): void => {
@@ -78,9 +103,9 @@ const errorHandler = (error: unknown): Response =>
 
 const urlOf = (raw: string): string => (raw.startsWith("/") ? `http://localhost${raw}` : raw);
 
-/** Returns a subclass of a module's response class that corrects how the adapter sends heads and bodies. */
-export function plainResponse(Response: ResponseClass): ResponseClass {
-  return class extends Response {
+/** Returns a subclass of a response class that corrects how the adapter sends headers and bodies. */
+export function plainResponse<Class extends typeof ServerResponse | typeof Http2ServerResponse>(Base: Class): Class {
+  return class extends (Base as typeof ServerResponse) {
     #isStream = false;
 
     /** Writes header names as `Content-Type`: `Headers` objects have them in lower case. */
@@ -96,7 +121,7 @@ export function plainResponse(Response: ResponseClass): ResponseClass {
     /** Called by the adapter before the first chunk of a stream. */
     override flushHeaders(): void {
       this.#isStream = true;
-      super.flushHeaders?.();
+      super.flushHeaders();
     }
 
     override end(...rest: unknown[]): this {
@@ -109,7 +134,28 @@ export function plainResponse(Response: ResponseClass): ResponseClass {
       }
       return Reflect.apply(super.end, this, rest);
     }
-  };
+  } as typeof ServerResponse as Class;
 }
 
 const capitalized = (name: string): string => name.replace(/^www|(?:^|-)[a-z]/g, (start) => start.toUpperCase());
+
+/**
+ * Keeps Hono's adapter from replacing the global `Request` and `Response`, because an application's own server on Bun or Deno accepts
+ * only the runtime's classes.
+ */
+export const withNativeResponses =
+  (adapter: Adapter): Adapter =>
+  (handle, options) =>
+    adapter(async (request, bindings) => withLength((await handle(request, bindings)) as Response, request.method), {
+      ...options,
+      overrideGlobalObjects: false,
+    });
+
+/** Sets `Content-Length` if the body is ready. The adapter only does that for its own `Response`, and would send chunks. */
+async function withLength(response: Response, method: string): Promise<Response> {
+  if (method === "HEAD" || response.status === 204 || response.status === 304) return response;
+  const body = response.body === null ? null : await gather(response.body, timers);
+  const measured = new Response(body, response);
+  if (!(body instanceof ReadableStream)) measured.headers.set("Content-Length", String(body?.length ?? 0));
+  return measured;
+}

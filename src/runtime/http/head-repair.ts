@@ -1,4 +1,4 @@
-/** Percent-encodes the bytes beyond printable ASCII in a request target, given with one character for each byte. */
+/** Percent-encodes the bytes above printable ASCII in a request target, which is given as Latin-1. */
 export const escapeTarget = (target: string): string =>
   target.replace(/[\x7f-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`);
 
@@ -7,19 +7,19 @@ const lengthLine = /^content-length:[ \t]*(\d+)[ \t]*\r\n$/i;
 const heldLengthMax = 64;
 
 /**
- * Rewrites the head of one request as it arrives, so that `node:http` accepts three things that rqlite does: unescaped UTF-8 in the
- * target, which curl, Go and Java send, a repeated `Content-Length` with the same value, and lines that end with a bare line feed.
- * Texts have one character for each byte.
+ * Rewrites a request line and its headers as they arrive, so that `node:http` accepts three things that rqlite accepts: unescaped
+ * UTF-8 in the target, as curl, Go and Java send it, a repeated `Content-Length` with the same value, and lines that end with a bare
+ * line feed. All strings are Latin-1.
  */
 export class HeadRepair {
-  #place: "request-line" | "line-start" | "header" | "after" = "request-line";
-  /** The beginning of a line that may turn out to be a `Content-Length`, or the empty line. */
+  #position: "request-line" | "line-start" | "header" | "after" = "request-line";
+  /** The start of a line that may turn out to be a `Content-Length` header or the empty line. */
   #held = "";
   #length: string | null = null;
   /** Whether the last byte received is a carriage return. */
   #isAfterReturn = false;
 
-  /** Takes the next bytes of the head, and returns those to pass on now. */
+  /** Takes the next bytes, and returns those that can be passed on now. */
   next(received: string): string {
     const lines = (this.#held + received).match(/[^\n]*\n|[^\n]+/g) ?? [];
     this.#held = "";
@@ -29,19 +29,19 @@ export class HeadRepair {
   #withReturn(line: string): string {
     const hasReturn = line === "\n" ? this.#isAfterReturn : line.endsWith("\r\n");
     this.#isAfterReturn = line.endsWith("\r");
-    return line.endsWith("\n") && !hasReturn && this.#place !== "after" ? `${line.slice(0, -1)}\r\n` : line;
+    return line.endsWith("\n") && !hasReturn && this.#position !== "after" ? `${line.slice(0, -1)}\r\n` : line;
   }
 
   #repair(line: string): string {
     const isWhole = line.endsWith("\n");
-    switch (this.#place) {
+    switch (this.#position) {
       case "request-line":
-        if (isWhole) this.#place = "line-start";
+        if (isWhole) this.#position = "line-start";
         return escapeTarget(line);
       case "line-start":
         return isWhole ? this.#repairHeader(line) : this.#beginHeader(line);
       case "header":
-        if (isWhole) this.#place = "line-start";
+        if (isWhole) this.#position = "line-start";
         return line;
       case "after":
         return line;
@@ -49,7 +49,7 @@ export class HeadRepair {
   }
 
   #repairHeader(line: string): string {
-    if (line === "\r\n") this.#place = "after";
+    if (line === "\r\n") this.#position = "after";
     const length = lengthLine.exec(line)?.[1];
     if (length === this.#length) return "";
     this.#length ??= length ?? null;
@@ -62,7 +62,7 @@ export class HeadRepair {
       this.#held = start;
       return "";
     }
-    this.#place = "header";
+    this.#position = "header";
     return start;
   }
 }

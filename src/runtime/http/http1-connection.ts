@@ -1,37 +1,38 @@
+import { Buffer } from "node:buffer";
+import type { Server } from "node:http";
+import type { Socket } from "node:net";
 import type { HttpApp, HttpRequest, HttpResponse } from "../../core/ports/mod.ts";
-import type { ClientSocket, PeerCalls } from "../shared/mod.ts";
+import { type SocketQuirks, setPaused, type TcpSocket, timers } from "../shared/mod.ts";
 import type { ConnectionGuard, GuardedRequest, GuardedResponse } from "./connection-guard.ts";
-import { LibraryFeed } from "./library-feed.ts";
-import type { HandedServer, HttpCalls } from "./node-http.ts";
-import { type BodyReader, type PlainHead, readPlainHead, sendChunks, writeAnswer } from "./plain-messages.ts";
-import { SocketInfo } from "./socket-info.ts";
+import { SocketInfo } from "./fetch-listener.ts";
+import { ParserFeed } from "./parser-feed.ts";
+import { type BodyReader, encodeResponse, type PlainHead, readPlainHead, sendChunks } from "./plain-messages.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-/** The parts of a server that its connections share. */
+/** The state that a server's connections share. */
 export interface Http1Parts {
-  readonly http: HttpCalls;
-  readonly peers: Pick<PeerCalls, "timers" | "pause">;
+  readonly quirks: SocketQuirks;
   readonly app: HttpApp;
   readonly guard: ConnectionGuard;
-  readonly library: HandedServer;
-  /** The connections by the streams that `library` has of them. */
+  readonly server: Server;
+  /** Maps each stream that `server` knows to its connection. */
   readonly connections: WeakMap<object, Http1Connection>;
-  /** Takes over a connection that begins with the preface of HTTP/2. Null: such a connection is refused. */
-  readonly acceptHttp2: ((socket: ClientSocket) => void) | null;
+  /** Takes over a connection that starts with the HTTP/2 preface. If null, such a connection is rejected. */
+  readonly acceptHttp2: ((socket: TcpSocket) => void) | null;
   readonly headerBytesMax: number;
-  /** The connections that hold a part of a longer body, and wait for its rest. */
+  /** The connections that have buffered part of a longer body. */
   readonly collecting: Set<Http1Connection>;
 }
 
-/** Longest head and longest body of the shortcut. The app counts the memory of longer bodies. */
+/** The fast path's limits for headers and bodies. The app accounts for the memory of longer bodies. */
 const headBytesMax = 4096;
 const bodyBytesMax = 64 * 1024;
-/** Most received bytes that wait while the socket goes on receiving. */
+/** The socket is paused while more bytes than this are waiting. */
 const waitingBytesMax = 4096;
-/** Most connections that collect more than `waitingBytesMax` for the shortcut. Further bodies go to the app, which can refuse them. */
+/** At most this many connections buffer more than `waitingBytesMax`. Further bodies go to the app, which can reject them. */
 const collectingMax = 64;
-/** Time for the rest of a request that has begun. Then `node:http` waits for it, with its limits. */
+/** How long the fast path waits for the rest of a request. After that, `node:http` takes over with its own limits. */
 const restMsMax = 50;
 
 const http2Preface = "PRI * HTTP/2.0\r\n";
@@ -40,35 +41,35 @@ const arrived: GuardedRequest = { complete: true, httpVersion: "1.1", headers: {
 const failure: HttpResponse = { status: 500, headers: {}, body: null };
 
 /**
- * A client's connection in HTTP/1.1. A plain request with a short body goes straight to the app's shortcut, and its answer straight to
- * the socket. That saves about 10 µs of 30 against `node:http` and of 20 against `Bun.serve`. The library `node:http` does
- * everything else.
+ * An HTTP/1.1 connection. A plain request with a short body goes straight to the app's fast path, and its response straight to the
+ * socket. That saves about 10 µs of the 30 that `node:http` takes, or of the 20 that `Bun.serve` takes.
  *
- * The library gets one request at a time while their ends are known. After any other request it keeps the connection.
+ * All other requests go to `node:http`, one at a time as long as their lengths are known. After any other request, `node:http` keeps
+ * the connection for good.
  */
 export class Http1Connection implements GuardedResponse {
-  readonly socket: ClientSocket;
+  readonly socket: TcpSocket;
   readonly #parts: Http1Parts;
   readonly #info: SocketInfo;
-  /** The way of the request in progress. "library-only" is final. */
-  #path: "none" | "fast-path" | "library" | "library-only" = "none";
-  /** Bytes of the body that the library has yet to get. */
+  /** The path of the request in flight. "node-http-only" is permanent. */
+  #path: "none" | "fast-path" | "node-http" | "node-http-only" = "none";
+  /** How much of the body `node:http` has yet to get. */
   #bodyBytesLeft = 0;
-  /** Received bytes that have no way yet. */
+  /** Buffered bytes that aren't assigned to a parser yet. */
   #held: Bytes | null = null;
   #cancelWait: (() => void) | null = null;
-  /** The last request of the shortcut. Most clients send the same head again and again. */
+  /** The headers of the last plain request. Most clients send the same ones again and again. */
   #head: PlainHead | null = null;
-  /** The body of an answer of the shortcut that is being sent in chunks. */
+  /** The body of a fast-path response that is being streamed. */
   #chunks: BodyReader | null = null;
-  #feed: LibraryFeed | null = null;
+  #feed: ParserFeed | null = null;
 
-  constructor(parts: Http1Parts, socket: ClientSocket) {
+  constructor(parts: Http1Parts, socket: TcpSocket) {
     this.#parts = parts;
     this.socket = socket;
     this.#info = new SocketInfo(socket);
     socket.on("data", (bytes) => this.#received(bytes));
-    socket.on("end", () => this.#goOn());
+    socket.on("end", () => this.#continueAfterResponse());
     socket.on("error", () => undefined);
     socket.on("close", () => this.#closed());
   }
@@ -78,57 +79,57 @@ export class Http1Connection implements GuardedResponse {
   }
 
   writeContinue(): void {
-    this.socket.write(this.#parts.http.Buffer.from("HTTP/1.1 100 Continue\r\n\r\n"));
+    this.socket.write(Buffer.from("HTTP/1.1 100 Continue\r\n\r\n"));
   }
 
   writeHead(status: number, headers: HttpResponse["headers"]): { end(body: string): void } {
     return { end: (body) => this.#send({ status, headers, body }) };
   }
 
-  /** The connection has become a WebSocket. */
+  /** Called when the connection has become a WebSocket. */
   upgraded(): void {
     if (this.#feed !== null) this.#feed.isUpgraded = true;
   }
 
-  /** The library has read the head of a request. */
+  /** Called when `node:http` has read a request's headers. */
   began(request: GuardedRequest): void {
     this.#feed?.began(request);
   }
 
-  /** The library has sent its answer. */
-  answered(): void {
-    // The library is still reading a body, or is closing the connection.
-    if (this.#path === "library")
-      this.#path = this.#bodyBytesLeft > 0 || this.#feed?.stream.writableEnded ? "library-only" : "none";
-    this.#feed?.answered();
+  /** Called when `node:http` has sent its response. */
+  responded(): void {
+    // If `node:http` is still reading a body or is closing the connection, it keeps the connection.
+    if (this.#path === "node-http")
+      this.#path = this.#bodyBytesLeft > 0 || this.#feed?.stream.writableEnded ? "node-http-only" : "none";
+    this.#feed?.responded();
   }
 
   #received(bytes: Bytes): void {
-    if (this.#path === "library" || this.#path === "library-only") {
+    if (this.#path === "node-http" || this.#path === "node-http-only") {
       this.#bodyBytesLeft -= bytes.length;
-      this.#pass(bytes, this.#bodyBytesLeft < 0 ? "library-only" : this.#path);
+      this.#pass(bytes, this.#bodyBytesLeft < 0 ? "node-http-only" : this.#path);
       return;
     }
-    const all = this.#held === null ? bytes : this.#parts.http.Buffer.concat([this.#held, bytes]);
+    const all = this.#held === null ? bytes : Buffer.concat([this.#held, bytes]);
     this.#held = all;
     if (this.#path === "none") this.#begin(all);
-    else this.#holdBack();
+    else this.#applyBackpressure();
   }
 
-  /** Chooses the way of the request with which `bytes` begin. */
+  /** Chooses the path for the request at the start of `bytes`. */
   #begin(bytes: Bytes): void {
     this.#bodyBytesLeft = 0;
     const lengthMax = Math.min(headBytesMax, this.#parts.headerBytesMax);
     const last = this.#head;
     const head = last !== null && beginsWith(bytes, last.text) ? last : this.#readHead(bytes, lengthMax);
     if (head === "incomplete" && bytes.length < lengthMax) this.#awaitRest();
-    // A client that does not read its answers gets the library's backpressure.
-    else if (typeof head === "string" || this.socket.writableLength > 0) this.#giveUp();
+    // A client that doesn't read its responses gets the backpressure of `node:http`.
+    else if (typeof head === "string" || this.socket.writableLength > 0) this.#handOver();
     else {
       this.#head = head;
       this.#bodyBytesLeft = head.text.length + head.bodyBytes - bytes.length;
-      if (this.#bodyBytesLeft < 0) this.#giveUp();
-      else if (head.bodyBytes > bodyBytesMax || !this.#mayCollect(bytes)) this.#pass(this.#takeHeld(), "library");
+      if (this.#bodyBytesLeft < 0) this.#handOver();
+      else if (head.bodyBytes > bodyBytesMax || !this.#mayCollect(bytes)) this.#pass(this.#takeHeld(), "node-http");
       else if (this.#bodyBytesLeft > 0) this.#awaitRest();
       else this.#tryFastPath(head, bytes);
     }
@@ -143,9 +144,7 @@ export class Http1Connection implements GuardedResponse {
   }
 
   #readHead({ buffer, byteOffset, length }: Bytes, lengthMax: number): ReturnType<typeof readPlainHead> {
-    return readPlainHead(
-      this.#parts.http.Buffer.from(buffer, byteOffset, Math.min(length, lengthMax)).toString("latin1"),
-    );
+    return readPlainHead(Buffer.from(buffer, byteOffset, Math.min(length, lengthMax)).toString("latin1"));
   }
 
   #tryFastPath(head: PlainHead, bytes: Bytes): void {
@@ -153,26 +152,25 @@ export class Http1Connection implements GuardedResponse {
     this.#takeHeld();
     this.#path = "fast-path";
     if (!guard.begins(this.socket, arrived, this)) return;
-    let answer: ReturnType<HttpApp["fastPath"]> = failure;
+    let response: ReturnType<HttpApp["fastPath"]> = failure;
     try {
-      answer = app.fastPath(new WholeRequest(head, copyFrom(bytes, head.text.length)), this.#info);
+      response = app.fastPath(new WholeRequest(head, copyFrom(bytes, head.text.length)), this.#info);
     } catch {
-      // The answer is a 500.
+      // The response remains a 500.
     }
-    if (answer instanceof Promise) answer.then(this.#send, this.#fail);
-    else if (answer !== null) this.#send(answer);
+    if (response instanceof Promise) response.then(this.#send, this.#fail);
+    else if (response !== null) this.#send(response);
     else {
       guard.ended(this.socket);
-      this.#pass(bytes, "library");
+      this.#pass(bytes, "node-http");
     }
   }
 
-  readonly #send = (answer: HttpResponse): void => {
+  readonly #send = (response: HttpResponse): void => {
     const { socket } = this;
-    const { http } = this.#parts;
-    const isLast = this.#head?.isLast === true || answer.headers["Connection"] === "close" || this.#isSilent();
-    const stream = answer.body instanceof ReadableStream ? answer.body : null;
-    const pieces = socket.destroyed ? null : writeAnswer(http, answer, isLast);
+    const isLast = this.#head?.isLast === true || response.headers["Connection"] === "close" || this.#isSilent();
+    const stream = response.body instanceof ReadableStream ? response.body : null;
+    const pieces = socket.destroyed ? null : encodeResponse(response, isLast);
     if (pieces === null) {
       stream
         ?.getReader()
@@ -185,8 +183,8 @@ export class Http1Connection implements GuardedResponse {
     if (stream === null) this.#sent(isLast);
     else {
       this.#chunks = stream.getReader();
-      // An answer that breaks off must not look complete.
-      sendChunks(http, socket, this.#chunks).then(
+      // A truncated response must not look complete.
+      sendChunks(socket, this.#chunks).then(
         () => this.#sent(isLast),
         () => socket.destroy(),
       );
@@ -196,29 +194,29 @@ export class Http1Connection implements GuardedResponse {
   #sent(isLast: boolean): void {
     this.#chunks = null;
     this.#parts.guard.ended(this.socket);
-    // Nothing begins on a connection whose way stays "fast-path".
+    // A closing connection stays on "fast-path", so that no further request starts.
     if (isLast) this.socket.destroySoon();
     else this.#path = "none";
-    this.#goOn();
+    this.#continueAfterResponse();
   }
 
   readonly #fail = (): void => this.#send(failure);
 
-  /** Returns whether the client has closed its sending side, and has no other request. */
+  /** Returns whether the client has half-closed the connection and has no other request. */
   #isSilent(): boolean {
     return this.#held === null && this.socket.readableEnded;
   }
 
-  /** Handles bytes and an end that had to wait for an answer of the shortcut. */
-  #goOn(): void {
+  /** Handles the bytes, or the end of the input, that had to wait for a fast-path response. */
+  #continueAfterResponse(): void {
     if (this.#path === "fast-path" || this.socket.destroyed) return;
     if (this.#path === "none" && this.#isSilent()) this.socket.destroySoon();
-    else if (this.#held !== null || this.socket.readableEnded) this.#giveUp();
+    else if (this.#held !== null || this.socket.readableEnded) this.#handOver();
   }
 
   #awaitRest(): void {
-    this.#cancelWait ??= this.#parts.peers.timers.after(restMsMax, () =>
-      this.#pass(this.#takeHeld(), this.#bodyBytesLeft > 0 ? "library" : "library-only"),
+    this.#cancelWait ??= timers.after(restMsMax, () =>
+      this.#pass(this.#takeHeld(), this.#bodyBytesLeft > 0 ? "node-http" : "node-http-only"),
     );
   }
 
@@ -231,43 +229,46 @@ export class Http1Connection implements GuardedResponse {
     return held;
   }
 
-  /** Leaves the connection to the library. */
-  #giveUp(): void {
+  /** Hands the connection to `node:http` for good. */
+  #handOver(): void {
     const held = this.#takeHeld();
     if (held !== null && this.#switchToHttp2(held)) return;
-    if (held !== null) this.#pass(held, "library-only");
-    if (this.socket.readableEnded) this.#pass(null, "library-only");
+    if (held !== null) this.#pass(held, "node-http-only");
+    if (this.socket.readableEnded) this.#pass(null, "node-http-only");
   }
 
   #switchToHttp2(bytes: Bytes): boolean {
     const { socket } = this;
-    const { acceptHttp2, guard, http } = this.#parts;
+    const { acceptHttp2, guard } = this.#parts;
     if (acceptHttp2 === null || this.#feed !== null || !beginsWith(bytes, http2Preface)) return false;
     // Staying in this state for good keeps the HTTP/1.1 parser away from the connection.
     this.#path = "fast-path";
-    http.rewind?.(socket, bytes);
+    const stream = socket as Socket;
+    // An HTTP/2 client that closes its sending side is gone, and `node:http2` would never close the other side.
+    stream.allowHalfOpen = false;
+    stream.removeAllListeners("data").pause().unshift(bytes);
     if (guard.upgraded(socket, arrived)) acceptHttp2(socket);
     else socket.destroy();
     return true;
   }
 
-  /** Passes bytes to the library; null: their end. */
-  #pass(bytes: Bytes | null, path: "library" | "library-only"): void {
-    const { http, library, connections } = this.#parts;
+  /** Passes bytes to `node:http`. Null means the end of the input. */
+  #pass(bytes: Bytes | null, path: "node-http" | "node-http-only"): void {
+    const { server, connections } = this.#parts;
     this.#path = path;
     if (this.#feed === null) {
-      this.#feed = new LibraryFeed(http, library, this.socket, () => this.#holdBack());
+      this.#feed = new ParserFeed(server, this.socket, () => this.#applyBackpressure());
       connections.set(this.#feed.stream, this);
     }
     this.#feed.add(bytes);
   }
 
-  /** Pauses the socket while many bytes wait. A paused socket would not notice that its client has left. */
-  #holdBack(): void {
-    const { peers, guard } = this.#parts;
+  /** Pauses the socket only while many bytes are waiting, because a paused socket doesn't notice a disconnect. */
+  #applyBackpressure(): void {
+    const { quirks, guard } = this.#parts;
     const heldBytes = this.#path === "fast-path" ? (this.#held?.length ?? 0) : 0;
     const keptBytes = this.#feed?.keptBytes ?? 0;
-    peers.pause(this.socket, heldBytes + keptBytes > waitingBytesMax);
+    setPaused(quirks, this.socket, heldBytes + keptBytes > waitingBytesMax);
     guard.awaitsHead(this.socket, this.#feed?.hasBegunHead === true);
     guard.keepsPipelined(this.socket, heldBytes + (this.#feed?.isPipelined === true ? keptBytes : 0));
   }
@@ -279,13 +280,13 @@ export class Http1Connection implements GuardedResponse {
   }
 }
 
-/** Compares without a view of the bytes. On Bun an array's first view costs 0.6 µs, and more in the garbage collector. */
+/** Avoids a view of the bytes, since on Bun an array's first view costs 0.6 µs and more work for the garbage collector. */
 function beginsWith(bytes: Bytes, text: string): boolean {
   for (let at = 0; at < text.length; at++) if (bytes[at] !== text.charCodeAt(at)) return false;
   return true;
 }
 
-/** Returns a copy, without a view if possible. The `slice` of Node's `Buffer` would be no copy. */
+/** Returns a copy, without a view if possible. `Buffer.slice` would not copy. */
 const copyFrom = (bytes: Bytes, from: number): Bytes =>
   bytes.constructor === Uint8Array ? bytes.slice(from) : new Uint8Array(bytes.subarray(from));
 

@@ -1,15 +1,22 @@
-import type { ClosingTimes, HttpApp, HttpServerOptions } from "../../core/ports/mod.ts";
-import type { ClientSocket } from "../shared/mod.ts";
-import { ConnectionGuard, type GuardedRequest, refusalText, say } from "./connection-guard.ts";
-import { DrainingApp, type DrainingServer, untilParted } from "./draining.ts";
+import { createServer, type IncomingMessage, type RequestListener, ServerResponse } from "node:http";
+import { asksForWebSocket, type ClosingTimes, type HttpApp, type HttpServerOptions } from "../../core/ports/mod.ts";
+import { type TcpSocket, timers } from "../shared/mod.ts";
+import { ConnectionGuard, type GuardedRequest, refusalText, refuse } from "./connection-guard.ts";
+import { DrainingApp, type DrainingServer, drain } from "./draining.ts";
 import { fetchListener, plainResponse } from "./fetch-listener.ts";
 import { Http1Connection, type Http1Parts } from "./http1-connection.ts";
-import { type GuardedListener, type HttpCalls, type HttpFault, httpOptions } from "./node-http.ts";
+import type { HttpQuirks } from "./quirks.ts";
 import { WebSocketUpgrades } from "./web-socket-upgrades.ts";
 import { WebSockets } from "./web-sockets.ts";
 
-/** Returns the status and the message for an error of the parser. */
-function refusalOf({ code, reason, message }: HttpFault, headerBytesMax: number): [status: string, cause: string] {
+type ParserError = Error & { readonly code?: string; readonly reason?: string };
+
+/** Accepts only upgrades to a WebSocket. A request that offers another protocol is served as an ordinary one. */
+export const shouldUpgradeCallback = ({ method = "", headers }: IncomingMessage): boolean =>
+  asksForWebSocket({ method, headers: { get: () => headers.upgrade ?? null } });
+
+/** Returns the status and message for a parser error. */
+function refusalOf({ code, reason, message }: ParserError, headerBytesMax: number): [status: string, cause: string] {
   if (code === "HPE_HEADER_OVERFLOW")
     return [
       "431 Request Header Fields Too Large",
@@ -20,7 +27,7 @@ function refusalOf({ code, reason, message }: HttpFault, headerBytesMax: number)
   return [status, `malformed HTTP request: ${reason ?? message}${hint}`];
 }
 
-/** Returns the status and the message if the headers rule a request out. */
+/** Returns the status and message if the headers make a request invalid. */
 function headerRefusalOf({ httpVersion, headers }: GuardedRequest): [status: 400 | 417, cause: string] | null {
   if (httpVersion === "1.1" && headers.host === undefined)
     return [400, "malformed HTTP request: HTTP/1.1 requires a Host header"];
@@ -34,60 +41,63 @@ export class Http1Server {
   readonly #sharing: HttpServerOptions["sharing"];
   readonly #webSockets: WebSockets;
 
-  constructor(
-    http: HttpCalls,
-    peers: Http1Parts["peers"],
-    served: HttpApp,
-    options: HttpServerOptions,
-    acceptHttp2: Http1Parts["acceptHttp2"] = null,
-  ) {
-    const { timers } = peers;
+  constructor(quirks: HttpQuirks, served: HttpApp, options: HttpServerOptions, acceptHttp2: Http1Parts["acceptHttp2"]) {
     const app = new DrainingApp(served);
     const guard = new ConnectionGuard(options, timers);
     const connections: Http1Parts["connections"] = new WeakMap();
     const connectionOf = (stream: object): Http1Connection => connections.get(stream) as Http1Connection;
-    const listen = fetchListener(http, app, "1.1");
-    const guarded: GuardedListener = (incoming, outgoing) => {
+    const listen = fetchListener(quirks, app, "1.1");
+    const guarded: RequestListener = (incoming, outgoing) => {
       const connection = connectionOf(incoming.socket);
       const { socket } = connection;
       outgoing.on("close", () => {
-        // Drops the rest of the body.
+        // Discards the rest of the body.
         incoming.resume();
         guard.ended(socket);
-        connection.answered();
+        connection.responded();
       });
       connection.began(incoming);
       if (!guard.begins(socket, incoming, outgoing)) return;
       const refusal = headerRefusalOf(incoming);
       if (refusal === null) listen(incoming, outgoing);
-      else say(outgoing, ...refusal);
+      else refuse(outgoing, ...refusal);
     };
-    const ServerResponse = plainResponse(http.http.ServerResponse);
-    const library = http.http.createServer({ ...httpOptions(options), ServerResponse }, guarded);
-    // Clients may close their sending side before they have the answer. The property is missing in the types.
-    Object.assign(library, { httpAllowHalfOpen: true });
-    library.on("checkExpectation", guarded);
-    library.on("connect", (_, stream) =>
+    // The guard enforces the other limits, and all timeouts.
+    const server = createServer({
+      ServerResponse: plainResponse(ServerResponse),
+      ...(quirks.IncomingMessage && { IncomingMessage: quirks.IncomingMessage }),
+      shouldUpgradeCallback,
+      maxHeaderSize: options.headerBytesMax,
+      // No timeout, which also saves a timer for each response.
+      keepAliveTimeout: 0,
+      // `node:http` would reject the request without saying why.
+      requireHostHeader: false,
+    });
+    server.on("request", guarded);
+    quirks.onHttpServer?.(server);
+    // Clients may half-close before they have the response. The property is missing from the types.
+    Object.assign(server, { httpAllowHalfOpen: true });
+    server.on("checkExpectation", guarded);
+    server.on("connect", (_, stream) =>
       guard.broken(connectionOf(stream).socket, "405 Method Not Allowed", "this is a database, not a proxy"),
     );
-    this.#webSockets = new WebSockets(options.webSockets, timers);
-    const upgrades = new WebSocketUpgrades(http.loadWebSockets, this.#webSockets, timers);
-    library.on("upgrade", (incoming, stream, head) => {
+    this.#webSockets = new WebSockets(options.webSockets);
+    const upgrades = new WebSocketUpgrades(this.#webSockets);
+    server.on("upgrade", (incoming, stream, head) => {
       const connection = connectionOf(stream);
       connection.upgraded();
-      if (guard.upgraded(connection.socket, incoming)) void upgrades.upgrade(incoming, stream, head);
+      if (guard.upgraded(connection.socket, incoming))
+        void upgrades.upgrade(incoming, stream, head, connection.socket.remoteAddress ?? "");
       else stream.end(refusalText("503 Service Unavailable", "too many connections"));
     });
-    library.on("clientError", (fault, stream) => {
-      http.refused?.(fault);
-      guard.broken(connectionOf(stream).socket, ...refusalOf(fault, options.headerBytesMax));
+    server.on("clientError", (error, stream) => {
+      guard.broken(connectionOf(stream).socket, ...refusalOf(error, options.headerBytesMax));
     });
     this.#parts = {
-      http,
-      peers,
+      quirks,
       app,
       guard,
-      library,
+      server,
       connections,
       acceptHttp2,
       collecting: new Set(),
@@ -96,24 +106,14 @@ export class Http1Server {
     this.#sharing = options.sharing;
   }
 
-  accept(socket: ClientSocket): void {
+  accept(socket: TcpSocket): void {
     new Http1Connection(this.#parts, socket);
     this.#parts.guard.connected(socket);
   }
 
-  /** Lets clients leave, and then closes all connections. `front` is the owner of the port, with its own requests. */
-  async close(front: Pick<DrainingServer, "inFlight" | "stopListening">, times: ClosingTimes): Promise<void> {
-    const { app, guard, peers } = this.#parts;
-    this.#webSockets.leave();
-    const draining = {
-      app,
-      sharing: this.#sharing,
-      inFlight: () => front.inFlight() + guard.inFlight() + this.#webSockets.inFlight(),
-      stopListening: front.stopListening,
-      closeIdle: () => guard.closeIdle(),
-    };
-    await untilParted(draining, peers.timers, times);
-    this.#webSockets.end();
-    guard.closeAll();
+  /** Drains and closes all connections. `front` owns the port, and may have requests of its own. */
+  close(front: Pick<DrainingServer, "inFlight" | "stopListening">, times: ClosingTimes): Promise<void> {
+    const { app, guard } = this.#parts;
+    return drain({ ...front, app, guard, webSockets: this.#webSockets, sharing: this.#sharing }, times);
   }
 }

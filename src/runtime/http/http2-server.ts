@@ -1,73 +1,61 @@
-import type { HttpApp, HttpServerOptions, Timers } from "../../core/ports/mod.ts";
-import type { ClientSocket } from "../shared/mod.ts";
+import type { Http2ServerRequest, Http2ServerResponse, Http2Session, Http2Server as Server } from "node:http2";
+import process from "node:process";
+import type { HttpApp, HttpServerOptions } from "../../core/ports/mod.ts";
+import { type TcpSocket, timers } from "../shared/mod.ts";
 import { refuseSlow } from "./connection-guard.ts";
 import { fetchListener, plainResponse } from "./fetch-listener.ts";
-import type { GuardedListener, HandedHttp2Server, HttpCalls, HttpListener, HttpSession } from "./node-http.ts";
+import type { HttpQuirks } from "./quirks.ts";
 
-/** Time for a client to read why its request was refused. */
+/** How long a client has to read why its request was rejected. */
 const refusalMs = 1_000;
-/** Most requests in progress on one connection. */
+/** The limit for concurrent requests on one connection. */
 const streamsMax = 256;
 
 /** Serves HTTP/2 on the connections that it is given, with or without TLS. */
 export class Http2Server {
-  readonly #timers: Pick<Timers, "after">;
-  readonly #library: HandedHttp2Server;
-  readonly #sessions = new Set<HttpSession>();
+  readonly #server: Server;
+  readonly #sessions = new Set<Http2Session>();
   #inFlight = 0;
 
-  constructor(http: HttpCalls, timers: Pick<Timers, "after">, app: HttpApp, options: HttpServerOptions) {
-    const { headerBytesMax, headMsMax, idleMsMax } = options;
-    this.#timers = timers;
+  constructor(quirks: HttpQuirks, app: HttpApp, { headerBytesMax, headMsMax, idleMsMax }: HttpServerOptions) {
+    const http2 = process.getBuiltinModule("node:http2");
     const settings = { maxConcurrentStreams: streamsMax, maxHeaderListSize: headerBytesMax };
-    const Http2ServerResponse = plainResponse(http.http2.Http2ServerResponse);
-    const listener = this.#timed(this.#counted(fetchListener(http, app, "2.0")), headMsMax);
-    this.#library = http.http2.createServer({ Http2ServerResponse, settings }, listener);
-    this.#library.on("sessionError", () => undefined);
-    this.#library.on("session", (session) => {
+    const listener = fetchListener(quirks, app, "2.0");
+    this.#server = http2.createServer({ Http2ServerResponse: plainResponse(http2.Http2ServerResponse), settings });
+    this.#server.on("request", (incoming, outgoing) => {
+      if (headMsMax > 0 && !incoming.complete) limitTime(incoming, outgoing, headMsMax);
+      this.#inFlight++;
+      outgoing.on("close", () => this.#inFlight--);
+      listener(incoming, outgoing);
+    });
+    this.#server.on("sessionError", () => undefined);
+    this.#server.on("session", (session) => {
       this.#sessions.add(session);
       session.on("close", () => this.#sessions.delete(session));
-      http.closeWhenStill(session, idleMsMax);
+      session.setTimeout(idleMsMax, () => session.close());
     });
   }
 
-  /** Number of requests in progress. */
   get inFlight(): number {
     return this.#inFlight;
   }
 
-  accept(socket: ClientSocket): void {
-    this.#library.emit("connection", socket);
+  accept(socket: TcpSocket): void {
+    this.#server.emit("connection", socket);
   }
 
-  /** Closes each connection after its requests in progress. */
+  /** Closes each connection once its requests have finished. */
   drain(): void {
     for (const session of this.#sessions) session.close();
   }
+}
 
-  /** Limits the time for a request on HTTP/2. The guard cannot do that, since the requests share a connection. */
-  #timed(listener: HttpListener, limitMs: number): GuardedListener {
-    return (incoming, outgoing) => {
-      if (limitMs > 0 && !incoming.complete) {
-        let cancel = this.#timers.after(limitMs, () => {
-          if (!refuseSlow(incoming, outgoing)) return;
-          // Otherwise the client could keep the stream half open for ever.
-          cancel = this.#timers.after(refusalMs, () => void outgoing.destroy(new Error("request timeout")));
-        });
-        outgoing.on("close", () => cancel());
-      }
-      listener(incoming, outgoing);
-    };
-  }
-
-  #counted(listener: HttpListener): HttpListener {
-    const ended = (): void => {
-      this.#inFlight--;
-    };
-    return (incoming, outgoing) => {
-      this.#inFlight++;
-      outgoing.on("close", ended);
-      listener(incoming, outgoing);
-    };
-  }
+/** Enforces the request timeout. The guard can't, since HTTP/2 requests share their connection. */
+function limitTime(incoming: Http2ServerRequest, outgoing: Http2ServerResponse, limitMs: number): void {
+  let cancel = timers.after(limitMs, () => {
+    if (!refuseSlow(incoming, outgoing)) return;
+    // Otherwise the client could keep the stream half open forever.
+    cancel = timers.after(refusalMs, () => void outgoing.destroy(new Error("request timeout")));
+  });
+  outgoing.on("close", () => cancel());
 }

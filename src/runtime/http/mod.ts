@@ -1,8 +1,8 @@
-/** runtime/http: the servers for clients that several runtimes share. */
-
-export { DrainingApp, type DrainingServer, untilParted } from "./draining.ts";
-export { HttpsServer } from "./https-server.ts";
-export { withNativeResponses } from "./native-responses.ts";
-export { type HttpCalls, type HttpListener, shouldUpgradeCallback } from "./node-http.ts";
-export { type PlainHttpCalls, servePlainHttp } from "./plain-http-server.ts";
+/** runtime/http: the HTTP server of all runtimes. */
+export { ConnectionGuard } from "./connection-guard.ts";
+export { DrainingApp, drain } from "./draining.ts";
+export { withNativeResponses } from "./fetch-listener.ts";
+export { shouldUpgradeCallback } from "./http1-server.ts";
+export type { HttpQuirks } from "./quirks.ts";
+export { createServeHttp } from "./server.ts";
 export { type OpenWebSocket, WebSockets } from "./web-sockets.ts";

@@ -1,19 +1,21 @@
+import { Buffer } from "node:buffer";
+import { STATUS_CODES } from "node:http";
 import { asksForWebSocket, type HttpResponse } from "../../core/ports/mod.ts";
-import type { ClientSocket } from "../shared/mod.ts";
-import type { HttpCalls } from "./node-http.ts";
+import { clock, type TcpSocket } from "../shared/mod.ts";
 
-// HTTP/1.1 messages in their plain form. `node:http` reads all other forms, and refuses invalid ones.
+// The fast path's parser and writer, for HTTP/1.1 messages in their plainest form. `node:http` parses all other forms, and rejects
+// invalid ones.
 
-/** A request's head that has only one reading, and whose body has a known length. */
+/** A request line and headers that are unambiguous, and that give the length of the body. */
 export interface PlainHead {
-  /** The whole head, with the empty line at its end. Each character is one byte. */
+  /** The raw bytes as Latin-1, including the empty line at the end. */
   readonly text: string;
   readonly method: string;
-  /** Absolute, with the target as it was sent. */
+  /** An absolute URL with the target exactly as it was sent. */
   readonly url: string;
   readonly headers: { get(name: string): string | null };
   readonly bodyBytes: number;
-  /** Whether the client wants the connection closed after the answer. */
+  /** Whether the client wants the connection closed after the response. */
   readonly isLast: boolean;
 }
 
@@ -22,10 +24,10 @@ const plainHead = /^(GET|POST|PUT|DELETE|PATCH|OPTIONS) (\/[!-[\]-~]*) HTTP\/1\.
 const plainHost = /^(?:[\w.-]+|\[::1\])(?::(?:\d{1,4}|[1-5]\d{4}))?$/;
 const plainLength = /^\d{1,15}$/;
 const closing = /(?:^|,)\s*close\s*(?:,|$)/i;
-/** Headers that change where a message ends, or what comes before its answer. */
+/** Headers that change where a message ends, or what must precede its response. */
 const framing = ["transfer-encoding", "expect", "proxy-connection"];
 
-/** Reads the head with which `received` begins. Returns "other" if it is not plain, which includes all invalid ones. */
+/** Parses the request line and headers at the start of `received`. Returns "other" unless they are plain and valid. */
 export function readPlainHead(received: string): PlainHead | "incomplete" | "other" {
   const end = received.indexOf(headEnd);
   if (end < 0) return "incomplete";
@@ -46,20 +48,16 @@ export function readPlainHead(received: string): PlainHead | "incomplete" | "oth
   return { text, method, url: `http://localhost${target}`, headers, bodyBytes: Number(length), isLast };
 }
 
-/** Longer bodies are not copied behind their head. */
+/** Longer bodies are sent separately instead of being copied behind the headers. */
 const joinedBytesMax = 64 * 1024;
 const validLine = /^[\w-]+: [\t -~\x80-\xff]*$/;
 /** Headers that only the server sets. */
 const serverHeader = /^(?:connection|content-length|date|keep-alive|trailer|transfer-encoding)$/i;
 const noBytes = new Uint8Array(0);
 
-/** The used part of a stream's reader. */
-export interface BodyReader {
-  read(): Promise<{ readonly done: false; readonly value: Uint8Array } | { readonly done: true }>;
-  cancel(): Promise<void>;
-}
+export type BodyReader = Pick<ReadableStreamDefaultReader<Uint8Array>, "read" | "cancel">;
 
-/** An answer's head up to the body's length, and what it depends on besides the headers. */
+/** A response's status line and headers up to the body's length, with the other values that they depend on. */
 interface HeadStart {
   readonly text: string;
   /** `text` and `Content-Length: `, as bytes. */
@@ -69,28 +67,24 @@ interface HeadStart {
   readonly second: number;
 }
 
-/** The last one for each object that answers share. */
+/** Caches the latest `HeadStart` for each headers object, since responses share those objects. */
 const starts = new WeakMap<HttpResponse["headers"], HeadStart>();
 
 /**
- * Returns the pieces of an answer, or null if a header is not valid. A stream has to follow in chunks. `isLast`: the connection is
- * closed afterwards.
+ * Returns the buffers of a response, or null if a header is invalid. A stream must follow through `sendChunks`. `isLast` means that
+ * the connection closes afterwards.
  */
-export function writeAnswer(
-  calls: HttpCalls,
-  answer: HttpResponse,
-  isLast: boolean,
-): readonly Uint8Array<ArrayBuffer>[] | null {
-  const { body } = answer;
-  const start = headStartOf(calls, answer, isLast);
+export function encodeResponse(response: HttpResponse, isLast: boolean): readonly Uint8Array<ArrayBuffer>[] | null {
+  const { body } = response;
+  const start = headStartOf(response, isLast);
   if (start === null) return null;
   if (body instanceof ReadableStream)
-    return [calls.Buffer.from(`${start.text}Transfer-Encoding: chunked${headEnd}`, "latin1")];
-  const bytes = typeof body === "string" ? calls.Buffer.from(body) : (body ?? noBytes);
+    return [Buffer.from(`${start.text}Transfer-Encoding: chunked${headEnd}`, "latin1")];
+  const bytes = typeof body === "string" ? Buffer.from(body) : (body ?? noBytes);
   const rest = `${bytes.length}${headEnd}`;
   const restAt = start.bytes.length;
   const isJoined = bytes.length <= joinedBytesMax;
-  const whole = calls.Buffer.allocUnsafe(restAt + rest.length + (isJoined ? bytes.length : 0));
+  const whole = Buffer.allocUnsafe(restAt + rest.length + (isJoined ? bytes.length : 0));
   whole.set(start.bytes);
   for (let at = 0; at < rest.length; at++) whole[restAt + at] = rest.charCodeAt(at);
   if (!isJoined) return [whole, bytes];
@@ -98,32 +92,32 @@ export function writeAnswer(
   return [whole];
 }
 
-/** Sends a body in chunks, no faster than the socket takes them. Rejects if either fails. Through `node:http` a long read takes a tenth more. */
-export async function sendChunks(calls: HttpCalls, socket: ClientSocket, reader: BodyReader): Promise<void> {
+/** Sends a chunked body with backpressure, and rejects if the stream or the socket fails. `node:http` would take 10 % longer. */
+export async function sendChunks(socket: TcpSocket, reader: BodyReader): Promise<void> {
   for (let next = await reader.read(); !next.done; next = await reader.read()) {
     const chunk = next.value as Uint8Array<ArrayBuffer>;
-    // An empty chunk would be the end.
+    // An empty chunk would end the body.
     if (chunk.length === 0) continue;
-    socket.write(calls.Buffer.from(`${chunk.length.toString(16)}\r\n`));
+    socket.write(Buffer.from(`${chunk.length.toString(16)}\r\n`));
     await new Promise<void>((resolve, reject) => socket.write(chunk, (error) => (error ? reject(error) : resolve())));
-    socket.write(calls.Buffer.from("\r\n"));
+    socket.write(Buffer.from("\r\n"));
   }
-  socket.write(calls.Buffer.from(`0${headEnd}`));
+  socket.write(Buffer.from(`0${headEnd}`));
 }
 
-function headStartOf(calls: HttpCalls, { status, headers }: HttpResponse, isLast: boolean): HeadStart | null {
-  const second = Math.floor(calls.clock.nowMs() / 1000);
+function headStartOf({ status, headers }: HttpResponse, isLast: boolean): HeadStart | null {
+  const second = Math.floor(clock.nowMs() / 1000);
   const known = starts.get(headers);
   if (known?.second === second && known.status === status && known.isLast === isLast) return known;
   const own = Object.entries(headers).flatMap(([name, value]) => (serverHeader.test(name) ? [] : `${name}: ${value}`));
   if (!own.every((line) => validLine.test(line))) return null;
   const text = [
-    `HTTP/1.1 ${status} ${calls.http.STATUS_CODES[status]}`,
+    `HTTP/1.1 ${status} ${STATUS_CODES[status]}`,
     ...own,
     `Date: ${new Date(second * 1000).toUTCString()}`,
     `Connection: ${isLast ? "close" : "keep-alive"}\r\n`,
   ].join("\r\n");
-  const start = { text, bytes: calls.Buffer.from(`${text}Content-Length: `, "latin1"), status, isLast, second };
+  const start = { text, bytes: Buffer.from(`${text}Content-Length: `, "latin1"), status, isLast, second };
   starts.set(headers, start);
   return start;
 }

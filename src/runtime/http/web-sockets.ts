@@ -1,78 +1,70 @@
-import type { Timers, WebSocketApp, WebSocketListener, WebSocketMessage, WebSocketPeer } from "../../core/ports/mod.ts";
+import type { WebSocketApp, WebSocketListener, WebSocketMessage, WebSocketPeer } from "../../core/ports/mod.ts";
+import { timers } from "../shared/mod.ts";
 
-/** The slice of a runtime's WebSocket that is used. */
-export interface WebSocketCalls {
+/** A WebSocket of the package ws, or of an old Deno. */
+export interface WebSocketTransport {
   readonly url: string;
   readonly remoteAddress: string;
   readonly subprotocol: string;
   unsentBytes(): number;
   send(message: WebSocketMessage, isText: boolean): void;
   close(code: number, reason: string): void;
-  /** Ends the connection without a word. */
-  end(): void;
+  /** Closes the connection without a close frame. */
+  terminate(): void;
 }
 
-/** Status of a message that exceeds the limit. */
+/** The close code for a message that exceeds the limit. */
 const tooBig = 1009;
-/** Longest reason that a closing frame can have, in ASCII characters. */
+/** The longest reason that fits into a close frame, in ASCII characters. */
 const reasonLengthMax = 123;
-/** Time to wait for the client's closing frame. Without it, this side's closing frame could be lost. */
-const farewellMsMax = 1_000;
+/** How long to wait for the client's close frame. Closing earlier could lose our own. */
+const closeFrameMsMax = 1_000;
 
-/** One open WebSocket. Its adapter reports the events. */
+/** An open WebSocket. The owner of the transport reports its events. */
 export class OpenWebSocket implements WebSocketPeer {
-  readonly #calls: WebSocketCalls;
+  readonly url: string;
+  readonly remoteAddress: string;
+  readonly subprotocol: string;
+  readonly #transport: WebSocketTransport;
   readonly #messageBytesMax: number;
   readonly #listener: WebSocketListener;
   readonly #forget: (socket: OpenWebSocket) => void;
-  readonly #timers: Timers;
-  /** False once this side has said goodbye. */
+  /** False once this side has sent its close frame. */
   #isOpen = true;
-  /** Whether the client's goodbye is still expected. */
-  #awaitsFarewell = false;
-  #cancelFarewell = (): void => undefined;
+  #awaitsCloseFrame = false;
+  #cancelWait = (): void => undefined;
 
-  constructor(calls: WebSocketCalls, app: WebSocketApp, timers: Timers, forget: (socket: OpenWebSocket) => void) {
-    this.#calls = calls;
-    this.#timers = timers;
+  constructor(transport: WebSocketTransport, app: WebSocketApp, forget: (socket: OpenWebSocket) => void) {
+    this.url = transport.url;
+    this.remoteAddress = transport.remoteAddress;
+    this.subprotocol = transport.subprotocol;
+    this.#transport = transport;
     this.#messageBytesMax = app.messageBytesMax;
     this.#forget = forget;
     this.#listener = app.connected(this);
   }
 
-  /** Whether the server should wait with its end. */
+  /** Whether a draining server should wait for this socket. */
   get isInProgress(): boolean {
-    return this.#isOpen || this.#awaitsFarewell;
-  }
-
-  get url(): string {
-    return this.#calls.url;
-  }
-
-  get remoteAddress(): string {
-    return this.#calls.remoteAddress;
-  }
-
-  get subprotocol(): string {
-    return this.#calls.subprotocol;
+    return this.#isOpen || this.#awaitsCloseFrame;
   }
 
   get unsentBytes(): number {
-    return this.#calls.unsentBytes();
+    return this.#transport.unsentBytes();
   }
 
   send(message: WebSocketMessage, isText = typeof message === "string"): void {
-    if (this.#isOpen) this.#calls.send(message, isText);
+    if (this.#isOpen) this.#transport.send(message, isText);
   }
 
   close(code: number, reason: string): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;
-    this.#awaitsFarewell = true;
-    this.#cancelFarewell = this.#timers.after(farewellMsMax, () => {
-      this.#awaitsFarewell = false;
+    this.#awaitsCloseFrame = true;
+    this.#cancelWait = timers.after(closeFrameMsMax, () => {
+      this.#awaitsCloseFrame = false;
     });
-    this.#calls.close(code, reason.slice(0, reasonLengthMax));
+    this.#transport.close(code, reason.slice(0, reasonLengthMax));
   }
 
   received(message: WebSocketMessage, isText?: boolean): void {
@@ -81,7 +73,7 @@ export class OpenWebSocket implements WebSocketPeer {
     else this.#listener.received(message, isText);
   }
 
-  /** Returns false if the connection must end at once, because there is no memory for its incomplete message. */
+  /** Returns false if there is no memory for an incomplete message, so that the connection must be terminated. */
   receiving(bytes: number): boolean {
     return this.#listener.receiving?.(bytes) !== false;
   }
@@ -92,49 +84,44 @@ export class OpenWebSocket implements WebSocketPeer {
 
   closed(): void {
     this.#isOpen = false;
-    this.#cancelFarewell();
+    this.#cancelWait();
     this.#forget(this);
     this.#listener.closed();
   }
 
-  end(): void {
-    this.#calls.end();
+  terminate(): void {
+    this.#transport.terminate();
   }
 }
 
-/** All WebSockets of a server. */
 export class WebSockets {
   readonly app: WebSocketApp;
   readonly #open = new Set<OpenWebSocket>();
-  readonly #timers: Timers;
   #isLeaving = false;
 
-  constructor(app: WebSocketApp, timers: Timers) {
+  constructor(app: WebSocketApp) {
     this.app = app;
-    this.#timers = timers;
   }
 
-  /** Returns the number of WebSockets on which the app still works, or whose clients have not sent a closing frame yet. */
+  /** Counts the WebSockets that are open, or still wait for the client's close frame. */
   inFlight(): number {
-    let count = 0;
-    for (const { isInProgress } of this.#open) if (isInProgress) count++;
-    return count;
+    return [...this.#open].filter(({ isInProgress }) => isInProgress).length;
   }
 
-  add(calls: WebSocketCalls): OpenWebSocket {
-    const socket = new OpenWebSocket(calls, this.app, this.#timers, (gone) => this.#open.delete(gone));
+  add(transport: WebSocketTransport): OpenWebSocket {
+    const socket = new OpenWebSocket(transport, this.app, (gone) => this.#open.delete(gone));
     this.#open.add(socket);
     if (this.#isLeaving) socket.leave();
     return socket;
   }
 
-  /** Asks the app to close all as soon as their work is done. */
+  /** Asks the app to close each WebSocket as soon as its work is done. */
   leave(): void {
     this.#isLeaving = true;
     for (const socket of [...this.#open]) socket.leave();
   }
 
-  end(): void {
-    for (const socket of [...this.#open]) socket.end();
+  terminate(): void {
+    for (const socket of [...this.#open]) socket.terminate();
   }
 }

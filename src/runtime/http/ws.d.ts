@@ -1,7 +1,4 @@
-/**
- * The used part of the package ws, which has no types of its own. It is installed under this name, because Bun replaces
- * `ws` by a module that works with Bun's own server only.
- */
+/** The package ws is installed under another name, because Bun replaces `ws` with a module that only works with `Bun.serve`. */
 declare module "web-socket-library" {
-  export const WebSocketServer: import("./web-socket-upgrades.ts").UpgradingServerClass;
+  export { WebSocket, WebSocketServer } from "ws";
 }

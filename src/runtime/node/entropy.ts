@@ -1,22 +1,22 @@
 import fs from "node:fs";
 import type { Entropy } from "../../core/ports/mod.ts";
 
-/** Random bytes that nobody has got yet. */
+/** Random bytes that haven't been handed out yet. */
 let spare = new Uint8Array(0);
 
-/** Reads from the system if possible: a short program would wait longer for Node to load Web Crypto than for SQLite. */
+/** Prefers /dev/urandom, because Node takes longer to load Web Crypto than to load SQLite. */
 function draw(): Uint8Array<ArrayBuffer> {
   const drawn = new Uint8Array(4096);
   try {
     const file = fs.openSync("/dev/urandom", "r");
     try {
-      // A container without devices may have a file there.
+      // A container without devices may have a regular file there.
       if (fs.fstatSync(file).isCharacterDevice() && fs.readSync(file, drawn) === drawn.length) return drawn;
     } finally {
       fs.closeSync(file);
     }
   } catch {
-    // The same as with a file.
+    // Falls back to Web Crypto.
   }
   return crypto.getRandomValues(drawn);
 }

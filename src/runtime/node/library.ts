@@ -8,7 +8,7 @@ import { threadsOf } from "./workers.ts";
 export { sql } from "../../core/client/mod.ts";
 export type * from "../../core/library/mod.ts";
 
-/** Whether the files of the published package, or of a checkout, are where they belong. */
+/** False if an application has bundled the package, and left its other files behind. */
 const hasFiles = import.meta.url.endsWith(".ts") || existsSync(new URL("./quolite.wasm", import.meta.url));
 const usedPorts = hasFiles ? ports : portsInOneFile(ports, "node", threadsOf);
 

@@ -1,59 +1,67 @@
-import { extname } from "node:path";
 import process from "node:process";
-import { createWorkers, type StartThread } from "../shared/mod.ts";
+import type { WorkerMain } from "../../core/ports/mod.ts";
+import { Inbox, type StartThread } from "../shared/mod.ts";
 
-/** V8 keeps up to 48 MB of garbage in each thread otherwise. */
+/** Without this limit, V8 keeps up to 48 MB of garbage in each thread. */
 const smallLimits = { maxYoungGenerationSizeMb: 4 };
-const isSmall = process.constrainedMemory() < 512 * 1024 * 1024;
 
-/** Under `node --watch`, Node's threads post the names of their modules among our messages. */
+/** Under `node --watch`, threads post the names of their modules among our messages. */
 const isWatched = process.env["WATCH_REPORT_DEPENDENCIES"] !== undefined;
-const isOfWatch = (message: unknown): boolean =>
+const isWatchReport = (message: unknown): boolean =>
   message instanceof Object && ("watch:import" in message || "watch:require" in message);
 
-/** File threads that were told to end but still run. */
-const ending = new Set<object>();
+/** File threads that are still running after `terminate`. Other threads only compute, so they end soon. */
+const hung = new Set<object>();
 
 /**
- * Whether a thread can't end, because it waits for a disk. `process.exit` would wait for it, too. Threads that still compute
- * don't count: they end soon.
+ * Node's `process.exit` waits for a thread that is blocked on a disk, so a signal ends the process then. Linux ignores such signals
+ * in a container's first process. Contract: "a disk that does not answer does not keep the process".
  */
-export const hasHungThread = (): boolean => ending.size > 0;
+export function exit(code: number): never {
+  if (hung.size > 0) {
+    const signal = code === 0 ? "SIGTERM" : "SIGKILL";
+    process.removeAllListeners(signal);
+    process.kill(process.pid, signal);
+  }
+  process.exit(code);
+}
 
-/** Returns a function that starts threads with the module at `program`, or with the CommonJS in this text. */
-export function threadsOf(program: URL | string): StartThread {
+/** Returns a function that starts threads from the URL of a module, or from a string of CommonJS. */
+export function threadsOf(source: URL | string): StartThread {
   return (events) => {
     const { Worker } = process.getBuiltinModule("node:worker_threads");
-    const worker = new Worker(program, {
-      eval: typeof program === "string",
+    const isSmall = process.constrainedMemory() < 512 * 1024 * 1024;
+    const worker = new Worker(source, {
+      eval: typeof source === "string",
       ...(isSmall && { resourceLimits: smallLimits }),
     });
     let mayHang = false;
-    worker.on("message", isWatched ? (message) => isOfWatch(message) || events.message(message) : events.message);
+    worker.on("message", isWatched ? (message) => isWatchReport(message) || events.message(message) : events.message);
     worker.on("error", (error) =>
-      events.fault(error instanceof Error ? (error.stack ?? error.message) : String(error)),
+      events.error(error instanceof Error ? (error.stack ?? error.message) : String(error)),
     );
     worker.on("exit", () => {
-      ending.delete(worker);
+      hung.delete(worker);
       mayHang = false;
       events.ended();
     });
     return {
       post(message, transfer) {
-        // The first message says what the thread is for.
         if (message instanceof Object && "role" in message && message.role === "files") mayHang = true;
         worker.postMessage(message, transfer);
       },
       terminate() {
-        if (mayHang) ending.add(worker);
+        if (mayHang) hung.add(worker);
         void worker.terminate();
       },
     };
   };
 }
 
-/** The programs are next to this file, in a checkout and in a bundle. */
-export const workers = createWorkers(
-  threadsOf(new URL(`./worker${extname(import.meta.url)}`, import.meta.url)),
-  threadsOf(new URL(`./serving${extname(import.meta.url)}`, import.meta.url)),
-);
+/** Runs a worker inside a thread that `threadsOf` started. */
+export function runInScope(worker: WorkerMain): void {
+  const port = process.getBuiltinModule("node:worker_threads").parentPort;
+  if (port === null) throw new Error("not in a worker");
+  const inbox = new Inbox(worker, (message, transfer) => port.postMessage(message, transfer));
+  port.on("message", (message) => inbox.deliver(message));
+}

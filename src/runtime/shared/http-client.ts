@@ -1,44 +1,57 @@
+import http from "node:http";
+import https from "node:https";
+import process from "node:process";
 import {
   type ClientTls,
   type HttpClient,
   HttpClientError,
+  type HttpClientFault,
   type HttpClientRequest,
   type HttpClientResponse,
 } from "../../core/ports/mod.ts";
-import { HttpAgents, type HttpClientCalls, type IdleLimits } from "./http-agents.ts";
-import { httpClientError } from "./http-client-faults.ts";
-import { abortError, HttpExchange, type OutgoingExchange } from "./http-exchange.ts";
-import { bare } from "./peer-dial.ts";
-import { requestedName } from "./server-check.ts";
+import { abortError, HttpExchange } from "./http-exchange.ts";
+import { addressText, codeOf, dialMessage, lookupMessage, plainText, tlsMessage } from "./network-errors.ts";
+import { type SocketQuirks, withoutBrackets } from "./sockets.ts";
+import { clientOptions, sniName } from "./tls.ts";
 
-const defaultLimits: IdleLimits = { connectionsMax: 8, idleMsMax: 30_000 };
+/** Keeps up to 8 idle connections to each server, for 30 seconds. `proxyEnv` has `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY`. */
+const defaultOptions: http.AgentOptions = {
+  keepAlive: true,
+  maxFreeSockets: 8,
+  timeout: 30_000,
+  proxyEnv: process.env,
+};
 const defaultTls: ClientTls = { cert: null, key: null, authorities: null, trustsAnyServer: false, serverName: null };
 
 /** The port `HttpClient` over `node:http` and `node:https`. */
-export class NodeHttpClient<Agent> implements HttpClient {
-  readonly #calls: HttpClientCalls<Agent>;
-  readonly #agents: HttpAgents<Agent>;
+export class NodeHttpClient implements HttpClient {
+  readonly #quirks: SocketQuirks;
+  readonly #options: http.AgentOptions;
+  /** Agents by their `ClientTls`. The key for connections without TLS is this client. */
+  readonly #directAgents = new WeakMap<object, http.Agent>();
+  readonly #proxyAgents = new WeakMap<object, http.Agent>();
 
-  constructor(calls: HttpClientCalls<Agent>, limits: IdleLimits = defaultLimits) {
-    this.#calls = calls;
-    this.#agents = new HttpAgents(calls, limits);
+  constructor(quirks: SocketQuirks, options: http.AgentOptions = {}) {
+    this.#quirks = quirks;
+    this.#options = { ...defaultOptions, ...options };
+    quirks.onHttpClient?.();
   }
 
   async request(request: HttpClientRequest, signal: AbortSignal): Promise<HttpClientResponse> {
     const target = parseUrl(request.url);
-    const isRepeatable = request.body === null && ["GET", "HEAD"].includes(request.method);
+    const isIdempotent = request.body === null && ["GET", "HEAD"].includes(request.method);
     const explain = (error: unknown): HttpClientError => httpClientError(target.host, target.port, error);
     for (;;) {
       if (signal.aborted) throw abortError(signal);
       const outgoing = this.#begin(request, target, explain);
       const exchange = new HttpExchange(outgoing, explain, signal);
-      void exchange.send(request, this.#calls.peers.timers);
+      void exchange.send(request);
       try {
         return await exchange.response;
       } catch (error) {
-        // The server may have closed an idle connection while it was used again.
+        // The server may have closed an idle connection just as it was reused.
         const isStale = outgoing.reusedSocket && error instanceof HttpClientError && error.code === "reset";
-        if (!isStale || !isRepeatable) throw error;
+        if (!isStale || !isIdempotent) throw error;
       }
     }
   }
@@ -47,22 +60,35 @@ export class NodeHttpClient<Agent> implements HttpClient {
     { method, headers, body, tls, usesProxy }: HttpClientRequest,
     { isSecure, host, port, path }: Target,
     explain: (error: unknown) => HttpClientError,
-  ): OutgoingExchange {
-    const { http, https, peers } = this.#calls;
+  ): http.ClientRequest {
     const keys = isSecure ? (tls ?? defaultTls) : null;
     try {
-      return (isSecure ? https : http).request({
-        agent: this.#agents.find(keys, usesProxy),
+      const request = (isSecure ? https : http).request({
+        agent: this.#agentFor(keys, usesProxy),
         host,
         port,
         method,
         path,
         headers: withLength(headers, body),
-        servername: requestedName(peers, keys?.serverName ?? host),
+        servername: sniName(keys?.serverName ?? host),
       });
+      this.#quirks.onRequest?.(request, isSecure);
+      return request;
     } catch (error) {
       throw explain(error);
     }
+  }
+
+  #agentFor(tls: ClientTls | null, usesProxy: boolean): http.Agent {
+    const agents = usesProxy ? this.#proxyAgents : this.#directAgents;
+    const known = agents.get(tls ?? this);
+    if (known !== undefined) return known;
+    const { proxyEnv, ...direct } = this.#options;
+    const options = usesProxy ? this.#options : direct;
+    const secure = tls && clientOptions(this.#quirks, tls, tls.serverName);
+    const agent = secure === null ? new http.Agent(options) : new https.Agent({ ...options, ...secure });
+    agents.set(tls ?? this, agent);
+    return agent;
   }
 }
 
@@ -77,7 +103,7 @@ function withLength(
 
 interface Target {
   readonly isSecure: boolean;
-  /** Without brackets. */
+  /** An IPv6 address has no brackets. */
   readonly host: string;
   readonly port: number;
   readonly path: string;
@@ -85,7 +111,7 @@ interface Target {
 
 const urlParts = /^(https?):\/\/(\[[\da-f:.]+\]|[\w.-]+)(?::(\d{1,5}))?(\/[!-"$-~]*|\?[!-"$-~]*)?$/i;
 
-/** Parses a URL without changing its path, as `URL` would: signatures cover the path as it was given. */
+/** Parses a URL without normalizing its path as `URL` would, because request signatures cover the exact path. */
 function parseUrl(url: string): Target {
   const [, scheme, host, port, target = "/"] = urlParts.exec(url) ?? [];
   if (scheme === undefined || host === undefined)
@@ -93,8 +119,45 @@ function parseUrl(url: string): Target {
   const isSecure = scheme.toLowerCase() === "https";
   return {
     isSecure,
-    host: bare(host),
+    host: withoutBrackets(host),
     port: port === undefined ? (isSecure ? 443 : 80) : Number(port),
     path: target.startsWith("/") ? target : `/${target}`,
   };
+}
+
+/** Classifies the codes of `node:dns`, `node:net` and `node:http`. All other codes come from TLS. */
+const errorKinds: readonly (readonly [RegExp, HttpClientFault])[] = [
+  [/^ENOTFOUND$|^EAI_/, "unknown-host"],
+  [/^ECONNREFUSED$/, "connect-refused"],
+  [/^EHOSTUNREACH$|^ENETUNREACH$|^EADDRNOTAVAIL$|^EACCES$|^EMFILE$|^ERR_PROXY_/, "unreachable"],
+  [/^ETIMEDOUT$/, "timeout"],
+  [/^ECONNRESET$|^EPIPE$|^ERR_STREAM_PREMATURE_CLOSE$/, "reset"],
+  [/^HPE_/, "protocol"],
+  [/^ERR_(?:INVALID|UNESCAPED|HTTP)_/, "invalid-request"],
+];
+
+function httpClientError(host: string, port: number, error: unknown): HttpClientError {
+  const code = codeOf(error);
+  const kind = errorKinds.find(([pattern]) => pattern.test(code))?.[1] ?? "tls";
+  return new HttpClientError(kind, messageFor(kind, host, port, error), { cause: error });
+}
+
+function messageFor(kind: HttpClientFault, host: string, port: number, error: unknown): string {
+  const address = addressText(host, port);
+  switch (kind) {
+    case "unknown-host":
+      return `dial tcp: ${lookupMessage(host, error)}`;
+    case "connect-refused":
+    case "unreachable":
+    case "timeout":
+      return dialMessage(address, error);
+    case "reset":
+      return `${address} closed the connection before the end of its response`;
+    case "protocol":
+      return `malformed HTTP response from ${address}: ${plainText(error)}`;
+    case "invalid-request":
+      return plainText(error);
+    default:
+      return tlsMessage(error);
+  }
 }

@@ -1,54 +1,28 @@
+import type { ClientRequest, IncomingMessage } from "node:http";
 import { messageOf } from "../../core/base/mod.ts";
-import { HttpClientError, type HttpClientRequest, type HttpClientResponse, type Timers } from "../../core/ports/mod.ts";
+import { HttpClientError, type HttpClientRequest, type HttpClientResponse } from "../../core/ports/mod.ts";
+import { timers } from "./clock.ts";
 
-/** The slice of a request of `node:http` that is used. */
-export interface OutgoingExchange {
-  /** Whether an earlier request has used the connection. */
-  readonly reusedSocket: boolean;
-  /** Whether the whole body was sent. */
-  readonly writableFinished: boolean;
-  /** False if `drain` follows once there is room for more. */
-  write(bytes: Uint8Array): boolean;
-  end(bytes?: Uint8Array): unknown;
-  flushHeaders(): void;
-  destroy(): unknown;
-  on(event: "response", listener: (response: IncomingExchange) => void): unknown;
-  on(event: "error", listener: (error: Error) => void): unknown;
-  on(event: "continue" | "drain" | "close", listener: () => void): unknown;
-}
-
-/** The slice of a response of `node:http` that is used. */
-export interface IncomingExchange {
-  readonly statusCode?: number | undefined;
-  readonly statusMessage?: string | undefined;
-  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
-  [Symbol.asyncIterator](): AsyncIterator<Uint8Array<ArrayBuffer>>;
-}
-
-/** Longest wait for the answer to `Expect: 100-continue`. */
+/** How long to wait for the reply to `Expect: 100-continue`. */
 const continueMsMax = 1_000;
 
-interface BodyReader {
-  read(): Promise<{ readonly done: false; readonly value: Uint8Array } | { readonly done: true }>;
-  cancel(): Promise<void>;
-}
+type BodyReader = Pick<ReadableStreamDefaultReader<Uint8Array>, "read" | "cancel">;
 
 /** One request and its response, over `node:http`. */
 export class HttpExchange {
-  /** Settles with the response's head. */
+  /** Settles when the response's headers arrive. */
   readonly response: Promise<HttpClientResponse>;
-  readonly #outgoing: OutgoingExchange;
+  readonly #outgoing: ClientRequest;
   readonly #explain: (error: unknown) => HttpClientError;
-  /** The reason if this side has ended the exchange. The runtime's own error does not have it. */
-  #fault: HttpClientError | null = null;
-  /** The body that is being sent. */
+  /** Why this side ended the exchange, which the runtime's own error doesn't tell. */
+  #ownError: HttpClientError | null = null;
   #source: BodyReader | null = null;
-  #state: "asking" | "answered" | "closed" = "asking";
-  /** Continues the sending of the body. */
+  #state: "waiting" | "responded" | "closed" = "waiting";
+  /** Resumes sending the body. */
   #wake = (): void => undefined;
 
   /** `explain` converts the errors of `outgoing`. */
-  constructor(outgoing: OutgoingExchange, explain: (error: unknown) => HttpClientError, signal: AbortSignal) {
+  constructor(outgoing: ClientRequest, explain: (error: unknown) => HttpClientError, signal: AbortSignal) {
     this.#outgoing = outgoing;
     this.#explain = explain;
     const abort = (): void => this.#fail(abortError(signal));
@@ -57,7 +31,7 @@ export class HttpExchange {
     outgoing.on("continue", () => this.#wake());
     this.response = new Promise((resolve, reject) => {
       outgoing.on("response", (incoming) => {
-        this.#state = "answered";
+        this.#state = "responded";
         this.#wake();
         resolve(this.#received(incoming));
       });
@@ -72,13 +46,13 @@ export class HttpExchange {
     });
   }
 
-  /** Sends the request. Failures reject `response`, or end the response's body. */
-  async send({ body, headers }: HttpClientRequest, timers: Timers): Promise<void> {
+  /** Sends the request. A failure rejects `response`, or fails the response's body. */
+  async send({ body, headers }: HttpClientRequest): Promise<void> {
     try {
       const source: BodyReader | null = body === null || body instanceof Uint8Array ? null : body.stream.getReader();
       this.#source = source;
       const isExpecting = Object.keys(headers).some((name) => name.toLowerCase() === "expect");
-      if (isExpecting && body !== null && !(await this.#isWanted(timers))) await source?.cancel();
+      if (isExpecting && body !== null && !(await this.#isWanted())) await source?.cancel();
       else if (body === null || body instanceof Uint8Array) this.#outgoing.end(body ?? undefined);
       else if (source !== null) await this.#sendStream(source, body.sizeBytes);
     } catch (error) {
@@ -86,13 +60,13 @@ export class HttpExchange {
     }
   }
 
-  /** Waits until the server accepts the body. Returns false if it has already answered, or the connection is closed. */
-  async #isWanted(timers: Timers): Promise<boolean> {
+  /** Waits until the server accepts the body. Returns false if it has already responded, or if the connection has closed. */
+  async #isWanted(): Promise<boolean> {
     this.#outgoing.flushHeaders();
     const cancel = timers.after(continueMsMax, () => this.#wake());
     await this.#pause();
     cancel();
-    return this.#state === "asking";
+    return this.#state === "waiting";
   }
 
   async #sendStream(source: BodyReader, sizeBytes: number): Promise<void> {
@@ -114,7 +88,7 @@ export class HttpExchange {
     });
   }
 
-  #received(incoming: IncomingExchange): HttpClientResponse {
+  #received(incoming: IncomingMessage): HttpClientResponse {
     const headers = new Map<string, string>();
     for (const [name, value] of Object.entries(incoming.headers)) headers.set(name, [value ?? ""].flat().join(", "));
     return {
@@ -125,7 +99,7 @@ export class HttpExchange {
     };
   }
 
-  #bodyOf(incoming: IncomingExchange): HttpClientResponse["body"] {
+  #bodyOf(incoming: IncomingMessage): HttpClientResponse["body"] {
     const chunks = incoming[Symbol.asyncIterator]();
     return new ReadableStream(
       {
@@ -139,7 +113,7 @@ export class HttpExchange {
             return;
           }
           controller.close();
-          // The server has answered without the rest of the request's body.
+          // The server has responded without the rest of the request's body.
           if (!this.#outgoing.writableFinished) this.#outgoing.destroy();
         },
         cancel: () => void this.#outgoing.destroy(),
@@ -150,16 +124,15 @@ export class HttpExchange {
   }
 
   #fail(error: HttpClientError): void {
-    this.#fault ??= error;
+    this.#ownError ??= error;
     this.#outgoing.destroy();
   }
 
   #errorOf(error: unknown): HttpClientError {
-    return this.#fault ?? this.#explain(error);
+    return this.#ownError ?? this.#explain(error);
   }
 }
 
-/** Returns the error for a request whose signal was aborted. */
 export function abortError({ reason }: AbortSignal): HttpClientError {
   const isTimeout = reason instanceof Error && reason.name === "TimeoutError";
   return new HttpClientError(isTimeout ? "timeout" : "aborted", isTimeout ? "i/o timeout" : "aborted", {

@@ -1,61 +1,53 @@
+import process from "node:process";
+import type { ConnectionOptions } from "node:tls";
 import { messageOf } from "../../core/base/mod.ts";
-import type { PeerDialOptions, PeerSocketEvents, PeerTls } from "../../core/ports/mod.ts";
-import { NetPeerSocket } from "./net-peer-socket.ts";
-import { type PeerCalls, type SecureContext, type StreamSocket, tcpOptions } from "./node-net.ts";
-import { addressText, codeOf, dialFault, tlsFault } from "./peer-faults.ts";
-import type { PeerKeys } from "./peer-keys.ts";
-import { serverCheck } from "./server-check.ts";
+import type { PeerDialOptions, PeerSocketEvents } from "../../core/ports/mod.ts";
+import { timers } from "./clock.ts";
+import { addressText, codeOf, dialMessage, tlsMessage } from "./network-errors.ts";
+import { NetPeerSocket } from "./peer-socket.ts";
+import { net, type SocketQuirks, type TcpSocket, tcpOptions, withoutBrackets } from "./sockets.ts";
+import { clientOptions, sniName } from "./tls.ts";
 
-/** TLS settings of an attempt. */
-interface Expectation {
-  readonly tls: PeerTls;
-  readonly context: SecureContext;
-}
-
-/** The failure of one attempt. */
 interface DialFailure {
   readonly reason: string;
-  /** Whether the machine has refused the connection. */
   readonly isRefused: boolean;
 }
 
-/** Connects to a host by name: resolves it, tries its addresses and performs the TLS handshake. */
+/** Connects to a host: resolves its name, tries each address in turn, and performs the TLS handshake. */
 export class PeerDial {
   readonly socket: NetPeerSocket;
-  readonly #calls: PeerCalls;
+  readonly #quirks: SocketQuirks;
   readonly #options: PeerDialOptions;
   readonly #events: { opened(): void };
   readonly #cancelTimer: () => void;
-  /** The connection of the current attempt. */
-  #trying: StreamSocket | null = null;
-  /** The first address, for the error's text. */
+  #current: TcpSocket | null = null;
+  /** The first address, for the error message. */
   #address: string | null = null;
-  #isOver = false;
+  #isDone = false;
 
   /** `resolve` returns the addresses to try, in this order. */
   constructor(
-    calls: PeerCalls,
-    keys: PeerKeys,
+    quirks: SocketQuirks,
     resolve: (host: string) => Promise<readonly string[]>,
     options: PeerDialOptions,
     events: PeerSocketEvents & { opened(): void },
   ) {
-    this.#calls = calls;
+    this.#quirks = quirks;
     this.#options = options;
     this.#events = events;
-    this.socket = new NetPeerSocket(calls, addressText(options.host, options.port), () => {
+    this.socket = new NetPeerSocket(quirks, addressText(options.host, options.port), () => {
       this.#stop();
-      calls.timers.soon(() => this.socket.end(null));
+      timers.soon(() => this.socket.end(null));
     });
-    this.socket.tell(events);
-    this.#cancelTimer = calls.timers.after(options.timeoutMs, () => {
+    this.socket.setEvents(events);
+    this.#cancelTimer = timers.after(options.timeoutMs, () => {
       const { host } = options;
       this.#end(`dial tcp${this.#address === null ? `: lookup ${host}` : ` ${this.#address}`}: i/o timeout`);
     });
-    void this.#run(keys, resolve);
+    void this.#run(resolve);
   }
 
-  async #run(keys: PeerKeys, resolve: (host: string) => Promise<readonly string[]>): Promise<void> {
+  async #run(resolve: (host: string) => Promise<readonly string[]>): Promise<void> {
     const { host, port, tls } = this.#options;
     let addresses: readonly string[];
     try {
@@ -64,68 +56,67 @@ export class PeerDial {
       this.#end(`dial tcp: ${messageOf(error)}`);
       return;
     }
-    let expected: Expectation | null = null;
+    let secure: ConnectionOptions | null = null;
     try {
-      if (tls !== null) expected = { tls, context: keys.dialling(tls) };
+      const name = tls?.serverName ?? withoutBrackets(host);
+      if (tls !== null) secure = { ...clientOptions(this.#quirks, tls, name), servername: sniName(name) };
     } catch (error) {
-      this.#end(tlsFault(error));
+      this.#end(tlsMessage(error));
       return;
     }
     // As in Go, the failure of the first address is reported.
     let first: DialFailure | null = null;
     for (const address of addresses) {
-      if (this.#isOver) return;
+      if (this.#isDone) return;
       this.#address ??= addressText(address, port);
-      const failure = await this.#attempt(address, expected, addresses.length);
+      const failure = await this.#attempt(address, secure, addresses.length);
       first ??= failure;
     }
     this.#end(first?.reason ?? `dial tcp: lookup ${host}: no such host`, first?.isRefused);
   }
 
-  /** Tries one address. Resolves to null if it has a connection. */
-  #attempt(host: string, expected: Expectation | null, addressCount: number): Promise<DialFailure | null> {
-    const { promise, resolve } = Promise.withResolvers<DialFailure | null>();
+  /** Tries one address, and resolves only if that fails. */
+  #attempt(host: string, secure: ConnectionOptions | null, addressCount: number): Promise<DialFailure> {
+    const { promise, resolve } = Promise.withResolvers<DialFailure>();
     const { port, timeoutMs } = this.#options;
     const address = addressText(host, port);
     let isConnected = false;
     try {
-      const socket = this.#connect(host, expected);
-      this.#trying = socket;
-      // The addresses share the time limit.
-      const cancel = this.#calls.timers.after(timeoutMs / addressCount, () => fail(`dial tcp ${address}: i/o timeout`));
+      const socket = this.#connect(host, secure);
+      this.#current = socket;
+      // The addresses share the timeout.
+      const cancel = timers.after(timeoutMs / addressCount, () => fail(`dial tcp ${address}: i/o timeout`));
       const fail = (reason: string, isRefused = false): void => {
         cancel();
-        if (socket === this.#trying) socket.destroy();
+        if (socket === this.#current) socket.destroy();
         resolve({ reason, isRefused });
       };
       socket.on("connect", () => {
         isConnected = true;
-        if (expected === null) this.#opened(socket, cancel);
+        if (secure === null) this.#opened(socket, cancel);
       });
-      if (expected !== null) socket.on("secureConnect", () => this.#opened(socket, cancel));
+      if (secure !== null) socket.on("secureConnect", () => this.#opened(socket, cancel));
       socket.on("error", (error) => {
-        if (isConnected) fail(tlsFault(error));
-        else fail(dialFault(address, error), codeOf(error) === "ECONNREFUSED");
+        if (isConnected) fail(tlsMessage(error));
+        else fail(dialMessage(address, error), codeOf(error) === "ECONNREFUSED");
       });
       socket.on("close", () => fail("EOF"));
     } catch (error) {
-      resolve({ reason: dialFault(address, error), isRefused: false });
+      resolve({ reason: dialMessage(address, error), isRefused: false });
     }
     return promise;
   }
 
-  #connect(host: string, expected: Expectation | null): StreamSocket {
-    const { net, tls } = this.#calls;
+  #connect(host: string, secure: ConnectionOptions | null): TcpSocket {
     const to = { ...tcpOptions, host, port: this.#options.port };
-    if (expected === null) return net.connect(to);
-    const check = serverCheck(this.#calls, expected.tls, bare(this.#options.host));
-    return tls.connect({ ...to, ...check, secureContext: expected.context });
+    if (secure === null) return (this.#quirks.tcp ?? net()).connect(to);
+    return process.getBuiltinModule("node:tls").connect({ ...to, ...secure });
   }
 
-  #opened(socket: StreamSocket, cancel: () => void): void {
-    if (this.#isOver || this.#trying !== socket) return;
-    this.#isOver = true;
-    this.#trying = null;
+  #opened(socket: TcpSocket, cancel: () => void): void {
+    if (this.#isDone || this.#current !== socket) return;
+    this.#isDone = true;
+    this.#current = null;
     cancel();
     this.#cancelTimer();
     this.socket.attach(socket);
@@ -133,17 +124,14 @@ export class PeerDial {
   }
 
   #end(reason: string, isRefused = false): void {
-    if (this.#isOver) return;
+    if (this.#isDone) return;
     this.#stop();
     this.socket.end(reason, isRefused);
   }
 
   #stop(): void {
-    this.#isOver = true;
+    this.#isDone = true;
     this.#cancelTimer();
-    this.#trying?.destroy();
+    this.#current?.destroy();
   }
 }
-
-/** Removes the brackets of an IPv6 address. */
-export const bare = (host: string): string => host.replace(/^\[(.*)\]$/, "$1");

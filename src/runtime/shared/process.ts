@@ -1,87 +1,131 @@
-import { interfacesOf, type Process } from "../../core/ports/mod.ts";
+import { Buffer } from "node:buffer";
+import fs from "node:fs";
+import process from "node:process";
+import type { DatabaseSync } from "node:sqlite";
+import { codeOf, done, failed, messageOf, type Outcome } from "../../core/base/mod.ts";
+import { folderInUse, goName, interfacesOf, type Process, programNamed } from "../../core/ports/mod.ts";
 import { withSqliteChecks } from "../../core/sql/wasm/mod.ts";
-import { FolderLocks, type LockDatabase } from "./folder-locks.ts";
-import { logWaitMsMax, StandardStream } from "./standard-stream.ts";
+import { sleep } from "./clock.ts";
 
-/** The calls of Node's modules that every runtime has. */
-export interface ProcessCalls {
-  readonly os: {
-    totalmem(): number;
-    networkInterfaces(): Parameters<typeof interfacesOf>[0];
-  };
-  readonly path: { resolve(path: string): string };
-  readonly DatabaseSync: new (path: string) => LockDatabase;
-  /** The global `process`. Its `cpuUsage` is in microseconds. */
-  readonly own: {
-    cpuUsage(): { readonly user: number; readonly system: number };
-    getBuiltinModule(name: "node:tls"): { getCACertificates(type: "default" | "system"): readonly string[] };
-    getBuiltinModule(name: "node:net"): { createServer(accept: (socket: { destroy(): unknown }) => void): NameServer };
-  };
+/** What only the runtime knows about the process, and the members that it has to replace. */
+export interface ProcessQuirks extends Partial<Process> {
+  readonly runtime: string;
+  readonly runtimeBytes: number;
+  readonly executable: string;
+  /** Returns the location of SQLite's WASM. */
+  wasmFile(): string | URL;
 }
 
-/** A server of `node:net` on a Unix socket. */
-interface NameServer {
-  listen(path: string, opened: () => void): unknown;
-  on(event: "error", listener: (error: Error & { readonly code?: string }) => void): unknown;
-  close(): unknown;
-}
+/** The longest wait for the reader of the log, since a node must keep running without one. */
+const logWaitMsMax = 1000;
 
-type CommonProcess = Pick<
-  Process,
-  | "machineMemoryBytes"
-  | "resolvePath"
-  | "lockFolder"
-  | "lockName"
-  | "writeOut"
-  | "writeError"
-  | "cpuMs"
-  | "authorities"
-  | "networkInterfaces"
->;
-
-/** Writes to a standard stream. Returns the number of bytes written. */
-type WriteBytes = (bytes: Uint8Array) => number;
-
-/** Returns the members of `Process` that Node's modules provide on every runtime. */
-export function commonProcess(
-  { os, path, DatabaseSync, own }: ProcessCalls,
-  writeOut: WriteBytes,
-  writeError: WriteBytes,
-): CommonProcess {
-  const out = new StandardStream(writeOut);
-  const error = new StandardStream(writeError, logWaitMsMax);
-  const locks = new FolderLocks((file) => new DatabaseSync(file));
+export function createProcess({ wasmFile, ...quirks }: ProcessQuirks): Process {
+  // Compiled right away, since the first thread needs it. `loadWasm` reports a failure.
+  const wasm = (async () => WebAssembly.compile(withSqliteChecks(fs.readFileSync(wasmFile()))))();
+  wasm.catch(() => undefined);
+  const os = process.getBuiltinModule("node:os");
   return {
+    commandLine: quirks.commandLine ?? process.argv.slice(2),
+    program: programNamed(quirks.executable),
+    pid: process.pid,
+    ppid: process.ppid,
+    hostname: os.hostname(),
+    os: goName(process.platform),
+    arch: goName(process.arch),
+    cpus: os.availableParallelism(),
     machineMemoryBytes: os.totalmem(),
-    resolvePath: (name) => path.resolve(name),
-    lockFolder: (folder) => locks.take(folder),
-    // An abstract socket needs no file, and ends with its process.
+    env: (name) => process.env[name],
+    resolvePath: (name) => process.getBuiltinModule("node:path").resolve(name),
+    lockFolder: lockDirectory,
+    // An abstract socket needs no file, and disappears with its process.
     lockName: (name) =>
       new Promise((resolve) => {
-        const server = own.getBuiltinModule("node:net").createServer((socket) => socket.destroy());
-        server.on("error", ({ code }) => resolve(code === "EADDRINUSE" ? null : () => undefined));
+        const server = process.getBuiltinModule("node:net").createServer((socket) => socket.destroy());
+        server.on("error", (error) => resolve(codeOf(error) === "EADDRINUSE" ? null : () => undefined));
         server.listen(`\0${name}`, () => resolve(() => void server.close()));
       }),
-    writeOut: (text) => out.say(text),
-    writeError: (text) => void error.say(text),
+    writeOut: (text) => writeAll(1, text, Number.POSITIVE_INFINITY),
+    writeError: (text) => void writeAll(2, text, logWaitMsMax),
+    hasErrorTerminal: () => process.getBuiltinModule("node:tty").isatty(2),
+    onSignal(receive) {
+      for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => receive(signal));
+    },
     cpuMs() {
-      const { user, system } = own.cpuUsage();
+      const { user, system } = process.cpuUsage();
       return (user + system) / 1000;
     },
+    memory() {
+      const { rss, heapUsed, heapTotal } = process.memoryUsage();
+      return { residentBytes: rss, heapUsedBytes: heapUsed, heapTotalBytes: heapTotal };
+    },
     async authorities() {
-      // Loaded late, since few nodes need it.
-      const { getCACertificates } = own.getBuiltinModule("node:tls");
+      const { getCACertificates } = process.getBuiltinModule("node:tls");
       return [...new Set([...getCACertificates("default"), ...getCACertificates("system")])].join("\n");
     },
     networkInterfaces: () => interfacesOf(os.networkInterfaces()),
+    nodeBuffer: (text) => Buffer.from(text),
+    loadWasm: () => wasm,
+    exit: (code) => process.exit(code),
+    ...quirks,
   };
 }
 
-/** Compiles SQLite in the background from now on. Returns a function that waits for it, and throws if it has failed. */
-export function compileEarly(read: () => Uint8Array<ArrayBuffer>): () => Promise<WebAssembly.Module> {
-  const compile = async (): Promise<WebAssembly.Module> => WebAssembly.compile(withSqliteChecks(read()));
-  const wasm = compile();
-  // Its user gets the failure.
-  wasm.catch(() => undefined);
-  return () => wasm;
+/**
+ * Writes synchronously to a standard stream, and returns false if its reader is gone. The rest of the string is dropped after any
+ * other error, or if a pipe stays full for `waitMsMax`.
+ */
+function writeAll(descriptor: number, text: string, waitMsMax: number): boolean {
+  let bytes = Buffer.from(text);
+  let waitedMs = 0;
+  while (bytes.length > 0) {
+    try {
+      bytes = bytes.subarray(fs.writeSync(descriptor, bytes));
+    } catch (error) {
+      const code = codeOf(error);
+      if (code !== "EAGAIN" || waitedMs >= waitMsMax) return code !== "EPIPE";
+      const pauseMs = waitedMs < 100 ? 1 : 10;
+      sleep(pauseMs);
+      waitedMs += pauseMs;
+    }
+  }
+  return true;
+}
+
+/** The garbage collector would close a database that nothing references, and release its lock. */
+const locks = new Set<DatabaseSync>();
+
+/**
+ * Locks an existing directory, and returns a function that unlocks it. SQLite's file lock is the only one that all three runtimes
+ * respect, and the operating system releases it however the process ends.
+ *
+ * On POSIX systems a process loses the lock as soon as it closes any descriptor of the file. The file therefore has a directory of
+ * its own, and only SQLite opens it, which handles this among its own connections.
+ */
+function lockDirectory(directory: string): Outcome<() => void> {
+  let database: DatabaseSync | null = null;
+  try {
+    database = new (loadSqlite().DatabaseSync)(`${directory}/held`);
+    // A journal in a file would need free space on the disk.
+    database.exec("PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=MEMORY; BEGIN EXCLUSIVE");
+  } catch (error) {
+    database?.close();
+    const message = messageOf(error);
+    return failed(message === "database is locked" ? folderInUse : message);
+  }
+  const lock = database;
+  locks.add(lock);
+  return done(() => {
+    if (locks.delete(lock)) lock.close();
+  });
+}
+
+/** Loads `node:sqlite` without Node 22's warning that it is experimental. */
+function loadSqlite(): typeof import("node:sqlite") {
+  const { emitWarning } = process;
+  process.emitWarning = () => undefined;
+  try {
+    return process.getBuiltinModule("node:sqlite");
+  } finally {
+    process.emitWarning = emitWarning;
+  }
 }

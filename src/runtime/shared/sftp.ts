@@ -1,31 +1,23 @@
+import { Buffer } from "node:buffer";
+import { createHash } from "node:crypto";
+import { connect, type Socket } from "node:net";
+import ssh2 from "ssh2";
 import { type SftpEntry, SftpError, type SftpFile, type SftpLogin, type SftpSession } from "../../core/ports/mod.ts";
-import { addressText, codeOf, dialFault, lookupFault, plainText } from "./peer-faults.ts";
-import type {
-  Answered,
-  Ended,
-  SshAttributes,
-  SshBuffer,
-  SshCalls,
-  SshFiles,
-  SshHandle,
-  SshHostKey,
-  SshMethod,
-  SshOptions,
-  SshSocket,
-} from "./ssh-calls.ts";
+import { addressText, codeOf, dialMessage, lookupMessage, plainText } from "./network-errors.ts";
 
-/** Limit for connecting and logging in. */
+type Callback<T> = (error: Error | null | undefined, result: T) => void;
+
+/** The timeout for connecting and logging in. */
 const loginMsMax = 20_000;
-/** A connection without any traffic for this long is closed: it is idle, or the server is gone. */
+/** A connection is closed after this long without traffic, because it is idle or the server is gone. */
 const silenceMsMax = 60_000;
-/** Bytes in one packet. Every server takes this many. */
+/** Every server accepts packets of this size. */
 const packetBytes = 31 * 1024;
-/** Number of requests that wait for the server at a time. With full packets, 2 MB are on their way. */
+/** The limit for requests in flight. With full packets, that is 2 MB. */
 const requestsMax = 64;
-/** Mode of new files. */
 const privateFile = 0o600;
-/** Signature algorithms by the types of host keys. */
-const hostKeyAlgorithms: Readonly<Record<string, readonly string[]>> = {
+/** The signature algorithms for each type of host key. */
+const hostKeyAlgorithms: Readonly<Record<string, ssh2.ServerHostKeyAlgorithm[]>> = {
   "ssh-ed25519": ["ssh-ed25519"],
   "ecdsa-sha2-nistp256": ["ecdsa-sha2-nistp256"],
   "ecdsa-sha2-nistp384": ["ecdsa-sha2-nistp384"],
@@ -34,16 +26,14 @@ const hostKeyAlgorithms: Readonly<Record<string, readonly string[]>> = {
 };
 const flags = { read: 1, write: 2, create: 2 | 8 } as const;
 
-/** Logs in with the package ssh2. See `Sftp`. */
-export async function connectSftp(calls: SshCalls, login: SftpLogin): Promise<SftpSession> {
-  const { Client } = (await calls.load()).default;
+export async function connectSftp(login: SftpLogin): Promise<SftpSession> {
   const { host, port } = login;
-  const socket = calls.net.connect({ host, port, timeout: silenceMsMax });
+  const socket = connect({ host, port, timeout: silenceMsMax });
   socket.setNoDelay();
   socket.on("timeout", () => socket.destroy());
-  const client = new Client();
+  const client = new ssh2.Client();
   return new Promise((resolve, reject) => {
-    /** Message of `checkHostKey`, which is better than that of ssh2. */
+    /** The message from `checkHostKey`, which is more helpful than ssh2's own. */
     let refusal: string | null = null;
     let session: Session | null = null;
     const fail = (error: SftpError): void => {
@@ -52,7 +42,7 @@ export async function connectSftp(calls: SshCalls, login: SftpLogin): Promise<Sf
       socket.destroy();
     };
     client.on("error", (error) => {
-      // Without the agent, other keys may do.
+      // If the SSH agent fails, other keys may still work.
       if (levelOf(error) !== "agent")
         fail(refusal === null ? loginError(login, error) : new SftpError("untrusted", refusal));
     });
@@ -62,50 +52,40 @@ export async function connectSftp(calls: SshCalls, login: SftpLogin): Promise<Sf
       client.sftp((error, files) => {
         if (error !== undefined) return fail(new SftpError("failed", `no SFTP on ${host}: ${error.message}`));
         files.on("close", closed);
-        session = new Session(files, calls.Buffer, socket);
+        session = new Session(files, socket);
         resolve(session);
       }),
     );
-    const isTrusted = (key: SshHostKey): boolean => {
+    // Returns its verdict, because with a callback ssh2 can miss the server's next message.
+    const isTrusted = (key: Buffer): boolean => {
       refusal = login.checkHostKey({
         type: key.toString("latin1", 4, 4 + (key[3] ?? 0)),
         key: key.toString("base64"),
-        fingerprint: `SHA256:${calls.createHash("sha256").update(key).digest("base64").replace(/=+$/, "")}`,
+        fingerprint: `SHA256:${createHash("sha256").update(key).digest("base64").replace(/=+$/, "")}`,
       });
       return refusal === null;
     };
-    client.connect(optionsOf(login, socket, isTrusted));
+    const preferred = login.hostKeyTypes.flatMap((type) => hostKeyAlgorithms[type] ?? []);
+    client.connect({
+      sock: socket,
+      username: login.user,
+      readyTimeout: loginMsMax,
+      algorithms: { serverHostKey: { remove: preferred, prepend: preferred, append: [] } },
+      authHandler: methodsOf(login),
+      hostVerifier: isTrusted,
+    });
   });
 }
 
-function optionsOf(login: SftpLogin, sock: SshSocket, hostVerifier: SshOptions["hostVerifier"]): SshOptions {
-  const preferred = login.hostKeyTypes.flatMap((type) => hostKeyAlgorithms[type] ?? []);
-  return {
-    sock,
-    username: login.user,
-    readyTimeout: loginMsMax,
-    algorithms: { serverHostKey: { remove: preferred, prepend: preferred } },
-    authHandler: methodsOf(login),
-    hostVerifier,
-  };
-}
-
-function methodsOf({ user: username, password, keys, agent }: SftpLogin): readonly SshMethod[] {
-  const methods: SshMethod[] = keys.map((key) => ({ type: "publickey", username, key }));
+function methodsOf({ user: username, password, keys, agent }: SftpLogin): ssh2.AnyAuthMethod[] {
+  const methods: ssh2.AnyAuthMethod[] = keys.map((key) => ({ type: "publickey", username, key }));
   if (agent !== null) methods.push({ type: "agent", username, agent });
   if (password === null) return methods;
-  // Some servers ask for the password as a question.
-  const prompt = (
-    _name: string,
-    _text: string,
-    _language: string,
-    questions: readonly unknown[],
-    answer: AnswerTexts,
-  ) => answer(questions.map(() => password));
+  // Some servers ask for the password only through keyboard-interactive authentication.
+  const prompt: ssh2.KeyboardInteractiveAuthMethod["prompt"] = (_name, _text, _language, questions, reply) =>
+    reply(questions.map(() => password));
   return [...methods, { type: "password", username, password }, { type: "keyboard-interactive", username, prompt }];
 }
-
-type AnswerTexts = (texts: string[]) => void;
 
 const levelOf = (error: Error): unknown => ("level" in error ? error.level : undefined);
 
@@ -116,7 +96,7 @@ function loginError({ host, port, user }: SftpLogin, error: Error): SftpError {
       return new SftpError("untrusted", `${address} refuses the login of ${user}`, { cause: error });
     case "client-socket": {
       const isLookup = /^ENOTFOUND$|^EAI_/.test(codeOf(error));
-      const text = isLookup ? `dial tcp: ${lookupFault(host, error)}` : dialFault(address, error);
+      const text = isLookup ? `dial tcp: ${lookupMessage(host, error)}` : dialMessage(address, error);
       return new SftpError("disconnected", text, { cause: error });
     }
     case "handshake":
@@ -134,21 +114,19 @@ interface Request {
 }
 
 class Session implements SftpSession {
-  readonly #files: SshFiles;
-  readonly #buffers: SshBuffer;
-  readonly #socket: SshSocket;
+  readonly #files: ssh2.SFTPWrapper;
+  readonly #socket: Socket;
   readonly #active = new Set<Request>();
   readonly #waiting: Request[] = [];
   isOpen = true;
 
-  constructor(files: SshFiles, buffers: SshBuffer, socket: SshSocket) {
+  constructor(files: ssh2.SFTPWrapper, socket: Socket) {
     this.#files = files;
-    this.#buffers = buffers;
     this.#socket = socket;
     socket.unref();
   }
 
-  /** Called when the connection has ended. */
+  /** Fails all requests once the connection has ended. */
   end(): void {
     this.isOpen = false;
     for (const request of [...this.#active, ...this.#waiting.splice(0)]) request.fail(lost());
@@ -161,67 +139,59 @@ class Session implements SftpSession {
   }
 
   async open(path: string, mode: "read" | "write" | "create"): Promise<SftpFile> {
-    const handle = await this.#ask<SshHandle>((done) => this.#files.open(path, flags[mode], privateFile, done));
+    const handle = await this.#request<Buffer>((done) => this.#files.open(path, flags[mode], privateFile, done));
     return {
       readAt: (into, position) => this.#read(handle, into, position),
       writeAt: (from, position) => this.#write(handle, from, position),
       setModified: (timeMs) => {
         const seconds = Math.floor(timeMs / 1000);
-        return this.#tell((done) => this.#files.futimes(handle, seconds, seconds, done));
+        return this.#command((done) => this.#files.futimes(handle, seconds, seconds, done));
       },
       sync: () =>
-        this.#tell((done) => this.#files.ext_openssh_fsync(handle, done)).catch((error: unknown) => {
+        this.#command((done) => this.#files.ext_openssh_fsync(handle, done)).catch((error: unknown) => {
           if (!(error instanceof SftpError && error.code === "unsupported")) throw error;
         }),
-      close: () => this.#tell((done) => this.#files.close(handle, done)),
+      close: () => this.#command((done) => this.#files.close(handle, done)),
     };
   }
 
   async describe(path: string): Promise<SftpEntry | null> {
-    const attributes = await unlessMissing(
-      null,
-      this.#ask<SshAttributes>((done) => this.#files.stat(path, done)),
-    );
+    const attributes = await this.#request<ssh2.Stats>((done) => this.#files.stat(path, done)).catch(nullIfMissing);
     return attributes === null ? null : entryOf(path.slice(path.lastIndexOf("/") + 1), attributes);
   }
 
-  async list(folder: string): Promise<readonly SftpEntry[]> {
-    const names = await unlessMissing(
-      [],
-      this.#ask<readonly { readonly filename: string; readonly attrs: SshAttributes }[]>((done) =>
-        this.#files.readdir(folder, done),
-      ),
-    );
-    return names.map(({ filename, attrs }) => entryOf(filename, attrs));
+  async list(directory: string): Promise<readonly SftpEntry[]> {
+    const names = this.#request<ssh2.FileEntryWithStats[]>((done) => this.#files.readdir(directory, done));
+    return (await names.catch(nullIfMissing))?.map(({ filename, attrs }) => entryOf(filename, attrs)) ?? [];
   }
 
   makeFolder(path: string): Promise<void> {
-    return this.#tell((done) => this.#files.mkdir(path, done));
+    return this.#command((done) => this.#files.mkdir(path, done));
   }
 
   remove(path: string): Promise<void> {
-    return this.#tell((done) => this.#files.unlink(path, done));
+    return this.#command((done) => this.#files.unlink(path, done));
   }
 
   link(from: string, to: string): Promise<void> {
-    return this.#tell((done) => this.#files.ext_openssh_hardlink(from, to, done));
+    return this.#command((done) => this.#files.ext_openssh_hardlink(from, to, done));
   }
 
   rename(from: string, to: string): Promise<void> {
-    return this.#tell((done) => this.#files.rename(from, to, done));
+    return this.#command((done) => this.#files.rename(from, to, done));
   }
 
   replace(from: string, to: string): Promise<void> {
-    return this.#tell((done) => this.#files.ext_openssh_rename(from, to, done));
+    return this.#command((done) => this.#files.ext_openssh_rename(from, to, done));
   }
 
   /** Reads packets in parallel. A server may send less than a packet before the end of the file. */
-  async #read(handle: SshHandle, into: Uint8Array<ArrayBuffer>, position: number): Promise<number> {
-    const buffer = this.#buffer(into);
+  async #read(handle: Buffer, into: Uint8Array<ArrayBuffer>, position: number): Promise<number> {
+    const buffer = bufferOf(into);
     const readPacket = async (from: number): Promise<number> => {
       const end = Math.min(from + packetBytes, buffer.length);
       for (let at = from; at < end; ) {
-        const count = await this.#ask<number>((done) =>
+        const count = await this.#request<number>((done) =>
           this.#files.read(handle, buffer, at, end - at, position + at, done),
         );
         if (count === 0) return at;
@@ -235,25 +205,21 @@ class Session implements SftpSession {
     return ends.at(last) ?? 0;
   }
 
-  async #write(handle: SshHandle, from: Uint8Array<ArrayBuffer>, position: number): Promise<void> {
-    const buffer = this.#buffer(from);
+  async #write(handle: Buffer, from: Uint8Array<ArrayBuffer>, position: number): Promise<void> {
+    const buffer = bufferOf(from);
     const writePacket = (at: number): Promise<void> => {
       const length = Math.min(packetBytes, buffer.length - at);
-      return this.#tell((done) => this.#files.write(handle, buffer, at, length, position + at, done));
+      return this.#command((done) => this.#files.write(handle, buffer, at, length, position + at, done));
     };
     await Promise.all(packetsOf(buffer).map(writePacket));
   }
 
-  #buffer({ buffer, byteOffset, length }: Uint8Array<ArrayBuffer>): Uint8Array {
-    return this.#buffers.from(buffer, byteOffset, length);
+  #command(send: (done: (error?: Error | null) => void) => void): Promise<void> {
+    return this.#request((done) => send((error) => done(error, undefined)));
   }
 
-  #tell(send: (done: Ended) => void): Promise<void> {
-    return this.#ask((done) => send((error) => done(error, undefined)));
-  }
-
-  /** Sends a request once fewer than `requestsMax` are open. */
-  #ask<T>(send: (done: Answered<T>) => void): Promise<T> {
+  /** Sends a request as soon as fewer than `requestsMax` are in flight. */
+  #request<T>(send: (done: Callback<T>) => void): Promise<T> {
     return new Promise((resolve, reject) => {
       if (!this.isOpen) return reject(lost());
       const request: Request = {
@@ -293,27 +259,29 @@ class Session implements SftpSession {
   }
 }
 
-/** Returns the positions at which packets begin. */
+/** ssh2 accepts no other kind of array. */
+const bufferOf = ({ buffer, byteOffset, length }: Uint8Array): Buffer => Buffer.from(buffer, byteOffset, length);
+
+/** Returns the offset of each packet. */
 const packetsOf = ({ length }: Uint8Array): readonly number[] =>
   Array.from({ length: Math.ceil(length / packetBytes) }, (_, packet) => packet * packetBytes);
 
-const entryOf = (name: string, attributes: SshAttributes): SftpEntry => ({
+const entryOf = (name: string, attributes: ssh2.Stats): SftpEntry => ({
   name,
   isFolder: attributes.isDirectory(),
   sizeBytes: attributes.size,
   modifiedMs: attributes.mtime * 1000,
 });
 
-const unlessMissing = <T>(missing: T, answer: Promise<T>): Promise<T> =>
-  answer.catch((error: unknown) => {
-    if (error instanceof SftpError && error.code === "missing") return missing;
-    throw error;
-  });
+function nullIfMissing(error: unknown): null {
+  if (error instanceof SftpError && error.code === "missing") return null;
+  throw error;
+}
 
-/** Converts a status of SFTP: 2 no such file, 8 unsupported. Without one, there was no answer. */
+/** Converts an SFTP status: 2 is "no such file" and 8 "unsupported". An error without a status means that no reply came. */
 function statusError(error: Error): SftpError {
   const code = "code" in error ? error.code : undefined;
   if (typeof code !== "number") return lost();
-  const fault = code === 2 ? "missing" : code === 8 ? "unsupported" : "failed";
-  return new SftpError(fault, plainText(error), { cause: error });
+  const kind = code === 2 ? "missing" : code === 8 ? "unsupported" : "failed";
+  return new SftpError(kind, plainText(error), { cause: error });
 }

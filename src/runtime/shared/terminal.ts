@@ -1,81 +1,20 @@
+import fs from "node:fs";
+import process from "node:process";
+import { createInterface, type Interface, type Key } from "node:readline";
 import type { Terminal, TerminalOptions } from "../../core/ports/mod.ts";
 
-/** Lines of history that are kept. */
 const historyMax = 1_000;
-/** Lines of a script that are read ahead. */
+/** How many lines of a script are read ahead. */
 const waitingMax = 1_000;
 
-/** The used part of a `node:readline` interface. */
-export interface LineReader {
-  on(event: "line", receive: (line: string) => void): unknown;
-  on(event: "close" | "SIGINT", receive: () => void): unknown;
-  /** Passes the reader's own list after a new line. */
-  on(event: "history", receive: (history: string[]) => void): unknown;
-  /** Row of the cursor, counted from the prompt's, when the reader has last drawn the line. */
-  prevRows?: number;
-  getCursorPos(): { readonly rows: number; readonly cols: number };
-  setPrompt(prompt: string): void;
-  prompt(preservesCursor: boolean): void;
-  pause(): unknown;
-  resume(): unknown;
-  close(): void;
-  write(text: string | null, key?: Key): void;
-  /** The text that is being edited. */
-  readonly line: string;
-}
-
-interface Key {
-  readonly ctrl?: boolean | undefined;
-  readonly meta?: boolean | undefined;
-  readonly name?: string | undefined;
-}
-
+/** `prevRows` is the cursor's row, counted from the prompt, when readline last drew the line. */
+type LineReader = Interface & { prevRows?: number };
 type KeyListener = (text: string | undefined, key: Key) => void;
 
-type Completer = (line: string, done: (error: null, result: [string[], string]) => void) => void;
-
-interface ReaderOptions<Input, Output> {
-  readonly input: Input;
-  readonly output?: Output;
-  readonly terminal: boolean;
-  readonly history: string[];
-  readonly historySize: number;
-  readonly completer: Completer;
-}
-
-interface TerminalInput {
-  readonly isTTY?: boolean;
-  on(event: "keypress", receive: KeyListener): unknown;
-  off(event: "keypress", receive: KeyListener): unknown;
-  listeners(event: "keypress"): readonly unknown[];
-}
-
-/** The used parts of Node's modules. */
-export interface TerminalCalls<Input extends TerminalInput, Output extends TerminalOutput> {
-  readonly process: {
-    readonly stdin: Input;
-    readonly stdout: Output;
-    readonly env: Readonly<Record<string, string | undefined>>;
-  };
-  createReader(options: ReaderOptions<Input, Output>): LineReader;
-  readonly fs: {
-    existsSync(path: string): boolean;
-    readFileSync(path: string, encoding: "utf8"): string;
-    writeFileSync(path: string, text: string, options: { mode: number }): void;
-  };
-}
-
-interface TerminalOutput {
-  readonly columns?: number;
-  readonly rows?: number;
-  readonly isTTY?: boolean;
-  write(text: string): unknown;
-}
-
-/** Others must not read the history: it may hold passwords. */
+/** Only the owner may read the history, since it may contain passwords. */
 const historyMode = 0o600;
 
-/** Returns a terminal whose input is some lines. */
+/** Returns a terminal that reads from a fixed list of lines. */
 function givenLines(lines: string[], output: Pick<Terminal, "isOutputTerminal" | "window">): Terminal {
   return {
     ...output,
@@ -92,16 +31,16 @@ function givenLines(lines: string[], output: Pick<Terminal, "isOutputTerminal" |
   };
 }
 
-/** Tells the reader the rows of text that it has written in one piece, as after a paste. It does not count them itself. */
+/** Updates readline's row count, which it doesn't do itself for text that it writes in one piece, as after a paste. */
 function countRows(reader: LineReader): void {
   const { rows, cols } = reader.getCursorPos();
   if (rows <= (reader.prevRows ?? 0)) return;
-  // A full row's cursor is still in it.
+  // After a full row, the cursor is still in that row.
   reader.prevRows = cols === 0 ? rows - 1 : rows;
   if (cols === 0) reader.prompt(true);
 }
 
-/** Returns a function that does Ctrl-R's search in the history. It returns whether a key was for the search. */
+/** Implements the history search of Ctrl-R. The returned function tells whether the search has consumed a key. */
 function historySearch(
   reader: LineReader,
   history: () => readonly string[],
@@ -116,7 +55,7 @@ function historySearch(
     countRows(reader);
   };
   const find = (word: string, from: number): void => {
-    const at = history().findIndex((line, place) => place >= from && line.toLowerCase().includes(word.toLowerCase()));
+    const at = history().findIndex((line, index) => index >= from && line.toLowerCase().includes(word.toLowerCase()));
     search = { word, at: at < 0 ? (search?.at ?? 0) : at, typed: search?.typed ?? reader.line };
     show(
       `(${at < 0 && word !== "" ? "failed " : ""}search '${word}') `,
@@ -129,20 +68,18 @@ function historySearch(
     else if (name === "backspace") find([...search.word].slice(0, -1).join(""), 0);
     else if (!ctrl && !meta && /^\P{Cc}+$/u.test(text)) find(search.word + text, search.at);
     else {
-      const isGivenUp = ctrl && name === "g";
-      show(prompt(), isGivenUp ? search.typed : reader.line);
+      const isCancelled = ctrl && name === "g";
+      show(prompt(), isCancelled ? search.typed : reader.line);
       search = null;
-      return isGivenUp;
+      return isCancelled;
     }
     return true;
   };
 }
 
 /** The port `Terminal` over `node:readline`. */
-export function openTerminal<Input extends TerminalInput, Output extends TerminalOutput>(
-  { process: { stdin: input, stdout: output, env }, createReader, fs }: TerminalCalls<Input, Output>,
-  options: TerminalOptions,
-): Terminal {
+export function openTerminal(options: TerminalOptions): Terminal {
+  const { stdin: input, stdout: output, env } = process;
   const term = env.TERM ?? "";
   const { historyFile } = options;
   const isOutputTerminal = output.isTTY === true;
@@ -152,14 +89,14 @@ export function openTerminal<Input extends TerminalInput, Output extends Termina
   const isInteractive = input.isTTY === true && isOutputTerminal && term !== "" && term !== "dumb";
   const hasPast = isInteractive && historyFile !== null && fs.existsSync(historyFile);
   const past = hasPast ? fs.readFileSync(historyFile, "utf8") : "";
-  /** The newest line is first. */
+  /** The newest line comes first. */
   let history = past
     .split("\n")
     .filter((line) => line !== "")
     .reverse();
   const lines: string[] = [];
   let hasEnded = false;
-  /** Called when something has changed for those who wait. */
+  /** The callers that wait for a line, an interrupt or the end of the input. */
   let wake: (() => void)[] = [];
   const wakeAll = (): void => {
     const waiting = wake;
@@ -167,18 +104,18 @@ export function openTerminal<Input extends TerminalInput, Output extends Termina
     for (const resume of waiting) resume();
   };
   let isInterrupted = false;
-  /** Whether the reader may write. Otherwise it would show text that is typed ahead, or pasted, between results. */
+  /** Readline may write only during editing. Otherwise it would echo pasted or typed-ahead text between the results. */
   let isEditing = false;
-  const editor: Output = Object.create(output, {
+  const editor: typeof output = Object.create(output, {
     write: { value: (text: string) => (isEditing ? output.write(text) : true) },
   });
-  const reader = createReader({
+  const reader = createInterface({
     input,
     ...(isInteractive ? { output: editor } : {}),
     terminal: isInteractive,
     history,
     historySize: historyMax,
-    completer: (line, done) => {
+    completer: (line: string, done: (error: null, result: [string[], string]) => void) => {
       options.complete(line).then(
         ({ word, words }) => done(null, [words.length === 1 && words[0] === word ? [] : [...words], word]),
         () => done(null, [[], ""]),
@@ -204,8 +141,8 @@ export function openTerminal<Input extends TerminalInput, Output extends Termina
     () => history,
     () => currentPrompt,
   );
-  // The reader has no search, and must not get its keys.
-  const readerListeners = [...input.listeners("keypress")] as readonly KeyListener[];
+  // Readline has no search of its own, and must not see the keys that belong to ours.
+  const readerListeners = input.listeners("keypress") as KeyListener[];
   input.on("keypress", (text, key) => {
     if (!(isEditing && isForSearch(text, key)))
       for (const listener of hasEnded ? [] : readerListeners) listener(text, key);

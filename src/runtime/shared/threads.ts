@@ -1,89 +1,87 @@
+import process from "node:process";
 import { garbage } from "../../core/base/mod.ts";
 import type { WorkerEvents, WorkerHandle, WorkerMain, WorkerRole, WorkerScope, Workers } from "../../core/ports/mod.ts";
 
-/** First message to a thread that is started before its role is known. */
+/** The first message to a thread that is started before its role is known. */
 const prepareMessage = "prepare";
-/** Message to a thread at any time: it collects its garbage. */
+/** Makes a thread collect its garbage. It can arrive at any time. */
 const collectMessage = "collect";
 
-/** A thread of the runtime. */
 export interface Thread {
   post(message: unknown, transfer: readonly ArrayBuffer[]): void;
   terminate(): void;
 }
 
-/** Events of a thread. */
 export interface ThreadEvents {
   message(message: unknown): void;
-  /** Called with an error that ends the thread. */
-  fault(text: string): void;
-  /** Called when the thread has ended, maybe more than once. */
+  /** Reports an uncaught error, which ends the thread. */
+  error(text: string): void;
+  /** May be called more than once. */
   ended(): void;
 }
 
-/** Starts a thread that runs the worker's program, which calls `runInScope`. */
+/** Starts a thread whose entry point calls `runInScope`. */
 export type StartThread = (events: ThreadEvents) => Thread;
 
-/** Threads of a runtime. */
 export interface RuntimeWorkers extends Workers {
-  /** Starts a thread that loads its program before `start` needs it. Until then it keeps the process from ending. */
+  /** Starts a thread that loads its code before `start` needs it. Until then, the thread keeps the process alive. */
   prepare(): void;
 }
 
-const withoutProgram: StartThread = () => {
+const withoutServing: StartThread = () => {
   throw new Error("a program that is bundled into one file has no serving threads");
 };
 
-/** The port `Workers` over a runtime's threads. Serving threads have a program of their own. */
-export function createWorkers(startThread: StartThread, startServing = withoutProgram): RuntimeWorkers {
-  let ahead: WorkerThread | null = null;
+/** Returns the port `Workers`. Serving threads have their own entry point. */
+export function createWorkers(startThread: StartThread, startServing = withoutServing): RuntimeWorkers {
+  let prepared: WorkerThread | null = null;
   return {
     prepare() {
-      ahead ??= new WorkerThread(startThread);
-      ahead.post(prepareMessage);
+      prepared ??= new WorkerThread(startThread);
+      prepared.post(prepareMessage);
     },
     start(role, data, events) {
-      const thread = role === "serving" ? new WorkerThread(startServing) : (ahead ?? new WorkerThread(startThread));
-      if (thread === ahead) ahead = null;
+      const thread = role === "serving" ? new WorkerThread(startServing) : (prepared ?? new WorkerThread(startThread));
+      if (thread === prepared) prepared = null;
       thread.begin(role, data, events);
       return thread;
     },
   };
 }
 
-/** Threads of this process that have neither ended nor been told to. */
+/** The threads that have neither ended nor been terminated. */
 const running = new Set<Thread>();
 
-/** Collects the garbage of this thread now. */
-type Collector = (which: "young" | "all") => void;
+/** Collects the garbage of the current thread. */
+export type Collector = (which: "young" | "all") => void;
 
-/** Gives this thread the runtime's collector. */
-export function collectWith(collectHere: Collector): void {
+/** Connects `garbage` to the runtime's collector. Every thread calls it once. */
+export function useCollector(collectHere: Collector = collectV8): void {
   garbage.collect = (which) => {
     if (which !== "other threads") collectHere(which);
     else for (const thread of running) thread.post(collectMessage, []);
   };
 }
 
-/** Returns a collector for V8, over slices of `node:v8` and `node:vm`. It does nothing if V8 refuses. */
-export function collectorOfV8(
-  flags: { setFlagsFromString(flags: string): void },
-  contexts: { runInNewContext(code: string): unknown },
-): Collector {
-  let collect: unknown = null;
-  return (which) => {
-    if (collect === null) {
-      flags.setFlagsFromString("--expose-gc");
-      collect = contexts.runInNewContext("globalThis.gc");
-    }
-    if (typeof collect === "function") collect({ type: which === "all" ? "major" : "minor" });
-  };
+let gc: unknown = null;
+
+/** Loads its modules on first use, since `node:v8` pulls in all of Node's streams. Does nothing if V8 refuses to expose `gc`. */
+function collectV8(which: "young" | "all"): void {
+  if (gc === null) {
+    process.getBuiltinModule("node:v8").setFlagsFromString("--expose-gc");
+    gc = process.getBuiltinModule("node:vm").runInNewContext("globalThis.gc");
+  }
+  if (typeof gc === "function") gc({ type: which === "all" ? "major" : "minor" });
 }
+
+/** Returns a URL from which a web worker can load a module, given its URL or its source. */
+export const moduleUrlOf = (source: URL | string): URL =>
+  typeof source === "string" ? new URL(URL.createObjectURL(new Blob([source], { type: "text/javascript" }))) : source;
 
 class WorkerThread implements WorkerHandle {
   readonly #thread: Thread;
   #events: WorkerEvents | null = null;
-  #fault: string | null = null;
+  #error: string | null = null;
   #terminated = false;
   #ended = false;
 
@@ -92,8 +90,8 @@ class WorkerThread implements WorkerHandle {
       message: (message) => {
         if (!this.#terminated) this.#events?.message(message);
       },
-      fault: (text) => {
-        this.#fault = text;
+      error: (text) => {
+        this.#error = text;
       },
       ended: () => this.#end(),
     });
@@ -103,7 +101,7 @@ class WorkerThread implements WorkerHandle {
   begin(role: WorkerRole, data: unknown, events: WorkerEvents): void {
     this.#events = events;
     // `exit` must not be called before `start` has returned.
-    if (this.#ended) Promise.resolve().then(() => events.exit(this.#fault));
+    if (this.#ended) Promise.resolve().then(() => events.exit(this.#error));
     else this.post({ role, data });
   }
 
@@ -121,19 +119,19 @@ class WorkerThread implements WorkerHandle {
     if (this.#ended) return;
     this.#ended = true;
     running.delete(this.#thread);
-    if (!this.#terminated) this.#fault ??= "ended by itself";
-    this.#events?.exit(this.#fault);
+    if (!this.#terminated) this.#error ??= "ended by itself";
+    this.#events?.exit(this.#error);
   }
 }
 
-/** Receives a thread's messages: maybe `prepareMessage`, then role and data, then those for the program. */
+/** Dispatches a thread's messages: an optional `prepareMessage`, then the role and data, and then those for the worker. */
 export class Inbox {
-  readonly #program: WorkerMain;
+  readonly #worker: WorkerMain;
   readonly #post: WorkerScope["post"];
   #deliver: (message: unknown) => void;
 
-  constructor(program: WorkerMain, post: WorkerScope["post"]) {
-    this.#program = program;
+  constructor(worker: WorkerMain, post: WorkerScope["post"]) {
+    this.#worker = worker;
     this.#post = post;
     this.#deliver = (message) => this.#start(message);
   }
@@ -145,7 +143,7 @@ export class Inbox {
 
   #start(message: unknown): void {
     if (message === prepareMessage) {
-      this.#program.prepare();
+      this.#worker.prepare();
       return;
     }
     const early: unknown[] = [];
@@ -155,6 +153,6 @@ export class Inbox {
       this.#deliver = receive;
       for (const waiting of early.splice(0)) receive(waiting);
     };
-    this.#program.run({ role, data, isThread: true, post: this.#post, onMessage });
+    this.#worker.run({ role, data, isThread: true, post: this.#post, onMessage });
   }
 }

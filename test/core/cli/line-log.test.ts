@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { LineLog } from "../../../src/core/cli/line-log.ts";
-import { thisProcess } from "../../../src/runtime/node/process.ts";
+import { ports as nodePorts } from "../../../src/runtime/node/ports.ts";
+
+const { process: thisProcess } = nodePorts;
 
 test("log lines have a module, local time and no line breaks", () => {
   const said: string[] = [];

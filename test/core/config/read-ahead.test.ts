@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { readAheadWarning } from "../../../src/core/config/mod.ts";
-import { files } from "../../../src/runtime/node/files.ts";
+import { files } from "../../../src/runtime/shared/mod.ts";
 import { systemTree } from "./system-tree.ts";
 
 const mounts = `22 28 0:21 / /proc rw,relatime - proc proc rw

@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { zipSync } from "fflate";
 import { afterAll, expect, test } from "vitest";
 import { readExtensionFiles } from "../../../src/core/loader/extension-files.ts";
-import { files } from "../../../src/runtime/node/files.ts";
+import { files } from "../../../src/runtime/shared/mod.ts";
 
 const home = mkdtempSync(join(tmpdir(), "quolite-extensions-"));
 afterAll(() => rmSync(home, { recursive: true }));

@@ -10,7 +10,7 @@ test("a client keeps its connection as long as it reads one long answer", () => 
   const bytes = 100_000_000;
   const socket = {
     ...{ bytesRead: 0, bytesWritten: bytes, writableLength: bytes, readableEnded: false, destroyed: false },
-    ...{ destroy: vi.fn(), destroySoon: vi.fn(), end: vi.fn(), once: vi.fn() },
+    ...{ destroy: vi.fn(), destroySoon: vi.fn(), end: vi.fn(), on: vi.fn() },
     _handle: { writeQueueSize: bytes },
   };
   new ConnectionGuard(
@@ -29,7 +29,7 @@ test("a client keeps its connection as long as it reads one long answer", () => 
 test("a connection is not idle until its last answer has left", () => {
   const socket = {
     ...{ bytesRead: 0, bytesWritten: 9, writableLength: 9, readableEnded: false, destroyed: false },
-    ...{ destroy: vi.fn(), destroySoon: vi.fn(), end: vi.fn(), once: vi.fn() },
+    ...{ destroy: vi.fn(), destroySoon: vi.fn(), end: vi.fn(), on: vi.fn() },
   };
   const guard = new ConnectionGuard(
     { headerBytesMax: 10, connectionsMax: 10, headMsMax: 0, idleMsMax: 0 },
@@ -55,7 +55,7 @@ test("clients that read nothing are disconnected below the limit for unread answ
   const guard = new ConnectionGuard({ ...limits, processMemory }, { after, soon: () => undefined });
   const sockets = Array.from({ length: 3 }, () => ({
     ...{ bytesRead: 0, bytesWritten: 1e6, writableLength: 1e6, readableEnded: false, destroyed: false },
-    ...{ destroy: vi.fn(), destroySoon: vi.fn(), end: vi.fn(), once: vi.fn() },
+    ...{ destroy: vi.fn(), destroySoon: vi.fn(), end: vi.fn(), on: vi.fn() },
   }));
   for (const socket of sockets) {
     guard.connected(socket);

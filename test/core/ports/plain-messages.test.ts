@@ -2,8 +2,7 @@ import { createServer } from "node:http";
 import { Duplex } from "node:stream";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { readPlainHead, writeAnswer } from "../../../src/runtime/http/plain-messages.ts";
-import { httpCalls } from "../../../src/runtime/node/http-calls.ts";
+import { encodeResponse, readPlainHead } from "../../../src/runtime/http/plain-messages.ts";
 
 interface Reading {
   readonly method: string | undefined;
@@ -71,9 +70,7 @@ test("a head without its empty line is incomplete", () => {
 test("answers with the same headers keep their own status, length and end", () => {
   const headers = { "X-A": "b" };
   const write = (status: number, body: string, isLast: boolean): string =>
-    new TextDecoder()
-      .decode(writeAnswer(httpCalls, { status, headers, body }, isLast)?.[0])
-      .replace(/Date: .*/, "Date");
+    new TextDecoder().decode(encodeResponse({ status, headers, body }, isLast)?.[0]).replace(/Date: .*/, "Date");
   const head = "\r\nX-A: b\r\nDate\r\nConnection:";
   expect(write(200, "ä", false)).toBe(`HTTP/1.1 200 OK${head} keep-alive\r\nContent-Length: 2\r\n\r\nä`);
   expect(write(404, "", false)).toBe(`HTTP/1.1 404 Not Found${head} keep-alive\r\nContent-Length: 0\r\n\r\n`);
@@ -81,12 +78,11 @@ test("answers with the same headers keep their own status, length and end", () =
 });
 
 test.each([{ Location: "/a\r\nX: b" }, { "A B": "c" }, { X: "€" }])("the headers %j are not written", (headers) =>
-  expect(writeAnswer(httpCalls, { status: 200, headers, body: "" }, false)).toBeNull(),
+  expect(encodeResponse({ status: 200, headers, body: "" }, false)).toBeNull(),
 );
 
 test("an answer can't set its own length, and its headers have a byte for each letter", () => {
-  const [head] =
-    writeAnswer(httpCalls, { status: 301, headers: { X: "é", "content-length": "9" }, body: null }, true) ?? [];
+  const [head] = encodeResponse({ status: 301, headers: { X: "é", "content-length": "9" }, body: null }, true) ?? [];
   expect(Buffer.from(head ?? []).toString("latin1")).toMatch(
     /^HTTP\/1.1 301 Moved Permanently\r\nX: é\r\nDate: .*\r\nConnection: close\r\nContent-Length: 0\r\n\r\n$/,
   );

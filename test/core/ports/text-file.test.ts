@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { readText, replaceText } from "../../../src/core/ports/files.ts";
-import { files } from "../../../src/runtime/node/files.ts";
+import { files } from "../../../src/runtime/shared/mod.ts";
 import { FaultyFiles } from "../../sim/faulty-files.ts";
 
 const long = "ä line\n".repeat(5_000);

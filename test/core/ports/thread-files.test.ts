@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { FileError, ThreadFiles, type WorkerHandle, type Workers } from "../../../src/core/ports/mod.ts";
 import { startFilesWorker } from "../../../src/core/ports/thread-files.ts";
-import { files as realFiles } from "../../../src/runtime/node/files.ts";
+import { files as realFiles } from "../../../src/runtime/shared/mod.ts";
 
 /** Runs the thread's program in this thread. `answers` false: the disk has hung. */
 class FilesThread implements Workers {

@@ -129,7 +129,6 @@ export class SimulatedProcess {
       },
     };
     const ports: RuntimePorts = {
-      verifyEd25519: async () => false,
       dns: { addresses: noDns, services: noDns },
       openTerminal: () => Promise.reject(new Error("a node has no terminal")),
       process: this.#process(options, events, exit),

@@ -7,8 +7,10 @@ import type { ScriptThreadData } from "../../../../src/core/sql/extensions/mod.t
 import { loadScripts, sqlFunctions } from "../../../../src/core/sql/extensions/script.ts";
 import { ScriptCaller } from "../../../../src/core/sql/extensions/script-caller.ts";
 import type { SqlConnection } from "../../../../src/core/sql/sqlite/mod.ts";
-import { workers } from "../../../../src/runtime/node/workers.ts";
+import { ports as nodePorts } from "../../../../src/runtime/node/ports.ts";
 import { database, refusal, rows, startSqlite } from "../sqlite/sqlite-fixture.ts";
+
+const { workers } = nodePorts;
 
 const home = mkdtempSync(join(tmpdir(), "quolite-caller-"));
 afterAll(() => rmSync(home, { recursive: true }));

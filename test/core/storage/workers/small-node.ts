@@ -26,7 +26,7 @@ import {
   type UnpackedResult,
   unpackResults,
 } from "../../../../src/core/storage/work/mod.ts";
-import { files as realFiles } from "../../../../src/runtime/node/files.ts";
+import { files as realFiles } from "../../../../src/runtime/shared/mod.ts";
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
 import type { Ask } from "../writer/group-fixture.ts";
 import { WorkerDouble, wasm } from "./worker-double.ts";

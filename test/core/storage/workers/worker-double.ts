@@ -1,8 +1,7 @@
 import type { Entropy, Files, WorkerRole, WorkerScope } from "../../../../src/core/ports/mod.ts";
 import { SqlMemory } from "../../../../src/core/storage/work/mod.ts";
 import { runWorker } from "../../../../src/core/storage/workers/mod.ts";
-import { clock } from "../../../../src/runtime/node/clock.ts";
-import { files as realFiles } from "../../../../src/runtime/node/files.ts";
+import { clock, files as realFiles } from "../../../../src/runtime/shared/mod.ts";
 import { wasm } from "../../sql/sqlite/sqlite-fixture.ts";
 
 let dice = 1;

@@ -1,6 +1,6 @@
 import type { Entropy } from "../../core/ports/mod.ts";
 
-/** Most bytes that one call returns (Web Crypto). */
+/** Web Crypto returns at most this many bytes per call. */
 const callBytesMax = 65_536;
 
 export const entropy: Entropy = {

@@ -1,79 +1,78 @@
+import { Buffer } from "node:buffer";
+import type { Server } from "node:http";
+import { Duplex } from "node:stream";
 import { freeBytes } from "../../core/base/mod.ts";
-import type { ClientSocket } from "../shared/mod.ts";
+import type { TcpSocket } from "../shared/mod.ts";
 import type { GuardedRequest } from "./connection-guard.ts";
 import { HeadRepair } from "./head-repair.ts";
-import type { HandedServer, HttpCalls, SocketStream } from "./node-http.ts";
-import { streamOver } from "./socket-stream.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-/** Shorter chunks may lie in a buffer that others share, and are left to the garbage collector. */
+/** Shorter chunks may be views of a shared buffer, so they are left to the garbage collector. */
 const freedBytesMin = 16 * 1024;
-/** A long head is passed in pieces, so that what follows the library's limit is never copied into a string. */
+/** Long headers are passed in pieces, so that bytes beyond the parser's limit are never copied into a string. */
 const headPieceBytes = 4096;
 const emptyLine = "\r\n\r\n";
 const [lineFeed, carriageReturn] = [0x0a, 0x0d];
 
 /**
- * Passes the bytes of a connection to `node:http`, no faster than they are read. The library would run all pipelined requests at once, and
- * so reorder their writes. Therefore it gets a request only when the one before has been answered.
+ * Feeds a connection's bytes to the parser of `node:http`, with backpressure. `node:http` would run pipelined requests concurrently
+ * and so reorder their writes, which is why it gets a request only after the previous response.
  */
-export class LibraryFeed {
-  readonly stream: SocketStream;
-  /** Whether the connection has become a WebSocket, which keeps the bytes that it gets. */
+export class ParserFeed {
+  readonly stream: Duplex;
+  /** Whether the connection has become a WebSocket, which keeps references to the bytes that it gets. */
   isUpgraded = false;
-  readonly #http: HttpCalls;
   readonly #fed: () => void;
-  /** Received bytes; null: their end. The library has the first chunk up to `#passedBytes`. */
+  /** The received chunks, with null for the end. The parser has the first one up to `#passedBytes`. */
   readonly #chunks: (Bytes | null)[] = [];
   #passedBytes = 0;
   #keptBytes = 0;
-  /** Whether the library has yet to read the last piece. */
+  /** Whether the parser has yet to read the last piece. */
   #isUnread = false;
   #isFeeding = false;
   #requests = 0;
   #hasBegunHead = false;
   #repair = new HeadRepair();
-  /** Bytes of the last request's body that the library has yet to get, if their number is known. */
+  /** How much of the last request's body the parser has yet to get, if its length is known. */
   #bodyBytesLeft = 0;
   #lastRequest: GuardedRequest | null = null;
 
   /** `fed` is called when `keptBytes` may have changed. */
-  constructor(http: HttpCalls, library: HandedServer, socket: ClientSocket, fed: () => void) {
-    this.#http = http;
+  constructor(server: Server, socket: TcpSocket, fed: () => void) {
     this.#fed = fed;
-    this.stream = streamOver(http, socket);
-    library.emit("connection", this.stream);
-    // The library's listener comes first. That of a WebSocket comes later, and must get this piece before the next one.
+    this.stream = streamOver(socket);
+    server.emit("connection", this.stream);
+    // The parser's listener runs first. A WebSocket's listener runs after this one, and must see this piece before the next.
     this.stream.on("data", () => {
       this.#isUnread = false;
       if (!this.#isFeeding) void Promise.resolve().then(() => this.#feed());
     });
   }
 
-  /** Size of the chunks that the library has not read to their end. */
+  /** The size of the chunks that the parser hasn't finished. */
   get keptBytes(): number {
     return this.#keptBytes;
   }
 
-  /** Whether further bytes have to wait for the answer to a request that has arrived completely. */
+  /** Whether further bytes must wait for the response to a complete request. */
   get isPipelined(): boolean {
     return this.#requests > 0 && this.#lastRequest?.complete !== false;
   }
 
-  /** Whether the library has a part of a head, and lacks the rest. */
+  /** Whether the parser has incomplete headers. */
   get hasBegunHead(): boolean {
     return this.#hasBegunHead;
   }
 
-  /** Takes over received bytes; null: their end. */
+  /** Takes ownership of received bytes. Null means the end of the input. */
   add(bytes: Bytes | null): void {
     this.#chunks.push(bytes);
     this.#keptBytes += bytes?.length ?? 0;
     this.#feed();
   }
 
-  /** The library has read the head of a request. */
+  /** Called when the parser has read a request's headers. */
   began(request: GuardedRequest): void {
     this.#requests++;
     this.#hasBegunHead = false;
@@ -82,13 +81,12 @@ export class LibraryFeed {
     this.#bodyBytesLeft = Number(request.headers["content-length"] ?? 0);
   }
 
-  /** The library has sent an answer. */
-  answered(): void {
+  /** Called when `node:http` has sent a response. */
+  responded(): void {
     if (--this.#requests === 0 && this.#lastRequest?.complete === true) this.#lastRequest = null;
     this.#feed();
   }
 
-  /** The connection has closed. */
   close(): void {
     this.stream.destroy();
     for (const chunk of this.#chunks.splice(0)) if (chunk !== null) this.#free(chunk);
@@ -103,7 +101,7 @@ export class LibraryFeed {
         this.stream.push(null);
       } else if (this.#passedBytes === chunk.length) this.#dropFirst(chunk);
       else if (this.#isGap(chunk[this.#passedBytes])) this.#passedBytes++;
-      // After an answer that closes the connection, no further request may run.
+      // No further request may run after a response that closes the connection.
       else if (!this.isPipelined && (!this.stream.writableEnded || this.#isInBody || this.isUpgraded))
         this.#passPiece(chunk);
       else break;
@@ -121,12 +119,12 @@ export class LibraryFeed {
     return (byte === carriageReturn || byte === lineFeed) && !this.#hasBegunHead && !this.#isInBody && !this.isUpgraded;
   }
 
-  /** Passes the bytes up to the next place where a head or a body could end. */
+  /** Passes bytes up to the next offset at which the headers or the body could end. */
   #passPiece(chunk: Bytes): void {
     const rest = chunk.subarray(this.#passedBytes);
     const isHead = !this.#isInBody && !this.isUpgraded;
     const length = this.isUpgraded ? rest.length : this.#bodyBytesLeft || this.#afterEmptyLine(chunk);
-    // The cut stays far from the head's empty line, which must not be split.
+    // The cut stays far from the empty line after the headers, which must not be split.
     const piece = rest.subarray(0, isHead && length > 2 * headPieceBytes ? headPieceBytes : length);
     this.#hasBegunHead ||= isHead;
     this.#bodyBytesLeft = Math.max(0, this.#bodyBytesLeft - piece.length);
@@ -138,12 +136,12 @@ export class LibraryFeed {
   }
 
   #repaired(piece: Bytes): Bytes {
-    const text = this.#http.Buffer.from(piece.buffer, piece.byteOffset, piece.length).toString("latin1");
+    const text = Buffer.from(piece.buffer, piece.byteOffset, piece.length).toString("latin1");
     const repaired = this.#repair.next(text);
-    return repaired === text ? piece : this.#http.Buffer.from(repaired, "latin1");
+    return repaired === text ? piece : Buffer.from(repaired, "latin1");
   }
 
-  /** Returns the length of the chunk's rest up to the first place where an empty line could end, or its whole length. */
+  /** Returns the number of bytes up to the first possible end of an empty line, or up to the end of the chunk. */
   #afterEmptyLine(chunk: Bytes): number {
     const from = this.#passedBytes;
     const overlap = emptyLine.length - 1;
@@ -152,7 +150,7 @@ export class LibraryFeed {
     if (early >= 0) return early + 1;
     if (!this.#isInBody) return endOfHead(chunk, from) - from;
     const start = from <= overlap ? 0 : from;
-    const at = this.#http.Buffer.from(chunk.buffer, chunk.byteOffset + start, chunk.length - start).indexOf(emptyLine);
+    const at = Buffer.from(chunk.buffer, chunk.byteOffset + start, chunk.length - start).indexOf(emptyLine);
     return (at < 0 ? chunk.length : start + at + emptyLine.length) - from;
   }
 
@@ -163,15 +161,44 @@ export class LibraryFeed {
     this.#free(chunk);
   }
 
-  /** The library copies what it reads. An upload of 200 MB would leave 150 MB of garbage on Bun. */
+  /** The parser copies what it reads, and an upload of 200 MB would otherwise leave 150 MB of garbage on Bun. */
   #free(chunk: Bytes): void {
     if (chunk.length >= freedBytesMin && !this.isUpgraded) freeBytes(chunk);
   }
 }
 
-/** Returns the first end of an empty line after `from`, or the chunk's length. Unlike in a body, its carriage return is optional. */
+/** Returns the end of the first empty line after `from`, or the chunk's length. In headers, the carriage return is optional. */
 function endOfHead(chunk: Bytes, from: number): number {
   for (let at = chunk.indexOf(lineFeed, from); at >= 0; at = chunk.indexOf(lineFeed, at + 1))
     if (chunk[chunk[at - 1] === carriageReturn ? at - 2 : at - 1] === lineFeed) return at + 1;
   return chunk.length;
+}
+
+/** Writes of up to this total size are joined into one system call. */
+const joinedBytesMax = 128 * 1024;
+
+/** Returns a stream that stands in for a socket in `node:http`. It writes to the socket, but reads only what its owner pushes. */
+function streamOver(socket: TcpSocket): Duplex {
+  const stream: Duplex = new Duplex({
+    read: () => undefined,
+    writev(pieces, written) {
+      const chunks = pieces.map(({ chunk }) => chunk);
+      const sizeBytes = chunks.reduce((sum, { length }) => sum + length, 0);
+      const sent = chunks.length > 1 && sizeBytes <= joinedBytesMax ? [Buffer.concat(chunks)] : chunks;
+      for (const [at, bytes] of sent.entries()) socket.write(bytes, at === sent.length - 1 ? written : undefined);
+    },
+    final(ended) {
+      socket.end();
+      ended();
+    },
+    destroy(error, destroyed) {
+      if (stream.writableFinished) socket.destroySoon();
+      else socket.destroy();
+      destroyed(error);
+    },
+  });
+  // `node:http` removes its listeners when it releases a connection, and an unhandled error would end the process.
+  stream.on("error", () => undefined);
+  const destroySoon = (): void => void stream.end(() => stream.destroy());
+  return Object.assign(stream, { remoteAddress: socket.remoteAddress, destroySoon });
 }

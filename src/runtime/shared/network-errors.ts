@@ -1,7 +1,7 @@
+import type { PeerCertificate } from "node:tls";
 import { isError, codeOf as ownCodeOf } from "../../core/base/mod.ts";
-import type { PeerCertificate } from "./node-net.ts";
 
-// Error messages of connections. They are Go's, since people and tools know them from rqlite's logs.
+// The error messages of connections. They are Go's, since operators and tools know them from rqlite's logs.
 
 /** Formats an address as Go does: `127.0.0.1:4002`, `[::1]:4002`. */
 export function addressText(host: string | undefined, port: number | undefined): string {
@@ -9,11 +9,11 @@ export function addressText(host: string | undefined, port: number | undefined):
   return `${plain.includes(":") ? `[${plain}]` : plain}:${port ?? 0}`;
 }
 
-/** Returns the message for a failed connect: `dial tcp 127.0.0.1:4002: connect: connection refused`. */
-export const dialFault = (address: string, error: unknown): string =>
-  `dial tcp ${address}: ${callFaults[codeOf(error)] ?? plainText(error)}`;
+/** For example, `dial tcp 127.0.0.1:4002: connect: connection refused`. */
+export const dialMessage = (address: string, error: unknown): string =>
+  `dial tcp ${address}: ${dialReasons[codeOf(error)] ?? plainText(error)}`;
 
-const callFaults: Readonly<Record<string, string>> = {
+const dialReasons: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connect: connection refused",
   ECONNRESET: "connect: connection reset by peer",
   ETIMEDOUT: "connect: connection timed out",
@@ -24,17 +24,16 @@ const callFaults: Readonly<Record<string, string>> = {
   EMFILE: "socket: too many open files",
 };
 
-/** Returns the message for a failed lookup: `lookup HOST: no such host`. */
-export const lookupFault = (host: string, error: unknown): string =>
+export const lookupMessage = (host: string, error: unknown): string =>
   `lookup ${host}: ${codeOf(error) === "EAI_AGAIN" ? "server misbehaving" : "no such host"}`;
 
-/** Returns the message for a broken connection. `route` has both addresses: `127.0.0.1:50000->127.0.0.1:4002`. */
-export function brokenFault(route: string, error: unknown): string {
-  const [call, reason] = streamFaults[codeOf(error)] ?? [];
-  return call === undefined ? tlsFault(error) : `${call} tcp ${route}: ${call}: ${reason}`;
+/** Describes a broken connection. `route` has both addresses, as in `127.0.0.1:50000->127.0.0.1:4002`. */
+export function brokenMessage(route: string, error: unknown): string {
+  const [call, reason] = streamReasons[codeOf(error)] ?? [];
+  return call === undefined ? tlsMessage(error) : `${call} tcp ${route}: ${call}: ${reason}`;
 }
 
-const streamFaults: Readonly<Record<string, readonly [call: string, reason: string]>> = {
+const streamReasons: Readonly<Record<string, readonly [call: string, reason: string]>> = {
   ECONNRESET: ["read", "connection reset by peer"],
   EPIPE: ["write", "broken pipe"],
   ETIMEDOUT: ["read", "connection timed out"],
@@ -42,12 +41,11 @@ const streamFaults: Readonly<Record<string, readonly [call: string, reason: stri
   ENETUNREACH: ["read", "network is unreachable"],
 };
 
-/** Returns the message for a failed TLS handshake. */
-export function tlsFault(error: unknown): string {
+export function tlsMessage(error: unknown): string {
   const code = tlsCodeOf(error);
-  const verification = verifyFaults[code];
+  const verification = verifyReasons[code];
   if (verification !== undefined) return unverified(verification);
-  for (const [pattern, text] of handshakeFaults) if (pattern.test(code)) return text;
+  for (const [pattern, text] of handshakeReasons) if (pattern.test(code)) return text;
   const alert = /_ALERT_(\w+)$/.exec(code)?.[1];
   if (alert !== undefined) return `remote error: tls: ${alertTexts[alert] ?? alert.toLowerCase().replaceAll("_", " ")}`;
   const text = plainText(error);
@@ -55,7 +53,7 @@ export function tlsFault(error: unknown): string {
   return /^(?:tls|x509): /.test(text) ? text : `tls: ${text}`;
 }
 
-/** Returns an error's code. If Node's code is only `EPROTO`, takes the reason from OpenSSL's text. */
+/** Returns an error's code. Node sometimes reports only `EPROTO`, and then the reason is taken from OpenSSL's message. */
 function tlsCodeOf(error: unknown): string {
   const code = codeOf(error);
   if (code !== "EPROTO") return code;
@@ -66,10 +64,10 @@ function tlsCodeOf(error: unknown): string {
 const unverified = (reason: string): string => `tls: failed to verify certificate: x509: ${reason}`;
 
 const unknownAuthority = "certificate signed by unknown authority";
-const notInTime = "certificate has expired or is not yet valid";
+const expired = "certificate has expired or is not yet valid";
 
-/** Messages by OpenSSL's codes, which all three runtimes use. */
-const verifyFaults: Readonly<Record<string, string>> = {
+/** The keys are OpenSSL's codes, which all three runtimes use. */
+const verifyReasons: Readonly<Record<string, string>> = {
   SELF_SIGNED_CERT_IN_CHAIN: unknownAuthority,
   DEPTH_ZERO_SELF_SIGNED_CERT: unknownAuthority,
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: unknownAuthority,
@@ -77,12 +75,12 @@ const verifyFaults: Readonly<Record<string, string>> = {
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: unknownAuthority,
   CERT_SIGNATURE_FAILURE: unknownAuthority,
   INVALID_CA: unknownAuthority,
-  CERT_HAS_EXPIRED: notInTime,
-  CERT_NOT_YET_VALID: notInTime,
+  CERT_HAS_EXPIRED: expired,
+  CERT_NOT_YET_VALID: expired,
   INVALID_PURPOSE: "certificate specifies an incompatible key usage",
 };
 
-const handshakeFaults: readonly (readonly [RegExp, string])[] = [
+const handshakeReasons: readonly (readonly [RegExp, string])[] = [
   [/DID_NOT_RETURN_A_CERTIFICATE$/, "tls: client didn't provide a certificate"],
   [/WRONG_VERSION_NUMBER$|HTTP_REQUEST$|UNKNOWN_PROTOCOL$/, "tls: first record does not look like a TLS handshake"],
   [/UNSUPPORTED_PROTOCOL$|NO_PROTOCOLS_AVAILABLE$/, "tls: no supported versions satisfy both sides"],
@@ -97,25 +95,24 @@ const alertTexts: Readonly<Record<string, string>> = {
   PROTOCOL_VERSION: "protocol version not supported",
 };
 
-/** Returns the message for a certificate that does not match the wanted name or address. */
-export function nameFault(wanted: string, isAddress: boolean, certificate: PeerCertificate): string {
-  const given = certificate.subjectaltname ?? "";
+export function nameMismatchMessage(wanted: string, isAddress: boolean, certificate: PeerCertificate): string {
+  const altNames = certificate.subjectaltname ?? "";
   const names = (kind: string): readonly string[] =>
-    given
+    altNames
       .split(", ")
       .filter((one) => one.startsWith(kind))
       .map((one) => one.slice(kind.length));
-  const fitting = names(isAddress ? "IP Address:" : "DNS:");
-  if (fitting.length > 0) return unverified(`certificate is valid for ${fitting.join(", ")}, not ${wanted}`);
+  const candidates = names(isAddress ? "IP Address:" : "DNS:");
+  if (candidates.length > 0) return unverified(`certificate is valid for ${candidates.join(", ")}, not ${wanted}`);
   if (isAddress) return unverified(`cannot validate certificate for ${wanted} because it doesn't contain any IP SANs`);
-  if (given === "") return unverified("certificate relies on legacy Common Name field, use SANs instead");
+  if (altNames === "") return unverified("certificate relies on legacy Common Name field, use SANs instead");
   return unverified(`certificate is not valid for any names, but wanted to match ${wanted}`);
 }
 
-/** Returns the code of a system or library error, which may be the code itself. */
+/** Returns an error's code. `node:tls` reports some errors as the bare code. */
 export const codeOf = (error: unknown): string => (typeof error === "string" ? error : ownCodeOf(error));
 
-/** Returns an error's message. For OpenSSL's errors, this is the short form without thread and source line. */
+/** Returns an error's message. For OpenSSL's errors, that is the short form without the thread and source line. */
 export function plainText(error: unknown): string {
   if (!isError(error)) return String(error);
   return ("reason" in error && typeof error.reason === "string" ? error.reason : error.message).trim();

@@ -1,41 +1,40 @@
 import { freeBytes } from "../../core/base/mod.ts";
 import type { PeerSocket, PeerSocketEvents } from "../../core/ports/mod.ts";
-import type { PeerCalls, StreamSocket } from "./node-net.ts";
-import { addressText, brokenFault } from "./peer-faults.ts";
+import { addressText, brokenMessage } from "./network-errors.ts";
+import { type SocketQuirks, setPaused, type TcpSocket } from "./sockets.ts";
 
-/** The memory of sent data of at least this size is freed at once. */
+/** Buffers of at least this size are freed as soon as they are sent. */
 const freedBytesMin = 16 * 1024;
 
-/** A connection between nodes over a socket of `node:net` or `node:tls`. `attach` sets the socket once that is open. */
+/** A connection between nodes. It buffers what is sent until `attach` gives it an open socket. */
 export class NetPeerSocket implements PeerSocket {
   readonly remoteAddress: string;
-  readonly #calls: PeerCalls;
+  readonly #quirks: SocketQuirks;
   readonly #abandoned: () => void;
   #events: PeerSocketEvents | null = null;
-  #socket: StreamSocket | null = null;
-  /** Data that was sent before the connection was open. */
+  #socket: TcpSocket | null = null;
   #early: Uint8Array<ArrayBuffer>[] = [];
   #earlyBytes = 0;
   #isPaused = false;
-  /** Whether `drained` must be called once all data was sent. */
-  #isBehind = false;
-  #state: "going" | "closing" | "over" = "going";
+  /** Whether `drained` is due once the socket's buffer is empty. */
+  #needsDrain = false;
+  #state: "open" | "closing" | "closed" = "open";
   #reason: string | null = null;
 
-  /** `abandoned` is called if the connection is closed before it is open. The caller must call `end` then. */
-  constructor(calls: PeerCalls, remoteAddress: string, abandoned: () => void = () => undefined) {
-    this.#calls = calls;
+  /** `abandoned` is called if the connection is closed before it opens. The caller must then call `end`. */
+  constructor(quirks: SocketQuirks, remoteAddress: string, abandoned: () => void = () => undefined) {
+    this.#quirks = quirks;
     this.remoteAddress = remoteAddress;
     this.#abandoned = abandoned;
   }
 
   get unsentBytes(): number {
-    if (this.#state === "over") return 0;
+    if (this.#state === "closed") return 0;
     return this.#socket === null ? this.#earlyBytes : this.#socket.writableLength;
   }
 
   send(bytes: Uint8Array<ArrayBuffer>): void {
-    if (this.#state !== "going" || bytes.length === 0) return;
+    if (this.#state !== "open" || bytes.length === 0) return;
     if (this.#socket === null) {
       this.#early.push(bytes);
       this.#earlyBytes += bytes.length;
@@ -43,53 +42,51 @@ export class NetPeerSocket implements PeerSocket {
     }
     const written = bytes.length < freedBytesMin ? this.#written : this.#writtenAndFreed(bytes);
     this.#socket.write(bytes, written);
-    if (this.#socket.writableLength > 0) this.#isBehind = true;
+    if (this.#socket.writableLength > 0) this.#needsDrain = true;
   }
 
   pause(on: boolean): void {
     if (on === this.#isPaused) return;
     this.#isPaused = on;
-    if (this.#state === "going" && this.#socket !== null) this.#calls.pause(this.#socket, on);
+    if (this.#state === "open" && this.#socket !== null) setPaused(this.#quirks, this.#socket, on);
   }
 
   close(): void {
-    if (this.#state !== "going") return;
+    if (this.#state !== "open") return;
     this.#state = "closing";
     if (this.#socket === null) this.#abandoned();
     else this.#socket.destroy();
   }
 
-  /** Sets the receiver of events. */
-  tell(events: PeerSocketEvents): void {
+  setEvents(events: PeerSocketEvents): void {
     this.#events = events;
   }
 
-  /** Sets the open socket. */
-  attach(socket: StreamSocket): void {
+  attach(socket: TcpSocket): void {
     this.#socket = socket;
-    // A broken socket no longer has its addresses.
+    // A broken socket no longer knows its addresses.
     const route = `${addressText(socket.localAddress, socket.localPort)}->${addressText(socket.remoteAddress, socket.remotePort)}`;
     socket.on("data", (bytes) => {
-      if (this.#state !== "going") return;
+      if (this.#state !== "open") return;
       // `Buffer` overrides some methods of `Uint8Array`.
       this.#events?.received(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
     });
     socket.on("error", (error) => {
-      this.#reason ??= brokenFault(route, error);
+      this.#reason ??= brokenMessage(route, error);
     });
     // A half-closed connection is useless.
     socket.on("end", () => socket.destroy());
     socket.on("close", () => this.end(this.#reason));
-    if (this.#isPaused) this.#calls.pause(socket, true);
+    if (this.#isPaused) setPaused(this.#quirks, socket, true);
     for (const bytes of this.#early) this.send(bytes);
     this.#early = [];
   }
 
   /** Ends the connection, or the attempt to open it. */
   end(reason: string | null, isRefused = false): void {
-    if (this.#state === "over") return;
+    if (this.#state === "closed") return;
     const isOwn = this.#state === "closing";
-    this.#state = "over";
+    this.#state = "closed";
     this.#early = [];
     this.#events?.closed(isOwn ? null : reason, isRefused && !isOwn);
   }
@@ -102,8 +99,8 @@ export class NetPeerSocket implements PeerSocket {
   }
 
   readonly #written = (error?: Error | null): void => {
-    if (error || !this.#isBehind || this.#state !== "going" || this.#socket?.writableLength !== 0) return;
-    this.#isBehind = false;
+    if (error || !this.#needsDrain || this.#state !== "open" || this.#socket?.writableLength !== 0) return;
+    this.#needsDrain = false;
     this.#events?.drained();
   };
 }

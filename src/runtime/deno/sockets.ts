@@ -1,0 +1,54 @@
+import process from "node:process";
+import { type SocketQuirks, tcpOptions } from "../shared/mod.ts";
+
+/**
+ * Whether `node:http` and `node:tls` can serve connections that are handed to them. They can since Deno 2.8 replaced them with
+ * ports of Node's own modules, which also brought this function.
+ */
+export const hasNodeServers = (): boolean => "setMaxIdleHTTPParsers" in process.getBuiltinModule("node:http");
+
+export const tooOld = (feature: string): Error =>
+  new Error(`${feature} needs Deno 2.8 or newer, and this is v${Deno.version.deno}`);
+
+/**
+ * A paused TLS socket keeps receiving without limit, so this pauses the TCP handle below it. Contract: "while the receiver is paused
+ * the sender knows what is unsent".
+ */
+function pauseHandle(socket: object, isPaused: boolean): void {
+  const handle = Reflect.get(socket, "_handle")?._nativeTcpHandle;
+  if (isPaused) handle?.readStop();
+  else handle?.readStart();
+}
+
+const watchedSockets = new WeakSet<object>();
+
+export const sockets: SocketQuirks = {
+  // A server sends the names of its CAs to every client, and the system's are too many for Deno's own client. Without a list,
+  // Deno uses those of DENO_TLS_CA_STORE.
+  serversUseRuntimeCas: true,
+  onServer(server, isTls) {
+    if (isTls && !hasNodeServers()) throw tooOld("-node-cert");
+    // Servers ignore the option `keepAlive`. Contract: "both ends probe a silent connection after 15 s".
+    server.on("connection", (socket) => socket.setKeepAlive(true, tcpOptions.keepAliveInitialDelay));
+  },
+  onPause: pauseHandle,
+  onRequest(request, isTls) {
+    // Deno retries a request whose reused connection closes, even an aborted or non-idempotent one, unless it is marked as a retry
+    // itself. Contract: "a connection that the server closes as it is used again".
+    Object.assign(request, { _retrying: true });
+    if (!isTls) return;
+    request.on("socket", (socket) => {
+      if (watchedSockets.has(socket)) return;
+      watchedSockets.add(socket);
+      socket.on("pause", () => pauseHandle(socket, true));
+      socket.on("resume", () => pauseHandle(socket, false));
+    });
+  },
+  // Deno before 2.8 lacks this method, so compare the public keys there. Test: "an old Deno serves HTTPS with a P-256 key".
+  checkPrivateKey(certificate, key) {
+    if (hasNodeServers()) return certificate.checkPrivateKey(key);
+    const form = { type: "spki", format: "der" } as const;
+    const publicKey = process.getBuiltinModule("node:crypto").createPublicKey(key);
+    return certificate.publicKey.export(form).equals(publicKey.export(form));
+  },
+};

@@ -1,0 +1,33 @@
+import process from "node:process";
+import type { Clock, Timers } from "../../core/ports/mod.ts";
+
+// An application's tests may replace the global timers later, so keep the real ones.
+const { setTimeout, clearTimeout, setImmediate } = globalThis;
+const { hrtime } = process;
+
+/** The longest delay that timers accept. A longer one would fire at once. */
+const delayMsMax = 2 ** 31 - 1;
+
+export const clock: Clock = {
+  nowMs: () => Date.now(),
+  // As fast as `performance.now`, for which Node would first load a dozen modules.
+  monotonicMs() {
+    const [seconds, nanoseconds] = hrtime();
+    return seconds * 1000 + nanoseconds / 1e6;
+  },
+};
+
+export const timers: Timers = {
+  after(delayMs, run, background) {
+    const timer = setTimeout(run, Math.min(delayMs, delayMsMax));
+    // Older versions of Deno return a number.
+    if (background !== undefined) Object(timer).unref?.();
+    return () => clearTimeout(timer);
+  },
+  soon: (run) => void setImmediate(run),
+};
+
+const neverNotified = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+
+/** Blocks the thread. */
+export const sleep = (delayMs: number): void => void Atomics.wait(neverNotified, 0, 0, delayMs);

@@ -1,0 +1,207 @@
+import fs from "node:fs";
+import { codeOf, messageOf } from "../../core/base/mod.ts";
+import { type DiskSpace, FileError, type FileHandle, type Files, type OpenMode } from "../../core/ports/mod.ts";
+import { sleep } from "./clock.ts";
+
+type Fs = typeof fs;
+
+const fileMode = 0o644;
+const privateFileMode = 0o600;
+/** Each thread keeps this many descriptors in reserve, since a checkpoint opens several files in a row. */
+const sparesMax = 8;
+const retryMs = 10;
+const { O_RDONLY, O_RDWR, O_CREAT } = fs.constants;
+
+/** The port `Files` over `node:fs`. Each of its calls is one system call on all runtimes. */
+export class PosixFiles implements Files {
+  readonly #fs: Fs;
+  readonly #spares: number[] = [];
+
+  constructor(fs: Fs) {
+    this.#fs = fs;
+  }
+
+  open(path: string, mode: OpenMode): FileHandle {
+    const flags = mode === "read" ? O_RDONLY : mode === "write" ? O_RDWR : O_RDWR | O_CREAT;
+    const permissions = mode === "create-private" ? privateFileMode : fileMode;
+    const descriptor = attempt(() => this.#withDescriptor(() => this.#fs.openSync(path, flags, permissions)));
+    return new PosixFile(this.#fs, descriptor);
+  }
+
+  exists(path: string): boolean {
+    // Deno throws if it lacks the permission for the path.
+    return attempt(() => this.#fs.existsSync(path));
+  }
+
+  modifiedMs(path: string): number {
+    return unlessMissing(0, () => this.#fs.statSync(path).mtimeMs);
+  }
+
+  setModified(path: string, timeMs: number): void {
+    // Fractional seconds are inexact and get truncated, which could lose a millisecond without this extra microsecond.
+    const seconds = (timeMs + 0.001) / 1000;
+    attempt(() => this.#fs.utimesSync(path, seconds, seconds));
+  }
+
+  list(directory: string): readonly string[] {
+    const entries = unlessMissing([], () =>
+      this.#withDescriptor(() => this.#fs.readdirSync(directory, { withFileTypes: true })),
+    );
+    return entries
+      .filter((entry) => !entry.isDirectory())
+      .map((entry) => entry.name)
+      .sort();
+  }
+
+  remove(path: string): void {
+    unlessMissing(undefined, () => this.#fs.unlinkSync(path));
+  }
+
+  rename(from: string, to: string): void {
+    attempt(() => this.#fs.renameSync(from, to));
+  }
+
+  link(from: string, to: string): boolean {
+    try {
+      attempt(() => this.#fs.linkSync(from, to));
+      return true;
+    } catch (error) {
+      if (error instanceof FileError && error.code === "EEXIST") return false;
+      throw error;
+    }
+  }
+
+  makeFolder(path: string): void {
+    if (unlessMissing(false, () => this.#fs.statSync(path).isDirectory())) return;
+    const parent = path.slice(0, path.lastIndexOf("/"));
+    // With the option `recursive`, Node's call never returns in a directory that accepts no children, such as /proc.
+    if (parent !== "" && !this.exists(parent)) this.makeFolder(parent);
+    attempt(() => this.#fs.mkdirSync(path));
+    this.syncFolder(parent || "/");
+  }
+
+  space(directory: string): DiskSpace {
+    const { bavail, blocks, bsize } = attempt(() => this.#fs.statfsSync(directory));
+    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+  }
+
+  syncFolder(path: string): void {
+    attempt(() => {
+      const descriptor = this.#withDescriptor(() => this.#fs.openSync(path, O_RDONLY, 0));
+      try {
+        this.#fs.fsyncSync(descriptor);
+      } finally {
+        this.#fs.closeSync(descriptor);
+      }
+    });
+  }
+
+  /**
+   * Makes a call that needs a descriptor, and gives up a spare one if clients have used up the limit of the process. A node that
+   * couldn't open its next file would have to stop. Without spares, the thread waits until a connection closes.
+   */
+  #withDescriptor<T>(call: () => T): T {
+    for (;;) {
+      try {
+        const result = call();
+        this.#refillSpares();
+        return result;
+      } catch (error) {
+        if (!isExhausted(error)) throw error;
+        const spare = this.#spares.pop();
+        // A new connection may take the descriptor first, hence the loop.
+        if (spare === undefined) sleep(retryMs);
+        else this.#fs.closeSync(spare);
+      }
+    }
+  }
+
+  #refillSpares(): void {
+    try {
+      while (this.#spares.length < sparesMax) this.#spares.push(this.#fs.openSync("/", O_RDONLY));
+    } catch (error) {
+      if (!isExhausted(error)) throw error;
+    }
+  }
+}
+
+const isExhausted = (error: unknown): boolean => ["EMFILE", "ENFILE"].includes(codeOf(error));
+
+class PosixFile implements FileHandle {
+  readonly #fs: Fs;
+  readonly #descriptor: number;
+
+  constructor(fs: Fs, descriptor: number) {
+    this.#fs = fs;
+    this.#descriptor = descriptor;
+  }
+
+  // The next three methods run for every page and every write, so they create no closures.
+  readAt(into: Uint8Array, position: number): number {
+    try {
+      let count = 0;
+      while (count < into.length) {
+        const more = this.#fs.readSync(this.#descriptor, into, count, into.length - count, position + count);
+        if (more === 0) break;
+        count += more;
+      }
+      return count;
+    } catch (error) {
+      throw fileError(error);
+    }
+  }
+
+  writeAt(from: Uint8Array, position: number): void {
+    try {
+      let count = 0;
+      while (count < from.length) {
+        count += this.#fs.writeSync(this.#descriptor, from, count, from.length - count, position + count);
+      }
+    } catch (error) {
+      throw fileError(error);
+    }
+  }
+
+  dataSync(): void {
+    try {
+      this.#fs.fdatasyncSync(this.#descriptor);
+    } catch (error) {
+      throw fileError(error);
+    }
+  }
+
+  sizeBytes(): number {
+    return attempt(() => this.#fs.fstatSync(this.#descriptor).size);
+  }
+
+  truncate(sizeBytes: number): void {
+    attempt(() => this.#fs.ftruncateSync(this.#descriptor, sizeBytes));
+  }
+
+  close(): void {
+    attempt(() => this.#fs.closeSync(this.#descriptor));
+  }
+}
+
+function attempt<T>(call: () => T): T {
+  try {
+    return call();
+  } catch (error) {
+    throw fileError(error);
+  }
+}
+
+function unlessMissing<T>(missing: T, call: () => T): T {
+  try {
+    return call();
+  } catch (error) {
+    const known = fileError(error);
+    if (known.code === "ENOENT") return missing;
+    throw known;
+  }
+}
+
+/** Errors about invalid arguments, such as a closed descriptor, have no code. */
+const fileError = (error: unknown): FileError => new FileError(codeOf(error) || "UNKNOWN", messageOf(error));
+
+export const files: Files = new PosixFiles(fs);

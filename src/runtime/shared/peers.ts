@@ -1,0 +1,74 @@
+import {
+  listenOn,
+  type PeerDialOptions,
+  type PeerListener,
+  type PeerListenOptions,
+  type PeerSocket,
+  type PeerSocketEvents,
+  type Peers,
+} from "../../core/ports/mod.ts";
+import { addressText, lookupMessage } from "./network-errors.ts";
+import { PeerDial } from "./peer-dial.ts";
+import { NetPeerSocket } from "./peer-socket.ts";
+import {
+  createTcpServer,
+  listen,
+  lookup,
+  lookupFirst,
+  net,
+  type SocketQuirks,
+  type TcpSocket,
+  tcpOptions,
+  withoutBrackets,
+} from "./sockets.ts";
+import { TlsGate } from "./tls.ts";
+
+/** Far more than a cluster needs. Connections count during their TLS handshake, too. */
+const connectionsMax = 1024;
+const backlog = 512;
+
+/** The port `Peers` over `node:net` and `node:tls`. */
+export class NetPeers implements Peers {
+  readonly #quirks: SocketQuirks;
+
+  constructor(quirks: SocketQuirks) {
+    this.#quirks = quirks;
+  }
+
+  listen(
+    options: PeerListenOptions,
+    accept: (socket: PeerSocket) => PeerSocketEvents,
+    refused: (remoteAddress: string, reason: string) => void,
+  ): Promise<PeerListener> {
+    const accepted = (socket: TcpSocket): void => {
+      const peer = new NetPeerSocket(this.#quirks, addressText(socket.remoteAddress, socket.remotePort));
+      peer.attach(socket);
+      peer.setEvents(accept(peer));
+    };
+    return listenOn(options, lookupFirst, async (host): Promise<PeerListener> => {
+      const gate = options.tls && new TlsGate(this.#quirks, options.tls, [], { secured: accepted, refused });
+      const server = gate?.server ?? createTcpServer(this.#quirks, tcpOptions, accepted);
+      server.maxConnections = connectionsMax;
+      return {
+        port: await listen(server, { host, port: options.port, backlog }),
+        renewTls: (renewed) => gate?.renew(renewed),
+        close: () => void (gate ?? server).close(),
+      };
+    });
+  }
+
+  dial(options: PeerDialOptions, events: PeerSocketEvents & { opened(): void }): PeerSocket {
+    return new PeerDial(this.#quirks, (host) => this.resolve(host), options, events).socket;
+  }
+
+  async resolve(host: string): Promise<readonly string[]> {
+    const name = withoutBrackets(host);
+    if (name === "" || name === "localhost") return ["127.0.0.1", "::1"];
+    if (net().isIP(name) !== 0) return [name];
+    try {
+      return await lookup(name);
+    } catch (error) {
+      throw new Error(lookupMessage(host, error), { cause: error });
+    }
+  }
+}
