@@ -347,6 +347,7 @@ export const table: Readonly<Record<string, Module>> = {
       "server/monitoring",
     ],
   },
+  "server/guard": { modules: ["base"], types: ["ports"] },
   "server/serving": {
     modules: [
       "base",
@@ -435,7 +436,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "runtime/shared": { modules: ["base", "ports", "sql/wasm"], packages: ["ssh2"] },
   "runtime/http": {
-    modules: ["base", "base/streams", "ports", "runtime/shared"],
+    modules: ["base", "base/streams", "ports", "server/guard", "runtime/shared"],
     packages: ["@hono/node-server", "web-socket-library"],
   },
 };

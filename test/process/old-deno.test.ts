@@ -46,6 +46,14 @@ test("an old Deno stops although a client has connected and sends nothing", asyn
   await silent.closed;
 });
 
+test("an old Deno evicts an idle connection at -http-conns-max", async () => {
+  const server = await launch(["-http-conns-max=2"]);
+  await server.ready("/readyz");
+  const silent = [1, 2, 3].map(() => new RawConnection(server.port));
+  await Promise.any(silent.map(({ closed }) => closed));
+  for (const connection of silent) connection.leave("reset");
+});
+
 test("an old Deno serves HTTPS with a P-256 key", async () => {
   const { port } = await launch(httpsFlags("node-key"));
   await eventually(async () => {

@@ -51,13 +51,13 @@ const http = {
   "http-header-max": uint(
     65_536n,
     "BYTES",
-    "Maximum size of request line and headers; 16 KiB by default below 256 MiB of memory. Deno before 2.8: 64 KiB.",
+    "Maximum size of request line and headers; 16 KiB by default below 256 MiB of memory.",
     { ours: true },
   ),
   "http-conns-max": uint(
     16_384n,
     "N",
-    "Maximum number of client connections; the default is lower below 2 GiB of memory. Deno before 2.8: no limit.",
+    "Maximum number of client connections; the default is lower below 2 GiB of memory.",
     {
       ours: true,
     },
@@ -68,12 +68,10 @@ const http = {
     "Number of HTTP serving threads (Linux only); 0 = none; -1 = cores minus 2, given at least 4 cores and 1 GiB.",
     { ours: true },
   ),
-  "http-request-timeout": duration(
-    60n * second,
-    "Inactivity timeout while receiving a request; 0 = no limit. Deno before 2.8: applies only to bodies.",
-    { ours: true },
-  ),
-  "http-idle-timeout": duration(0n, "Timeout for idle connections; 0 = no limit. Deno before 2.8: no limit.", {
+  "http-request-timeout": duration(60n * second, "Inactivity timeout while receiving a request; 0 = no limit.", {
+    ours: true,
+  }),
+  "http-idle-timeout": duration(0n, "Timeout for idle connections; 0 = no limit.", {
     ours: true,
   }),
 };

@@ -14,15 +14,15 @@ export interface NodeOptions {
   readonly httpAllowOrigin?: string | undefined;
   /** `-http-body-max`: Maximum size of a buffered request body; SQLite files are streamed. The default is lower below 2 GiB of memory. */
   readonly httpBodyMax?: number | undefined;
-  /** `-http-header-max`: Maximum size of request line and headers; 16 KiB by default below 256 MiB of memory. Deno before 2.8: 64 KiB. */
+  /** `-http-header-max`: Maximum size of request line and headers; 16 KiB by default below 256 MiB of memory. */
   readonly httpHeaderMax?: number | undefined;
-  /** `-http-conns-max`: Maximum number of client connections; the default is lower below 2 GiB of memory. Deno before 2.8: no limit. */
+  /** `-http-conns-max`: Maximum number of client connections; the default is lower below 2 GiB of memory. */
   readonly httpConnsMax?: number | undefined;
   /** `-http-threads`: Number of HTTP serving threads (Linux only); 0 = none; -1 = cores minus 2, given at least 4 cores and 1 GiB. */
   readonly httpThreads?: number | undefined;
-  /** `-http-request-timeout`: Inactivity timeout while receiving a request; 0 = no limit. Deno before 2.8: applies only to bodies. */
+  /** `-http-request-timeout`: Inactivity timeout while receiving a request; 0 = no limit. */
   readonly httpRequestTimeout?: string | undefined;
-  /** `-http-idle-timeout`: Timeout for idle connections; 0 = no limit. Deno before 2.8: no limit. */
+  /** `-http-idle-timeout`: Timeout for idle connections; 0 = no limit. */
   readonly httpIdleTimeout?: string | undefined;
   /** `-fk`: Enforce foreign key constraints. Must be the same on all nodes. */
   readonly fk?: boolean | undefined;

@@ -1,5 +1,5 @@
 /**
- * The HTTP server on Deno 2.5 to 2.7. Their `node:http` can't take over a connection. It also ignores backpressure, so a slow client
+ * The HTTP server on Deno 2.5 to 2.7. Their `node:http` can't take over a connection. In 2.5 it also ignores backpressure, so a slow client
  * would have its whole response buffered. Deno's own parser therefore reads the connections, and the shared guard limits them.
  */
 import { EventEmitter } from "node:events";
@@ -12,7 +12,8 @@ import {
   type ServeHttp,
   webSocketRefusal,
 } from "../../core/ports/mod.ts";
-import { ConnectionGuard, DrainingApp, drain, type OpenWebSocket, WebSockets } from "../http/mod.ts";
+import { ConnectionGuard } from "../../core/server/guard/mod.ts";
+import { DrainingApp, drain, type OpenWebSocket, WebSockets } from "../http/mod.ts";
 import { checkKeyPair, lookupFirst, timers } from "../shared/mod.ts";
 import { sockets, tooOld } from "./sockets.ts";
 

@@ -1,7 +1,7 @@
 import { andThen } from "../../core/base/mod.ts";
 import { type ClosingTimes, delay, type HttpApp, type HttpResponse, type PortSharing } from "../../core/ports/mod.ts";
+import type { ConnectionGuard } from "../../core/server/guard/mod.ts";
 import { timers } from "../shared/mod.ts";
-import type { ConnectionGuard } from "./connection-guard.ts";
 import type { WebSockets } from "./web-sockets.ts";
 
 const pollMs = 10;

@@ -4,8 +4,8 @@ import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import type { Readable, Writable } from "node:stream";
 import { gather } from "../../core/base/streams/mod.ts";
 import { answerRequest, type ConnectionInfo, type HttpApp, type HttpRequest } from "../../core/ports/mod.ts";
+import { collectedBytesMax } from "../../core/server/guard/mod.ts";
 import { type TcpSocket, timers } from "../shared/mod.ts";
-import { collectedBytesMax } from "./connection-guard.ts";
 import { escapeTarget } from "./head-repair.ts";
 import type { HttpQuirks } from "./quirks.ts";
 

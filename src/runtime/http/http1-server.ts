@@ -1,7 +1,7 @@
 import { createServer, type IncomingMessage, type RequestListener, ServerResponse } from "node:http";
 import { asksForWebSocket, type ClosingTimes, type HttpApp, type HttpServerOptions } from "../../core/ports/mod.ts";
+import { ConnectionGuard, type GuardedRequest, refusalText, refuse } from "../../core/server/guard/mod.ts";
 import { type TcpSocket, timers } from "../shared/mod.ts";
-import { ConnectionGuard, type GuardedRequest, refusalText, refuse } from "./connection-guard.ts";
 import { DrainingApp, type DrainingServer, drain } from "./draining.ts";
 import { fetchListener, plainResponse } from "./fetch-listener.ts";
 import { Http1Connection, type Http1Parts } from "./http1-connection.ts";

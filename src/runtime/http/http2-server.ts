@@ -1,8 +1,8 @@
 import type { Http2ServerRequest, Http2ServerResponse, Http2Session, Http2Server as Server } from "node:http2";
 import process from "node:process";
 import type { HttpApp, HttpServerOptions } from "../../core/ports/mod.ts";
+import { refuseSlow } from "../../core/server/guard/mod.ts";
 import { type TcpSocket, timers } from "../shared/mod.ts";
-import { refuseSlow } from "./connection-guard.ts";
 import { fetchListener, plainResponse } from "./fetch-listener.ts";
 import type { HttpQuirks } from "./quirks.ts";
 

@@ -1,5 +1,4 @@
 /** runtime/http: the HTTP server of all runtimes. */
-export { ConnectionGuard } from "./connection-guard.ts";
 export { DrainingApp, drain } from "./draining.ts";
 export { withNativeResponses } from "./fetch-listener.ts";
 export { shouldUpgradeCallback } from "./http1-server.ts";

@@ -2,8 +2,8 @@ import { Buffer } from "node:buffer";
 import type { Server } from "node:http";
 import { Duplex } from "node:stream";
 import { freeBytes } from "../../core/base/mod.ts";
+import type { GuardedRequest } from "../../core/server/guard/mod.ts";
 import type { TcpSocket } from "../shared/mod.ts";
-import type { GuardedRequest } from "./connection-guard.ts";
 import { HeadRepair } from "./head-repair.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;

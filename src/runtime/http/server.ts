@@ -7,6 +7,7 @@ import {
   listenOn,
   type ServeHttp,
 } from "../../core/ports/mod.ts";
+import { excessMax } from "../../core/server/guard/mod.ts";
 import {
   createNetServer,
   createTcpServer,
@@ -18,7 +19,6 @@ import {
   tcpOptions,
   timers,
 } from "../shared/mod.ts";
-import { excessMax } from "./connection-guard.ts";
 import { Http1Server } from "./http1-server.ts";
 import { Http2Server } from "./http2-server.ts";
 import type { HttpQuirks } from "./quirks.ts";

@@ -4,8 +4,8 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { WebSocket, WebSocketServer } from "web-socket-library";
 import { type HttpRequest, webSocketRefusal } from "../../core/ports/mod.ts";
+import { refusalText } from "../../core/server/guard/mod.ts";
 import { timers } from "../shared/mod.ts";
-import { refusalText } from "./connection-guard.ts";
 import type { OpenWebSocket, WebSockets } from "./web-sockets.ts";
 
 /** The interval between pings. A client that hasn't replied to the previous one is considered gone. */

@@ -11,8 +11,6 @@ export interface TcpSocket extends Pick<Socket, SocketState> {
   readonly remotePort?: number | undefined;
   readonly localAddress?: string | undefined;
   readonly localPort?: number | undefined;
-  /** Node counts a long write in `bytesWritten` at once, and only this queue shrinks as the client reads. */
-  readonly _handle?: { readonly writeQueueSize?: number } | null;
   write(bytes: Uint8Array<ArrayBuffer>, written?: (error?: Error | null) => void): unknown;
   pause(): unknown;
   resume(): unknown;

@@ -1,10 +1,18 @@
-import { modestBytes } from "../../core/base/mod.ts";
-import type { ClientLimits, Timers } from "../../core/ports/mod.ts";
-import type { TcpSocket } from "../shared/mod.ts";
+import { modestBytes } from "../../base/mod.ts";
+import type { ClientLimits, Timers } from "../../ports/mod.ts";
 
-type GuardedSocket = Omit<TcpSocket, "on" | "write" | "pause" | "resume"> & {
+export interface GuardedSocket {
+  readonly bytesRead: number;
+  readonly bytesWritten: number;
+  readonly writableLength: number;
+  readonly readableEnded: boolean;
+  /** Node counts a long write in `bytesWritten` at once, and only this queue shrinks as the client reads. */
+  readonly _handle?: { readonly writeQueueSize?: number } | null;
+  end(text: string): unknown;
+  destroy(): unknown;
+  destroySoon(): void;
   on(event: "close", listener: () => void): unknown;
-};
+}
 
 /** A request, whose body may still be arriving. */
 export interface GuardedRequest {

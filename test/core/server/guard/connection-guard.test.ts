@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { ConnectionGuard } from "../../../src/runtime/http/connection-guard.ts";
+import { ConnectionGuard } from "../../../../src/core/server/guard/mod.ts";
 
 test("a client keeps its connection as long as it reads one long answer", () => {
   let check = (): void => undefined;

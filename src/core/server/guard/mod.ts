@@ -1,0 +1,2 @@
+/** server/guard: the limits and timeouts for the connections of HTTP clients, which every runtime's server enforces. */
+export * from "./connection-guard.ts";
