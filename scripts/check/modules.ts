@@ -183,7 +183,6 @@ export function checkModules(sources: readonly SourceFile[]): readonly Finding[]
     });
   }
   for (const cycle of cycles(edges)) {
-    if (cycle[0]?.startsWith("src/runtime/shared/")) continue;
     findings.push({ path: cycle[0] ?? "", line: 1, message: `import cycle: ${cycle.join(" -> ")}` });
   }
   return findings;
