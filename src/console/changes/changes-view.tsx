@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { may } from "../client/session.ts";
-import { followFault } from "../client/stream.ts";
+import { followError } from "../client/stream.ts";
 import { transact } from "../client/transaction.ts";
 import { useAction } from "../parts/action.ts";
 import { Button, Empty, Fault, LiveSwitch } from "../parts/controls.tsx";
@@ -159,7 +159,7 @@ export function ChangesView(): VNode {
           )}
         </select>
       </header>
-      <Fault text={followFault.value} />
+      <Fault text={followError.value} />
       {shown.length === 0 ? (
         <Nothing />
       ) : (

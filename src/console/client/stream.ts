@@ -53,7 +53,7 @@ document.addEventListener("visibilitychange", () => {
 export const follower = signal<((event: CommitPart | Reset) => void) | null>(null);
 
 /** Reason for which the node has refused to send changes. */
-export const followFault = signal<string | null>(null);
+export const followError = signal<string | null>(null);
 
 const liveQueries = signal<readonly LiveQuery[]>([]);
 /** Last log entry whose changes have all arrived. */
@@ -95,7 +95,7 @@ function giveUp(queries: readonly LiveQuery[], { status, message }: Refusal): vo
     forget(newest);
     newest.show({ error: message });
   } else if (follower.peek() !== null) {
-    followFault.value = message;
+    followError.value = message;
     follower.value = null;
   }
 }

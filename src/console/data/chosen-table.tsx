@@ -5,7 +5,7 @@ import { Empty } from "../parts/controls.tsx";
 import type { Table } from "../sql/table.ts";
 import { address, go, tableLink } from "../state/address.ts";
 import { remembered } from "../state/remembered.ts";
-import { schemaFault, tableNamed, tables } from "../state/schema.ts";
+import { schemaError, tableNamed, tables } from "../state/schema.ts";
 import { TableView } from "./table-view.tsx";
 
 /** The table that was open last, with its link. */
@@ -30,11 +30,11 @@ export function ChosenTable(): VNode | null {
   }, [table, name, parameters, all]);
   if (table !== undefined) return <TableView key={table.name} table={table} />;
   if (all?.length === 0) return <Welcome />;
-  if (all === null && schemaFault.value !== null)
+  if (all === null && schemaError.value !== null)
     return (
       <Empty>
         <h1>The tables can’t be read</h1>
-        <p>{schemaFault.value}</p>
+        <p>{schemaError.value}</p>
       </Empty>
     );
   if (all === null || name === null) return null;

@@ -23,7 +23,7 @@ interface Edit {
 
 export const edits = signal<ReadonlyMap<string, Edit>>(new Map());
 export const isSaving = signal(false);
-export const saveFault = signal<string | null>(null);
+export const saveError = signal<string | null>(null);
 /** Reads rows again after a save, so that their old values don't flash up. */
 export const afterSave = new Set<(mayHaveMoved: boolean) => Promise<void>>();
 
@@ -80,7 +80,7 @@ function put(edit: Edit, isKept = edit.kind !== "update" || edit.values.size > 0
   if (isKept) all.set(idOf(edit.table, edit.key), edit);
   else all.delete(idOf(edit.table, edit.key));
   edits.value = all;
-  saveFault.value = null;
+  saveError.value = null;
 }
 
 /** Gives a cell a new value. With undefined, or with the stored value, the cell is no longer edited. */
@@ -113,7 +113,7 @@ export const dropEdit = (edit: Edit): void => put(edit, false);
 
 export function discard(): void {
   edits.value = new Map();
-  saveFault.value = null;
+  saveError.value = null;
 }
 
 /** Bases an edit on the row as it is now. Returns what others have done to the row. */
@@ -171,7 +171,7 @@ export async function save(): Promise<void> {
     touch(sent.map(({ table }) => table.name));
     notify(`${sent.every(({ kind }) => kind === "delete") ? "Deleted" : "Saved"} ${counted(sent.length, "row")}`);
   } catch (error) {
-    saveFault.value = messageOf(error);
+    saveError.value = messageOf(error);
     isAskedAgain = false;
   }
   isSaving.value = false;

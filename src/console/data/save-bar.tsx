@@ -2,12 +2,12 @@ import type { VNode } from "preact";
 import { Button, Shortcut } from "../parts/controls.tsx";
 import { Proposal } from "../parts/proposal.tsx";
 import { counted } from "../parts/wording.ts";
-import { discard, editStatements, edits, isSaving, save, saveFault, textWarnings } from "./edits.ts";
+import { discard, editStatements, edits, isSaving, save, saveError, textWarnings } from "./edits.ts";
 
 /** The SQL of all edits, with the buttons that send or drop it. */
 export function SaveBar(): VNode | null {
   const all = [...edits.value.values()];
-  if (all.length === 0 && saveFault.value === null) return null;
+  if (all.length === 0 && saveError.value === null) return null;
   const deleted = all.filter(({ kind }) => kind === "delete").length;
   const rows = counted(deleted, "row");
   const [warning, ...others] = textWarnings.value;
@@ -16,7 +16,7 @@ export function SaveBar(): VNode | null {
   const question =
     others.length === 0 ? warning : `${warning} The same goes for ${counted(others.length, "other cell")}.`;
   return (
-    <Proposal label="Edits" question={question} statements={editStatements.value} fault={saveFault.value}>
+    <Proposal label="Edits" question={question} statements={editStatements.value} fault={saveError.value}>
       <Button isBusy={isSaving.value} onClick={discard}>
         Discard
       </Button>

@@ -126,7 +126,7 @@ async function store(file: File, source: Source, table: string, choices: Choices
   notify(`Imported ${counted(rows, "row")} into ${name}`);
 }
 
-function namingFault(columns: Choices["columns"]): string | null {
+function namingError(columns: Choices["columns"]): string | null {
   const names = columns?.flatMap((name) => name?.toLowerCase() ?? []);
   const double = names?.find((name, at) => names.indexOf(name) < at);
   if (double !== undefined) return `Two columns would be stored as ${double}. Change one, or leave it out.`;
@@ -146,7 +146,7 @@ function ImportForm({ file, source }: { readonly file: File; readonly source: So
   hasFailed.current ||= typeof whole === "string";
   const reading = typeof named === "string" ? null : named;
   const planned =
-    namingFault(columns) ??
+    namingError(columns) ??
     (typeof named === "string"
       ? named
       : existing

@@ -1,6 +1,6 @@
 /** The commits since the page began to follow changes. */
 import { computed, signal } from "@preact/signals";
-import { type CommitPart, follower, followFault, type Reset } from "../client/stream.ts";
+import { type CommitPart, followError, follower, type Reset } from "../client/stream.ts";
 import type { Change } from "../sql/changes.ts";
 import { recount, touch } from "./counts.ts";
 import { complain } from "./notice.ts";
@@ -63,6 +63,6 @@ function receive(event: CommitPart | Reset): void {
 
 /** Starts or stops following. Nodes record changes meanwhile, which makes their writes dearer. */
 export function follow(isOn: boolean): void {
-  followFault.value = null;
+  followError.value = null;
   follower.value = isOn ? receive : null;
 }

@@ -1,4 +1,4 @@
-import { andThen, databaseNameFault, type Unchecked } from "../base/mod.ts";
+import { andThen, databaseNameError, type Unchecked } from "../base/mod.ts";
 import type { Entropy } from "../ports/mod.ts";
 import { basicHeader, readBasicHeader } from "./basic-header.ts";
 import { Credentials, type Identity, type Recognition } from "./credentials.ts";
@@ -95,7 +95,7 @@ export class CredentialStore {
     const [only] = namespaces.size === 1 ? namespaces.keys() : [];
     const database = identity.database ?? requested ?? only ?? defaultNamespace;
     const access = namespaces.get(database);
-    if (access === undefined || databaseNameFault(database) !== null) return "elsewhere";
+    if (access === undefined || databaseNameError(database) !== null) return "elsewhere";
     const holder = { ...identity, permissions: access === "rw" ? permissions : narrowed(permissions, ["query"]) };
     // The default database holds the pages of all named ones, so it can serve as a namespace only while there are none.
     const isFirst =

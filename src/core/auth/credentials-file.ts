@@ -1,5 +1,5 @@
 import * as z from "zod/mini";
-import { databaseNameFault, done, failed, isJsonObject, type Outcome, parseJson } from "../base/mod.ts";
+import { databaseNameError, done, failed, isJsonObject, type Outcome, parseJson } from "../base/mod.ts";
 import { expected, parseObject, string } from "../base/schema/mod.ts";
 import { isPermission, type Permissions, permissionsOf } from "./permission.ts";
 
@@ -68,7 +68,7 @@ function parseUser(entry: unknown): Outcome<User> {
   const user = { name, secret: secret.value, permissions: permissionsOf(permissions) };
   if (database === undefined) return done(user);
   if (name === "*") return failed('"*" stands for all users, so it can\'t have a "db"');
-  const error = databaseNameFault(database);
+  const error = databaseNameError(database);
   return error === null ? done({ ...user, database }) : failed(`"db": ${error}`);
 }
 

@@ -1,4 +1,4 @@
-import { databaseNameFault, isJsonObject, type JsonObject } from "../base/mod.ts";
+import { databaseNameError, isJsonObject, type JsonObject } from "../base/mod.ts";
 
 export type Access = "ro" | "rw";
 
@@ -36,7 +36,7 @@ export function readClaims(
   // libSQL writes null for a token that never expires.
   const until = exp ?? Number.POSITIVE_INFINITY;
   if (subject !== null && (typeof subject !== "string" || subject === "")) return "invalid";
-  if (database !== undefined && (typeof database !== "string" || databaseNameFault(database) !== null))
+  if (database !== undefined && (typeof database !== "string" || databaseNameError(database) !== null))
     return "invalid";
   const rights = libsqlRights(claims);
   if (typeof until !== "number" || typeof from !== "number" || rights === null) return "invalid";

@@ -3,7 +3,7 @@ import type { Brand } from "./brand.ts";
 const namePattern = /^[a-z0-9_-]{1,64}$/;
 
 /** Returns why a string is not a valid database name, or null if it is valid. */
-export const databaseNameFault = (name: string): string | null =>
+export const databaseNameError = (name: string): string | null =>
   namePattern.test(name) ? null : "a database's name has 1 to 64 characters: a-z, 0-9, - and _";
 
 /**

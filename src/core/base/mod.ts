@@ -18,7 +18,7 @@ export { Budget, mayTakeMore, memoryShare, modestBytes, type ProcessMemory, Rese
 export { build } from "./build-info.ts";
 export { equalBytes, hexOf, joinBytes, sameSecret } from "./bytes.ts";
 export { createHasher, type Hasher } from "./checksum.ts";
-export { type DatabaseIdentity, databaseIdentity, databaseNameFault } from "./database-name.ts";
+export { type DatabaseIdentity, databaseIdentity, databaseNameError } from "./database-name.ts";
 export {
   AssertionError,
   assert,

@@ -1,4 +1,4 @@
-import { databaseNameFault, isJsonObject } from "../base/mod.ts";
+import { databaseNameError, isJsonObject } from "../base/mod.ts";
 import {
   type ClientOrder,
   isListMissing,
@@ -15,7 +15,7 @@ const pageLength = 1_000;
 
 /** Returns the name if it is a valid database name, and throws otherwise. */
 export function checkedName(name: string): string {
-  const problem = databaseNameFault(typeof name === "string" ? name : "");
+  const problem = databaseNameError(typeof name === "string" ? name : "");
   if (problem !== null) throw failure("ARGS_INVALID", problem);
   return name;
 }

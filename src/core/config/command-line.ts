@@ -50,7 +50,7 @@ function raftTiming(values: OptionValues): RaftTiming {
 }
 
 /** Returns the first error in the times; null: there is none. */
-function raftTimingFault(timing: RaftTiming): string | null {
+function raftTimingError(timing: RaftTiming): string | null {
   const { heartbeatTimeoutNs, electionTimeoutNs, leaderLeaseTimeoutNs } = timing;
   if (heartbeatTimeoutNs < 5n * milli) return "HeartbeatTimeout is too low";
   if (electionTimeoutNs < 5n * milli) return "ElectionTimeout is too low";
@@ -139,12 +139,12 @@ export function parseCommandLine(
     const isAddress = /address not valid$/.test(identity.error);
     return fatal(`${identity.error}${hint(isAddress ? ": write HOST:PORT, such as localhost:4001" : "")}`);
   }
-  const fault = boundFault(values) ?? missingFault(parsed.value) ?? shippingFault(parsed.value);
+  const fault = boundError(values) ?? missingError(parsed.value) ?? shippingError(parsed.value);
   if (fault !== null) return fatal(fault);
   const timing = raftTiming(values);
-  const timingFault = raftTimingFault(timing);
-  if (timingFault !== null)
-    return exit(1, `failed to open store: creating the raft system failed: ${timingFault}`, true);
+  const timingError = raftTimingError(timing);
+  if (timingError !== null)
+    return exit(1, `failed to open store: creating the raft system failed: ${timingError}`, true);
   const dataFolder = environment.resolvePath(folder.trim());
   const processBytesMax = Number(values["memory-max"]) || environment.memoryBytes;
   const memoryBytesMax = processBytesMax - environment.runtimeBytes;
@@ -180,7 +180,7 @@ export function versionLine(program: Program, environment: HostEnvironment): str
   return `${program} ${environment.version} ${environment.os} ${environment.arch} ${runtime} sqlite${environment.sqliteVersion} (${build})`;
 }
 
-function boundFault(values: OptionValues): string | null {
+function boundError(values: OptionValues): string | null {
   const outside = flagRanges.find(([name, least, most]) => values[name] < least || values[name] > most);
   if (outside !== undefined) return `-${outside[0]} must be between ${outside[1]} and ${outside[2]}`;
   if (values["memory-max"] > 0n && values["memory-max"] < memoryLeast)
@@ -207,13 +207,13 @@ function boundFault(values: OptionValues): string | null {
 }
 
 /** Returns an error for a flag whose feature is missing, unless the flag's value changes nothing. */
-function missingFault({ values, given }: NodeFlags): string | null {
+function missingError({ values, given }: NodeFlags): string | null {
   const name = optionNames.find((name) => given.has(name) && asksForMissing(name, values));
   return name === undefined ? null : `-${name} is not supported yet: ${optionTable[name].missing}`;
 }
 
 /** Returns an error for a flag that has no effect without `-replicate`. */
-function shippingFault({ values, given }: NodeFlags): string | null {
+function shippingError({ values, given }: NodeFlags): string | null {
   if (values.replicate !== "") return null;
   const name = shippingFlags.find((name) => given.has(name));
   return name === undefined ? null : `-${name} needs -replicate`;

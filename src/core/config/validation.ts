@@ -20,11 +20,11 @@ export function validate(
   exists: (path: string) => boolean,
 ): Identity | { readonly error: string } {
   const early =
-    dataFolder === "" ? "data directory path is required" : (extensionFault(values, exists) ?? pairFault(values));
+    dataFolder === "" ? "data directory path is required" : (extensionError(values, exists) ?? pairFault(values));
   if (early !== null) return { error: early };
   const identity = identify(values);
   if ("error" in identity) return identity;
-  const late = clusterFault(values, identity) ?? otlpFault(values) ?? discoveryFault(values);
+  const late = clusterError(values, identity) ?? otlpError(values) ?? discoveryError(values);
   return late === null ? identity : { error: late };
 }
 
@@ -32,7 +32,7 @@ const isEmpty = (text: string): boolean => text === "";
 const elements = (list: string): readonly string[] => (list === "" ? [] : list.split(","));
 const isAddress = (text: string): boolean => splitHostPort(text).ok;
 
-function extensionFault(values: OptionValues, exists: (path: string) => boolean): string | null {
+function extensionError(values: OptionValues, exists: (path: string) => boolean): string | null {
   const missing = elements(values["extensions-path"]).find((path) => path !== "" && !exists(path));
   return missing === undefined ? null : `extension path does not exist: ${missing}`;
 }
@@ -80,7 +80,7 @@ function hasNumericPort({ text }: Address): boolean {
   return isWholeNumber(text.slice(text.lastIndexOf(":") + 1));
 }
 
-function clusterFault(values: OptionValues, { raftAddress, raftAdvertised }: Identity): string | null {
+function clusterError(values: OptionValues, { raftAddress, raftAdvertised }: Identity): string | null {
   const expected = values["bootstrap-expect"];
   if (expected > 0n && values["raft-non-voter"]) return "bootstrapping only applicable to voting nodes";
   for (const address of elements(values.join)) {
@@ -98,7 +98,7 @@ function clusterFault(values: OptionValues, { raftAddress, raftAdvertised }: Ide
   return null;
 }
 
-function otlpFault(values: OptionValues): string | null {
+function otlpError(values: OptionValues): string | null {
   const endpoint = values["otlp-endpoint"];
   const certificates = [values["otlp-cert"], values["otlp-key"], values["otlp-ca-cert"]];
   const secured = values["otlp-no-verify"] || certificates.some((file) => !isEmpty(file));
@@ -112,7 +112,7 @@ function otlpFault(values: OptionValues): string | null {
   return null;
 }
 
-function discoveryFault(values: OptionValues): string | null {
+function discoveryError(values: OptionValues): string | null {
   const mode = values["disco-mode"];
   const expected = values["bootstrap-expect"];
   switch (mode) {

@@ -2,7 +2,7 @@ import { messageOf } from "../base/mod.ts";
 import { type FileError, folderInUse } from "../ports/mod.ts";
 
 /** Returns the listen error with a hint on how to fix it. `flag` is the flag that sets the address. */
-export function listenFault(error: unknown, flag: string): string {
+export function listenError(error: unknown, flag: string): string {
   const reason = messageOf(error);
   if (reason.endsWith("address already in use"))
     return `${reason}; stop the program that has this port, or choose another one with ${flag}`;
@@ -20,11 +20,11 @@ const folderHints: Readonly<Record<string, string>> = {
 };
 
 /** Returns the data directory's error with a hint on how to fix it. */
-export function folderFault(error: FileError): string {
+export function folderError(error: FileError): string {
   const hint = folderHints[error.code];
   return hint === undefined ? error.message : `${error.message}; ${hint}`;
 }
 
 /** Returns the locking error with a hint on how to fix it. */
-export const lockFault = (reason: string): string =>
+export const lockError = (reason: string): string =>
   reason === folderInUse ? `${reason}; each node needs a folder of its own` : reason;

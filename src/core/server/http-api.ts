@@ -25,7 +25,7 @@ import {
 import type { Service } from "../service/mod.ts";
 import { MeasuredMemory, openNameless } from "../storage/work/mod.ts";
 import { boundAddress, isLoopback } from "./bound-address.ts";
-import { listenFault } from "./error-hints.ts";
+import { listenError } from "./error-hints.ts";
 import { memoryGuardFor } from "./memory-guard.ts";
 import type { Monitoring } from "./monitoring/mod.ts";
 import { portOf } from "./network.ts";
@@ -180,7 +180,7 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
     secured?.certificates.watch((renewed) => server.renewTls(renewed));
     return done({ server, threads, boundAddress: boundAddress(httpAddress, server.port) });
   } catch (error) {
-    return failed(`failed to start HTTP server: ${listenFault(error, "-http-addr")}`);
+    return failed(`failed to start HTTP server: ${listenError(error, "-http-addr")}`);
   }
 }
 

@@ -3,7 +3,7 @@ import type { Identity } from "../cluster/host/mod.ts";
 import type { Address, Config } from "../config/mod.ts";
 import { type Network, type NetworkEvents, PeerNetwork } from "../peers/transport/mod.ts";
 import type { PeerTls, RuntimePorts } from "../ports/mod.ts";
-import { listenFault } from "./error-hints.ts";
+import { listenError } from "./error-hints.ts";
 
 interface NetworkUser {
   /** Null until the data directory is open, which happens after the port is opened. */
@@ -46,7 +46,7 @@ export async function listenToPeers(network: Network, { raftAddress }: Config): 
     await network.listen();
     return done(null);
   } catch (error) {
-    return failed(`failed to listen on ${raftAddress.text}: ${listenFault(error, "-raft-addr")}`);
+    return failed(`failed to listen on ${raftAddress.text}: ${listenError(error, "-raft-addr")}`);
   }
 }
 

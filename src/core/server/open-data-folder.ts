@@ -1,8 +1,8 @@
 import { done, failed, goDuration, type Hasher, type Outcome } from "../base/mod.ts";
-import { foreignFolderFault, type Identity, openIdentity } from "../cluster/host/mod.ts";
+import { foreignFolderError, type Identity, openIdentity } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { FileError, type Logger, type RuntimePorts } from "../ports/mod.ts";
-import { folderFault, lockFault } from "./error-hints.ts";
+import { folderError, lockError } from "./error-hints.ts";
 
 /** Warn if the clock is this far behind the directory's last use. The margin allows for rounded file times. */
 const behindMsMin = 60_000;
@@ -28,12 +28,12 @@ export function openDataFolder(
     return failed(`failed to open store: ${reason}`);
   };
   try {
-    const foreign = foreignFolderFault(files, dataFolder);
+    const foreign = foreignFolderError(files, dataFolder);
     if (foreign !== null) return refuse(foreign);
     const lockFolder = `${dataFolder}/lock`;
     files.makeFolder(lockFolder);
     const lock = system.lockFolder(lockFolder);
-    if (!lock.ok) return refuse(`${dataFolder}: ${lockFault(lock.error)}`);
+    if (!lock.ok) return refuse(`${dataFolder}: ${lockError(lock.error)}`);
     unlock = lock.value;
     const identity = openIdentity({ files, entropy, hasher }, config);
     if (!identity.ok) return refuse(identity.error);
@@ -47,7 +47,7 @@ export function openDataFolder(
     return done({ identity: identity.value, unlock });
   } catch (error) {
     if (!(error instanceof FileError)) throw error;
-    return refuse(folderFault(error));
+    return refuse(folderError(error));
   }
 }
 

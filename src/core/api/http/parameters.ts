@@ -1,6 +1,6 @@
 import {
   batonOf,
-  databaseNameFault,
+  databaseNameError,
   done,
   failed,
   nearest,
@@ -158,7 +158,7 @@ export function parseParameters(rawQuery: string): Outcome<Parameters> {
   const baton = readBaton(values);
   if (!baton.ok) return baton;
   const database = values.get("db");
-  const nameError = database === undefined ? null : databaseNameFault(database);
+  const nameError = database === undefined ? null : databaseNameError(database);
   if (nameError !== null) return failed(nameError);
 
   const timeoutMs = durationsMs.get("timeout") ?? timeoutMsDefault;

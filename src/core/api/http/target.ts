@@ -1,4 +1,4 @@
-import { databaseNameFault, done, failed, type Outcome } from "../../base/mod.ts";
+import { databaseNameError, done, failed, type Outcome } from "../../base/mod.ts";
 import { inDatabase, type Parameters, parseParameters } from "./parameters.ts";
 import { percentDecode } from "./query-string.ts";
 
@@ -106,7 +106,7 @@ function withNameIn(path: string, parameters: Outcome<Parameters>): Outcome<Para
   if (found === null || !parameters.ok) return parameters;
   const [, name] = found;
   if (name === undefined) return failed("the URL of a named database ends with a slash: /dev/NAME/");
-  const error = parameters.value.database === null ? databaseNameFault(name) : "db can't be used with /dev/NAME/";
+  const error = parameters.value.database === null ? databaseNameError(name) : "db can't be used with /dev/NAME/";
   return error === null ? done(inDatabase(parameters.value, name, false)) : failed(error);
 }
 

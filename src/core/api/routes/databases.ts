@@ -1,4 +1,4 @@
-import { databaseNameFault, done, failed, isJsonObject, type JsonObject, type Outcome } from "../../base/mod.ts";
+import { databaseNameError, done, failed, isJsonObject, type JsonObject, type Outcome } from "../../base/mod.ts";
 import {
   isListMissing,
   type ListedDatabase,
@@ -52,7 +52,7 @@ const nameOf = (c: ApiContext): string => c.var.target.path.slice(pathPrefix.len
 export const listDatabases: ApiHandler = async (c) => {
   const search = searchOf(c);
   const [prefix, after] = [search.get("prefix") ?? "", search.get("after") ?? ""];
-  const [error] = [prefix, after].flatMap((text) => (text === "" ? [] : (databaseNameFault(text) ?? [])));
+  const [error] = [prefix, after].flatMap((text) => (text === "" ? [] : (databaseNameError(text) ?? [])));
   if (error !== undefined) return invalid(c, error);
   const limit = Number(search.get("limit") ?? pageLengthDefault);
   if (!Number.isInteger(limit) || limit < 1 || limit > pageLengthMax)
@@ -66,7 +66,7 @@ export const listDatabases: ApiHandler = async (c) => {
 /** `GET /databases/NAME`: its size and limits. */
 export const describeDatabase: ApiHandler = async (c) => {
   const name = nameOf(c);
-  const error = databaseNameFault(name);
+  const error = databaseNameError(name);
   if (error !== null) return invalid(c, error);
   const rows = await list({ name }, c);
   if ("type" in rows) return refusal(c, rows);

@@ -45,7 +45,7 @@ export async function planRestore(
   if (!found.ok) return found;
   const { last } = found.value;
   const chain = chainOf(files, reached, last);
-  return chain === null ? failed(gapFault(files, last)) : done({ txid: last, files: chain });
+  return chain === null ? failed(gapError(files, last)) : done({ txid: last, files: chain });
 }
 
 async function findState(
@@ -84,7 +84,7 @@ function unknownTxid(all: readonly ReplicaFile[], txid: Txid): string {
   return `the state ${txidText(txid)} is not in the replica, but ${near.join(" and ")} ${near.length === 1 ? "is" : "are"}`;
 }
 
-function gapFault(files: readonly ReplicaFile[], last: Txid): string {
+function gapError(files: readonly ReplicaFile[], last: Txid): string {
   const restorable = restorableStates(files);
   const before = restorable.findLast((file) => file.last < last);
   const next = before ?? restorable[0];

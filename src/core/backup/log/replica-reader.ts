@@ -3,7 +3,7 @@ import { endOfTurn, type FileHandle, type Timers } from "../../ports/mod.ts";
 import type { LtxHeader, Txid } from "../../storage/ltx/mod.ts";
 import type { ReplicaPlace } from "../objects/mod.ts";
 import { DatabaseFile } from "./database-file.ts";
-import { BackupReplica, fileFault } from "./replica.ts";
+import { BackupReplica, fileError } from "./replica.ts";
 import type { ReplicaFile } from "./replica-files.ts";
 import { planRestore, type ReplicaPlan, restorableStates } from "./replica-plan.ts";
 import type { RestoreTarget } from "./restore-target.ts";
@@ -109,7 +109,7 @@ export class ReplicaReader {
       this.#ahead.delete(key);
       if (content === null) return done("vanished");
       const applied = await database.apply(this.#received(content, events));
-      if (!applied.ok) return failed(fileFault(key, applied.error));
+      if (!applied.ok) return failed(fileError(key, applied.error));
     }
     return done("complete");
   }

@@ -47,7 +47,7 @@ export class BackupReplica {
     const put = (): Promise<"stored" | "exists"> => store.put(key, new Uint8Array(0), { ifAbsent: true }, signal);
     const unfit = (fault: string): string =>
       `the store ${fault}, so two leaders could damage the replica. Use another store, or -auto-backup`;
-    const fault = (await store.conditionFault?.(key, signal)) ?? null;
+    const fault = (await store.conditionError?.(key, signal)) ?? null;
     if (fault === "unknown") return unfit("has no conditional writes (If-None-Match)");
     if ((await put()) === "stored" && (await put()) === "stored")
       return unfit("overwrites files although it is told not to");
@@ -144,10 +144,10 @@ export class BackupReplica {
 }
 
 /** Returns the error for an unusable file. `fault` completes the sentence "the file …". */
-export const fileFault = (key: string, fault: string): string =>
+export const fileError = (key: string, fault: string): string =>
   `the file ${key} ${fault}. Move it away and try again: other files may lead to the same state`;
 
 function checked<T>(key: string, parsed: Outcome<T>): T {
-  if (!parsed.ok) throw new Error(fileFault(key, parsed.error));
+  if (!parsed.ok) throw new Error(fileError(key, parsed.error));
   return parsed.value;
 }

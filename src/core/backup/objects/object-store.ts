@@ -32,7 +32,7 @@ export interface PutOptions {
 }
 
 /** How a store can fail to support `ifAbsent`: it rejects the condition, or ignores it for multipart uploads. */
-export type ConditionFault = "unknown" | "ignored-for-parts";
+export type ConditionError = "unknown" | "ignored-for-parts";
 
 /**
  * A bucket or a directory of objects. Writes are atomic. Transient failures are retried for about 30 seconds. After that, and on any other
@@ -45,7 +45,7 @@ export interface ObjectStore {
    */
   put(key: string, body: ObjectBody, options: PutOptions, signal: AbortSignal): Promise<"stored" | "exists">;
   /** Tests conditional writes on a scratch object. Present only for protocols that have many implementations. */
-  conditionFault?(key: string, signal: AbortSignal): Promise<ConditionFault | null>;
+  conditionError?(key: string, signal: AbortSignal): Promise<ConditionError | null>;
   /** Resolves to null if there is no such object. Interrupted downloads are resumed. */
   get(key: string, range: ByteRange | null, signal: AbortSignal): Promise<ReadableStream<Uint8Array> | null>;
   head(key: string, signal: AbortSignal): Promise<ObjectHead | null>;

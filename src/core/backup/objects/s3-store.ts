@@ -4,7 +4,7 @@ import { download, type Opened } from "./download.ts";
 import { busyError, exchange, isTransient, type StoreResponse, TransientError, withRetries } from "./exchange.ts";
 import {
   type ByteRange,
-  type ConditionFault,
+  type ConditionError,
   metadataOf,
   type ObjectBody,
   type ObjectHead,
@@ -86,7 +86,7 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  async conditionFault(key: string, signal: AbortSignal): Promise<ConditionFault | null> {
+  async conditionError(key: string, signal: AbortSignal): Promise<ConditionError | null> {
     const upload = { key, ifAbsent: true, metadata: {}, first: new Uint8Array(1), next: null };
     try {
       await this.#uploader.put(upload, signal);

@@ -102,7 +102,7 @@ export async function sftpLogin(account: SftpAccount, { files, env }: SftpEnviro
     keys,
     agent,
     hostKeyTypes: known.map(({ type }) => type),
-    checkHostKey: (key) => hostKeyFault(name, key, known, hostKey === null ? `${folder}/known_hosts` : null),
+    checkHostKey: (key) => hostKeyError(name, key, known, hostKey === null ? `${folder}/known_hosts` : null),
   };
 }
 
@@ -137,7 +137,7 @@ function givenHostKey(text: string): HostKey {
 }
 
 /** Returns why a server can't be trusted, or null. `file` is the file that lacks its key, or null if the URL gave the key. */
-function hostKeyFault(
+function hostKeyError(
   name: string,
   { type, key, fingerprint }: ReceivedHostKey,
   known: readonly HostKey[],

@@ -48,7 +48,7 @@ export function openS3(settings: S3Settings, { ports, aws, env }: StoreSources):
   const { bucket, keys } = settings;
   const endpoint = endpointOf(settings.endpoint || env("AWS_ENDPOINT_URL_S3") || env("AWS_ENDPOINT_URL") || "");
   const region = settings.region || env("AWS_REGION") || env("AWS_DEFAULT_REGION") || "us-east-1";
-  const fault = endpointFault(endpoint) ?? objectFault("bucket", bucket);
+  const fault = endpointError(endpoint) ?? objectError("bucket", bucket);
   if (fault !== null) return failed(fault);
   const credentials =
     keys === null ? new AwsCredentials(ports, aws) : { current: () => Promise.resolve(keys), forget: () => undefined };
@@ -69,7 +69,7 @@ interface GcsSettings {
 export function openGcs(settings: GcsSettings, { ports, files, google, env }: StoreSources): Outcome<OpenedBucket> {
   const { bucket } = settings;
   const endpoint = endpointOf(settings.endpoint) ?? "https://storage.googleapis.com";
-  const fault = endpointFault(endpoint) ?? objectFault("bucket", bucket);
+  const fault = endpointError(endpoint) ?? objectError("bucket", bucket);
   if (fault !== null) return failed(fault);
   const keyFile = settings.keyFile || env("GOOGLE_APPLICATION_CREDENTIALS") || "";
   const account = keyFile === "" ? done(null) : readAccount(files, keyFile);
@@ -87,13 +87,13 @@ function endpointOf(text: string): string | null {
 }
 
 /** The message omits any credentials that the endpoint contains. */
-const endpointFault = (endpoint: string | null): string | null =>
+const endpointError = (endpoint: string | null): string | null =>
   endpoint === null || url.test(endpoint)
     ? null
     : `invalid endpoint: ${endpoint.replace(/\/\/.*@/, "//")} (must be a URL without a path)`;
 
 /** Returns what is wrong with a bucket or object name, or null. `member` names the setting in the message. */
-export function objectFault(member: string, name: string): string | null {
+export function objectError(member: string, name: string): string | null {
   if (name === "") return `"${member}" is missing`;
   const isNormal = name.split("/").every((part) => part !== "." && part !== "..");
   return isNormal ? null : `invalid ${member}: ${name} (must have no parts . and ..)`;

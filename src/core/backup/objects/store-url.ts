@@ -6,7 +6,7 @@ import { type SftpAccount, sftpLogin } from "./sftp-login.ts";
 import { SftpStore } from "./sftp-store.ts";
 import {
   type OpenedBucket,
-  objectFault,
+  objectError,
   openGcs,
   openS3,
   type S3Settings,
@@ -172,7 +172,7 @@ function placeIn(
   if (!opened.ok) return opened;
   const { store, name } = opened.value;
   // Without a prefix, Litestream looks in directories that start with "." or "/".
-  const fault = path === "" ? `the URL needs a prefix: ${name}/PREFIX` : objectFault("prefix", path);
+  const fault = path === "" ? `the URL needs a prefix: ${name}/PREFIX` : objectError("prefix", path);
   return fault === null
     ? done({ store, layout: layoutOf(`${path}/`, folderOf), name: `${name}/${path}` })
     : failed(fault);
@@ -188,7 +188,7 @@ function openFolder({ host, path }: Parts, { ports, folders }: StoreSources): Ou
 function openSftpFolder(parts: Parts, { ports, files, sftp, env }: StoreSources): Outcome<ReplicaPlace> {
   const { host, port, user, password, path, query } = parts;
   if (host === "" || user === "" || path === "") return failed("an SSH server's URL must be sftp://USER@HOST/DIR");
-  const fault = objectFault("folder", path);
+  const fault = objectError("folder", path);
   if (fault !== null) return failed(fault);
   const account: SftpAccount = {
     host: host.replace(/^\[(.*)\]$/, "$1"),

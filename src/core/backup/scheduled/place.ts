@@ -4,7 +4,7 @@ import {
   FileStore,
   type ObjectStore,
   type OpenedBucket,
-  objectFault,
+  objectError,
   openGcs,
   openS3,
   type StoreSources,
@@ -68,7 +68,7 @@ function openGcsObject(sub: Parsed<typeof gcsFields>, sources: StoreSources): Ou
 /** `member` names the setting that has the key, and `idName` names the metadata field for the backup's ID. */
 function placeIn(opened: Outcome<OpenedBucket>, member: string, key: string, idName: string): Outcome<BackupPlace> {
   if (!opened.ok) return opened;
-  const fault = objectFault(member, key);
+  const fault = objectError(member, key);
   if (fault !== null) return failed(fault);
   const { store, name } = opened.value;
   return done({ store, key, name: `${name}/${key}`, id: { type: "metadata", name: idName } });

@@ -1,5 +1,5 @@
 import { parseRestoreTarget, type RestoreTarget } from "../../backup/log/mod.ts";
-import { databaseNameFault, done, failed, type Outcome } from "../../base/mod.ts";
+import { databaseNameError, done, failed, type Outcome } from "../../base/mod.ts";
 import { bool, type ParsedFlags, string } from "../../config/mod.ts";
 
 /** Flags of `quolite restore`. Those that `litestream restore` has, too, are named alike. */
@@ -36,8 +36,8 @@ export function restoreOrder({ values, rest }: ParsedFlags<typeof restoreOptions
   if (list && o !== "") return failed("-list writes no file, so it can't be used with -o");
   if (!list && o === "") return failed("-o FILE is missing");
   if (list && d !== "") return failed("-list shows the states of all databases, so it can't be used with -d");
-  const nameFault = d === "" ? null : databaseNameFault(d);
-  if (nameFault !== null) return failed(nameFault);
+  const nameError = d === "" ? null : databaseNameError(d);
+  if (nameError !== null) return failed(nameError);
   const text = timestamp || txid;
   const target = text === "" ? done({ type: "newest" } as const) : parseRestoreTarget(text);
   if (!target.ok) return target;

@@ -14,7 +14,7 @@ import type { ShellSettings } from "./shell-options.ts";
 
 const redirectsMax = 21;
 /** After these faults the request may have been carried out. */
-const uncertainFaults: readonly string[] = ["reset", "timeout", "protocol"];
+const uncertainErrors: readonly string[] = ["reset", "timeout", "protocol"];
 
 export interface ApiRequest {
   readonly method: "GET" | "POST" | "DELETE";
@@ -97,7 +97,7 @@ export class ApiClient {
         if (error.code === "aborted") throw new NoResponseError("interrupted");
         // No other node can answer for this one.
         if (request.base !== undefined) throw new NoResponseError(error.message);
-        if (request.method !== "GET" && uncertainFaults.includes(error.code))
+        if (request.method !== "GET" && uncertainErrors.includes(error.code))
           throw new NoResponseError(`${error.message}; whether this request was carried out is unknown`);
         this.#ports.log(`host '${this.host}' is unavailable (${error.message}), retrying with the next available host`);
         this.#current = (this.#current + 1) % hosts.length;

@@ -1,4 +1,4 @@
-import { databaseNameFault, friendlySize } from "../../base/mod.ts";
+import { databaseNameError, friendlySize } from "../../base/mod.ts";
 import type { Command } from "./command.ts";
 import { CommandError, type Session } from "./session.ts";
 
@@ -11,7 +11,7 @@ const tooOld = "the node runs a version of quolite without named databases";
 
 /** Makes a named database that of all later statements. Throws CommandError and NoResponseError. */
 export async function useDatabase(session: Session, name: string): Promise<void> {
-  const fault = databaseNameFault(name);
+  const fault = databaseNameError(name);
   if (fault !== null) throw new CommandError(fault);
   // An older node would ignore the name. A user who may not read the list learns more with the first statement.
   const { status, text } = await session.ask({ method: "GET", path: `databases/${name}` });

@@ -1,4 +1,4 @@
-import { databaseNameFault, done, failed, type Outcome, parseGoDuration } from "../../base/mod.ts";
+import { databaseNameError, done, failed, type Outcome, parseGoDuration } from "../../base/mod.ts";
 import type { ListedOption } from "../../config/mod.ts";
 import { allModes } from "./table-text.ts";
 
@@ -179,8 +179,8 @@ export function readShellOptions(
       `ERR! this shell talks to a node, and opens no file. To replace the node's database with it: quolite sql '.restore ${lines[0]}'`,
     );
   const database = given.get("database") ?? null;
-  const nameFault = database === null ? null : databaseNameFault(database);
-  if (nameFault !== null) return failed(`ERR! ${nameFault}`);
+  const nameError = database === null ? null : databaseNameError(database);
+  if (nameError !== null) return failed(`ERR! ${nameError}`);
   const separator = given.get("separator")?.replace(/^\\t$/, "\t") ?? null;
   if (mode === "csv" && separator !== null && !/^[^\w"'.+\-\r\n]$/.test(separator))
     return failed("ERR! the separator of CSV must be one character such as ; or |");

@@ -2,7 +2,7 @@
 export { apiUrlOf } from "./api-url.ts";
 export {
   type Founder,
-  foreignFolderFault,
+  foreignFolderError,
   foundedClusterId,
   type Identity,
   memberObjects,

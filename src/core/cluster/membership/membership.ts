@@ -52,7 +52,7 @@ export class Membership {
     const { cluster } = this.#host;
     if (cluster.leader === null) await this.#followMember(joiner, limit);
     if (cluster.role !== "leader") return { type: "not-leader" };
-    const fault = await this.resolveFault(joiner.address);
+    const fault = await this.resolveError(joiner.address);
     if (fault !== null) return { type: "refused", reason: fault };
     return this.#guard.admit(joiner, () => this.#admit(joiner, limit));
   }
@@ -145,7 +145,7 @@ export class Membership {
   }
 
   /** Returns an error message if the address's host can't be resolved, otherwise null. */
-  async resolveFault(address: string): Promise<string | null> {
+  async resolveError(address: string): Promise<string | null> {
     const host = address.slice(0, address.lastIndexOf(":")).replace(/^\[(.*)\]$/, "$1");
     try {
       const found = await this.#peers.resolve(host);

@@ -35,7 +35,7 @@ export interface EntryRange {
 export const lastOf = (range: EntryRange): LogIndex => logIndex(range.first + range.bytes.length - 1);
 
 /** Validates a range received from a peer against the rules above. Returns the violation, or null. */
-export function rangeFault(range: EntryRange): string | null {
+export function rangeError(range: EntryRange): string | null {
   const { first, runs, bytes, configurations } = range;
   if (first < 1) return "entries begin at 1";
   if (bytes.some((size) => !Number.isSafeInteger(size) || size < 0)) return "a size is not a natural number";

@@ -5,7 +5,7 @@ import {
   type IndexedConfiguration,
   noConfiguration,
 } from "./configuration.ts";
-import { type EntryId, type EntryRange, lastOf, rangeFault, type TermRun } from "./entry-range.ts";
+import { type EntryId, type EntryRange, lastOf, rangeError, type TermRun } from "./entry-range.ts";
 
 /** Body sizes of consecutive entries as prefix sums, so that the size of any range is one subtraction. */
 class EntrySizes {
@@ -254,7 +254,7 @@ export class LogMetadata {
 
   /** Appends entries, which must begin directly after the last one. */
   append(entries: EntryRange): void {
-    const fault = rangeFault(entries);
+    const fault = rangeError(entries);
     assert(fault === null, `I14: ${fault}`);
     assert(entries.first === this.lastIndex + 1, `I14: entries at ${entries.first} after ${this.lastIndex}`);
     this.#terms.append(entries.runs, entries.bytes.length);

@@ -15,5 +15,5 @@ export {
   votersChanged,
   votersOf,
 } from "./configuration.ts";
-export { type EntryId, type EntryRange, lastOf, rangeFault, rangeFrom, type TermRun } from "./entry-range.ts";
+export { type EntryId, type EntryRange, lastOf, rangeError, rangeFrom, type TermRun } from "./entry-range.ts";
 export { LogMetadata, type LogSummary, type Snapshot } from "./log-metadata.ts";

@@ -15,7 +15,7 @@ export {
   type Member,
   memberOf,
   noConfiguration,
-  rangeFault,
+  rangeError,
   type Snapshot,
   type TermRun,
   votersOf,

@@ -1,6 +1,6 @@
 /** Log replication (§5.3): how a leader sends AppendEntries, and how a follower accepts them. */
 import { assert, type LogIndex, logIndex, type NodeId, present, term } from "../../base/mod.ts";
-import { type EntryRange, lastOf, rangeFault, rangeFrom } from "../metadata/mod.ts";
+import { type EntryRange, lastOf, rangeError, rangeFrom } from "../metadata/mod.ts";
 import { follow } from "./follower.ts";
 import type { AppendEntries } from "./messages.ts";
 import type { Progress } from "./progress.ts";
@@ -106,7 +106,7 @@ export function receiveAppendEntries(server: Server, message: AppendEntries, bod
   follow(server, message.from);
   const { entries, prevLogIndex } = message;
   // Ignore a malformed message.
-  if (entries.first !== prevLogIndex + 1 || rangeFault(entries) !== null) return;
+  if (entries.first !== prevLogIndex + 1 || rangeError(entries) !== null) return;
   if (server.log.isSameUpTo(prevLogIndex, message.prevLogTerm)) store(server, message, bodies);
   else refuse(server, message);
 }

@@ -132,7 +132,7 @@ export const otherFolderText = "has another data folder than the member of its n
 
 /** Returns the reason to refuse a dialler, or null. */
 function judge(self: LocalNode, { lane, clusterId, from, to }: Hello): Refusal | null {
-  const fault = clusterFault(self.clusterId(), lane, clusterId);
+  const fault = clusterError(self.clusterId(), lane, clusterId);
   if (fault !== null) return fault;
   if (to !== null && to.id !== self.id) return { reason: `is node ${self.id}, not ${to.id}` };
   if (to !== null && isOtherFolder(to, self)) return { reason: otherFolderText };
@@ -143,7 +143,7 @@ function judge(self: LocalNode, { lane, clusterId, from, to }: Hello): Refusal |
  * Checks the cluster ID that a connection names. Nodes without a cluster may make calls, but Raft messages are accepted only from nodes
  * that name this cluster. Returns the refusal, or null.
  */
-export function clusterFault(own: string | null, lane: Lane, named: string | null): Refusal | null {
+export function clusterError(own: string | null, lane: Lane, named: string | null): Refusal | null {
   if (own === null || named === own) return null;
   if (named !== null) return { reason: reasonTexts["other-cluster"], code: "other-cluster" };
   return lane === "raft" ? { reason: "hears members of its cluster only" } : null;

@@ -2,7 +2,7 @@ import type { NodeId } from "../../base/mod.ts";
 import { isOtherFolder, type Message } from "../../consensus/raft/mod.ts";
 import { decodeMessage } from "../wire/mod.ts";
 import { type CallHandler, CallServer } from "./call-server.ts";
-import { clusterFault, otherFolderText, type Peer } from "./handshake.ts";
+import { clusterError, otherFolderText, type Peer } from "./handshake.ts";
 import type { ConnectionEvents, Ending, PeerConnection } from "./peer-connection.ts";
 import type { EntryPayload } from "./raft-link.ts";
 
@@ -53,7 +53,7 @@ export class InboundConnection implements ConnectionEvents {
   frame(head: unknown, tail: Uint8Array<ArrayBuffer>): string | null {
     const { peer } = this;
     // This node may have joined a cluster since the handshake.
-    const fault = peer === null ? null : clusterFault(this.#events.clusterId(), peer.lane, peer.clusterId);
+    const fault = peer === null ? null : clusterError(this.#events.clusterId(), peer.lane, peer.clusterId);
     if (fault !== null) return fault.reason;
     if (this.#server !== null) return this.#server.frame(head, tail);
     const decoded = decodeMessage(head);

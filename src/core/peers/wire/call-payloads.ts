@@ -1,4 +1,4 @@
-import { databaseIdentity, databaseNameFault, type Outcome, resultLimitMax } from "../../base/mod.ts";
+import { databaseIdentity, databaseNameError, type Outcome, resultLimitMax } from "../../base/mod.ts";
 import type { BodyFormat, DatabaseChoice, StatementOptions } from "../../sql/results/mod.ts";
 import type { PageRequest } from "../../storage/pages/mod.ts";
 import type { RowPosition } from "../../storage/rows/mod.ts";
@@ -51,7 +51,7 @@ function statementsCodec(formats: readonly [BodyFormat, ...BodyFormat[]]): Codec
 
 function readDatabase(reader: HeadReader): string {
   const database = reader.text();
-  if (databaseNameFault(database) !== null) reader.reject("no database's name");
+  if (databaseNameError(database) !== null) reader.reject("no database's name");
   return database;
 }
 

@@ -7,7 +7,7 @@ import {
   type Member,
   type Message,
   noConfiguration,
-  rangeFault,
+  rangeError,
   type TermRun,
 } from "../../consensus/raft/mod.ts";
 import type { ImageEntry } from "../../storage/files/mod.ts";
@@ -154,7 +154,7 @@ function readRange(reader: HeadReader): EntryRange {
   const range: EntryRange = { first, runs, bytes, configurations };
   if (!Number.isSafeInteger(first + bytes.length)) reader.reject("entries beyond the last index");
   if (reader.isValid) {
-    const fault = rangeFault(range);
+    const fault = rangeError(range);
     if (fault !== null) reader.reject(fault);
   }
   return range;

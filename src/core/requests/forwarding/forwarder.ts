@@ -18,7 +18,7 @@ import {
   type LocalOperations,
   type NotLeader,
   refusalReply,
-  stepdownFault,
+  stepdownError,
   textError,
   type UploadEnd,
   unknownOutcome,
@@ -98,7 +98,7 @@ export class Forwarder {
     const { cluster } = this.#host;
     const { target, wait } = call;
     // Normally the leader validates the target, since it knows the members best. Without a leader, report what this node can tell.
-    const fault = cluster.leader === null ? stepdownFault(cluster, target) : null;
+    const fault = cluster.leader === null ? stepdownError(cluster, target) : null;
     if (fault !== null) return textError(fault);
     const there = this.#there({ name: "stepdown", args: { target, wait }, authorization }, actionMapping("stepdown"));
     const here = async () => this.#changeAttempt(await this.#local.stepDown(call));

@@ -51,7 +51,7 @@ const refusalTexts: Readonly<Record<string, string>> = {
 };
 
 /** Validates the target of a leadership transfer, as far as any node can. Returns the error message, or null. */
-export function stepdownFault(
+export function stepdownError(
   { leader, configuration }: Pick<ClusterState, "leader" | "configuration">,
   target: string | null,
 ): string | null {

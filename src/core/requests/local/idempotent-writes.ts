@@ -2,7 +2,7 @@ import type { LogIndex } from "../../base/mod.ts";
 import { type IdempotencyToken, reasonTexts } from "../../peers/wire/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import { lostFaults, noSuchDatabase, shortenFaults } from "../../sql/request/mod.ts";
+import { lostErrors, noSuchDatabase, shortenErrors } from "../../sql/request/mod.ts";
 import { failedReply, isHrana, withRaftIndex } from "../../sql/results/mod.ts";
 import { notKept } from "./open-transaction.ts";
 import type { RecentWrite } from "./recent-writes.ts";
@@ -102,7 +102,7 @@ export class IdempotentWrites {
 
   #replyOf({ index, answer }: RecentWrite, { format, requestOptions }: StatementWork): Reply {
     let lost = isHrana(format) ? failedReply(notKept) : tooLong;
-    if (format === "batch") lost = { type: "json", body: lostFaults(), failed: false };
+    if (format === "batch") lost = { type: "json", body: lostErrors(), failed: false };
     if (answer.type === "given") return answer.reply ?? lost;
     const { response } = answer;
     if (response === null) return lost;
@@ -126,8 +126,8 @@ export class IdempotentWrites {
 
 /** Shortens the reply to a batch for the cache, keeping the errors of its requests. */
 function shortened(reply: Reply, { format }: StatementWork): Reply {
-  const isFaults = format === "batch" && reply.type === "json" && !reply.failed;
-  return isFaults ? { ...reply, body: shortenFaults(reply.body) } : reply;
+  const isErrors = format === "batch" && reply.type === "json" && !reply.failed;
+  return isErrors ? { ...reply, body: shortenErrors(reply.body) } : reply;
 }
 
 function outcomeOf([reply, fate]: WriteEnd, { isRetry }: IdempotencyToken, caller: ConnectionInfo): IdempotentResult {

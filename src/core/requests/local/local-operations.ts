@@ -9,7 +9,7 @@ import type { RequestSummary } from "../../sql/request/mod.ts";
 import type { SettingsChange } from "../../storage/log/mod.ts";
 import type { BackupOrder } from "../../storage/work/mod.ts";
 import { BackupTask } from "./backup-task.ts";
-import { type ChangeResult, membersOutcome, stepdownFault, stepdownOutcome, type WaitLimit } from "./cluster-change.ts";
+import { type ChangeResult, membersOutcome, stepdownError, stepdownOutcome, type WaitLimit } from "./cluster-change.ts";
 import { askNode, type EventTask } from "./event-task.ts";
 import { LonePragmas } from "./lone-pragmas.ts";
 import { NamedLoads } from "./named-loads.ts";
@@ -18,7 +18,7 @@ import type { RequestContext } from "./request-context.ts";
 import type { StatementWork } from "./request-routing.ts";
 import { isOfStream, isPlainRead, mustMove, needsSession, summaryOfWork } from "./request-routing.ts";
 import { leaderOnly, StatementTask } from "./statement-task.ts";
-import { type ClusterEnd, checkpointEnd, clusterEnd, type IndexEnd, indexEnd, settingsFault } from "./task-ends.ts";
+import { type ClusterEnd, checkpointEnd, clusterEnd, type IndexEnd, indexEnd, settingsError } from "./task-ends.ts";
 import { type FindUser, Transactions } from "./transactions.ts";
 import { type HeldUpload, type UploadEnd, UploadTask } from "./upload-task.ts";
 
@@ -216,7 +216,7 @@ export class LocalOperations {
       task.change = change;
       return { type: "change-settings", request: task.id, term };
     };
-    const fault = await askNode(this.#host, null, question, settingsFault);
+    const fault = await askNode(this.#host, null, question, settingsError);
     turn?.leave();
     return fault;
   }
@@ -229,7 +229,7 @@ export class LocalOperations {
     const { cluster } = this.#host;
     if (cluster.role !== "leader") return { type: "not-leader" };
     // Validate here, because Raft may see the transfer only after a group of writes, which is too late without `wait`.
-    const fault = stepdownFault(cluster, target);
+    const fault = stepdownError(cluster, target);
     if (fault !== null) return { type: "refused", reason: fault };
     const to = target === null ? null : nodeId(target);
     const question = ({ id }: EventTask): NodeEvent => ({ type: "transfer", request: id, target: to });

@@ -1,6 +1,6 @@
 /** requests/local: runs requests on this node, from admission to result. */
 
-export { type ChangeResult, stepdownFault, type WaitLimit } from "./cluster-change.ts";
+export { type ChangeResult, stepdownError, type WaitLimit } from "./cluster-change.ts";
 export { EventTask } from "./event-task.ts";
 export { type IdempotentResult, IdempotentWrites } from "./idempotent-writes.ts";
 export { localLiveReads } from "./live-reads.ts";

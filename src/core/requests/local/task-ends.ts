@@ -42,7 +42,7 @@ export function checkpointEnd(event: TaskEvent): CheckpointResult {
 }
 
 /** Returns why a settings change failed, or null if it is committed. */
-export function settingsFault(event: TaskEvent): string | null {
+export function settingsError(event: TaskEvent): string | null {
   if (event.type === "completed") return null;
   return event.type === "lost" ? unknownOutcome(event.reason) : reasonOf(event);
 }

@@ -1,7 +1,7 @@
 import type { Metrics } from "../../metrics/mod.ts";
 import type { Logger } from "../../ports/mod.ts";
 import type { Reply, StatementCall } from "../../service/mod.ts";
-import { type BatchFaults, decodeFaults, joinBatch, notBegun, splitBatch } from "../../sql/request/mod.ts";
+import { type BatchErrors, decodeErrors, joinBatch, notBegun, splitBatch } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
 import type { LeaderResult, LeaderWatch, StatementForwarder } from "../forwarding/mod.ts";
 import { internalOptions } from "../local/mod.ts";
@@ -20,7 +20,7 @@ export interface Batch extends DatabaseChoice {
 
 export type BatchEnd =
   /** If the leader rejects a batch permanently, every write in it has that error. */
-  | { readonly type: "written"; readonly faults: BatchFaults }
+  | { readonly type: "written"; readonly faults: BatchErrors }
   /** It will never be known whether the batch was written. */
   | { readonly type: "lost"; readonly reason: string };
 
@@ -28,7 +28,7 @@ export type BatchEnd =
 const pauseMsMin = 50;
 const pauseMsMax = 1_000;
 const attemptsMsMax = 30_000;
-const faultsLost = "what failed in its batch is not remembered";
+const errorsLost = "what failed in its batch is not remembered";
 
 /** Writes batches through the leader, retrying each until it is applied. Idempotency keys prevent duplicates across failovers. */
 export class BatchWriter {
@@ -73,8 +73,8 @@ export class BatchWriter {
       const end = await this.#forwarder.write(call, write, batch.authorization, signal);
       if (end.type === "done" && end.value.type === "json" && !end.value.failed) {
         this.#counters.queued_executions_ok++;
-        const faults = decodeFaults(end.value.body);
-        return faults === null ? { type: "lost", reason: faultsLost } : { type: "written", faults };
+        const faults = decodeErrors(end.value.body);
+        return faults === null ? { type: "lost", reason: errorsLost } : { type: "written", faults };
       }
       const [reason, counter] = failureOf(end);
       this.#counters.queued_executions_failed++;

@@ -3,7 +3,7 @@ import type { Config } from "../../config/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
 import { delay, type Logger, type RuntimePorts } from "../../ports/mod.ts";
 import type { Caller, QueueReply } from "../../service/mod.ts";
-import { type BatchFaults, joinBatch } from "../../sql/request/mod.ts";
+import { type BatchErrors, joinBatch } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice } from "../../sql/results/mod.ts";
 import { unknownOutcome } from "../local/mod.ts";
 import type { Batch, BatchEnd, BatchWriter } from "./batch-writer.ts";
@@ -361,7 +361,7 @@ export class QueuedWrites {
     }
     const faults: (string | undefined)[] = [];
     for (const [message, positions] of end.faults) for (const position of positions) faults[position] = message;
-    this.#logFaults(taken, end.faults);
+    this.#logErrors(taken, end.faults);
     for (const [position, { sequenceNumber, ended }] of taken.entries()) {
       if (sequenceNumber > this.#highestWritten) this.#highestWritten = sequenceNumber;
       ended?.({ type: "queued", sequenceNumber, error: faults[position] ?? null });
@@ -369,7 +369,7 @@ export class QueuedWrites {
   }
 
   /** Logs failures, since most clients don't wait for them. At most one line per `logIntervalMs`, so that no client can flood the log. */
-  #logFaults(taken: readonly QueueItem[], faults: BatchFaults): void {
+  #logErrors(taken: readonly QueueItem[], faults: BatchErrors): void {
     const [first] = faults;
     if (first === undefined) return;
     for (const { length } of faults.values()) {

@@ -337,7 +337,7 @@ export class PeerService {
   async #notify(call: IncomingCall<"notify">): Promise<OutgoingReply<"notify">> {
     const { host, membership } = this.#options;
     host.metrics.cluster.num_notify_req++;
-    const fault = await membership.resolveFault(call.args.address);
+    const fault = await membership.resolveError(call.args.address);
     if (fault !== null) return failed({ type: "refused", message: fault });
     const code = this.#options.notified(call.args);
     return code === null ? answered({}) : failed({ type: "refused", message: reasonTexts[code], code });

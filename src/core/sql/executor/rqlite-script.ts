@@ -3,7 +3,7 @@ import {
   type BatchPart,
   bindParameters,
   disallowedPragma,
-  encodeFaults,
+  encodeErrors,
   notBegun,
   notEnough,
   type ParsedBody,
@@ -142,7 +142,7 @@ export class RqliteScript {
       if (fault !== null && faults.get(fault)?.push(place) === undefined) faults.set(fault, [place]);
       if (!isGrouped) connection.resetState();
     }
-    return { type: "json", body: encodeFaults(faults), failed: false };
+    return { type: "json", body: encodeErrors(faults), failed: false };
   }
 
   /** Writes a response entry for each SQL string. If `refusal` is set, nothing runs and the request fails with that error. */
@@ -207,11 +207,11 @@ export class RqliteScript {
    * Runs one SQL string and writes its entry. As in rqlite, a string that returns rows runs only its last statement, though the
    * earlier ones still consume parameters. Any other string runs all its statements, and reports the counters of the last.
    */
-  *#text({ sql, parameters, nameFault }: ParsedStatement): Steps<StatementError | null> {
+  *#text({ sql, parameters, nameError }: ParsedStatement): Steps<StatementError | null> {
     const scope = this.#scope;
     const { response, rows } = this.#context;
     const isSession = scope.kind === "session";
-    if (nameFault !== null) return statementError(nameFault);
+    if (nameError !== null) return statementError(nameError);
     if (isSession && scope.isAutocommit) return rolledBack;
     if (isSession && readTransactionVerb(sql) !== null) return endedElsewhere;
     let isForRows = false;

@@ -1,5 +1,5 @@
 /** Error messages, each with the positions of the requests that failed with it. */
-export type BatchFaults = ReadonlyMap<string, readonly number[]>;
+export type BatchErrors = ReadonlyMap<string, readonly number[]>;
 
 /**
  * Marks the requests of a batch that did not start because its database's time limit was used up. The queue resends
@@ -52,7 +52,7 @@ export function splitBatch(batch: Uint8Array): readonly Uint8Array[] | null {
  * Encodes errors as JSON, such as `[["no such table: t",[0,2]]]`. If they exceed `bytesMax`, messages are omitted, but
  * all positions and `notBegun` are kept.
  */
-export function encodeFaults(faults: BatchFaults, bytesMax = sentBytesMax): Uint8Array<ArrayBuffer> {
+export function encodeErrors(faults: BatchErrors, bytesMax = sentBytesMax): Uint8Array<ArrayBuffer> {
   const whole = encode(faults);
   if (whole.length <= bytesMax) return whole;
   const all = [...faults.values()].flat();
@@ -69,19 +69,19 @@ export function encodeFaults(faults: BatchFaults, bytesMax = sentBytesMax): Uint
   return encode(short.set(omittedMessage, others));
 }
 
-/** Shortens the result of `encodeFaults` to the log's limit, if possible. */
-export function shortenFaults(bytes: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
-  const faults = bytes.length <= loggedBytesMax ? null : decodeFaults(bytes);
-  return faults === null ? bytes : encodeFaults(faults, loggedBytesMax);
+/** Shortens the result of `encodeErrors` to the log's limit, if possible. */
+export function shortenErrors(bytes: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
+  const faults = bytes.length <= loggedBytesMax ? null : decodeErrors(bytes);
+  return faults === null ? bytes : encodeErrors(faults, loggedBytesMax);
 }
 
 /** Returns the encoding of "the batch was run, but its errors are lost". */
-export const lostFaults = (): Uint8Array<ArrayBuffer> => encoder.encode("null");
+export const lostErrors = (): Uint8Array<ArrayBuffer> => encoder.encode("null");
 
-/** Decodes the result of `encodeFaults`. Returns null for the result of `lostFaults`. */
-export function decodeFaults(bytes: Uint8Array): BatchFaults | null {
+/** Decodes the result of `encodeErrors`. Returns null for the result of `lostErrors`. */
+export function decodeErrors(bytes: Uint8Array): BatchErrors | null {
   const faults: readonly (readonly [string, readonly number[]])[] | null = JSON.parse(new TextDecoder().decode(bytes));
   return faults === null ? null : new Map(faults);
 }
 
-const encode = (faults: BatchFaults): Uint8Array<ArrayBuffer> => encoder.encode(JSON.stringify([...faults]));
+const encode = (faults: BatchErrors): Uint8Array<ArrayBuffer> => encoder.encode(JSON.stringify([...faults]));

@@ -11,7 +11,7 @@ import type { BatchPart } from "./parsed-body.ts";
 import { type Parameter, type ParsedBody, type ParsedStatement, type Statements, upToNul } from "./parsed-body.ts";
 
 /** Returns the error for the first parameter name that doesn't start with a letter, or null. */
-function nameFault(parameters: readonly Parameter[]): string | null {
+function nameError(parameters: readonly Parameter[]): string | null {
   for (const { name } of parameters) {
     if (name !== null && !/^\p{L}/u.test(name)) return `name ${quoted(name)} does not begin with a letter`;
   }
@@ -127,5 +127,5 @@ function refuseValue(json: BodyReader): never {
 }
 
 function statement(text: Uint8Array, parameters: readonly Parameter[]): ParsedStatement {
-  return { sql: upToNul(text), parameters, nameFault: parameters.length === 0 ? null : nameFault(parameters) };
+  return { sql: upToNul(text), parameters, nameError: parameters.length === 0 ? null : nameError(parameters) };
 }

@@ -15,7 +15,7 @@ export interface ListedDatabase {
   readonly limits: DatabaseLimits;
 }
 
-/** A range of the catalog. Its strings must be empty or have passed `databaseNameFault`, because they are pasted into SQL. */
+/** A range of the catalog. Its strings must be empty or have passed `databaseNameError`, because they are pasted into SQL. */
 export type ListRange =
   | { readonly name: string }
   | { readonly prefix: string; readonly after: string; readonly limit: number };

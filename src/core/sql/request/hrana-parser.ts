@@ -167,7 +167,7 @@ class StatementsOf implements Statements {
   *[Symbol.iterator](): Generator<ParsedStatement> {
     for (const request of this.#requests) {
       if (request.type === "execute") yield request.statement;
-      else if (request.type === "sequence") yield { sql: request.sql, parameters: [], nameFault: null };
+      else if (request.type === "sequence") yield { sql: request.sql, parameters: [], nameError: null };
       else if (request.type === "batch") for (const { statement } of request.steps) yield statement;
     }
   }
@@ -247,7 +247,7 @@ function readCondition(json: BodyReader, { texts, step: own, depth }: Place): Hr
 function readStatement(json: BodyReader, texts: StoredTexts): HranaStatement {
   const [sql, args, named, wantsRows, id] = statementMembers(json, null);
   const parameters = named?.length ? [...(args ?? []), ...named] : (args ?? []);
-  return { sql: sqlOf(sql, id, texts), parameters, nameFault: null, wantsRows: wantsRows !== false };
+  return { sql: sqlOf(sql, id, texts), parameters, nameError: null, wantsRows: wantsRows !== false };
 }
 
 /** Returns a statement's SQL, either given inline or stored under `sql_id`. */

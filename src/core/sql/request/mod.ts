@@ -1,13 +1,13 @@
 /** sql/request: from a request's body to its summary, its statements and their values. */
 
 export {
-  type BatchFaults,
-  decodeFaults,
-  encodeFaults,
+  type BatchErrors,
+  decodeErrors,
+  encodeErrors,
   joinBatch,
-  lostFaults,
+  lostErrors,
   notBegun,
-  shortenFaults,
+  shortenErrors,
   splitBatch,
 } from "./batch.ts";
 export { bindHrana, bindParameters, bindValues, notEnough } from "./binder.ts";

@@ -1,5 +1,5 @@
 import {
-  databaseNameFault,
+  databaseNameError,
   done,
   failed,
   isJsonObject,
@@ -49,22 +49,22 @@ type ParsedOrder = Exclude<DatabaseOrder, { type: "sweep" }>;
 /** Parses and validates a command. The error is the body of a 400 response. */
 export function parseOrder(body: Uint8Array): Outcome<ParsedOrder> {
   const parsed = parseJson(new TextDecoder().decode(body));
-  const fault = parsed.ok && isJsonObject(parsed.value) ? orderFault(parsed.value) : unknownOrder;
+  const fault = parsed.ok && isJsonObject(parsed.value) ? orderError(parsed.value) : unknownOrder;
   return parsed.ok && fault === null ? done(parsed.value as ParsedOrder) : failed(fault ?? unknownOrder);
 }
 
 const unknownOrder = "no such change of databases";
 
-function orderFault({ type, ...members }: JsonObject): string | null {
+function orderError({ type, ...members }: JsonObject): string | null {
   const known = membersByType.get(type);
   if (known === undefined || Object.keys(members).some((name) => !known.includes(name))) return unknownOrder;
   if (known.includes("name") && !("name" in members)) return unknownOrder;
   const { limits = {}, ...names } = members;
-  const faults = Object.values(names).map((name) => databaseNameFault(typeof name === "string" ? name : ""));
-  return faults.find((fault) => fault !== null) ?? limitsFault(limits);
+  const faults = Object.values(names).map((name) => databaseNameError(typeof name === "string" ? name : ""));
+  return faults.find((fault) => fault !== null) ?? limitsError(limits);
 }
 
-function limitsFault(limits: unknown): string | null {
+function limitsError(limits: unknown): string | null {
   if (!isJsonObject(limits)) return "limits must be an object";
   const rules = new Map(Object.entries(limitRules));
   for (const [name, value] of Object.entries(limits)) {

@@ -23,7 +23,7 @@ export interface ParsedStatement {
   /** Also empty if the request has no parameter list, because rqlite doesn't distinguish the two cases. */
   readonly parameters: readonly Parameter[];
   /** The statement error for a parameter name that doesn't begin with a letter, or null. */
-  readonly nameFault: string | null;
+  readonly nameError: string | null;
 }
 
 /** The items of a JSON array. For a large body they are parsed again on each iteration. */

@@ -1,6 +1,6 @@
 import { assert, freeBytes, present, type Term } from "../../base/mod.ts";
 import type { ParsedBody } from "../../sql/request/mod.ts";
-import { encodeFaults, foreignKeysOf, notBegun, parseBody, refusedBody } from "../../sql/request/mod.ts";
+import { encodeErrors, foreignKeysOf, notBegun, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { changedError, type GroupRunResult, namingLimit, type TransactionScope } from "../../sql/results/mod.ts";
 import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, StatementAborted } from "../../sql/sqlite/mod.ts";
 import type { Storage } from "../files/mod.ts";
@@ -151,7 +151,7 @@ export class GroupRunner {
     // A batch holds the queued writes of many clients. Fail only the write that was running, and rerun the others.
     else if ((parts[place]?.statements.length ?? 0) > 0) job.body = withFailedPart(job.body, place, message);
     // The named database itself is at fault. Fail each write separately, because the queue would retry a batch that fails as a whole.
-    else settle(job, { type: "json", body: encodeFaults(new Map([[message, [...parts.keys()]]])), failed: false });
+    else settle(job, { type: "json", body: encodeErrors(new Map([[message, [...parts.keys()]]])), failed: false });
   }
 
   /** Parses a request into a job. The `groupSize` requests of the group share the memory limit for parsing. */

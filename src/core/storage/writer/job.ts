@@ -1,5 +1,5 @@
 import { assert, type LogIndex } from "../../base/mod.ts";
-import { type ParsedBody, shortenFaults } from "../../sql/request/mod.ts";
+import { type ParsedBody, shortenErrors } from "../../sql/request/mod.ts";
 import { move, type RunResult, type RunTally, type StatementEndpoint, withRaftIndex } from "../../sql/results/mod.ts";
 import { encodeAnswers, type LoggedReply, noAnswers } from "../log/mod.ts";
 import type { RequestLimit, ResultPacker, StatementRequest } from "../work/mod.ts";
@@ -82,7 +82,7 @@ function responseOf({ format }: StatementRequest, result: RunResult): LoggedRepl
   assert(result.type !== "stopped", "what was stopped is undone");
   if (result.type === "text") return { kind: "text", bytes: encoder.encode(result.message) };
   if (result.failed) return { kind: "json-failed", bytes: result.body };
-  return { kind: "json", bytes: format === "batch" ? shortenFaults(result.body) : result.body };
+  return { kind: "json", bytes: format === "batch" ? shortenErrors(result.body) : result.body };
 }
 
 /** Returns the job's result with the entry's Raft index added, if the client has asked for it. */

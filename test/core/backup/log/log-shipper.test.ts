@@ -319,7 +319,7 @@ test("a store that ignores conditions is refused", async () => {
 
 test("a store that ignores conditions for large files only gets a warning, and the replica", async () => {
   const store = Object.assign(new MemoryStore(time.clock.nowMs), {
-    conditionFault: async () => "ignored-for-parts" as const,
+    conditionError: async () => "ignored-for-parts" as const,
   });
   const log = new ModelLog();
   const node = leaderOf(log);
@@ -335,8 +335,8 @@ test("a store that ignores conditions for large files only gets a warning, and t
 test("a store without conditions is refused at once, and seldom asked again", async () => {
   const [fault, reason] = ["unknown", "the store has no conditional writes (If-None-Match)"] as const;
   let checks = 0;
-  const conditionFault = async () => (checks++ === 0 ? fault : null);
-  const store = Object.assign(new MemoryStore(time.clock.nowMs), { conditionFault });
+  const conditionError = async () => (checks++ === 0 ? fault : null);
+  const store = Object.assign(new MemoryStore(time.clock.nowMs), { conditionError });
   const log = new ModelLog();
   const node = leaderOf(log);
   write(log, [1], 5);

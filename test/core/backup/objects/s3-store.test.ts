@@ -181,7 +181,7 @@ test.each<[string, readonly Answer[], string | null]>([
   ["takes no parts, and so overwrites nothing", [taken, {}], null],
 ])("the check of a store that %s", async (_, answers, fault) => {
   const { world, store } = storeWith(answers, compatible);
-  expect(await store.conditionFault("k", never)).toBe(fault);
+  expect(await store.conditionError("k", never)).toBe(fault);
   expect(world.isOver).toBe(true);
 });
 
@@ -296,7 +296,7 @@ describe("a listing", () => {
 
 test("a store that ignores conditions for parts is asked for the key before it would overwrite it", async () => {
   const { world, store, put } = storeWith([taken, begun, part, {}, begun, part, part, {}, { status: 204 }], compatible);
-  await store.conditionFault("k", never);
+  await store.conditionError("k", never);
   expect(await put(big(), true)).toBe("exists");
   expect(world.asked.slice(-2).map(({ line }) => line.split(" ")[0])).toEqual(["HEAD", "DELETE"]);
 });

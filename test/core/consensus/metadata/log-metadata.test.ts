@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
-import { lastOf, rangeFault, rangeFrom } from "../../../../src/core/consensus/metadata/entry-range.ts";
+import { lastOf, rangeError, rangeFrom } from "../../../../src/core/consensus/metadata/entry-range.ts";
 import { LogMetadata, TermHistory } from "../../../../src/core/consensus/metadata/log-metadata.ts";
 import { rangeOfTerms } from "../raft/one-server.ts";
 
@@ -91,7 +91,7 @@ test("a slice is a whole range within its bounds, with at least one entry", () =
         for (let first = model.base + 1; first < model.terms.length; first++) {
           const slice = log.slice(logIndex(first), entries, bytes);
           const count = slice.bytes.length;
-          expect(rangeFault(slice)).toBeNull();
+          expect(rangeError(slice)).toBeNull();
           expect(slice.bytes).toEqual(model.bytes.slice(first, first + count));
           expect(slice.runs).toEqual(rangeOfTerms(first, model.terms.slice(first, first + count)).runs);
           expect(count >= 1 && count <= entries).toBe(true);
@@ -148,8 +148,8 @@ test("a range that breaks a guarantee is told by its fault", () => {
   const good = rangeOfTerms(3, [1, 1, 2]);
   const held = (index: number) => ({ index: logIndex(index), configuration: { members: [] } });
   const run = (first: number, of: number) => ({ first: logIndex(first), term: term(of) });
-  expect(rangeFault(good)).toBeNull();
-  expect(rangeFault({ ...good, configurations: [held(3), held(5)] })).toBeNull();
+  expect(rangeError(good)).toBeNull();
+  expect(rangeError({ ...good, configurations: [held(3), held(5)] })).toBeNull();
   const bad = [
     { ...good, first: logIndex(0) },
     { ...good, bytes: [1, -1, 1] },
@@ -165,7 +165,7 @@ test("a range that breaks a guarantee is told by its fault", () => {
     { ...good, configurations: [held(6)] },
     { ...good, configurations: [held(4), held(4)] },
   ];
-  for (const range of bad) expect(rangeFault(range)).not.toBeNull();
+  for (const range of bad) expect(rangeError(range)).not.toBeNull();
 });
 
 test("a term never falls from one entry to the next", () => {

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { rangeFault } from "../../../../src/core/consensus/raft/mod.ts";
+import { rangeError } from "../../../../src/core/consensus/raft/mod.ts";
 import { packHead } from "../../../../src/core/peers/wire/head.ts";
 import { decodeMessage, encodeMessage, type HeadValue, unpackHead } from "../../../../src/core/peers/wire/mod.ts";
 import { carried } from "./message-arbitraries.ts";
@@ -44,7 +44,7 @@ test("a message with any field replaced is refused, or is another sound one; it 
         if (!decoded.ok) return;
         const { message: other } = decoded.value;
         expect(Number.isSafeInteger(other.term) && other.term >= 0 && other.from !== "" && other.to !== "").toBe(true);
-        if (other.type === "append-entries") expect(rangeFault(other.entries)).toBe(null);
+        if (other.type === "append-entries") expect(rangeError(other.entries)).toBe(null);
       },
     ),
     { numRuns: 2000 },

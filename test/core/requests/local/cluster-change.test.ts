@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { nodeId, term } from "../../../../src/core/base/mod.ts";
 import { ClusterState } from "../../../../src/core/consensus/node/cluster-state.ts";
-import { membersOutcome, stepdownFault, stepdownOutcome } from "../../../../src/core/requests/local/cluster-change.ts";
+import { membersOutcome, stepdownError, stepdownOutcome } from "../../../../src/core/requests/local/cluster-change.ts";
 
 const members = ["n1", "n2", "r1"].map((id) => ({ id: nodeId(id), address: `${id}:4002`, voter: id !== "r1" }));
 
@@ -14,7 +14,7 @@ test.each([
 ])("stepping down for %s: %s", (target, fault) => {
   const cluster = new ClusterState(nodeId("n2"), { members });
   cluster.setRole({ type: "tell-role", role: "follower", term: term(1), leader: nodeId("n1"), ticking: true });
-  expect(stepdownFault(cluster, target)).toBe(fault);
+  expect(stepdownError(cluster, target)).toBe(fault);
 });
 
 test("a change of members waits for another change, and for the first entry of the term", () => {

@@ -5,7 +5,7 @@ import type { ConnectionInfo } from "../../../../src/core/ports/mod.ts";
 import { type IdempotentResult, IdempotentWrites } from "../../../../src/core/requests/local/idempotent-writes.ts";
 import type { StatementWork } from "../../../../src/core/requests/local/request-routing.ts";
 import { StatementTask } from "../../../../src/core/requests/local/statement-task.ts";
-import { decodeFaults, encodeFaults } from "../../../../src/core/sql/request/mod.ts";
+import { decodeErrors, encodeErrors } from "../../../../src/core/sql/request/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { type EntryAnswers, encodeAnswers } from "../../../../src/core/storage/log/mod.ts";
 import { HostDouble } from "./host-double.ts";
@@ -152,11 +152,11 @@ describe("a write that comes again", () => {
   test("tells which requests of a batch have failed, or that nobody knows", async () => {
     const work = { ...workWith(), format: "batch" } as const;
     const faults = new Map(Array.from({ length: 64 }, (_, place) => [`no such table: of_its_own_${place}`, [place]]));
-    const told = new TextDecoder().decode(encodeFaults(faults));
+    const told = new TextDecoder().decode(encodeErrors(faults));
     const first = run(ticketOf(), new Caller(), work);
     executed(null, told);
     expect(await first).toBe(told);
-    const kept = decodeFaults(bytes(await run(retry, new Caller(), work)));
+    const kept = decodeErrors(bytes(await run(retry, new Caller(), work)));
     expect([...(kept?.values() ?? [])].flat()).toHaveLength(64);
     host.recent.logged([inEntry(11, 8n, null)]);
     host.commit(11);

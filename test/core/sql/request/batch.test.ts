@@ -1,15 +1,15 @@
 import { describe, expect, test } from "vitest";
 import {
-  type BatchFaults,
-  decodeFaults,
-  encodeFaults,
+  type BatchErrors,
+  decodeErrors,
+  encodeErrors,
   notBegun,
-  shortenFaults,
+  shortenErrors,
 } from "../../../../src/core/sql/request/mod.ts";
 
-const faultsOf = (count: number, message: (place: number) => string): BatchFaults =>
+const faultsOf = (count: number, message: (place: number) => string): BatchErrors =>
   new Map(Array.from({ length: count }, (_, place) => [message(place), [place]]));
-const placesOf = (faults: BatchFaults | null): readonly number[] =>
+const placesOf = (faults: BatchErrors | null): readonly number[] =>
   [...(faults?.values() ?? [])].flat().sort((one, other) => one - other);
 
 describe("what went wrong in a batch", () => {
@@ -17,30 +17,30 @@ describe("what went wrong in a batch", () => {
   const all = Array.from({ length: 128 }, (_, place) => place);
 
   test("is told whole", () => {
-    expect(decodeFaults(encodeFaults(faults))).toEqual(faults);
+    expect(decodeErrors(encodeErrors(faults))).toEqual(faults);
   });
 
   test("leaves the log a copy that is short, but knows all who have failed", () => {
-    const bytes = shortenFaults(encodeFaults(faults));
+    const bytes = shortenErrors(encodeErrors(faults));
     expect(bytes.length).toBeLessThanOrEqual(1000);
-    const short = decodeFaults(bytes);
+    const short = decodeErrors(bytes);
     expect(placesOf(short)).toEqual(all);
     expect(short?.get("no such table: a_table_with_a_name_of_its_own_0")).toEqual([0]);
-    const few = encodeFaults(faultsOf(2, String));
-    expect(shortenFaults(few)).toBe(few);
+    const few = encodeErrors(faultsOf(2, String));
+    expect(shortenErrors(few)).toBe(few);
   });
 
   test("tells the writes that have not begun in the log's copy, too", () => {
     for (let length = 1; length < 40; length++) {
       const many = new Map(faultsOf(100, (place) => `${place}`.padEnd(length))).set(notBegun, [100, 101]);
-      const bytes = shortenFaults(encodeFaults(many));
-      expect([decodeFaults(bytes)?.get(notBegun), bytes.length <= 1000]).toEqual([[100, 101], true]);
+      const bytes = shortenErrors(encodeErrors(many));
+      expect([decodeErrors(bytes)?.get(notBegun), bytes.length <= 1000]).toEqual([[100, 101], true]);
     }
   });
 
   test("has a bound, however long SQL makes its messages", () => {
-    const bytes = encodeFaults(faultsOf(4, (place) => `${place}`.repeat(400_000)));
+    const bytes = encodeErrors(faultsOf(4, (place) => `${place}`.repeat(400_000)));
     expect(bytes.length).toBeLessThanOrEqual(1024 * 1024);
-    expect(placesOf(decodeFaults(bytes))).toEqual([0, 1, 2, 3]);
+    expect(placesOf(decodeErrors(bytes))).toEqual([0, 1, 2, 3]);
   });
 });

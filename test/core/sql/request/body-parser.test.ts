@@ -264,7 +264,7 @@ describe("parameters", () => {
     ['"\\\n\u0001', 'name "\\"\\\\\\n\\x01" does not begin with a letter'],
   ])("name %s", (name, fault) => {
     const parsed = parseBody("json", encoder.encode(JSON.stringify([["A", { [name]: 1 }]])));
-    expect(parsed.ok && [...parsed.value.statements][0]?.nameFault).toBe(fault);
+    expect(parsed.ok && [...parsed.value.statements][0]?.nameError).toBe(fault);
   });
 });
 

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { decodeFaults, joinBatch, listedDatabase, listQuery } from "../../../../src/core/sql/request/mod.ts";
+import { decodeErrors, joinBatch, listedDatabase, listQuery } from "../../../../src/core/sql/request/mod.ts";
 import { vacuumRefusal } from "../../../../src/core/storage/databases/mod.ts";
 import { ownSqlite, sqlite } from "../writer/group-fixture.ts";
 import { ask, DatabasesEngine, fill } from "./databases-fixture.ts";
@@ -266,7 +266,7 @@ test("queued writes to a damaged database fail, and are not repeated", async () 
   damageFirstPage("a");
   const body = joinBatch([1, 2].map((rows) => new TextEncoder().encode(JSON.stringify([fill(rows)]))));
   const [result] = engine.runRequests([{ ...engine.request(ask("a")), endpoint: "execute", format: "batch", body }]);
-  const faults = result?.type === "json" && !result.failed ? decodeFaults(result.body) : null;
+  const faults = result?.type === "json" && !result.failed ? decodeErrors(result.body) : null;
   expect([...(faults ?? [])]).toEqual([[expect.stringContaining("page 1 is damaged"), [0, 1]]]);
 });
 

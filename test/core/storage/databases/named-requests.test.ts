@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { hexOf } from "../../../../src/core/base/mod.ts";
-import { decodeFaults, joinBatch, notBegun } from "../../../../src/core/sql/request/mod.ts";
+import { decodeErrors, joinBatch, notBegun } from "../../../../src/core/sql/request/mod.ts";
 import { sqlite } from "../writer/group-fixture.ts";
 import { ask, DatabasesEngine, fill } from "./databases-fixture.ts";
 
@@ -83,7 +83,7 @@ test("a database's time holds for each queued write, and those that a batch has 
   const writes = Array.from({ length: 100 }, (_, at) => encode(`["INSERT INTO t VALUES(${at})"]`));
   const request = { ...engine.request({ sql: [], options: { database: "a" } }), body: joinBatch(writes) };
   const [result] = engine.runRequests([{ ...request, format: "batch" }]);
-  const faults = result?.type === "json" ? decodeFaults(result.body) : null;
+  const faults = result?.type === "json" ? decodeErrors(result.body) : null;
   expect([...(faults?.keys() ?? [])]).toEqual([notBegun]);
   expect(counts()).toEqual([faults?.get(notBegun)?.[0], 0, 0]);
 });
@@ -97,7 +97,7 @@ test("an error of SQL never looks like a queued write that has not begun, which 
   const [result] = engine.runRequests([
     { ...request, format: "batch", body: joinBatch([encode('["INSERT INTO t VALUES(1)"]')]) },
   ]);
-  const faults = result?.type === "json" ? decodeFaults(result.body) : null;
+  const faults = result?.type === "json" ? decodeErrors(result.body) : null;
   expect([faults?.size, faults?.has(notBegun), counts()]).toEqual([1, false, [1, 0, 0]]);
 });
 

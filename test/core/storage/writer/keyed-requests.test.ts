@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
-import { decodeFaults, joinBatch } from "../../../../src/core/sql/request/mod.ts";
+import { decodeErrors, joinBatch } from "../../../../src/core/sql/request/mod.ts";
 import { decodeAnswers, type EntryAnswers } from "../../../../src/core/storage/log/mod.ts";
 import { type FromEngine, packRequests, unpackResults } from "../../../../src/core/storage/work/mod.ts";
 import { SmallNode } from "../workers/small-node.ts";
@@ -66,9 +66,9 @@ describe("a group's entries keep", () => {
     const request = { ...engine.request(insert(5n, 1)), format: "batch", body } as const;
     const { answers, results } = engine.runGroup([request]);
     const [result] = unpackResults(results);
-    expect(result?.type === "json" && decodeFaults(result.body)?.size).toBe(64);
+    expect(result?.type === "json" && decodeErrors(result.body)?.size).toBe(64);
     const kept = decodeAnswers(answers[0]?.bytes ?? new Uint8Array(0))?.[0]?.response?.bytes;
-    const places = [...(decodeFaults(kept ?? new Uint8Array(0))?.values() ?? [])].flat();
+    const places = [...(decodeErrors(kept ?? new Uint8Array(0))?.values() ?? [])].flat();
     expect(places.sort((one, other) => one - other)).toEqual(bodies.map((_, nth) => nth + 1));
   });
 

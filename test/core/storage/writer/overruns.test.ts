@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { decodeFaults, joinBatch, notBegun } from "../../../../src/core/sql/request/mod.ts";
+import { decodeErrors, joinBatch, notBegun } from "../../../../src/core/sql/request/mod.ts";
 import { loadSqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { unpackResults } from "../../../../src/core/storage/work/mod.ts";
 import { stuckQueries } from "../../../support/stuck-statements.ts";
@@ -53,7 +53,7 @@ test("queued writes behind an aborted one are left to the next batch", async () 
   const writes = ["INSERT INTO t VALUES(1)", stuck, stuck, "INSERT INTO t VALUES(2)"];
   const body = joinBatch(writes.map((sql) => new TextEncoder().encode(JSON.stringify([sql]))));
   const [result] = engine.runRequests([{ ...engine.request(ask("slow")), endpoint: "execute", format: "batch", body }]);
-  expect(result?.type === "json" && [...(decodeFaults(result.body) ?? [])]).toEqual([
+  expect(result?.type === "json" && [...(decodeErrors(result.body) ?? [])]).toEqual([
     [expect.stringContaining("execute timeout"), [1]],
     [notBegun, [2, 3]],
   ]);
