@@ -321,7 +321,7 @@ export const table: Readonly<Record<string, Module>> = {
     modules: ["base", "ports", "config", "metrics", "metrics/otlp", "cluster/host"],
     types: ["consensus/raft", "peers/wire", "service"],
   },
-  "server/answers": {
+  "server/handlers": {
     modules: [
       "base",
       "ports",
@@ -387,7 +387,7 @@ export const table: Readonly<Record<string, Module>> = {
       "cdc",
       "api/routes",
       "server/monitoring",
-      "server/answers",
+      "server/handlers",
       "server/serving",
     ],
     types: ["metrics", "sql/extensions", "consensus/node", "service", "api/http"],

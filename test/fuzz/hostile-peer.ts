@@ -1,5 +1,5 @@
 import type { Hasher } from "../../src/core/base/mod.ts";
-import { FrameWriter, type HeadValue, packAnswers, packCalls } from "../../src/core/peers/wire/mod.ts";
+import { FrameWriter, type HeadValue, packCalls, packReplies } from "../../src/core/peers/wire/mod.ts";
 import type { Dice } from "../process/generated-sql.ts";
 
 const texts = [
@@ -61,7 +61,7 @@ export function peerBytes(dice: Dice, hasher: Hasher): Uint8Array {
       () => [1, dice.pick(["raft", "call"]), null, dice.pick(["n1", "n2", ""]), "localhost:1", dice.pick([null, "n1"])],
       () => [0, id, dice.pick(texts), dice.pick(numbers), null, dice.pick([null, "whole", "stream", 5]), value(dice)],
       () => [11, dice.pick(numbers), null, statements(dice), packCalls(grouped(dice))],
-      () => [12, packAnswers(grouped(dice))],
+      () => [12, packReplies(grouped(dice))],
       () => [code, id, value(dice)],
       () => [code, "n2", "n1", ...Array.from({ length: dice.below(9) }, () => value(dice))],
       () => value(dice),

@@ -15,9 +15,9 @@ import {
   FrameReader,
   isCallName,
   readArguments,
-  unpackAnswers,
   unpackCalls,
   unpackHead,
+  unpackReplies,
 } from "../../src/core/peers/wire/mod.ts";
 import { parseBody } from "../../src/core/sql/request/mod.ts";
 import {
@@ -151,7 +151,7 @@ const frames: FuzzTarget = {
         readArguments("statements", call.value.args);
         unpackCalls(call.value.calls, frame.tail.length);
       }
-      if (call.ok && call.value.type === "answers") unpackAnswers(call.value.answers, frame.tail.length);
+      if (call.ok && call.value.type === "answers") unpackReplies(call.value.answers, frame.tail.length);
     }
     return null;
   },

@@ -14,7 +14,7 @@ import {
 } from "../ports/mod.ts";
 import type { StatementWork } from "../requests/local/mod.ts";
 import { plainOptions } from "../sql/results/mod.ts";
-import type { VacuumTimes } from "./answers/mod.ts";
+import type { VacuumTimes } from "./handlers/mod.ts";
 
 /** A statement that runs at intervals (`-auto-vacuum-int`, `-auto-optimize-int`). */
 interface MaintenanceJob {

@@ -19,6 +19,7 @@ import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import { Forwarder, LeaderClient, LeaderWatch, StatementForwarder } from "../requests/forwarding/mod.ts";
 import { IdempotentWrites, LocalOperations } from "../requests/local/mod.ts";
 import type { Service } from "../service/mod.ts";
+import { isLoopback } from "./bound-address.ts";
 import {
   DatabaseIdentities,
   NamedDatabases,
@@ -26,8 +27,7 @@ import {
   NodeProbes,
   PeerService,
   Subscriptions,
-} from "./answers/mod.ts";
-import { isLoopback } from "./bound-address.ts";
+} from "./handlers/mod.ts";
 import { type MaintainedNode, Maintenance } from "./maintenance.ts";
 import { ClusterWatch } from "./monitoring/mod.ts";
 

@@ -12,7 +12,7 @@ import type { DirectWrite } from "../storage/writer/mod.ts";
 import type { PlainObject } from "./plain-value.ts";
 
 /**
- * The interface between protocols and the node, implemented by `server/answers/client-service`. Expected errors are returned as values. A
+ * The interface between protocols and the node, implemented by `server/handlers/client-service`. Expected errors are returned as values. A
  * rejected promise means a broken invariant: it goes to `HttpConfig.failed`, and the client gets a 500.
  */
 export interface Service {

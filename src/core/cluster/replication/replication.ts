@@ -9,7 +9,7 @@ import {
 import type { EntryPayload, Network } from "../../peers/transport/mod.ts";
 import { type Clock, delay, type Logger, type Timers } from "../../ports/mod.ts";
 import type { RecentWrites } from "../../requests/local/mod.ts";
-import type { EntryAnswers, MembershipEntry, SettingsEntry } from "../../storage/log/mod.ts";
+import type { EntryReplies, MembershipEntry, SettingsEntry } from "../../storage/log/mod.ts";
 import type { EntryFrames, PageList, PageRequest } from "../../storage/pages/mod.ts";
 import type { EntryRows } from "../../storage/rows/mod.ts";
 import type { FrameHistory, SettingsHistory } from "../../storage/threads/mod.ts";
@@ -108,7 +108,7 @@ interface ReplicationLimits {
 interface LoggedEntries {
   readonly ticket: number | null;
   readonly frames?: readonly EntryFrames[];
-  readonly answers?: readonly EntryAnswers[];
+  readonly answers?: readonly EntryReplies[];
   readonly settings?: readonly SettingsEntry[];
   readonly rows?: readonly EntryRows[];
 }

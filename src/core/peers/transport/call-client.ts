@@ -11,7 +11,7 @@ import {
   encodeCallFrame,
   type GroupFrame,
   type HeadValue,
-  unpackAnswers,
+  unpackReplies,
 } from "../wire/mod.ts";
 import { bodySinkOf } from "./body-sink.ts";
 import { CallBatcher } from "./call-batcher.ts";
@@ -300,7 +300,7 @@ export class CallClient implements ConnectionEvents {
   }
 
   #receiveAnswers(packed: Uint8Array, tail: Uint8Array<ArrayBuffer>): string | null {
-    const answers = unpackAnswers(packed, tail.length);
+    const answers = unpackReplies(packed, tail.length);
     if (!answers.ok) return answers.error;
     let at = 0;
     for (const { id, served, statements, bodyBytes } of answers.value) {

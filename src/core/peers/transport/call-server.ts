@@ -14,7 +14,7 @@ import {
   type HeadValue,
   isCallName,
   type NodeAddress,
-  packAnswers,
+  packReplies,
   readArguments,
   type StatementsValue,
   unpackCalls,
@@ -49,7 +49,7 @@ class ReplyBatcher {
 
   write(): void {
     if (this.#answers.length === 0) return;
-    const frame = { type: "answers", answers: packAnswers(this.#answers) } as const;
+    const frame = { type: "answers", answers: packReplies(this.#answers) } as const;
     const bodies = joinBytes(this.#bodies);
     this.#answers = [];
     this.#bodies = [];

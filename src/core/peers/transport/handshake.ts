@@ -3,10 +3,10 @@ import { isOtherFolder } from "../../consensus/raft/mod.ts";
 import {
   type Addressee,
   decodeHello,
-  decodeHelloAnswer,
+  decodeHelloReply,
   decodeReasonCode,
   encodeHello,
-  encodeHelloAnswer,
+  encodeHelloReply,
   type HeadValue,
   type Hello,
   isOtherProtocol,
@@ -84,7 +84,7 @@ export function dialHandshake(self: LocalNode, address: string, lane: Lane, to: 
       return done(chunk);
     },
     receive(head, tail) {
-      const heard = decodeHelloAnswer(head);
+      const heard = decodeHelloReply(head);
       if (!heard.ok) return failed({ reason: `${address} ${heard.error}`, by: "other" });
       const answer = heard.value;
       if (answer.type === "refused") {
@@ -117,11 +117,11 @@ export function acceptHandshake(self: LocalNode, heard: (hello: Hello) => void):
       const refusal = hello.ok ? judge(self, hello.value) : hello.error;
       if (refusal !== null || !hello.ok) {
         const reason = refusal?.reason ?? "";
-        return done({ peer: null, answer: encodeHelloAnswer({ type: "refused", reason }), refusal });
+        return done({ peer: null, answer: encodeHelloReply({ type: "refused", reason }), refusal });
       }
       const { lane, clusterId, from, to } = hello.value;
       // Echo the cluster ID that the dialler sent. Never reveal our own, because it serves as proof of membership.
-      const answer = encodeHelloAnswer({ type: "welcome", clusterId, from: { id: self.id, address: self.address } });
+      const answer = encodeHelloReply({ type: "welcome", clusterId, from: { id: self.id, address: self.address } });
       return done({ peer: { lane, clusterId, from, to }, answer, refusal: null });
     },
   };

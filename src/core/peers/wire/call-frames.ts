@@ -57,7 +57,7 @@ export type GroupFrame<Payload> =
       readonly args: Payload;
       readonly calls: Uint8Array;
     }
-  /** `answers` comes from `packAnswers`. */
+  /** `answers` comes from `packReplies`. */
   | { readonly type: "answers"; readonly answers: Uint8Array };
 
 /** Bytes of a body that may be sent before the first credit. */

@@ -43,7 +43,7 @@ export function unpackCalls(packed: Uint8Array, tailBytes: number): Outcome<read
 }
 
 /** Uses 17 bytes for each reply. */
-export function packAnswers(answers: readonly GroupedReply[]): Uint8Array {
+export function packReplies(answers: readonly GroupedReply[]): Uint8Array {
   const view = new DataView(new ArrayBuffer(answers.length * answerBytes));
   let at = 0;
   for (const { id, bodyBytes, statements, served } of answers) {
@@ -57,7 +57,7 @@ export function packAnswers(answers: readonly GroupedReply[]): Uint8Array {
 }
 
 /** `tailBytes` is the size of all bodies together. */
-export function unpackAnswers(packed: Uint8Array, tailBytes: number): Outcome<readonly GroupedReply[]> {
+export function unpackReplies(packed: Uint8Array, tailBytes: number): Outcome<readonly GroupedReply[]> {
   return unpack(packed, answerBytes, tailBytes, (view, at, id, bodyBytes) => ({
     id,
     bodyBytes,

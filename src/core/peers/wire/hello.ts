@@ -81,13 +81,13 @@ function readAddressee(reader: HeadReader): Addressee {
   return to;
 }
 
-export const encodeHelloAnswer = (answer: HelloReply): HeadValue =>
+export const encodeHelloReply = (answer: HelloReply): HeadValue =>
   answer.type === "welcome"
     ? [wireVersion, answer.type, answer.clusterId, answer.from.id, answer.from.address]
     : [wireVersion, answer.type, answer.reason];
 
 /** Decodes the reply to a hello. Refusals have the same format in all versions. */
-export function decodeHelloAnswer(head: unknown): Outcome<HelloReply> {
+export function decodeHelloReply(head: unknown): Outcome<HelloReply> {
   const reader = new HeadReader(head);
   const version = reader.natural();
   const type = reader.oneOf(["refused", "welcome"]);

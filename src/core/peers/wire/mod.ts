@@ -13,10 +13,10 @@ export {
 export {
   type GroupedCall,
   type GroupedReply,
-  packAnswers,
   packCalls,
-  unpackAnswers,
+  packReplies,
   unpackCalls,
+  unpackReplies,
 } from "./call-groups.ts";
 export { isCallName, readArguments, readValue, writeArguments, writeValue } from "./call-payloads.ts";
 export type {
@@ -36,9 +36,9 @@ export { FrameWriter } from "./frame-writer.ts";
 export { type HeadValue, unpackHead } from "./head.ts";
 export {
   decodeHello,
-  decodeHelloAnswer,
+  decodeHelloReply,
   encodeHello,
-  encodeHelloAnswer,
+  encodeHelloReply,
   type Hello,
   helloBytesMax,
   helloTimeoutMs,

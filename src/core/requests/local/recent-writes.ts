@@ -1,6 +1,6 @@
 import { type LogIndex, logIndex } from "../../base/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import { decodeAnswers, type EntryAnswers, type LoggedReply } from "../../storage/log/mod.ts";
+import { decodeReplies, type EntryReplies, type LoggedReply } from "../../storage/log/mod.ts";
 
 /** An idempotent write and its cached reply. */
 export interface RecentWrite {
@@ -63,9 +63,9 @@ export class RecentWrites {
   }
 
   /** Adds the writes in newly logged entries. The caller must filter out truncated entries. */
-  logged(entries: readonly EntryAnswers[]): void {
+  logged(entries: readonly EntryReplies[]): void {
     for (const { index, bytes } of entries)
-      for (const { key, response } of decodeAnswers(bytes) ?? [])
+      for (const { key, response } of decodeReplies(bytes) ?? [])
         this.#remember({ key, index, answer: { type: "logged", response } });
   }
 

@@ -9,10 +9,9 @@ import { failedReply, type HranaError, plainOptions } from "../../sql/results/mo
 import type { TransactionMode } from "../../sql/words/mod.ts";
 import { answerLost, expired, failure, notKept, OpenTransaction } from "./open-transaction.ts";
 import { type LocalReply, type NotLeader, unknownReply } from "./refusal-reply.ts";
-import { copyOf, RepeatedAnswers } from "./repeated-answers.ts";
+import { copyOf, ReplyCache } from "./reply-cache.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
-import type { StatementWork } from "./request-routing.ts";
-import { internalOptions, mayArriveAgain, ownCaller, summaryOfWork } from "./request-routing.ts";
+import { internalOptions, mayArriveAgain, ownCaller, type StatementWork, summaryOfWork } from "./request-routing.ts";
 import type { IndexEnd } from "./task-ends.ts";
 
 /** Maximum number of errors remembered for clients whose transaction the server aborted. */
@@ -91,7 +90,7 @@ export class Transactions {
   readonly #ports: Pick<RuntimePorts, "timers" | "entropy">;
   readonly #limits: TransactionLimits;
   readonly #open = new Map<string, OpenStream>();
-  readonly #answers = new RepeatedAnswers();
+  readonly #answers = new ReplyCache();
   readonly #ended = new Map<string, HranaError>();
   /** The term in which this node last led, and its last log index when it took office. */
   #led: { readonly term: Term; readonly since: LogIndex } | null = null;

@@ -3,14 +3,14 @@ import type { Files } from "../../ports/mod.ts";
 import {
   type DecodedPages,
   DifferenceWriter,
-  type EntryAnswers,
   EntryKind,
+  type EntryReplies,
   encodeImageBody,
   encodeSettings,
   firstSettings,
   type LogPoint,
   membershipBytesMax,
-  noAnswers,
+  noReplies,
   type RestoredEntry,
   restoreWireEntry,
   type SettingsChange,
@@ -75,7 +75,7 @@ class NewRows {
 export interface AppendedEntries {
   readonly frames: readonly EntryFrames[];
   /** The stored replies of those entries that have any. */
-  readonly answers: readonly EntryAnswers[];
+  readonly answers: readonly EntryReplies[];
 }
 
 /** The disk is full. The caller may retry later. */
@@ -153,7 +153,7 @@ export class EntryAppender {
   }
 
   /** See `Storage`. */
-  appendPending(term: Term, answers: Uint8Array = noAnswers): Outcome<EntryFrames | null> {
+  appendPending(term: Term, answers: Uint8Array = noReplies): Outcome<EntryFrames | null> {
     const store = this.writerStore;
     if (!store.isTouched) {
       this.pendingRows.clear();
@@ -297,7 +297,7 @@ export class EntryAppender {
     const room = this.#log.reserve(incoming.value.map(({ bodyBytes }) => bodyBytes));
     if (!room.ok) return failed({ fullDisk: room.error });
     const frames: EntryFrames[] = [];
-    const answers: EntryAnswers[] = [];
+    const answers: EntryReplies[] = [];
     for (const one of incoming.value) {
       const { entry, body } = one.type === "changes" ? this.#restore(one.changes) : one;
       const entryFrames = this.#appendIncoming(entry, body);

@@ -11,11 +11,11 @@ import {
 import type { Files } from "../../ports/mod.ts";
 import type { ChangeCounters } from "../../sql/sqlite/mod.ts";
 import {
-  type EntryAnswers,
+  type EntryReplies,
   encodeHardState,
   type HardState,
   type MembershipEntry,
-  noAnswers,
+  noReplies,
   type SettingsChange,
   type SettingsEntry,
   settingsOf,
@@ -116,7 +116,7 @@ export class Storage {
   /** Frames of the entries that recovery found after the checkpoint. */
   readonly frames: readonly EntryFrames[];
   /** The stored replies in those entries. */
-  readonly answers: readonly EntryAnswers[];
+  readonly answers: readonly EntryReplies[];
   /** Description of what recovery removed from the log's end, or null. */
   readonly cut: string | null;
 
@@ -213,12 +213,12 @@ export class Storage {
 
   /**
    * Appends the pending pages as one entry, or as several parts if they are large. Durable after `flush`. `answers` has the replies
-   * to store in the entry (`encodeAnswers`). `term` must not exceed the hard state's. Returns null if nothing changed.
+   * to store in the entry (`encodeReplies`). `term` must not exceed the hard state's. Returns null if nothing changed.
    *
    * An error means that the disk is full or the row changes are incomplete, and that all pages are still pending. The caller must
    * discard them, reopen the writer (whose cache has them), and fail the group with that error.
    */
-  appendPending(term: Term, answers: Uint8Array = noAnswers): Outcome<EntryFrames | null> {
+  appendPending(term: Term, answers: Uint8Array = noReplies): Outcome<EntryFrames | null> {
     const room = this.room.checkPending();
     const appended = room.ok ? this.#appender.appendPending(term, answers) : room;
     if (!appended.ok && this.pendingRows.fault === null) this.room.fullReason = appended.error;

@@ -6,7 +6,7 @@ import {
   entryHeaderBytes,
   framesIn,
   type LogPoint,
-  noAnswers,
+  noReplies,
   pagesBodyBytes,
   pagesHeadBytes,
   segmentHeaderBytes,
@@ -66,10 +66,10 @@ export class TransactionWriter {
     // The log's and replication's buffers grow to the size of an entry, so a small node writes smaller entries.
     const affordableBytes = Math.max(entryBytesLeast, Math.floor(transactionBytes / 4));
     const parts = partsOf(whole, pageSize, Math.min(entryBytesMax, affordableBytes, segmentBytes), answers.length);
-    const answersOf = (part: number): Uint8Array => (part === parts.length - 1 ? answers : noAnswers);
+    const repliesOf = (part: number): Uint8Array => (part === parts.length - 1 ? answers : noReplies);
     const room = this.#log.reserve(
       parts.map(({ pageCount: count, rowBytes }, part) =>
-        pagesBodyBytes(count, pageSize, answersOf(part).length, rowBytes),
+        pagesBodyBytes(count, pageSize, repliesOf(part).length, rowBytes),
       ),
     );
     if (!room.ok) return room;
@@ -84,7 +84,7 @@ export class TransactionWriter {
     for (const { pageCount: count, rowBytes } of parts) {
       const isLast = part === parts.length - 1;
       const checksum = isLast ? changes.checksum : 0n;
-      const kept = answersOf(part);
+      const kept = repliesOf(part);
       const headBytes = pagesHeadBytes(count, kept.length, rowBytes);
       const body = this.#log.begin(pagesBodyBytes(count, pageSize, kept.length, rowBytes));
       const head = { pageSize, pageCount, checksum, leaderTimeMs, partCount: isLast ? part : 0 };

@@ -16,7 +16,7 @@ export { aligned } from "./fields.ts";
 export { FrameIndexer } from "./frame-indexer.ts";
 export { decodeHardState, encodeHardState, type HardState } from "./hard-state.ts";
 export { decodeImageBody, encodeImageBody } from "./image-body.ts";
-export { decodeAnswers, type EntryAnswers, encodeAnswers, type LoggedReply, noAnswers } from "./logged-answers.ts";
+export { decodeReplies, type EntryReplies, encodeReplies, type LoggedReply, noReplies } from "./logged-replies.ts";
 export { type MembershipEntry, membershipBytesMax } from "./membership-entry.ts";
 export { type PreviousPages, PreviousWords, wordsOf } from "./page-changes.ts";
 export {

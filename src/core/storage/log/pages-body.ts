@@ -1,6 +1,6 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
 import { aligned, alignment, getNatural, setNatural } from "./fields.ts";
-import { decodeAnswers, noAnswers } from "./logged-answers.ts";
+import { decodeReplies, noReplies } from "./logged-replies.ts";
 
 const version = 1;
 /** Version of a body with row changes. Older releases reject it. */
@@ -32,7 +32,7 @@ const inWords = (bytes: number): number => Math.ceil(bytes / wordBytes) * wordBy
 
 /**
  * The header of a `pages` or `part` entry's body, which the pages follow. Between its fixed fields and the frame table are
- * the replies to idempotent requests (`encodeAnswers`, in a `pages` entry only) and the row changes (`storage/rows`).
+ * the replies to idempotent requests (`encodeReplies`, in a `pages` entry only) and the row changes (`storage/rows`).
  */
 interface PagesHead {
   readonly pageSize: number;
@@ -71,7 +71,7 @@ export function encodePagesHead(
     readonly from: number;
     readonly count: number;
   },
-  answers: Uint8Array = noAnswers,
+  answers: Uint8Array = noReplies,
   rowBytes = 0,
 ): Uint8Array {
   const headBytes = pagesHeadBytes(frames.count, answers.length, rowBytes);
@@ -161,7 +161,7 @@ export interface DecodedPages extends PagesHead {
   readonly pgnos: Uint32Array<ArrayBuffer>;
   /** `pageHash` of each page. */
   readonly hashes: BigUint64Array<ArrayBuffer>;
-  /** A copy of the encoded replies, for `decodeAnswers`. */
+  /** A copy of the encoded replies, for `decodeReplies`. */
   readonly answers: Uint8Array<ArrayBuffer>;
   /** A view of the row changes in this entry; empty if they were not recorded. */
   readonly rows: Uint8Array;
@@ -190,8 +190,8 @@ export function decodePagesHead(head: Uint8Array): Outcome<DecodedPages> {
     return failed("a pages entry whose head doesn't fit its pages");
   const rowsAt = at.answers + answerBytes;
   const hashesAt = rowsAt + inWords(rowBytes);
-  const answers = answerBytes === 0 ? noAnswers : new Uint8Array(head.subarray(at.answers, rowsAt));
-  if (decodeAnswers(answers) === null) return failed("a pages entry with answers of a newer version");
+  const answers = answerBytes === 0 ? noReplies : new Uint8Array(head.subarray(at.answers, rowsAt));
+  if (decodeReplies(answers) === null) return failed("a pages entry with answers of a newer version");
   const pgnosAt = hashesAt + frameCount * hashBytes;
   const pgnos = new Uint32Array(frameCount);
   const hashes = new BigUint64Array(frameCount);

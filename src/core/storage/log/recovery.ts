@@ -11,7 +11,7 @@ import {
 } from "./entry-header.ts";
 import { EntryTable, type LogPoint } from "./entry-table.ts";
 import { FrameIndexer } from "./frame-indexer.ts";
-import type { EntryAnswers } from "./logged-answers.ts";
+import type { EntryReplies } from "./logged-replies.ts";
 import type { MembershipEntry } from "./membership-entry.ts";
 import { bodyBytesOf } from "./pages-body.ts";
 import { decodeSegmentHeader, segmentHeaderBytes } from "./segment-header.ts";
@@ -36,7 +36,7 @@ export interface RecoveredLog {
   readonly memberships: readonly MembershipEntry[];
   readonly settings: readonly SettingsEntry[];
   /** The stored replies of the entries that have any, ascending. */
-  readonly answers: readonly EntryAnswers[];
+  readonly answers: readonly EntryReplies[];
   /** Contains the parts at the end whose transaction may still continue. */
   readonly frameIndexer: FrameIndexer;
   /**
@@ -61,7 +61,7 @@ export class LogRecovery {
   readonly #frames: EntryFrames[] = [];
   readonly #memberships: MembershipEntry[] = [];
   readonly #settings: SettingsEntry[] = [];
-  readonly #answers: EntryAnswers[] = [];
+  readonly #answers: EntryReplies[] = [];
   readonly #frameIndexer = new FrameIndexer();
   readonly #limit: LogEnd | null;
   #end: LogEnd;

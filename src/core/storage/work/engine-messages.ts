@@ -9,7 +9,7 @@ import type {
   SnapshotShape,
   WriteLease,
 } from "../files/mod.ts";
-import type { EntryAnswers, MembershipEntry, SettingsChange, SettingsEntry } from "../log/mod.ts";
+import type { EntryReplies, MembershipEntry, SettingsChange, SettingsEntry } from "../log/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 import type { EntryRows } from "../rows/mod.ts";
 import type { PackedRequests } from "./packed-requests.ts";
@@ -141,7 +141,7 @@ interface Synced {
   readonly lastIndex: LogIndex;
   readonly frames: readonly EntryFrames[];
   /** Stored replies to the idempotent requests in the entries, unless `logged` has already reported them. */
-  readonly answers: readonly EntryAnswers[];
+  readonly answers: readonly EntryReplies[];
   readonly rows: readonly EntryRows[];
   /** Bytes added to the log. */
   readonly logBytes: number;
@@ -179,7 +179,7 @@ export type FromEngine =
       readonly baseChecksum: bigint;
       readonly frames: readonly EntryFrames[];
       /** Stored replies to the idempotent requests in the entries after the checkpoint. */
-      readonly answers: readonly EntryAnswers[];
+      readonly answers: readonly EntryReplies[];
       readonly logBytes: number;
       readonly sqliteVersion: string;
       readonly compileOptions: readonly string[];
@@ -198,7 +198,7 @@ export type FromEngine =
       readonly term: Term;
       readonly entries: EntryBatch;
       /** Stored replies to the idempotent requests in the entries. */
-      readonly answers: readonly EntryAnswers[];
+      readonly answers: readonly EntryReplies[];
     }
   /**
    * Null if there is no snapshot at that index: it lies inside a transaction of several entries, or below

@@ -4,11 +4,11 @@ import { encodeErrors, foreignKeysOf, notBegun, parseBody, refusedBody } from ".
 import { changedError, type GroupRunResult, namingLimit, type TransactionScope } from "../../sql/results/mod.ts";
 import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, StatementAborted } from "../../sql/sqlite/mod.ts";
 import type { Storage } from "../files/mod.ts";
-import type { EntryAnswers } from "../log/mod.ts";
+import type { EntryReplies } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
 import type { LimitParts, PackedResults, SlowParts, StatementRequest, StatementSettings } from "../work/mod.ts";
 import { beginCancelToken, failedRequest, longBodyBytes, RequestLimit, ResultPacker } from "../work/mod.ts";
-import { answersOf, createJob, type Job, packJob, settle, stoppedResult, withIndex } from "./job.ts";
+import { createJob, type Job, packJob, repliesOf, settle, stoppedResult, withIndex } from "./job.ts";
 import { JobRunner } from "./job-runner.ts";
 import { commitResult, fullError } from "./named-commits.ts";
 import type { Writer } from "./writer.ts";
@@ -17,7 +17,7 @@ import type { Writer } from "./writer.ts";
 export interface GroupResult {
   readonly frames: readonly EntryFrames[];
   /** The stored replies to the idempotent requests in those entries. */
-  readonly answers: readonly EntryAnswers[];
+  readonly answers: readonly EntryReplies[];
   readonly results: PackedResults;
 }
 
@@ -33,7 +33,7 @@ interface Group {
   readonly jobs: readonly Job[];
   readonly term: Term;
   readonly frames: EntryFrames[];
-  readonly answers: EntryAnswers[];
+  readonly answers: EntryReplies[];
   /** Index in `jobs` of the current stretch's first request. */
   from: number;
   /** The connection's change counters at the start of the current stretch. */
@@ -287,7 +287,7 @@ export class GroupRunner {
    * if its requests must then run alone, so that one database can't fail the writes of another.
    */
   #append(ran: readonly Job[], group: Group): boolean {
-    const answers = answersOf(ran);
+    const answers = repliesOf(ran);
     const appended = this.#storage.appendPending(group.term, answers);
     if (!appended.ok) {
       this.#undo(group.before);

@@ -12,7 +12,7 @@ import {
   type SegmentSource,
   type WriteLease,
 } from "../files/mod.ts";
-import { decodeWireHeader, EntryKind, EntryTable, FrameIndexer, noAnswers } from "../log/mod.ts";
+import { decodeWireHeader, EntryKind, EntryTable, FrameIndexer, noReplies } from "../log/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 import type { FromEngine, StatementRequest, StatementSettings, ThreadPorts, ToEngine } from "../work/mod.ts";
 import {
@@ -22,7 +22,7 @@ import {
   ResultPacker,
   StatementDeadline,
 } from "../work/mod.ts";
-import { answersOf, createJob, type Job, packJob, settle, withIndex } from "./job.ts";
+import { createJob, type Job, packJob, repliesOf, settle, withIndex } from "./job.ts";
 import { LogReports } from "./log-reports.ts";
 import { RowCapture } from "./row-capture.ts";
 import { TableCatalog } from "./table-catalog.ts";
@@ -169,7 +169,7 @@ export class InlineWriter {
       }
     };
     const work = (writer: Writer): boolean =>
-      this.#attempt(writer, jobs) && this.#log(ticket, term, answersOf(jobs), changedBytesMax, pack);
+      this.#attempt(writer, jobs) && this.#log(ticket, term, repliesOf(jobs), changedBytesMax, pack);
     return this.#try(limitMs, refuse, work);
   }
 
@@ -199,7 +199,7 @@ export class InlineWriter {
       const faults = writes.filter(({ effect }) => effect?.type === "constraint").length;
       const bytesMax = Math.max(changedBytesMax, length * directBytesMax);
       this.#directBytes += (appender.pendingBytes / length - this.#directBytes) / 8;
-      return this.#log(ticket, term, noAnswers, bytesMax, () => {
+      return this.#log(ticket, term, noReplies, bytesMax, () => {
         this.#packer.counter.add("request", false, length);
         this.#packer.counter.tally("request", { faults, constraints: faults, forcedQueries: 0 });
       });

@@ -1,7 +1,7 @@
 import { assert, type LogIndex } from "../../base/mod.ts";
 import { type ParsedBody, shortenErrors } from "../../sql/request/mod.ts";
 import { move, type RunResult, type RunTally, type StatementEndpoint, withRaftIndex } from "../../sql/results/mod.ts";
-import { encodeAnswers, type LoggedReply, noAnswers } from "../log/mod.ts";
+import { encodeReplies, type LoggedReply, noReplies } from "../log/mod.ts";
 import type { RequestLimit, ResultPacker, StatementRequest } from "../work/mod.ts";
 
 /** One write request of a group. Rerunning it replaces its result, unless `final` is set. */
@@ -67,13 +67,13 @@ export function packJob(packer: ResultPacker, { request, endpoint, body, result,
  * Encodes the replies that the log entry stores for idempotent requests. An idempotency key in the log means that the
  * request was applied, so requests without changes must be left out.
  */
-export function answersOf(finished: readonly Job[]): Uint8Array<ArrayBuffer> {
+export function repliesOf(finished: readonly Job[]): Uint8Array<ArrayBuffer> {
   const answers: LoggedReply[] = [];
   for (const { request, result, mayHaveChanged } of finished) {
     const { key } = request;
     if (key !== null && mayHaveChanged) answers.push({ key, response: responseOf(request, result) });
   }
-  return answers.length === 0 ? noAnswers : encodeAnswers(answers);
+  return answers.length === 0 ? noReplies : encodeReplies(answers);
 }
 
 const encoder = new TextEncoder();

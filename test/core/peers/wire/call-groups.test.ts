@@ -8,11 +8,11 @@ import {
   type GroupedReply,
   type GroupFrame,
   type HeadValue,
-  packAnswers,
   packCalls,
-  unpackAnswers,
+  packReplies,
   unpackCalls,
   unpackHead,
+  unpackReplies,
 } from "../../../../src/core/peers/wire/mod.ts";
 
 const id = fc.maxSafeNat();
@@ -39,9 +39,9 @@ test("groups come out as they went in, and only with their bodies", () => {
       const packed = placed(packCalls(some), at);
       expect(unpackCalls(packed, sum(some))).toEqual({ ok: true, value: some });
       expect(unpackCalls(packed, sum(some) + more).ok).toBe(false);
-      const packedAnswers = placed(packAnswers(told), at);
-      expect(unpackAnswers(packedAnswers, sum(told))).toEqual({ ok: true, value: told });
-      expect(unpackAnswers(packedAnswers, sum(told) + more).ok).toBe(false);
+      const packedAnswers = placed(packReplies(told), at);
+      expect(unpackReplies(packedAnswers, sum(told))).toEqual({ ok: true, value: told });
+      expect(unpackReplies(packedAnswers, sum(told) + more).ok).toBe(false);
     }),
   );
 });
@@ -49,7 +49,7 @@ test("groups come out as they went in, and only with their bodies", () => {
 test("their frames say the rest", () => {
   const args = ["execute", 1];
   const calls = packCalls([{ id: 1, key: 2n, bodyBytes: 3 }]);
-  const answers = packAnswers([{ id: 1, bodyBytes: 2, statements: 3, served: true }]);
+  const answers = packReplies([{ id: 1, bodyBytes: 2, statements: 3, served: true }]);
   const sent = (frame: GroupFrame<HeadValue>): unknown => {
     const head = unpackHead(packHead(encodeCallFrame(frame)).slice());
     return head.ok ? decodeCallFrame(head.value) : head;
@@ -66,7 +66,7 @@ test("their frames say the rest", () => {
 test("bytes that are no group are refused; nothing throws", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(1000), (bytes, tailBytes) => {
-      for (const read of [unpackCalls(bytes, tailBytes), unpackAnswers(bytes, tailBytes)]) {
+      for (const read of [unpackCalls(bytes, tailBytes), unpackReplies(bytes, tailBytes)]) {
         if (read.ok)
           expect([sum(read.value), read.value.every(({ id: one }) => Number.isSafeInteger(one))]).toEqual([
             tailBytes,

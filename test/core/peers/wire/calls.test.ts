@@ -9,10 +9,10 @@ import {
   type CallValues,
   decodeCallFrame,
   decodeHello,
-  decodeHelloAnswer,
+  decodeHelloReply,
   encodeCallFrame,
   encodeHello,
-  encodeHelloAnswer,
+  encodeHelloReply,
   type HeadValue,
   isCallName,
   isOtherProtocol,
@@ -262,7 +262,7 @@ test("hellos come out as they went in", () => {
     { type: "welcome", clusterId: "c", from },
     { type: "refused", reason: "no" },
   ] as const) {
-    expect(decodeHelloAnswer(overTheWire(encodeHelloAnswer(answer)))).toEqual({ ok: true, value: answer });
+    expect(decodeHelloReply(overTheWire(encodeHelloReply(answer)))).toEqual({ ok: true, value: answer });
   }
 });
 
@@ -271,11 +271,11 @@ test("a hello of another version is answered in words, what is none is not", () 
     ok: false,
     error: { reason: `speaks version ${wireVersion} of the protocol, not ${wireVersion + 1}`, isOurs: true },
   });
-  expect(decodeHelloAnswer([wireVersion + 1, "refused", "no"])).toEqual({
+  expect(decodeHelloReply([wireVersion + 1, "refused", "no"])).toEqual({
     ok: true,
     value: { type: "refused", reason: "no" },
   });
-  expect(decodeHelloAnswer([wireVersion + 1, "welcome", 7])).toEqual({
+  expect(decodeHelloReply([wireVersion + 1, "welcome", 7])).toEqual({
     ok: false,
     error: `speaks version ${wireVersion + 1} of the protocol`,
   });
@@ -283,7 +283,7 @@ test("a hello of another version is answered in words, what is none is not", () 
     fc.property(fc.anything(), (head) => {
       const hello = decodeHello(head);
       expect(hello.ok).toBe(false);
-      expect(decodeHelloAnswer(head).ok).toBe(false);
+      expect(decodeHelloReply(head).ok).toBe(false);
     }),
   );
 });

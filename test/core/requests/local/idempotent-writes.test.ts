@@ -7,15 +7,15 @@ import type { StatementWork } from "../../../../src/core/requests/local/request-
 import { StatementTask } from "../../../../src/core/requests/local/statement-task.ts";
 import { decodeErrors, encodeErrors } from "../../../../src/core/sql/request/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
-import { type EntryAnswers, encodeAnswers } from "../../../../src/core/storage/log/mod.ts";
+import { type EntryReplies, encodeReplies } from "../../../../src/core/storage/log/mod.ts";
 import { HostDouble } from "./host-double.ts";
 
 const bytes = (text: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(text);
 const answerText = `{"results":[{"rows_affected":1}]}`;
 
-function inEntry(index: number, key: bigint, text: string | null = answerText): EntryAnswers {
+function inEntry(index: number, key: bigint, text: string | null = answerText): EntryReplies {
   const response = text === null ? null : ({ kind: "json", bytes: bytes(text) } as const);
-  return { index: logIndex(index), bytes: encodeAnswers([{ key, response }]) };
+  return { index: logIndex(index), bytes: encodeReplies([{ key, response }]) };
 }
 
 class Caller implements ConnectionInfo {
@@ -129,7 +129,7 @@ describe("a write that comes again", () => {
     ["json", "json: unsupported value", 500],
   ] as const)("gets the status of a refusal that the log has: %s, %s", async (format, message, status) => {
     const response = { kind: "text", bytes: bytes(message) } as const;
-    host.recent.logged([{ index: logIndex(11), bytes: encodeAnswers([{ key: 7n, response }]) }]);
+    host.recent.logged([{ index: logIndex(11), bytes: encodeReplies([{ key: 7n, response }]) }]);
     host.commit(11);
     expect(await keyed.run({ ...workWith(), format }, retry, new Caller())).toMatchObject({ status, message });
   });

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { RecentWrites } from "../../../../src/core/requests/local/recent-writes.ts";
-import { type EntryAnswers, encodeAnswers } from "../../../../src/core/storage/log/mod.ts";
+import { type EntryReplies, encodeReplies } from "../../../../src/core/storage/log/mod.ts";
 
 /** An entry that keeps these keys, with answers of so many bytes. */
-const entry = (index: number, keys: readonly number[], answerBytes = 2): EntryAnswers => ({
+const entry = (index: number, keys: readonly number[], answerBytes = 2): EntryReplies => ({
   index: logIndex(index),
-  bytes: encodeAnswers(
+  bytes: encodeReplies(
     keys.map((key) => ({ key: BigInt(key), response: { kind: "json", bytes: new Uint8Array(answerBytes) } })),
   ),
 });

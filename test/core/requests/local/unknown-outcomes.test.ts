@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { refusalReply } from "../../../../src/core/requests/local/refusal-reply.ts";
-import { encodeAnswers } from "../../../../src/core/storage/log/mod.ts";
+import { encodeReplies } from "../../../../src/core/storage/log/mod.ts";
 import { Leader, replyOf, workOf } from "./leader-double.ts";
 
 const encoder = new TextEncoder();
@@ -24,7 +24,7 @@ test("a COMMIT whose entry leaves this node's log is not called rolled back: ano
   void leader.send("COMMIT", baton);
   await expect.poll(() => leader.commits.length).toBe(1);
   const next = new Leader();
-  const bytes = encodeAnswers([{ key: leader.commits[0]?.write?.key ?? 0n, response: null }]);
+  const bytes = encodeReplies([{ key: leader.commits[0]?.write?.key ?? 0n, response: null }]);
   next.host.recent.logged([{ index: logIndex(99), bytes }]);
   const isCommitted = vi.spyOn(next.host.recent, "isCommitted");
   const answer = next.send("COMMIT", baton);

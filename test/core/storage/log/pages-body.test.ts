@@ -2,12 +2,12 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   bodyBytesOf,
-  decodeAnswers,
-  encodeAnswers,
+  decodeReplies,
   encodePagesHead,
+  encodeReplies,
   framesIn,
   type LoggedReply,
-  noAnswers,
+  noReplies,
   pagesBodyBytes,
   pagesHeadBytes,
 } from "../../../../src/core/storage/log/mod.ts";
@@ -43,7 +43,7 @@ describe("changes of rows in an entry", () => {
         fc.array(answer, { maxLength: 2 }),
         fc.array(word, { maxLength: 5 }),
         (rows, answers, pages) => {
-          const bytes = encodeAnswers(answers);
+          const bytes = encodeReplies(answers);
           const headBytes = pagesHeadBytes(pages.length, bytes.length, rows.length);
           const body = new Uint8Array(pagesBodyBytes(pages.length, pageSize, bytes.length, rows.length)).fill(9);
           const pgnos = Uint32Array.from(pages, (_, at) => at + 3);
@@ -68,8 +68,8 @@ describe("what an entry keeps of keyed requests", () => {
   test("comes back as it was put in, between the fixed fields and the pages", () => {
     fc.assert(
       fc.property(fc.array(answer, { maxLength: 6 }), fc.array(word, { maxLength: 5 }), (answers, pages) => {
-        const bytes = encodeAnswers(answers);
-        expect(decodeAnswers(bytes)).toEqual(answers);
+        const bytes = encodeReplies(answers);
+        expect(decodeReplies(bytes)).toEqual(answers);
         const body = bodyOf(bytes, pages, 4);
         const decoded = decodePagesHead(body.subarray(0, pagesHeadBytes(pages.length, bytes.length)));
         expect(decoded).toEqual({
@@ -89,7 +89,7 @@ describe("what an entry keeps of keyed requests", () => {
 
   test("is whole words, whose form is fixed", () => {
     const text = new TextEncoder().encode("{}");
-    const bytes = encodeAnswers([
+    const bytes = encodeReplies([
       { key: 0x1122334455667788n, response: { kind: "json", bytes: text } },
       { key: 1n, response: null },
       { key: 2n, response: { kind: "text", bytes: new Uint8Array(8).fill(1) } },
@@ -104,37 +104,37 @@ describe("what an entry keeps of keyed requests", () => {
 
   test("of long responses is only that there was one", () => {
     const ofLength = (length: number): LoggedReply["response"] => ({ kind: "json", bytes: new Uint8Array(length) });
-    const one = (length: number) => decodeAnswers(encodeAnswers([{ key: 7n, response: ofLength(length) }]));
+    const one = (length: number) => decodeReplies(encodeReplies([{ key: 7n, response: ofLength(length) }]));
     expect(one(1024)).toEqual([{ key: 7n, response: ofLength(1024) }]);
     expect(one(1025)).toEqual([{ key: 7n, response: null }]);
     const many = Array.from({ length: 500 }, (_, at) => ({ key: BigInt(at + 1), response: ofLength(1000) }));
-    const kept = decodeAnswers(encodeAnswers(many)) ?? [];
+    const kept = decodeReplies(encodeReplies(many)) ?? [];
     expect(kept.map(({ key }) => key)).toEqual(many.map(({ key }) => key));
     expect(kept.filter(({ response }) => response !== null).length).toBe(131);
   });
 
   test("is nothing in entries that keep none: they are as they always were", () => {
-    const body = bodyOf(noAnswers, [6n]);
+    const body = bodyOf(noReplies, [6n]);
     expect(body.subarray(20, 24)).toEqual(new Uint8Array(4));
     expect(body.subarray(48, 60)).toEqual(Uint8Array.of(6, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0));
     expect([pagesHeadBytes(1), body.length]).toEqual([64, 64 + pageSize]);
-    expect(decodePagesHead(body.subarray(0, 64))).toMatchObject({ ok: true, value: { answers: noAnswers } });
+    expect(decodePagesHead(body.subarray(0, 64))).toMatchObject({ ok: true, value: { answers: noReplies } });
     expect(framesIn(64 + pageSize, pageSize)).toBe(1);
   });
 
   test("that can't be read is refused, whatever it is", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
-        const decoded = decodeAnswers(bytes);
-        if (decoded !== null) expect(encodeAnswers(decoded).length).toBe(Math.ceil(bytes.length / 8) * 8);
+        const decoded = decodeReplies(bytes);
+        if (decoded !== null) expect(encodeReplies(decoded).length).toBe(Math.ceil(bytes.length / 8) * 8);
       }),
     );
-    const wrong = encodeAnswers([{ key: 1n, response: { kind: "json", bytes: new Uint8Array(9) } }]);
+    const wrong = encodeReplies([{ key: 1n, response: { kind: "json", bytes: new Uint8Array(9) } }]);
     wrong[8] = 200;
-    expect(decodeAnswers(wrong)).toBeNull();
+    expect(decodeReplies(wrong)).toBeNull();
     expect(decodePagesHead(bodyOf(wrong, []).subarray(0, pagesHeadBytes(0, wrong.length))).ok).toBe(false);
-    const newer = encodeAnswers([{ key: 1n, response: { kind: "json", bytes: new Uint8Array(9) } }]);
+    const newer = encodeReplies([{ key: 1n, response: { kind: "json", bytes: new Uint8Array(9) } }]);
     newer[12] = 3;
-    expect(decodeAnswers(newer)).toBeNull();
+    expect(decodeReplies(newer)).toBeNull();
   });
 });

@@ -3,7 +3,7 @@ import type { Clock } from "../../../../src/core/ports/mod.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { plainOptions, type StatementOptions, type StopReason } from "../../../../src/core/sql/results/mod.ts";
 import { loadSqlite, type SqlConnection, type Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
-import { noAnswers } from "../../../../src/core/storage/log/mod.ts";
+import { noReplies } from "../../../../src/core/storage/log/mod.ts";
 import {
   type CancelToken,
   createCancelTokens,
@@ -127,7 +127,7 @@ export class GroupEngine {
     const due = (): StopReason | null =>
       dbTimeoutMs > 0 && clock.monotonicMs() - beganMs >= dbTimeoutMs ? "timeout" : null;
     const outcome = this.writer.runner.runWrite(endpoint, parsed.value, options, "alone", { stopReason: due });
-    this.storage.appendPending(term(1), noAnswers);
+    this.storage.appendPending(term(1), noReplies);
     if (outcome.type !== "done") throw new Error(`a request by itself is ${outcome.type}`);
     const { result } = outcome;
     return result.type === "json" ? new TextDecoder().decode(result.body) : JSON.stringify(result);

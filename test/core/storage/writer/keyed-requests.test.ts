@@ -1,15 +1,15 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import { decodeErrors, joinBatch } from "../../../../src/core/sql/request/mod.ts";
-import { decodeAnswers, type EntryAnswers } from "../../../../src/core/storage/log/mod.ts";
+import { decodeReplies, type EntryReplies } from "../../../../src/core/storage/log/mod.ts";
 import { type FromEngine, packRequests, unpackResults } from "../../../../src/core/storage/work/mod.ts";
 import { SmallNode } from "../workers/small-node.ts";
 import { type Ask, GroupEngine, sqlite } from "./group-fixture.ts";
 
 /** Returns index, key and response of each entry's stored responses. */
-function told(entries: readonly EntryAnswers[]): readonly string[] {
+function told(entries: readonly EntryReplies[]): readonly string[] {
   return entries.flatMap(({ index, bytes }) =>
-    (decodeAnswers(bytes) ?? []).map(({ key, response }) => {
+    (decodeReplies(bytes) ?? []).map(({ key, response }) => {
       const text = response === null ? "too long" : `${response.kind} ${new TextDecoder().decode(response.bytes)}`;
       return `${index}: ${key} ${text}`;
     }),
@@ -67,7 +67,7 @@ describe("a group's entries keep", () => {
     const { answers, results } = engine.runGroup([request]);
     const [result] = unpackResults(results);
     expect(result?.type === "json" && decodeErrors(result.body)?.size).toBe(64);
-    const kept = decodeAnswers(answers[0]?.bytes ?? new Uint8Array(0))?.[0]?.response?.bytes;
+    const kept = decodeReplies(answers[0]?.bytes ?? new Uint8Array(0))?.[0]?.response?.bytes;
     const places = [...(decodeErrors(kept ?? new Uint8Array(0))?.values() ?? [])].flat();
     expect(places.sort((one, other) => one - other)).toEqual(bodies.map((_, nth) => nth + 1));
   });

@@ -1,4 +1,4 @@
-/** server/answers: serves the requests of clients and the calls of peers, using the parts of a node. */
+/** server/handlers: serves the requests of clients and the calls of peers, using the parts of a node. */
 export { ClientService } from "./client-service.ts";
 export { DatabaseIdentities } from "./database-identities.ts";
 export { DirectReads } from "./direct-reads.ts";

@@ -3,7 +3,7 @@ import type { LogIndex } from "../../base/mod.ts";
 /** Size limit for a reply stored in the log. For a larger one, the log only records that it existed. */
 const answerBytesMax = 1024;
 /** Size limit for all replies in one entry. */
-const entryAnswersBytesMax = 128 * 1024;
+const entryRepliesBytesMax = 128 * 1024;
 
 const kinds = ["json", "json-failed", "text"] as const;
 const at = { key: 0, length: 8, kind: 12, bytes: 16 } as const;
@@ -23,19 +23,19 @@ export interface LoggedReply {
 }
 
 /** The encoded replies in one entry. Can be sent between threads. */
-export interface EntryAnswers {
+export interface EntryReplies {
   readonly index: LogIndex;
   readonly bytes: Uint8Array<ArrayBuffer>;
 }
 
 /** The encoding of no replies. */
-export const noAnswers = new Uint8Array(0);
+export const noReplies = new Uint8Array(0);
 
 const bytesOf = (length: number): number => at.bytes + Math.ceil(length / wordBytes) * wordBytes;
 
 /** Encodes replies, padded to a multiple of 8 bytes. Omits the content of those over the limits. */
-export function encodeAnswers(answers: readonly LoggedReply[]): Uint8Array<ArrayBuffer> {
-  let left = entryAnswersBytesMax;
+export function encodeReplies(answers: readonly LoggedReply[]): Uint8Array<ArrayBuffer> {
+  let left = entryRepliesBytesMax;
   let total = 0;
   const kept = answers.map(({ key, response }) => {
     const length = response?.bytes.length ?? 0;
@@ -60,7 +60,7 @@ export function encodeAnswers(answers: readonly LoggedReply[]): Uint8Array<Array
 }
 
 /** Decodes replies as views of `bytes`. Returns null if this release can't read them. */
-export function decodeAnswers(bytes: Uint8Array): readonly LoggedReply[] | null {
+export function decodeReplies(bytes: Uint8Array): readonly LoggedReply[] | null {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const answers: LoggedReply[] = [];
   for (let start = 0; start < bytes.length; ) {

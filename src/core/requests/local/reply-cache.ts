@@ -17,7 +17,7 @@ interface KnownRequest {
 }
 
 /** Caches each transaction's last reply, for a client or forwarding node that missed it and retries. */
-export class RepeatedAnswers {
+export class ReplyCache {
   /** Requests of open and of ended transactions, by baton. */
   readonly #open = new Map<string, KnownRequest>();
   readonly #ended = new Map<string, KnownRequest>();

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { CallArguments } from "../../../../src/core/peers/wire/mod.ts";
-import { isAllowed } from "../../../../src/core/server/answers/peer-service.ts";
+import { isAllowed } from "../../../../src/core/server/handlers/peer-service.ts";
 import { type BodyFormat, type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 
 const statements = (choice: DatabaseChoice, format: BodyFormat = "json"): CallArguments["statements"] => ({

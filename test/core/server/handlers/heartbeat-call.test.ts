@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
-import { heartbeatOf } from "../../../../src/core/server/answers/peer-service.ts";
+import { heartbeatOf } from "../../../../src/core/server/handlers/peer-service.ts";
 
 const [a, b] = [nodeId("a"), nodeId("b")];
 const members = [{ id: a, address: "a:4002", voter: true, folder: "of a" }];

@@ -3,7 +3,7 @@ import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
 import { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
 import { noConfiguration } from "../../../../src/core/consensus/raft/mod.ts";
 import type { LocalReply } from "../../../../src/core/requests/local/mod.ts";
-import { NamedDatabases } from "../../../../src/core/server/answers/mod.ts";
+import { NamedDatabases } from "../../../../src/core/server/handlers/mod.ts";
 import { encodeSettings, firstSettings } from "../../../../src/core/storage/log/mod.ts";
 import { SettingsHistory } from "../../../../src/core/storage/threads/mod.ts";
 import { VirtualTime } from "../../backup/log/virtual-time.ts";

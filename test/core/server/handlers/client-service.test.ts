@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { ClientService } from "../../../../src/core/server/answers/client-service.ts";
-import type { StatusSources } from "../../../../src/core/server/answers/status-report.ts";
+import { ClientService } from "../../../../src/core/server/handlers/client-service.ts";
+import type { StatusSources } from "../../../../src/core/server/handlers/status-report.ts";
 import type { StatementCall } from "../../../../src/core/service/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 
