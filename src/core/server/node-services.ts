@@ -111,7 +111,7 @@ export class NodeServices {
     this.identities = new DatabaseIdentities(host, this.local);
     this.databases = new NamedDatabases(this, options.service, { clock, timers });
     this.local.databases = { use: () => this.settings.useDatabases(), sweep: () => this.databases.sweep() };
-    this.local.lonePragmas.settings = this.settings;
+    this.local.standalonePragmas.settings = this.settings;
     this.renewMs = options.sizes.captureIdleMsMax / renewalsMin;
     this.webhookIdleMsMax = options.sizes.webhookIdleMsMax;
     const isOnLoopback = isLoopback(config.httpAddress);

@@ -1,5 +1,5 @@
 import type { ClusterNode, ClusterState, NodeEvent } from "../../consensus/node/mod.ts";
-import { isLoneVoter } from "../../consensus/raft/mod.ts";
+import { isOnlyVoter } from "../../consensus/raft/mod.ts";
 import type { Timers } from "../../ports/mod.ts";
 import type { RequestTable } from "../../requests/local/mod.ts";
 import type { StorageThreads } from "../../storage/threads/mod.ts";
@@ -81,7 +81,7 @@ export class LifeCycle {
   /** A sole voter can't serve until it has elected itself and committed its log. */
   get #canServe(): boolean {
     const { cluster, node } = this.#parts;
-    if (!isLoneVoter(cluster.configuration, cluster.id)) return true;
+    if (!isOnlyVoter(cluster.configuration, cluster.id)) return true;
     return cluster.role === "leader" && node.commitIndex === node.lastIndex;
   }
 

@@ -1,5 +1,5 @@
 import { messageOf, type NodeId } from "../../base/mod.ts";
-import { isLoneVoter, isOtherFolder, type Member, memberOf } from "../../consensus/raft/mod.ts";
+import { isOnlyVoter, isOtherFolder, type Member, memberOf } from "../../consensus/raft/mod.ts";
 import { type Clock, delay, type Peers, type Timers } from "../../ports/mod.ts";
 import type { ChangeResult, LocalOperations, WaitLimit } from "../../requests/local/mod.ts";
 import type { NodeHost, RaftSettings } from "../host/mod.ts";
@@ -60,7 +60,7 @@ export class Membership {
   async #admit(joiner: Member, limit: WaitLimit): Promise<ChangeResult> {
     const { cluster, metrics } = this.#host;
     // Record our own address first. If the joiner looked for us at an old one, the two voters would have no quorum.
-    const recorded = isLoneVoter(cluster.configuration, cluster.id) ? await this.recordSelf(limit) : null;
+    const recorded = isOnlyVoter(cluster.configuration, cluster.id) ? await this.recordSelf(limit) : null;
     if (recorded !== null && recorded.type !== "done") return recorded;
     for (let step = 1; step <= stepsMax; step++) {
       const isTaken = cluster.configuration.members.some(({ address }) => address === joiner.address);

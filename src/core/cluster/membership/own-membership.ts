@@ -1,4 +1,4 @@
-import { isLoneVoter } from "../../consensus/raft/mod.ts";
+import { isOnlyVoter } from "../../consensus/raft/mod.ts";
 import { faultOf, type JoinClient } from "./join-client.ts";
 
 /** Interval at which a member redials an unresponsive one. */
@@ -118,7 +118,7 @@ export class OwnMembership {
 
   get #isAlone(): boolean {
     const { cluster } = this.#joining.node;
-    return isLoneVoter(cluster.configuration, cluster.id);
+    return isOnlyVoter(cluster.configuration, cluster.id);
   }
 
   /**

@@ -60,7 +60,7 @@ export const votersOf = (of: Configuration): readonly NodeId[] =>
 
 export const isVoter = (of: Configuration, id: NodeId): boolean => memberOf(of, id)?.voter === true;
 
-export const isLoneVoter = (of: Configuration, id: NodeId): boolean => {
+export const isOnlyVoter = (of: Configuration, id: NodeId): boolean => {
   const voters = votersOf(of);
   return voters.length === 1 && voters[0] === id;
 };

@@ -6,7 +6,7 @@ export {
   changed,
   configuration,
   type IndexedConfiguration,
-  isLoneVoter,
+  isOnlyVoter,
   isOtherFolder,
   isVoter,
   type Member,

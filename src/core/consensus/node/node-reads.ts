@@ -117,7 +117,7 @@ export class NodeReads {
     if (level === "auto" && !role.hasVote) return true;
     // A new leader may not know the latest commit index yet.
     if (!role.leads || !role.hasCommittedInTerm(log.commitIndex)) return false;
-    return level === "linearizable" ? role.isLoneVoter : level !== "strong";
+    return level === "linearizable" ? role.isOnlyVoter : level !== "strong";
   }
 
   read(event: ReadEvent): void {

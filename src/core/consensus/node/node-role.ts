@@ -1,7 +1,7 @@
 import { type LogIndex, logIndex, type NodeId, type Term, term } from "../../base/mod.ts";
 import {
   type IndexedConfiguration,
-  isLoneVoter,
+  isOnlyVoter,
   isVoter,
   type Member,
   type RaftOutput,
@@ -48,8 +48,8 @@ export class NodeRole {
     return isVoter(this.#latest.configuration, this.#id);
   }
 
-  get isLoneVoter(): boolean {
-    return isLoneVoter(this.#latest.configuration, this.#id);
+  get isOnlyVoter(): boolean {
+    return isOnlyVoter(this.#latest.configuration, this.#id);
   }
 
   /** True if the node is a leader with followers to replicate to. */

@@ -1,6 +1,6 @@
 /** Leader election (§5.2 and §5.4.1), with the PreVote phase (thesis §9.6). */
 import { assert, type LogIndex, type NodeId, type Term, term } from "../../base/mod.ts";
-import { isLoneVoter } from "../metadata/mod.ts";
+import { isOnlyVoter } from "../metadata/mod.ts";
 import { becomeFollower } from "./follower.ts";
 import { becomeLeader } from "./leader.ts";
 import type { PreVote, PreVoteResponse, RequestVote, RequestVoteResponse } from "./messages.ts";
@@ -10,7 +10,7 @@ import type { Server } from "./state.ts";
 /** Starts the PreVote phase, so that a server that cannot win an election never raises anyone's term (thesis §9.6). */
 export function becomePreCandidate(server: Server): void {
   assert(server.mayLead && server.role.name !== "leader", "only voters stand for election");
-  if (isLoneVoter(server.configuration, server.id)) {
+  if (isOnlyVoter(server.configuration, server.id)) {
     // There is nobody else to ask.
     becomeCandidate(server, false);
     return;

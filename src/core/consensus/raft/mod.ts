@@ -7,7 +7,7 @@ export {
   type EntryId,
   type EntryRange,
   type IndexedConfiguration,
-  isLoneVoter,
+  isOnlyVoter,
   isOtherFolder,
   isVoter,
   type LogSummary,

@@ -14,7 +14,7 @@ import {
   type Configuration,
   type EntryRange,
   type IndexedConfiguration,
-  isLoneVoter,
+  isOnlyVoter,
   type Member,
 } from "../metadata/mod.ts";
 import {
@@ -111,7 +111,7 @@ function bootstrapPersisted(server: Server): void {
   if (request === null) return;
   server.bootstrapping = null;
   server.outbox.push({ type: "completed", request });
-  if (isLoneVoter(server.configuration, server.id)) becomePreCandidate(server);
+  if (isOnlyVoter(server.configuration, server.id)) becomePreCandidate(server);
 }
 
 /** Handles a message: first by the rules for all servers (Figure 2), then by those of its type. */
@@ -246,7 +246,7 @@ export class Raft {
       assert(this.#server === null, "start comes once");
       const server = new Server(this.#options, input.hardState, input.log, input.commitIndex, input.entropy);
       this.#server = server;
-      if (isLoneVoter(server.configuration, server.id)) becomePreCandidate(server);
+      if (isOnlyVoter(server.configuration, server.id)) becomePreCandidate(server);
       return this.#flush(server);
     }
     const server = this.#started;

@@ -68,7 +68,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     if (write === null || write === "baton")
       return this.#judged(localAttempt(await local.statements(this.#call, this.#caller)));
     // Copy the body, because the engine thread takes ownership of it and a retry may need it.
-    const work = await local.lonePragmas.follow({ ...this.#call, body: this.#call.body.slice() }, this.#caller);
+    const work = await local.standalonePragmas.follow({ ...this.#call, body: this.#call.body.slice() }, this.#caller);
     return write.localAttempt(await idempotentWrites.run(work, write.token(client.host.cluster.term), this.#caller));
   }
 

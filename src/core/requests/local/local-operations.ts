@@ -11,12 +11,18 @@ import type { BackupOrder } from "../../storage/work/mod.ts";
 import { BackupTask } from "./backup-task.ts";
 import { type ChangeResult, membersOutcome, stepdownError, stepdownOutcome, type WaitLimit } from "./cluster-change.ts";
 import { askNode, type EventTask } from "./event-task.ts";
-import { LonePragmas } from "./lone-pragmas.ts";
 import { NamedLoads } from "./named-loads.ts";
 import { type LocalReply, type NotLeader, refusalReply } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
-import type { StatementWork } from "./request-routing.ts";
-import { isOfStream, isPlainRead, mustMove, needsSession, summaryOfWork } from "./request-routing.ts";
+import {
+  isOfStream,
+  isPlainRead,
+  mustMove,
+  needsSession,
+  type StatementWork,
+  summaryOfWork,
+} from "./request-routing.ts";
+import { StandalonePragmas } from "./standalone-pragmas.ts";
 import { leaderOnly, StatementTask } from "./statement-task.ts";
 import { type ClusterEnd, checkpointEnd, clusterEnd, type IndexEnd, indexEnd, settingsError } from "./task-ends.ts";
 import { type FindUser, Transactions } from "./transactions.ts";
@@ -40,7 +46,7 @@ export class LocalOperations {
   readonly transactions: Transactions;
   readonly userOf: FindUser;
   readonly #backedUp: () => void;
-  readonly lonePragmas: LonePragmas;
+  readonly standalonePragmas: StandalonePragmas;
   readonly namedLoads: NamedLoads;
   /** Set once the node is fully constructed. */
   databases: DatabaseDuties | null = null;
@@ -54,7 +60,7 @@ export class LocalOperations {
     backedUp: () => void,
     log: Logger = { log: () => undefined },
   ) {
-    this.lonePragmas = new LonePragmas(host, ports.clock, log);
+    this.standalonePragmas = new StandalonePragmas(host, ports.clock, log);
     this.#host = host;
     this.#timers = ports.timers;
     this.transactions = new Transactions(host, this, ports, limits);
@@ -66,10 +72,10 @@ export class LocalOperations {
   statements(asked: StatementWork, caller: Caller): LocalReply | Promise<LocalReply> {
     const summary = summaryOfWork(asked);
     const refusal =
-      this.lonePragmas.check(asked, summary) ??
+      this.standalonePragmas.check(asked, summary) ??
       (this.#host.cluster.role === "leader" ? null : leaderOnly(asked, summary));
     if (refusal !== null) return refusal;
-    const work = this.lonePragmas.follow(asked, caller, summary);
+    const work = this.standalonePragmas.follow(asked, caller, summary);
     if (!(work instanceof Promise)) return this.#route(work, summary, caller);
     return work.then((followed) => this.#route(followed, summary, caller));
   }

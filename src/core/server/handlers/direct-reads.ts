@@ -1,5 +1,5 @@
 import type { NodeHost, NodeThreads } from "../../cluster/host/mod.ts";
-import { isLoneVoter } from "../../consensus/raft/mod.ts";
+import { isOnlyVoter } from "../../consensus/raft/mod.ts";
 import { endOfTurn, type Timers } from "../../ports/mod.ts";
 import type { DirectRow } from "../../storage/reader/mod.ts";
 
@@ -48,6 +48,6 @@ export class DirectReads {
 
   get #isPossible(): boolean {
     const { isOpen, cluster } = this.#host;
-    return isOpen && cluster.role === "leader" && isLoneVoter(cluster.configuration, cluster.id);
+    return isOpen && cluster.role === "leader" && isOnlyVoter(cluster.configuration, cluster.id);
   }
 }

@@ -39,7 +39,7 @@ const nothingToErase: Reply = { type: "json", body: encoder.encode("{}"), failed
 
 interface NamedContext {
   readonly host: Pick<NodeHost, "cluster" | "store" | "node" | "writerShares">;
-  readonly local: Pick<LocalOperations, "statements" | "transactions" | "lonePragmas"> & {
+  readonly local: Pick<LocalOperations, "statements" | "transactions" | "standalonePragmas"> & {
     readonly namedLoads: { readonly keys: readonly number[] };
   };
   readonly settings: Pick<SharedSettings, "current" | "useDatabases" | "announceErasure">;
@@ -137,7 +137,7 @@ export class NamedDatabases {
       this.#known.delete(vacated);
       host.writerShares.forget(vacated);
       local.transactions.vacated(vacated);
-      local.lonePragmas.vacated(vacated);
+      local.standalonePragmas.vacated(vacated);
     }
     if (isUrgent && host.cluster.role === "leader") this.#erasure = "due";
     if (needsSweep || needsErasure) this.sweep();

@@ -260,7 +260,9 @@ export class PeerService {
     const run = () =>
       write === null
         ? local.statements(work, caller)
-        : andThen(local.lonePragmas.follow(work, caller), (followed) => idempotentWrites.run(followed, write, caller));
+        : andThen(local.standalonePragmas.follow(work, caller), (followed) =>
+            idempotentWrites.run(followed, write, caller),
+          );
     const reply = refusal ?? (await run());
     if (isOrder && reply.type === "json") databases.ordered(reply);
     switch (reply.type) {

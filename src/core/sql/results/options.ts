@@ -31,7 +31,7 @@ export interface StatementOptions {
 }
 
 /**
- * How a client's earlier requests affect its DROP TABLE (see `LonePragmas`). `off`: it runs without foreign keys.
+ * How a client's earlier requests affect its DROP TABLE (see `StandalonePragmas`). `off`: it runs without foreign keys.
  * `unknown`: the client may have turned them off, so it is rejected if it would delete or change rows of other tables.
  */
 export type EarlierKeys = "off" | "unknown";

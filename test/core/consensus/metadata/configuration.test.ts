@@ -7,7 +7,7 @@ import {
   ConfigurationHistory,
   changed,
   configuration,
-  isLoneVoter,
+  isOnlyVoter,
   memberOf,
   votersChanged,
   votersOf,
@@ -90,8 +90,8 @@ test("what changes nothing gives the same object", () => {
 
 test("a lone voter may have non-voters about", () => {
   const added = changed(first(), { type: "put", member: { id: nodeId("b"), address: "", voter: false } });
-  expect(added.ok && isLoneVoter(added.value, nodeId("a"))).toBe(true);
-  expect(added.ok && isLoneVoter(added.value, nodeId("b"))).toBe(false);
+  expect(added.ok && isOnlyVoter(added.value, nodeId("a"))).toBe(true);
+  expect(added.ok && isOnlyVoter(added.value, nodeId("b"))).toBe(false);
 });
 
 test("the history is a stack that a cut unwinds and a checkpoint shortens from below", () => {

@@ -66,7 +66,7 @@ const otherSenders = ({ senders }: Migration, { authorization }: Caller): readon
  * applies to the sender's DROP TABLE, and to nothing else, because other applications may share the credentials. The leader commits it to
  * the cluster settings before it replies, so that it survives restarts and elections.
  */
-export class LonePragmas {
+export class StandalonePragmas {
   readonly #host: Pick<RequestContext, "cluster">;
   readonly #clock: Clock;
   readonly #log: Logger;
