@@ -86,9 +86,11 @@ const steps: readonly Step[] = [
   files("core tests on deno", ["deno", "run", "--allow-all", ...quick], "test/core/"),
   files("oldest runtimes", ["env", "QUOLITE_RUNTIMES=oldest", ...slow], ...onOldest),
   files(
-    "disconnections on the oldest Deno",
-    ["env", "QUOLITE_RUNTIMES=oldest", ...slow, "--testNamePattern=old deno a client that leaves"],
+    "HTTP on the oldest Deno",
+    ["env", "QUOLITE_RUNTIMES=oldest", ...slow, "--testNamePattern=old deno|over old"],
     "test/contract/http-server",
+    "test/contract/http-syntax",
+    "test/contract/web-sockets",
   ),
   files(
     "serving threads",

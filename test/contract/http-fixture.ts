@@ -1,6 +1,6 @@
 /**
  * Serves an app that shows the behaviour of an adapter. Prints its port, then events.
- * `node|bun|deno http-fixture.ts RUNTIME HOST [http|https|old [IDLE_MS [HEAD_MS]]]`. `old`: HTTP as on Deno before 2.8.
+ * `node|bun|deno http-fixture.ts RUNTIME HOST [http|https|old [IDLE_MS [HEAD_MS]]]`. `old` is HTTP on a Deno before 2.8.
  */
 import { writeSync } from "node:fs";
 import process from "node:process";
@@ -21,7 +21,6 @@ import { linkPair, timers } from "../core/server/serving/link-pair.ts";
 import { pem } from "./pem.ts";
 
 const [runtime = "", host = "", scheme = "http", idleMs = "0", headMs = idleMs] = process.argv.slice(2);
-if (scheme === "old") Reflect.deleteProperty(process.getBuiltinModule("node:http"), "setMaxIdleHTTPParsers");
 const { serveHttp }: { serveHttp: ServeHttp } = await import(`../../src/runtime/${runtime}/http-server.ts`);
 
 export interface Seen {

@@ -1,6 +1,7 @@
 // @module-tag gate
 import { request } from "node:http";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { usesOldestRuntimes } from "../support/tier.ts";
 import { BusyClients } from "./busy-clients.ts";
 import { Child, type Runtime, runtimes } from "./child.ts";
 import type { Seen, Stats } from "./http-fixture.ts";
@@ -59,7 +60,7 @@ const isRelayed = Number(process.env["QUOLITE_HTTP_THREADS"]) > 0;
 /** A server's name, its runtime and the fixture's scheme. Deno before 2.8 has another server, and no serving threads. */
 const servers: readonly (readonly [name: string, runtime: Runtime, scheme: string])[] = [
   ...runtimes.map((runtime) => [runtime, runtime, "http"] as const),
-  ...(isRelayed ? [] : [["an old deno", "deno", "old"] as const]),
+  ...(isRelayed || !usesOldestRuntimes ? [] : [["an old deno", "deno", "old"] as const]),
 ];
 
 describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {

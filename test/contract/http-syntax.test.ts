@@ -3,6 +3,7 @@ import { connect } from "node:http2";
 import { text as textOf } from "node:stream/consumers";
 import { setTimeout as later } from "node:timers/promises";
 import { beforeAll, describe, expect, test } from "vitest";
+import { usesOldestRuntimes } from "../support/tier.ts";
 import { Child } from "./child.ts";
 import { ask, exchange, RawConnection, readResponses, requestText } from "./raw-http.ts";
 
@@ -10,7 +11,7 @@ describe.each([
   ["node", "node", "http"],
   ["bun", "bun", "http"],
   ["deno", "deno", "http"],
-  ["an old deno", "deno", "old"],
+  ...(usesOldestRuntimes ? [["an old deno", "deno", "old"] as const] : []),
 ] as const)("unusual requests on %s", (_, runtime, scheme) => {
   let port = 0;
   beforeAll(async () => {
@@ -19,14 +20,18 @@ describe.each([
     return () => server.end();
   });
 
-  test("a target may have unescaped UTF-8, also in a later request of a connection", async () => {
-    const target = Buffer.from("/db/query?q='Köln😀'").toString("latin1");
-    const first = `POST ${target} HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n`;
-    const responses = await exchange(port, first + requestText(target));
-    expect(responses.map((response) => decodeURI(JSON.parse(response.body.toString()).url).split("?")[1])).toEqual(
-      Array(2).fill("q='Köln😀'"),
-    );
-  });
+  // Deno 2.5 rejects it.
+  test.runIf(scheme !== "old")(
+    "a target may have unescaped UTF-8, also in a later request of a connection",
+    async () => {
+      const target = Buffer.from("/db/query?q='Köln😀'").toString("latin1");
+      const first = `POST ${target} HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n`;
+      const responses = await exchange(port, first + requestText(target));
+      expect(responses.map((response) => decodeURI(JSON.parse(response.body.toString()).url).split("?")[1])).toEqual(
+        Array(2).fill("q='Köln😀'"),
+      );
+    },
+  );
 
   test.runIf(runtime === "deno")("a client may begin with HTTP/2, without TLS", async () => {
     const session = connect(`http://127.0.0.1:${port}`);

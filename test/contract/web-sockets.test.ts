@@ -2,6 +2,7 @@
 import { type AddressInfo, createServer } from "node:net";
 import { connect } from "node:tls";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { usesOldestRuntimes } from "../support/tier.ts";
 import { Child, runtimes } from "./child.ts";
 import type { Stats } from "./http-fixture.ts";
 import { ask, RawConnection } from "./raw-http.ts";
@@ -74,7 +75,7 @@ const flood = "\x81\x85\0\0\0\0flood";
 const schemes = ["http", "https"];
 
 describe.each(runtimes)("WebSockets on %s", (runtime) => {
-  describe.each(runtime === "deno" ? [...schemes, "old"] : schemes)("over %s", (scheme) => {
+  describe.each(runtime === "deno" && usesOldestRuntimes ? [...schemes, "old"] : schemes)("over %s", (scheme) => {
     let child: Child;
     let port = 0;
     const portOf = async (server: Child): Promise<number> => {

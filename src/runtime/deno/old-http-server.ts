@@ -17,15 +17,17 @@ import { DrainingApp, drain, type OpenWebSocket, WebSockets } from "../http/mod.
 import { checkKeyPair, lookupFirst, timers } from "../shared/mod.ts";
 import { sockets, tooOld } from "./sockets.ts";
 
-interface RequestEvent {
-  readonly request: Request;
-  respondWith(response: Response): Promise<void>;
-}
-
-/** The result of `Deno.serveHttp`, which is no longer in Deno's types. */
-interface HttpConn extends AsyncIterable<RequestEvent> {
-  close(): void;
-}
+/**
+ * Runs Deno's HTTP engine on one connection. It is internal, but the releases that need it no longer change. The public
+ * `Deno.serveHttp` has an older parser, which rejects unescaped UTF-8 in URLs.
+ */
+const serveHttpOnConnection: (
+  connection: Deno.Conn,
+  signal: Connection["signal"],
+  handle: Deno.ServeHandler,
+  onError: () => Response,
+  onListen: () => void,
+) => Deno.HttpServer = Reflect.get(Deno, Reflect.get(Deno, "internal")).serveHttpOnConnection;
 
 /** The pause after a failed accept, which means that no descriptor is free. */
 const acceptRetryMs = 100;
@@ -53,7 +55,7 @@ export const serveHttp: ServeHttp = async (served, options) => {
   const webSockets = new WebSockets(options.webSockets);
   let isListening = true;
 
-  async function respond(request: Request, connection: Connection): Promise<Response> {
+  function respond(request: Request, connection: Connection): Response | Promise<Response> {
     let refusal: Response | undefined;
     const writeHead = (status: number, headers: Readonly<Record<string, string>>) => ({
       end: (text: string) => (refusal = new Response(text, { status, headers })),
@@ -67,24 +69,26 @@ export const serveHttp: ServeHttp = async (served, options) => {
     return answerRequest(app, request, connection);
   }
 
-  async function serve(connection: Connection): Promise<void> {
-    guard.connected(connection);
-    for await (const { request, respondWith } of connection.http) {
+  function serve(tcp: Deno.Conn<Deno.NetAddr> & Partial<Deno.TcpConn>): void {
+    tcp.setNoDelay?.(true);
+    tcp.setKeepAlive?.(true);
+    const connection = new Connection(tcp.remoteAddr.hostname);
+    const ended = (): void => guard.ended(connection);
+    const { closed } = connection;
+    const handle: Deno.ServeHandler = (request, { completed }) => {
       connection.bytesRead++;
-      respond(request, connection)
-        .catch(() => new Response(null, { status: 500 }))
-        .then(respondWith)
-        .catch(() => connection.destroy())
-        .finally(() => guard.ended(connection));
-    }
+      completed.then(ended, ended);
+      return respond(request, connection);
+    };
+    const onError = (): Response => new Response(null, { status: 500 });
+    serveHttpOnConnection(tcp, connection.signal, handle, onError, () => undefined).finished.then(closed, closed);
+    guard.connected(connection);
   }
 
   async function acceptAll(): Promise<void> {
     while (isListening) {
       try {
-        const connection = new Connection(await listener.accept());
-        const close = (): void => connection.destroy();
-        serve(connection).then(close, close);
+        serve(await listener.accept());
       } catch {
         if (isListening) await delay(timers, acceptRetryMs);
       }
@@ -109,7 +113,8 @@ export const serveHttp: ServeHttp = async (served, options) => {
 
 /** A connection as the guard and the app see it. Deno hides its bytes, so `bytesRead` counts requests. */
 class Connection extends EventEmitter {
-  readonly http: HttpConn;
+  /** Not a real `AbortSignal`, because Deno's listener throws if the connection has just closed, which would end the process. */
+  readonly signal = { addEventListener: (_: "abort", abort: () => void): unknown => this.once("abort", abort) };
   readonly remoteAddress: string;
   readonly bytesWritten = 0;
   readonly writableLength = 0;
@@ -117,12 +122,9 @@ class Connection extends EventEmitter {
   bytesRead = 0;
   destroyed = false;
 
-  constructor(tcp: Deno.Conn<Deno.NetAddr> & Partial<Deno.TcpConn>) {
+  constructor(remoteAddress: string) {
     super();
-    tcp.setNoDelay?.(true);
-    tcp.setKeepAlive?.(true);
-    this.remoteAddress = tcp.remoteAddr.hostname;
-    this.http = Reflect.get(Deno, "serveHttp")(tcp);
+    this.remoteAddress = remoteAddress;
   }
 
   readonly isClosed = (): boolean => this.destroyed;
@@ -130,11 +132,19 @@ class Connection extends EventEmitter {
   readonly destroySoon = this.end;
 
   destroy(): void {
+    try {
+      this.emit("abort");
+    } catch {
+      // The connection is already closed.
+    }
+    this.closed();
+  }
+
+  readonly closed = (): void => {
     if (this.destroyed) return;
     this.destroyed = true;
-    this.http.close();
     this.emit("close");
-  }
+  };
 }
 
 /** Deno accepts a repeated `Content-Length` with equal values, but reports them as a list. */
