@@ -1,8 +1,11 @@
 /** Tokens and statements of SQL in a string. The engine reads UTF-8 with `WordReader` instead, which allocates nothing. */
 
-/** Matches comments, string literals and quoted names. An unclosed one extends to the end of the input, as in SQLite. */
+/**
+ * Matches comments, string literals and quoted names. An unclosed one extends to the end of the input, as in SQLite. One with a thousand
+ * doubled quotes is matched in pieces, because an unbounded group overflows V8's stack and silently fails to match in JavaScriptCore.
+ */
 export const quotations =
-  /--[^\n]*|\/\*.*?(?:\*\/|$)|'[^']*(?:''[^']*)*'?|"[^"]*(?:""[^"]*)*"?|`[^`]*(?:``[^`]*)*`?|\[[^\]]*\]?/gs;
+  /--[^\n]*|\/\*.*?(?:\*\/|$)|'[^']*(?:''[^']*){0,999}'?|"[^"]*(?:""[^"]*){0,999}"?|`[^`]*(?:``[^`]*){0,999}`?|\[[^\]]*\]?/gs;
 
 const quotationsOr = (other: RegExp): RegExp => new RegExp(`${quotations.source}|${other.source}`, "gs");
 

@@ -21,3 +21,8 @@ test("a statement ends at the same offset in a string as in the engine's reader 
     { seed: 1, numRuns: 1000 },
   );
 });
+
+test("a string with millions of doubled quotes doesn't exhaust the regular expression engine", () => {
+  const first = `SELECT '${";''".repeat(4_000_000)}'`;
+  expect(statementRanges(`${first};SELECT 1`).map(([, end]) => end)).toEqual([first.length, first.length + 9]);
+});
