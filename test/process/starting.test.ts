@@ -2,15 +2,15 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync, utimesSync } from "node:fs";
+import { readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { savedFolders, unpack } from "../releases/saved-folders.ts";
 import { freePort } from "../support/free-port.ts";
-import { commandFor, type RuntimeName } from "../support/server-process.ts";
+import { commandFor, type RuntimeName, ServerProcess } from "../support/server-process.ts";
 import { runtimesFor } from "../support/tier.ts";
-import { startNode, workspace } from "./node-fixture.ts";
+import { post, startNode, workspace } from "./node-fixture.ts";
 
 const runtimes = runtimesFor("deno");
 
@@ -74,6 +74,26 @@ describe.each(runtimes)("on %s", (runtime) => {
       "quolite: quolite server stopped",
     ]);
   });
+});
+
+test("a node without configuration files or tokens loads neither zod nor jose", async () => {
+  const home = workspace();
+  const [preload, list] = [join(home, "preload.mjs"), join(home, "loaded")];
+  const hook = `(url, context, next) => (fs.appendFileSync(${JSON.stringify(list)}, url + "\\n"), next(url, context))`;
+  writeFileSync(preload, `import fs from "node:fs"; (await import("node:module")).registerHooks({ load: ${hook} });`);
+  // The source, because a bundle hides the names of its packages.
+  const root = join(import.meta.dirname, "../..");
+  const program = [process.execPath, "--import", preload, join(root, "src/runtime/node/main.ts")];
+  const rest = ["-raft-addr", `localhost:${await freePort()}`, join(home, "data")];
+  const command = (port: number): string[] => [...program, "-http-addr", `localhost:${port}`, ...rest];
+  const server = await ServerProcess.launch({ runtime: "node", folder: home, command });
+  onTestFinished(async () => void (await server.end("SIGKILL")));
+  await server.ready("/readyz");
+  expect(await post(server.url, "/db/execute", ["CREATE TABLE t (a)"])).not.toContain("error");
+  const packages = readFileSync(list, "utf8").match(/(?<=node_modules\/)[^/]+/g);
+  expect(packages).toContain("hono");
+  expect(packages).not.toContain("zod");
+  expect(packages).not.toContain("jose");
 });
 
 test("a clock that is behind the data is reported", async () => {
