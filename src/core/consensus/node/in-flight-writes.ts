@@ -120,7 +120,8 @@ export class InFlightWrites {
 
   /**
    * Decides a write's outcome by the Log Matching Property (Raft §5.3). If the committed entry at the write's last index has the write's
-   * term, the whole write is committed. If the entry at its first index has another term, the write can never commit.
+   * term, the whole write is committed. If the entry at its first index has another term, the write can never commit. Otherwise the next
+   * leader had only a prefix of the write's entries, and the outcome is reported as unknown.
    */
   #isSettled(write: InFlightWrite, commitIndex: LogIndex, effects: NodeEffect[]): boolean {
     const { firstIndex, lastIndex, term, state } = write;
@@ -133,7 +134,6 @@ export class InFlightWrites {
       if (seen < lastIndex) return false;
       if (write.kind === "group") this.#answered += write.requests.length;
       release(write, lastIndex, effects);
-      // The next leader had only a prefix of the write's entries.
     } else if (write.isPartlyCommitted || this.#termAt(first) === term) this.#lose(write, "leadership-lost", effects);
     else refuse(write, effects);
     return true;

@@ -112,7 +112,7 @@ export class NodeWrites {
     this.#nowMs = nowMs;
   }
 
-  /** Continues after writes have been committed. */
+  /** Called after a commit, which may release a group that was being delayed. */
   settled(): void {
     const answered = this.#context.inFlight.takeAnswered();
     if (answered === 0) return;

@@ -56,7 +56,7 @@ interface OpenTransactionParts {
   catchUp(caller: ConnectionInfo): Promise<HranaError | null>;
   /** Whether the node that the client is connected to has not responded for an election timeout. */
   isNodeSilent(): boolean;
-  /** Called when the transaction ends but its stream lives on, with a new transaction in mode `next` or (null) temporary objects. */
+  /** Called when the transaction ends but its stream lives on. `next` is the new transaction's mode, or null if only temporary objects remain. */
   left(next: TransactionMode | null): void;
   /** Called when the stream ends. `error` is set if the server aborted it. */
   closed(error: HranaError | null): void;

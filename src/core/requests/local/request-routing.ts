@@ -77,7 +77,7 @@ export function isWrite(work: StatementWork, summary: RequestSummary): boolean {
   return summary.writes || (requestOptions.level === "strong" && !isHrana(format));
 }
 
-/** Returns whether a request is read-only according to its keywords, and has no PRAGMA that the node would log. */
+/** Returns whether a request is read-only according to its keywords, and has no PRAGMA that the node might have to warn about. */
 export const isPlainRead = (work: StatementWork, summary: RequestSummary): boolean =>
   (work.endpoint === "query" || work.endpoint === "request") && summary.pragmas.length === 0 && !isWrite(work, summary);
 

@@ -327,7 +327,7 @@ export class GroupRunner {
   }
 }
 
-/** Marks the write at `place` as failed without running. It has used up its database's time, so the later writes are deferred. */
+/** Marks the write at `place` as failed without running. If the batch has a time limit per write, the later writes are deferred. */
 function withFailedPart(batch: ParsedBody, place: number, fault: string): ParsedBody {
   const parts = present(batch.parts, "the body is a batch").map((part, at) => {
     if (at === place) return { statements: [], fault };
