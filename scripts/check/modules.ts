@@ -77,6 +77,8 @@ function judge(path: string, specifier: string, typeOnly: boolean): string | nul
   if (target === "package.json") return null;
   const to = placeOf(target);
   if (from.kind === "runtime") {
+    // Not exported by `mod.ts`, because the bundle of every worker would then contain the SSH and HTTP clients.
+    if (target === "src/runtime/shared/ports.ts") return null;
     if (to.kind === "runtime") {
       return to.name === from.name
         ? null

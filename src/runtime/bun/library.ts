@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { createOpen, type Open } from "../../core/library/mod.ts";
-import { portsInOneFile } from "../shared/mod.ts";
+import { portsInOneFile } from "../shared/ports.ts";
 import { ports } from "./ports.ts";
 import { threadsOf } from "./workers.ts";
 

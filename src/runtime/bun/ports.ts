@@ -1,7 +1,7 @@
 import process from "node:process";
 import wasmFile from "@sqlite.org/sqlite-wasm/sqlite3.wasm" with { type: "file" };
 import { programNamed } from "../../core/ports/mod.ts";
-import { createPorts, type Ports } from "../shared/mod.ts";
+import { createPorts, type Ports } from "../shared/ports.ts";
 import { files } from "./files.ts";
 import { tcp } from "./net.ts";
 import { isCompiled } from "./small-memory.ts";

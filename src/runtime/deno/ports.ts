@@ -1,5 +1,5 @@
 import { fileURLToPath } from "node:url";
-import { createPorts, type Ports } from "../shared/mod.ts";
+import { createPorts, type Ports } from "../shared/ports.ts";
 import { sockets } from "./sockets.ts";
 import { threadsOf } from "./workers.ts";
 

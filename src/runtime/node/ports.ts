@@ -1,5 +1,5 @@
 import process from "node:process";
-import { createPorts, type Ports } from "../shared/mod.ts";
+import { createPorts, type Ports } from "../shared/ports.ts";
 import { entropy } from "./entropy.ts";
 import { proxyWarning } from "./proxy-warning.ts";
 import { exit, threadsOf } from "./workers.ts";

@@ -1,11 +1,10 @@
 /**
  * runtime/shared: the ports, implemented once over `node:` modules. Every thread imports this file, so the large modules are
- * loaded on first use.
+ * loaded on first use. `ports.ts` is a second entry, for the main thread only, which keeps its imports out of the workers' bundles.
  */
 export { clock, timers } from "./clock.ts";
 export { entropy } from "./entropy.ts";
 export { files, PosixFiles } from "./files.ts";
-export { createPorts, type Ports, portsInOneFile } from "./ports.ts";
 export {
   createNetServer,
   createTcpServer,
