@@ -37,6 +37,7 @@ async function checkOut(commit: string, folder: string): Promise<string | null> 
   if (archive.status !== 0) return `this clone has no commit ${commit}: ${archive.error ?? archive.stderr}`;
   const tar = spawnSync("tar", ["-x", "-C", folder], { input: archive.stdout });
   if (tar.status !== 0) throw new Error(`tar: ${tar.error ?? tar.stderr}`);
+  // Releases share this checkout's packages, so package.json keeps "read-excel-file", which only the last release imports.
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
   const program = await bundleProgram(folder, "node", join(folder, "bundle"));
   writeFileSync(join(folder, "src/runtime/node/main.ts"), `import ${JSON.stringify(program)};\n`);
