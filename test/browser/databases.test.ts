@@ -17,8 +17,8 @@ describe.skipIf(!hasChromium)("the console", () => {
     for (let nth = 10; nth < 22; nth++) await db.databases.create(`customer-${nth}`, { from: "template" });
 
     const tab = await open(`${url}/console/`);
-    await tab.button("Switch the database: First database").click();
-    await tab.shows(".palette", /^First database.*customer-10 \d+ kB.*customer-19 \d+ kBThere are more/);
+    await tab.button("Switch the database: Default database").click();
+    await tab.shows(".palette", /^Default database.*customer-10 \d+ kB.*customer-19 \d+ kBThere are more/);
     expect(await tab.violations()).toEqual([]);
     await tab.press(..."customer-21");
     await tab.shows(".palette", /^customer-21 \d+ kB$/);

@@ -20,7 +20,7 @@ interface Found {
 }
 
 const shownMax = 10;
-const firstName = "First database";
+const defaultName = "Default database";
 const prefixOf = (text: string): string => text.trim().toLowerCase();
 
 async function find(prefix: string): Promise<Found> {
@@ -52,13 +52,13 @@ export function DatabaseSwitch(): VNode | null {
   useEffect(() => void (maySwitch && search("")), [isOpen.value, maySwitch]);
 
   const targetsFor = (text: string): readonly Target[] => [
-    ...(text === "" ? [{ name: firstName, hint: "without a name", link: "./" }] : []),
+    ...(text === "" ? [{ name: defaultName, hint: "without a name", link: "./" }] : []),
     ...found.value.targets.filter(({ name }) => name.startsWith(prefixOf(text))),
   ];
   const show = (isShown: boolean) => (): void => {
     isOpen.value = isShown;
   };
-  const name = bound ?? database ?? firstName;
+  const name = bound ?? database ?? defaultName;
   if (bound === undefined && !hasNamed.value) return null;
   if (!maySwitch) return <p class="database">{name}</p>;
   return (

@@ -89,7 +89,7 @@ export interface ShellWork {
   readonly headers: boolean | null;
   readonly separator: string | null;
   readonly bails: boolean;
-  /** Null: the first database. */
+  /** Null: the default database. */
   readonly database: string | null;
 }
 
