@@ -32,6 +32,7 @@ describe.skipIf(!hasChromium)("editing cells", () => {
     await tab.shows(".notice", "Nothing was pasted, because the cells reach past the last column.");
     await tab.cell(2, 1).click();
     await paste(tab, '"two\n""lines"""\t1.234,5\r\n"Tea" time\t\r\n007\t3\r\n');
+    await tab.shows(".proposal p", "Saving adds 2 new rows.");
     await tab.button("Save").click();
     await tab.shows(".notice", "Saved 3 rows");
     const rows = await sql("SELECT name || '=' || price FROM t");
@@ -61,6 +62,15 @@ describe.skipIf(!hasChromium)("editing cells", () => {
     await tab.button("Save").click();
     await tab.shows(".notice", "Saved 1 row");
     expect(await sql("SELECT count(*) FROM (SELECT DISTINCT * FROM t)")).toEqual([[1]]);
+  });
+
+  test("shows the name of the edited table in full in a narrow window", async () => {
+    await sql(...music);
+    const tab = await open(at("data/track"));
+    await tab.page.setViewportSize({ width: 1000, height: 700 });
+    await tab.cell(1, 1).waitFor();
+    const heading = `document.querySelector(".bar h1")`;
+    expect(await tab.page.evaluate(`${heading}.scrollWidth - ${heading}.clientWidth`)).toBe(0);
   });
 
   test("marks unsaved edits by shape, and buttons that destroy in red", async () => {

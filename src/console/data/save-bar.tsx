@@ -13,8 +13,12 @@ export function SaveBar(): VNode | null {
   const [warning, ...others] = textWarnings.value;
   const verb = warning === undefined ? "Save" : "Save as text";
   const action = deleted === 0 ? verb : deleted === all.length ? `Delete ${rows}` : `${verb}, and delete ${rows}`;
-  const question =
+  const textNote =
     others.length === 0 ? warning : `${warning} The same goes for ${counted(others.length, "other cell")}.`;
+  // New rows aren't in the grid, and their statements may be scrolled out of view behind the other edits.
+  const added = all.filter(({ kind }) => kind === "insert").length;
+  const addedNote = added > 0 && all.length > 1 && `Saving adds ${counted(added, "new row")}.`;
+  const question = [textNote, addedNote].filter(Boolean).join(" ") || undefined;
   return (
     <Proposal label="Edits" question={question} statements={editStatements.value} fault={saveError.value}>
       <Button isBusy={isSaving.value} onClick={discard}>
