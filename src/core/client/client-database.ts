@@ -27,6 +27,7 @@ import { importPath, importResult } from "./file-import.ts";
 import { Link } from "./link.ts";
 import { withLiterals } from "./literals.ts";
 import { changeEvents, encodeCursor, liveResults, rowsOfCursor } from "./streamed-results.ts";
+import { checkedMode, retryConflicts, type TransactionAttempt } from "./transaction-modes.ts";
 import type { TransactionQueue } from "./transaction-queue.ts";
 import { type BatonHolder, type RawDatabase, rawCalls, type Transport } from "./transport.ts";
 import {
@@ -38,8 +39,6 @@ import {
   ownParameters,
   rowsOf,
 } from "./values.ts";
-
-const modes: ReadonlySet<TransactionMode> = new Set(["immediate", "deferred", "concurrent", "readonly"]);
 
 interface SingleResponse {
   readonly result: HranaResult;
@@ -76,7 +75,7 @@ export class ClientDatabase implements Database {
   readonly [rawCalls]: RawDatabase = {
     after: (...timer) => this.#transactions.timers.after(...timer),
     send: (request, signal) => this.#link.send(request, signal),
-    transaction: (work, mode, stream) => this.#enqueue(work, mode, stream),
+    transaction: (work, attempt, stream) => this.#enqueue(work, attempt, stream),
   };
 
   constructor(transport: Transport, transactions: TransactionQueue, named: Named | null = null) {
@@ -197,37 +196,29 @@ export class ClientDatabase implements Database {
     }
   }
 
-  async transaction<T>(
-    work: (transaction: Transaction) => Promise<T>,
-    mode: TransactionMode = "immediate",
-  ): Promise<T> {
-    if (!modes.has(mode)) throw failure("ARGS_INVALID", `there is no transaction of the kind ${mode}`);
+  async transaction<T>(work: (transaction: Transaction) => Promise<T>, mode?: TransactionMode): Promise<T> {
     if (typeof work !== "function") throw failure("ARGS_INVALID", "a transaction must be a function");
-    return this.#enqueue(work, mode, null);
+    return retryConflicts(checkedMode(mode), (attempt) => this.#enqueue(work, attempt, null));
   }
 
   #enqueue<T>(
     work: (transaction: Transaction) => Promise<T>,
-    mode: TransactionMode,
+    attempt: TransactionAttempt,
     stream: BatonHolder | null,
   ): Promise<T> {
     const run = async (): Promise<T> => {
-      const transaction = new ClientTransaction(this.#link, stream);
+      const transaction = new ClientTransaction(this.#link, attempt, stream);
       const sets = [this.#open, this.#root.#open];
       for (const open of sets) open.add(transaction);
-      return this.#transaction(transaction, work, mode).finally(() => {
+      return this.#transaction(transaction, work).finally(() => {
         for (const open of sets) open.delete(transaction);
       });
     };
-    return this.#transactions.run(mode, run, this.#named?.name);
+    return this.#transactions.run(attempt.mode, run, this.#named?.name);
   }
 
-  async #transaction<T>(
-    transaction: ClientTransaction,
-    work: (transaction: Transaction) => Promise<T>,
-    mode: TransactionMode,
-  ): Promise<T> {
-    await transaction.begin(mode);
+  async #transaction<T>(transaction: ClientTransaction, work: (transaction: Transaction) => Promise<T>): Promise<T> {
+    await transaction.begin();
     let result: T;
     try {
       result = await work(transaction);

@@ -2,9 +2,10 @@ import { plainMessage } from "../base/mod.ts";
 import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
 import { readTransactionVerb } from "../sql/words/mod.ts";
 import { splitCall, untilAborted } from "./call-arguments.ts";
-import type { CallOptions, CallParameters, Execution, Row, Sql, Transaction, TransactionMode } from "./database.ts";
+import type { CallOptions, CallParameters, Execution, Row, Sql, Transaction } from "./database.ts";
 import { closedFailure, failure, fromCall, hasCode } from "./failure.ts";
 import type { Link } from "./link.ts";
+import { beginSql, type TransactionAttempt } from "./transaction-modes.ts";
 import { type BatonHolder, type RawRun, rawCalls } from "./transport.ts";
 import {
   encodeExecution,
@@ -29,6 +30,7 @@ const isRolledBack = (request: StreamRequest, error: unknown): boolean =>
 /** A transaction that stays open between requests. */
 export class ClientTransaction implements Transaction {
   readonly #link: Link;
+  readonly #attempt: TransactionAttempt;
   readonly #stream: BatonHolder;
   /** True if the caller owns the stream, which then outlives the transaction. */
   readonly #keepsStream: boolean;
@@ -39,14 +41,15 @@ export class ClientTransaction implements Transaction {
   #lost: { readonly error: unknown } | null = null;
   readonly [rawCalls]: RawRun = (signal, request) => this.#runUntil(signal, request);
 
-  constructor(link: Link, stream: BatonHolder | null) {
+  constructor(link: Link, attempt: TransactionAttempt, stream: BatonHolder | null) {
     this.#link = link;
+    this.#attempt = attempt;
     this.#stream = stream ?? { baton: null };
     this.#keepsStream = stream !== null;
   }
 
-  async begin(mode: TransactionMode): Promise<void> {
-    await this.#send(encodeExecution(`BEGIN ${mode}`, [], false));
+  async begin(): Promise<void> {
+    await this.#send(encodeExecution(beginSql[this.#attempt.mode], [], false));
   }
 
   async execute(sql: string | Sql<object>, ...parameters: CallParameters): Promise<Execution> {
@@ -159,6 +162,8 @@ export class ClientTransaction implements Transaction {
     this.#stream.baton = response.baton;
     this.#isOpen = hasOpenTransaction(response.baton ?? "");
     const [result] = response.results;
+    if (result.type === "error" && result.error.extended_code === "SQLITE_BUSY_SNAPSHOT")
+      this.#attempt.hasConflict = true;
     // Some errors roll back the whole transaction (ON CONFLICT ROLLBACK), and the application may catch them and go on.
     if (result.type === "error" && !this.#isOpen)
       this.#lost ??= {

@@ -127,10 +127,13 @@ interface Statements {
 export interface Transaction extends Statements {}
 
 /**
- * `immediate` blocks other writers from the start. `deferred` and `concurrent` block them only from the first write,
- * which fails if the database has changed since the transaction began. `readonly` can't write and blocks nobody.
+ * - `immediate` blocks other writers from the start.
+ * - `deferred` blocks them from its first write, which fails if data that it has read has changed.
+ * - `concurrent` blocks nobody, and its commit fails after a conflict.
+ * - `parallel` blocks nobody, and runs its function again after a conflict. The fourth run is `immediate`.
+ * - `readonly` can't write and blocks nobody.
  */
-export type TransactionMode = "immediate" | "deferred" | "concurrent" | "readonly";
+export type TransactionMode = "immediate" | "deferred" | "concurrent" | "parallel" | "readonly";
 
 /** A change to a row or to the schema. */
 export interface Change {

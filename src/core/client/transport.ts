@@ -1,15 +1,8 @@
 import type { Timers } from "../ports/mod.ts";
 import type { ClientOrder } from "../sql/request/mod.ts";
-import type {
-  ChangeEvent,
-  Execution,
-  ImportData,
-  ImportResult,
-  Row,
-  SqlParameters,
-  TransactionMode,
-} from "./database.ts";
+import type { ChangeEvent, Execution, ImportData, ImportResult, Row, SqlParameters } from "./database.ts";
 import { linesOf } from "./protocol/mod.ts";
+import type { TransactionAttempt } from "./transaction-modes.ts";
 import type { HranaRequest, HranaResult, StreamRequest } from "./values.ts";
 
 /** Carries requests to a node. Its promises reject with a `DatabaseError`, or with the reason of their signal. */
@@ -90,5 +83,9 @@ export interface BatonHolder {
 export interface RawDatabase extends Pick<Timers, "after"> {
   send<T>(request: HranaRequest, signal: AbortSignal | null): Promise<T>;
   /** Runs a transaction on the caller's stream, and leaves the stream open. `work` gets an object with a `RawRun` as `rawCalls`. */
-  transaction(work: (transaction: object) => Promise<void>, mode: TransactionMode, stream: BatonHolder): Promise<void>;
+  transaction(
+    work: (transaction: object) => Promise<void>,
+    attempt: TransactionAttempt,
+    stream: BatonHolder,
+  ): Promise<void>;
 }

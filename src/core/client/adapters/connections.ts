@@ -187,7 +187,7 @@ export class Connection {
       return end.promise;
     };
     const ended = stream.use(async (holder) => {
-      await this.#pool.database.transaction(work, mode, holder);
+      await this.#pool.database.transaction(work, { mode }, holder);
       // A node that recovered the COMMIT from its log doesn't know the stream's state, so keep ours.
       if (holder.baton === blankBaton && stream.session === null) holder.baton = null;
     });

@@ -1,0 +1,45 @@
+import type { TransactionMode } from "./database.ts";
+import { failure } from "./failure.ts";
+
+/**
+ * Older nodes ignore a transaction's name, so they run `parallel` as `concurrent`. The name `locked` keeps the lock on
+ * a node that turns a plain BEGIN IMMEDIATE into a parallel transaction.
+ */
+export const beginSql: Readonly<Record<TransactionMode, string>> = {
+  immediate: "BEGIN IMMEDIATE TRANSACTION locked",
+  deferred: "BEGIN DEFERRED",
+  concurrent: "BEGIN CONCURRENT",
+  parallel: "BEGIN CONCURRENT TRANSACTION parallel",
+  readonly: "BEGIN READONLY",
+};
+
+/** After this many conflicts a parallel transaction takes the write lock, so that it can't starve. */
+const conflictsMax = 3;
+
+/** Validates a mode that the application has given, and applies the default. */
+export function checkedMode(mode: TransactionMode = "immediate"): TransactionMode {
+  if (Object.hasOwn(beginSql, mode)) return mode;
+  throw failure("ARGS_INVALID", `there is no transaction of the kind ${mode}`);
+}
+
+/** One run of a transaction's function. */
+export interface TransactionAttempt {
+  readonly mode: TransactionMode;
+  /** Set by the transaction, because ORMs and applications wrap or replace its errors. */
+  hasConflict?: true;
+}
+
+/** Calls `run` once, or in the mode `parallel` until it ends without a conflict. */
+export async function retryConflicts<T>(
+  mode: TransactionMode,
+  run: (attempt: TransactionAttempt) => Promise<T>,
+): Promise<T> {
+  for (let conflicts = 0; ; conflicts++) {
+    const attempt: TransactionAttempt = { mode: conflicts < conflictsMax ? mode : "immediate" };
+    try {
+      return await run(attempt);
+    } catch (error) {
+      if (attempt.mode !== "parallel" || !attempt.hasConflict) throw error;
+    }
+  }
+}
