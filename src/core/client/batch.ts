@@ -3,7 +3,14 @@ import { splitCall } from "./call-arguments.ts";
 import type { BatchStatement } from "./database.ts";
 import { failure, type HranaFailure, statementFailure } from "./failure.ts";
 import { isSql } from "./sql-template.ts";
-import { type EncodedStatement, encodeStatement, type HranaResult, type PipelineRequests } from "./values.ts";
+import { beginSql } from "./transaction-modes.ts";
+import {
+  type EncodedStatement,
+  encodeStatement,
+  type HranaResult,
+  type PipelineRequests,
+  type PipelineResponse,
+} from "./values.ts";
 
 const encoder = new TextEncoder();
 
@@ -38,12 +45,27 @@ export function encodeBatch(statements: readonly BatchStatement[]): PipelineRequ
     return encodeStatement(text, values, true);
   });
   const plain = (sql: string): EncodedStatement => encodeStatement(sql, [], false);
-  const steps = [plain("BEGIN IMMEDIATE"), ...encoded, plain("COMMIT")].map((stmt, step) =>
+  const steps = [plain(beginSql.immediate), ...encoded, plain("COMMIT")].map((stmt, step) =>
     step === 0 ? { stmt } : { condition: { type: "ok", step: step - 1 }, stmt },
   );
   const isCommitted = { type: "ok", step: steps.length - 1 };
   const undo = { condition: { type: "not", cond: isCommitted }, stmt: plain("ROLLBACK") };
   return { type: "batch", batch: { steps: [...steps, undo] } };
+}
+
+/** Returns a request that begins a parallel transaction and runs its first statement. */
+export function encodeWithBegin(stmt: EncodedStatement): PipelineRequests[number] {
+  const begin = { stmt: encodeStatement(beginSql.parallel, [], false) };
+  return { type: "batch", batch: { steps: [begin, { condition: { type: "ok", step: 0 }, stmt }] } };
+}
+
+/** Converts the response to `encodeWithBegin` to a response to its statement alone. Throws if the BEGIN has failed. */
+export function withoutBegin({ baton, results: [outcome] }: BatchResponse): PipelineResponse {
+  if (outcome?.type === "error") throw statementFailure(outcome.error);
+  const { step_results: [, result] = [], step_errors: [ofBegin, error] = [] } = outcome?.response.result ?? {};
+  if (result) return { baton, results: [{ type: "ok", response: { result } }] };
+  if (error) return { baton, results: [{ type: "error", error }] };
+  throw statementFailure(ofBegin ?? { code: "FAILED", message: "the response has no result" });
 }
 
 /** Returns the result of each statement in the batch, which must be the first request. Throws the first error. */

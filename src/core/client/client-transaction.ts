@@ -1,6 +1,7 @@
 import { plainMessage } from "../base/mod.ts";
 import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
 import { readTransactionVerb } from "../sql/words/mod.ts";
+import { type BatchResponse, encodeWithBegin, withoutBegin } from "./batch.ts";
 import { splitCall, untilAborted } from "./call-arguments.ts";
 import type { CallOptions, CallParameters, Execution, Row, Sql, Transaction } from "./database.ts";
 import { closedFailure, failure, fromCall, hasCode } from "./failure.ts";
@@ -19,6 +20,8 @@ import {
 } from "./values.ts";
 
 const encoder = new TextEncoder();
+/** These statements can't commit, so a request with a BEGIN and one of them is safe to retry. */
+const rowStatement = /^\s*(?:select|insert|replace|update|delete|with)\b/i;
 const rolledBack = "the transaction was rolled back, because its leader has not answered";
 
 /** If the response to any statement but COMMIT is lost, no COMMIT will follow, so the outcome is a rollback. */
@@ -37,6 +40,8 @@ export class ClientTransaction implements Transaction {
   /** The most recent request, which the next one waits for. */
   #last: Promise<unknown> = Promise.resolve();
   #isOpen = false;
+  /** True while the BEGIN of a parallel transaction waits for the first statement, which saves a round trip. */
+  #owesBegin = false;
   /** The error that prevents the transaction from continuing. */
   #lost: { readonly error: unknown } | null = null;
   readonly [rawCalls]: RawRun = (signal, request) => this.#runUntil(signal, request);
@@ -49,7 +54,15 @@ export class ClientTransaction implements Transaction {
   }
 
   async begin(): Promise<void> {
-    await this.#send(encodeExecution(beginSql[this.#attempt.mode], [], false));
+    this.#link.requireOpen();
+    // The other modes promise their lock or snapshot before the application's function runs.
+    if (this.#attempt.mode === "parallel") this.#owesBegin = true;
+    else await this.#sendBegin(null);
+  }
+
+  async #sendBegin(signal: AbortSignal | null): Promise<void> {
+    this.#owesBegin = false;
+    await this.#send(encodeExecution(beginSql[this.#attempt.mode], [], false), signal);
   }
 
   async execute(sql: string | Sql<object>, ...parameters: CallParameters): Promise<Execution> {
@@ -79,6 +92,7 @@ export class ClientTransaction implements Transaction {
   /** Does nothing if the application has run COMMIT or ROLLBACK itself. */
   async commit(): Promise<void> {
     await this.#last;
+    this.#owesBegin = false;
     if (this.#lost !== null) {
       await this.rollback();
       throw this.#lost.error;
@@ -99,6 +113,7 @@ export class ClientTransaction implements Transaction {
   /** Does nothing if the transaction has ended. */
   async rollback(): Promise<void> {
     await this.#last;
+    this.#owesBegin = false;
     // Temporary tables may have outlived the transaction.
     const { baton } = this.#stream;
     if (!this.#isOpen && (this.#keepsStream || !isResting(baton ?? ""))) return;
@@ -140,7 +155,9 @@ export class ClientTransaction implements Transaction {
       await last;
       if (this.#lost !== null) throw this.#lost.error;
       signal?.throwIfAborted();
-      if (!this.#isOpen) throw failure("TRANSACTION_CLOSED", "the transaction has ended");
+      if (this.#owesBegin && !(request.type === "execute" && rowStatement.test(request.stmt.sql)))
+        await this.#sendBegin(signal);
+      if (!this.#isOpen && !this.#owesBegin) throw failure("TRANSACTION_CLOSED", "the transaction has ended");
       return await this.#send(request, signal);
     } finally {
       ended.resolve();
@@ -149,9 +166,14 @@ export class ClientTransaction implements Transaction {
 
   async #send(request: StreamRequest, signal: AbortSignal | null = null): Promise<HranaResult> {
     const { baton } = this.#stream;
+    const first = this.#owesBegin && request.type === "execute" ? encodeWithBegin(request.stmt) : null;
+    this.#owesBegin = false;
     let response: PipelineResponse;
     try {
-      response = await this.#link.send<PipelineResponse>({ baton, requests: [request] }, signal);
+      response =
+        first === null
+          ? await this.#link.send<PipelineResponse>({ baton, requests: [request] }, signal)
+          : withoutBegin(await this.#link.send<BatchResponse>({ baton, requests: [first] }, signal));
     } catch (error) {
       const end = isRolledBack(request, error) ? failure("STREAM_EXPIRED", rolledBack) : error;
       this.#lost ??= { error: end };

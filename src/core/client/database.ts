@@ -83,7 +83,7 @@ export interface RemoteOptions extends CommonOptions {
   readonly url: string | readonly string[];
   /** `name:password`, or a JSON Web Token. */
   readonly auth?: string | undefined;
-  /** Replaces the global `fetch`, for example to present a client certificate. */
+  /** Replaces the global `fetch`, for example to present a client certificate. The client then opens no WebSocket. */
   readonly fetch?: ((url: string, options: RequestInit) => Promise<Response>) | undefined;
 }
 

@@ -13,6 +13,7 @@ export {
   statementFailure,
 } from "./failure.ts";
 export { sql } from "./sql-template.ts";
+export { beginSql, checkedMode, retryConflicts, type TransactionAttempt } from "./transaction-modes.ts";
 export { TransactionQueue } from "./transaction-queue.ts";
 export {
   type BatonHolder,

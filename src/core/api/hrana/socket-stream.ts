@@ -11,7 +11,7 @@ import { noTexts } from "./stored-texts.ts";
 export type SocketResponse = Outcome<string | Uint8Array>;
 
 /** Runs the body of an HTTP request. With `always`, it runs even if the client has disconnected. */
-export type RunBody = (format: HranaFormat, body: Bytes, always?: "always") => Promise<ApiResponse>;
+export type RunBody = (format: HranaFormat, body: Bytes, always?: "always") => ApiResponse | Promise<ApiResponse>;
 
 /** A request with the stored SQL texts that it names, and its memory, which grows by the response. */
 export interface SocketRequest {
@@ -76,7 +76,7 @@ export class SocketStream {
       return this.#fetch(typeof request.max_count === "symbol" ? 0 : Number(request.max_count));
     if (type === "close_stream") await this.close();
     else if (type === "close_cursor") await this.#closeCursor();
-    else if (type !== "open_stream") return this.#runSql(asked);
+    else if (type !== "open_stream") return await this.#runSql(asked);
     return responseTo(type);
   }
 
@@ -125,7 +125,7 @@ export class SocketStream {
 
   async #execute(request: Uint8Array, memory: Reservation): Promise<SocketResponse> {
     const { status, body } = await this.#run("pipeline", this.#pipelineOf(request));
-    const json = await bufferResponse(body, memory, this.#responseBytesMax);
+    const json = body instanceof Uint8Array ? body : await bufferResponse(body, memory, this.#responseBytesMax);
     // The next baton is lost, too.
     if (json === null) return this.#failed(400, JSON.stringify(responseTooLarge(this.#pipelineOf(request))));
     if (status !== 200) {
@@ -199,8 +199,15 @@ function hasAt(bytes: Uint8Array, at: number, ascii: string): boolean {
 }
 
 /** Returns UTF-8 JSON with a prefix and a suffix. */
-export const enclosed = (head: string, middle: Uint8Array, end: string): Bytes =>
-  joinBytes([encoder.encode(head), middle, encoder.encode(end)]);
+export function enclosed(head: string, middle: Uint8Array, end: string): Bytes {
+  // Allocations cost more than the copying, and ASCII needs only one.
+  if (/[^ -~]/.test(head + end)) return joinBytes([encoder.encode(head), middle, encoder.encode(end)]);
+  const bytes = new Uint8Array(head.length + middle.length + end.length);
+  encoder.encodeInto(head, bytes);
+  bytes.set(middle, head.length);
+  for (let at = 0; at < end.length; at++) bytes[head.length + middle.length + at] = end.charCodeAt(at);
+  return bytes;
+}
 
 const responseTo = (type: string): SocketResponse => done(JSON.stringify({ type }));
 

@@ -1,4 +1,4 @@
-import { done, failed, isUnchecked, type Outcome, uncheckedTexts } from "../../base/mod.ts";
+import { andThen, done, failed, isUnchecked, type Outcome, uncheckedTexts } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import type { HranaError, HranaFormat } from "../../sql/results/mod.ts";
@@ -65,12 +65,23 @@ interface Access {
   readonly parameters: Parameters;
 }
 
+type Admission = Outcome<Access, ApiResponse>;
+
 /** Returns what the caller may do. The error is the response for a caller who may not even read. */
-export async function accessOf(context: HranaContext): Promise<Outcome<Access, ApiResponse>> {
-  let entry = await admit(context, ["query", "execute"]);
-  if (entry.ok) return done({ endpoint: "request", parameters: entry.value });
-  if (entry.error === "deny") entry = await admit(context, ["query"]);
-  if (entry.ok) return done({ endpoint: "query", parameters: entry.value });
+export function accessOf(context: HranaContext): Admission | Promise<Admission> {
+  return andThen(admit(context, ["query", "execute"]), (entry) =>
+    entry.ok || entry.error !== "deny"
+      ? admissionOf(entry, "request", context)
+      : andThen(admit(context, ["query"]), (reader) => admissionOf(reader, "query", context)),
+  );
+}
+
+function admissionOf(
+  entry: Awaited<ReturnType<typeof admit>>,
+  endpoint: Access["endpoint"],
+  context: HranaContext,
+): Admission {
+  if (entry.ok) return done({ endpoint, parameters: entry.value });
   const decision = entry.error;
   if (typeof decision === "object") return failed(errorResponse(401, boundText(decision)));
   if (isUnchecked(decision)) return failed(errorResponse(503, uncheckedTexts[decision]));

@@ -1,4 +1,4 @@
-import { assert, Budget, done, failed, messageOf, Reservation } from "../../base/mod.ts";
+import { andThen, assert, Budget, done, failed, messageOf, Reservation } from "../../base/mod.ts";
 import {
   delay,
   type WebSocketApp,
@@ -10,9 +10,18 @@ import { type Api, type Bytes, ordinaryBodyBytes, type Parameters } from "../htt
 import { type ClientRequest, invalid, readMessage } from "./client-message.ts";
 import { MessageDecoder } from "./message-decoder.ts";
 import { protobufResultBytesMax, requestBytesMax } from "./message-limits.ts";
+import { PipelineSocket, pipelineSubprotocol } from "./pipeline-socket.ts";
 import { jsonToProtobufInPieces } from "./protobuf-encoder.ts";
 import { hasRequest, serverMessage } from "./protobuf-schema.ts";
 import { ResponseText } from "./response-text.ts";
+import {
+  anonymous,
+  Backpressure,
+  closing,
+  responseBytes,
+  type SocketBudgets,
+  unreservedBytes,
+} from "./socket-limits.ts";
 import {
   enclosed,
   errorText,
@@ -34,45 +43,17 @@ const pendingMax = 2 * streamsMax;
 const requestBytes = 1024;
 /** Memory of an open stream, and of a message that awaits its response. */
 const entryBytes = 768;
-/** Memory that a WebSocket's entries and its incomplete message may always take. The limit on connections bounds it. */
-const unreservedBytes = 32 * 1024;
-/** Memory for the response of a running request. Longer responses are counted as they arrive. */
-const responseBytes = 256 * 1024;
 const mebibyte = 1024 * 1024;
 /** Limit for one response in JSON, unless `-http-body-max` is higher. */
 const responseBytesMax = 256 * mebibyte;
-/** Backpressure: further requests wait while more than this many response bytes are unsent. */
-const unsentBytesMax = 1024 * 1024;
-const unsentCheckMs = 20;
 /** Grace period for open transactions when the node shuts down. */
 const leaveMsMax = 5_000;
-
-/** WebSocket close codes. */
-const closing = {
-  leaving: 1001,
-  wrongKind: 1003,
-  unreadable: 1007,
-  misused: 1008,
-  broken: 1011,
-  overloaded: 1013,
-} as const;
-
-/** The share of all clients that have not authenticated yet. No database can have this name. */
-const anonymous = "";
 
 const encoder = new TextEncoder();
 const [noJson, noIds] = [new Uint8Array(0), new Set<never>()];
 const noMemory = failed(errorText("UNAVAILABLE", "too many requests under way"));
 
-/** The budgets that all WebSockets share. */
-interface SocketBudgets {
-  /** Incomplete messages, streams, cursors and stored texts. */
-  readonly state: Budget;
-  /** Responses of running requests. When it is exhausted, a WebSocket runs one request at a time. */
-  readonly responses: Budget;
-}
-
-/** Serves libSQL's clients over WebSockets. */
+/** Serves libSQL's clients and our own over WebSockets. */
 export function hranaWebSockets(api: Api): WebSocketApp {
   const bytes = Math.min(api.config.bodiesBytesMax, 256 * mebibyte) + 8 * mebibyte;
   const options = { processMemory: api.config.processMemory };
@@ -86,9 +67,13 @@ const appOf = (api: Api, budgets: SocketBudgets): WebSocketApp => ({
     // Browsers let any page open a WebSocket, so the node itself must reject foreign pages.
     if (api.guard.pageAtPort(headers).type === "foreign") return null;
     const offered = headers.get("sec-websocket-protocol")?.split(/\s*,\s*/);
+    // Credentials that a proxy or a browser adds would apply to HTTP requests, but not to messages.
+    if (offered?.includes(pipelineSubprotocol))
+      return headers.get("authorization") === null && headers.get("cookie") === null ? pipelineSubprotocol : null;
     return offered === undefined ? "" : (subprotocols.find((name) => offered.includes(name)) ?? null);
   },
   connected(peer) {
+    if (peer.subprotocol === pipelineSubprotocol) return new PipelineSocket(api, budgets, peer);
     // The path names a database in the same way as a pipeline's path.
     const { parameters } = api.targets.read(peer.url.replace(/\/?(?=\?|$)/, "/v3/pipeline"));
     // The URL's other parameters have no effect.
@@ -142,8 +127,7 @@ class HranaWebSocket implements WebSocketListener {
   #busyStreams = 0;
   /** Number of messages that await a response. */
   #pending = 0;
-  /** Settles once the client has read its responses. Null if nothing is waiting for that. */
-  #taking: Promise<void> | null = null;
+  readonly #backpressure: Backpressure;
   #authorization: string | null = null;
   /** Settles once the last `hello` has its response. Null before the first `hello`. */
   #greeted: Promise<void> | null = null;
@@ -154,6 +138,7 @@ class HranaWebSocket implements WebSocketListener {
     this.#urlError = urlError;
     this.#api = api;
     this.#peer = peer;
+    this.#backpressure = new Backpressure(peer, api.config.timers, () => this.#isClosed);
     this.#isProtobuf = peer.subprotocol === "hrana3-protobuf";
     this.#decoder = new MessageDecoder(api, (json) => this.#read(json), this.#broken);
     // Clients that request no subprotocol speak version 1.
@@ -359,43 +344,31 @@ class HranaWebSocket implements WebSocketListener {
       await new Promise<void>((resume) => this.#blocked.push(resume));
     this.#running++;
     if (response.bytes > 0) this.#blocked.shift()?.();
-    await this.#untilTaken();
+    if (this.#backpressure.isOn) await this.#backpressure.untilOff();
     if (!this.#isClosed) {
       open.cursorMemory ??= this.#reservation();
       // The length of a cursor's entries is known only after its statements have run.
       const isRefused = type === "open_cursor" && !open.cursorMemory.add(entryBytes);
       await this.#reply(next.id, isRefused ? noMemory : await stream.handle(next).catch(brokenOff));
       open.cursorMemory.resize(stream.cursorLength);
-      await this.#untilTaken();
+      if (this.#backpressure.isOn) await this.#backpressure.untilOff();
     }
     response.resize(0);
     this.#running--;
     this.#blocked.shift()?.();
   }
 
-  /** Waits until the client has read enough of its pending responses. */
-  async #untilTaken(): Promise<void> {
-    if (this.#peer.unsentBytes <= unsentBytesMax) return;
-    this.#taking ??= this.#watchTaking();
-    await this.#taking;
-  }
-
-  async #watchTaking(): Promise<void> {
-    while (this.#peer.unsentBytes > unsentBytesMax && !this.#isClosed)
-      await delay(this.#api.config.timers, unsentCheckMs);
-    this.#taking = null;
-  }
-
-  readonly #run: RunBody = async (format, body, always) => {
+  readonly #run: RunBody = (format, body, always) => {
     const context = this.#contextOf(always);
     context.config.metrics.http.requests++;
-    const access = await this.#accessOf(context);
-    if (!access.ok) return access.error;
-    return submitBody(format, body, access.value, context, this.#isProtobuf);
+    // Every request is authorized, because a token may expire and a user may lose a permission.
+    return andThen(this.#accessOf(context), (access) =>
+      access.ok ? submitBody(format, body, access.value, context, this.#isProtobuf) : access.error,
+    );
   };
 
   #accessOf(context: HranaContext): ReturnType<typeof accessOf> {
-    return this.#urlError === null ? accessOf(context) : Promise.resolve(failed(errorResponse(400, this.#urlError)));
+    return this.#urlError === null ? accessOf(context) : failed(errorResponse(400, this.#urlError));
   }
 
   #contextOf(always?: "always"): HranaContext {
@@ -408,25 +381,25 @@ class HranaWebSocket implements WebSocketListener {
   /** Sends a reply, but not before the response to `hello`. */
   #replyLater(id: number, reply: SocketResponse): void {
     this.#greeted
-      ?.then(() => this.#untilTaken())
+      ?.then(() => this.#backpressure.untilOff())
       .then(() => this.#reply(id, reply))
       .catch(this.#broken);
   }
 
-  async #reply(id: number, reply: SocketResponse): Promise<void> {
+  #reply(id: number, reply: SocketResponse): void | Promise<void> {
     const head = `{"type":"response_${reply.ok ? "ok" : "error"}","request_id":${id},"${reply.ok ? "response" : "error"}":`;
     const value = reply.ok ? reply.value : reply.error;
-    const json = typeof value === "string" ? encoder.encode(`${head}${value}}`) : enclosed(head, value, "}");
-    await this.#send(json);
+    return this.#send(typeof value === "string" ? encoder.encode(`${head}${value}}`) : enclosed(head, value, "}"));
   }
 
   /** Sends the response to one message. */
-  async #send(json: Bytes): Promise<void> {
+  #send(json: Bytes): void | Promise<void> {
     const pause = (): Promise<void> => delay(this.#api.config.timers, 0);
-    const message = this.#isProtobuf ? await jsonToProtobufInPieces(serverMessage, json, pause) : json;
-    this.#pending--;
-    this.#account();
-    this.#peer.send(message, !this.#isProtobuf);
+    return andThen(this.#isProtobuf ? jsonToProtobufInPieces(serverMessage, json, pause) : json, (message) => {
+      this.#pending--;
+      this.#account();
+      this.#peer.send(message, !this.#isProtobuf);
+    });
   }
 }
 

@@ -20,8 +20,10 @@ export async function connect(given: WebPorts, options: RemoteOptions): Promise<
   const urls = (Array.isArray(url) ? url : String(url ?? "").split(",")).map(parseUrl);
   const [first, ...others] = urls.map(({ origin, pathname }) => origin + pathname.replace(/\/+$/, ""));
   if (first === undefined) throw refusal("url must name a node");
+  // A WebSocket would bypass whatever the application's own `fetch` adds, such as a client certificate.
+  const WebSocket = send === given.fetch ? globalThis.WebSocket : undefined;
   // A browser's `fetch` throws if it is called as a method of another object.
-  const ports: WebPorts = { ...given, fetch: (address, init) => send(address, init) };
+  const ports: WebPorts = { WebSocket, ...given, fetch: (address, init) => send(address, init) };
   const sender = new Sender(ports, new NodeList(ports, first, others), authorizationOf(auth ?? credentialsOf(urls)));
   const transport = new HttpTransport(sender, ports.timers);
   try {

@@ -18,7 +18,7 @@ import {
   type Transport,
 } from "../mod.ts";
 import { withDatabase } from "../protocol/mod.ts";
-import { kindOf, type RequestKind } from "./retry-rules.ts";
+import { beginsTransaction, kindOf, type RequestKind } from "./retry-rules.ts";
 import { type Exchange, type Sender, unknown } from "./sender.ts";
 
 const paths = { single: "/v1/execute", pipeline: "/v3/pipeline", cursor: "/v3/cursor" } as const;
@@ -58,7 +58,9 @@ const readPlain: Exchange<ImportResponse>["read"] = async (response, node, stop)
 
 function exchangeOf<T>(request: HranaRequest, signal: AbortSignal | null, read: Exchange<T>["read"]): Exchange<T> {
   const init = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(request) };
-  return { path: paths[formatOf(request)], init, kind: kindOf(request), signal, errors: "codes", read };
+  const kind = kindOf(request);
+  const message = kind === "continuation" || beginsTransaction(request) ? init.body : undefined;
+  return { path: paths[formatOf(request)], init, kind, signal, errors: "codes", message, read };
 }
 
 /** The name of a named database, and the transport of the default database. */

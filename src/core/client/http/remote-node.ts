@@ -1,13 +1,12 @@
-import type { Clock, Timers } from "../../ports/mod.ts";
+import { closedFailure } from "../mod.ts";
+import { NodeSocket, type SocketPorts } from "./node-socket.ts";
 
 /** The standard `fetch` function. */
 export type Fetch = (url: string, options: RequestInit) => Promise<Response>;
 
 /** The ports that the client needs, all of which browsers can provide. */
-export interface WebPorts {
+export interface WebPorts extends SocketPorts {
   readonly fetch: Fetch;
-  readonly timers: Pick<Timers, "after">;
-  readonly clock: Pick<Clock, "monotonicMs">;
 }
 
 /** How long a response counts as proof that a node is alive. */
@@ -29,6 +28,7 @@ const endless: SilenceTimeouts = { quietMs: freshMs, checksMax: Number.POSITIVE_
 /** A node or load balancer. `fetch` would hang for minutes if its machine is gone, so a silent node gets health checks. */
 export class RemoteNode {
   readonly url: string;
+  readonly socket: NodeSocket;
   readonly #ports: WebPorts;
   readonly #silenceMsMax: () => number;
   #lastResponseMs = Number.NEGATIVE_INFINITY;
@@ -38,6 +38,7 @@ export class RemoteNode {
   /** `silenceMsMax` returns the timeout of a health check. */
   constructor(url: string, ports: WebPorts, silenceMsMax: () => number) {
     this.url = url;
+    this.socket = new NodeSocket(url, ports);
     this.#ports = ports;
     this.#silenceMsMax = silenceMsMax;
   }
@@ -85,7 +86,7 @@ export class RemoteNode {
   }
 
   /** Waits for a response or a part of it. Aborts `stop` if the node is dead. */
-  async watch<T>(work: Promise<T>, stop: AbortController, { quietMs, checksMax } = endless): Promise<T> {
+  async watch<T>(work: Promise<T>, stop: Pick<AbortController, "abort">, { quietMs, checksMax } = endless): Promise<T> {
     const { timers, clock } = this.#ports;
     let isWaiting = true;
     let checks = 0;
@@ -117,5 +118,6 @@ export class RemoteNode {
 
   close(): void {
     this.#stopCheck();
+    this.socket.abort(closedFailure());
   }
 }

@@ -1,6 +1,6 @@
 import { hasOpenTransaction, isResting } from "../../sql/request/mod.ts";
 import { readStatement, WordReader } from "../../sql/words/mod.ts";
-import type { HranaRequest } from "../mod.ts";
+import { beginSql, type HranaRequest } from "../mod.ts";
 
 /**
  * Determines whether a request may be retried after its response is lost. A `read` changes nothing. A `continuation`
@@ -14,12 +14,22 @@ const encoder = new TextEncoder();
 export function kindOf(request: HranaRequest): RequestKind {
   if ("stmt" in request) return changesNothing(request.stmt.sql) ? "read" : "write";
   if (hasOpenTransaction(request.baton ?? "") || isResting(request.baton ?? "")) return "continuation";
+  if (beginsTransaction(request)) return "read";
   const parts = "batch" in request ? [request] : request.requests;
   const isRead = parts.every((part) => {
     if ("batch" in part) return part.batch.steps.every(({ stmt }) => changesNothing(stmt.sql));
     return "stmt" in part ? changesNothing(part.stmt.sql) : !("sql" in part);
   });
   return isRead ? "read" : "write";
+}
+
+const begins: ReadonlySet<string | undefined> = new Set(Object.values(beginSql));
+
+/** Recognizes the first request of a `ClientTransaction`, which commits nothing even if it has a statement after its BEGIN. */
+export function beginsTransaction(request: HranaRequest): boolean {
+  const first = "requests" in request && request.requests.length === 1 ? request.requests[0] : undefined;
+  if (first?.type === "batch") return first.batch.steps[0]?.stmt.sql === beginSql.parallel;
+  return first?.type === "execute" && begins.has(first.stmt.sql);
 }
 
 /** Retrying BEGIN is harmless, because the first transaction is rolled back when nobody uses its baton. */

@@ -27,6 +27,8 @@ export interface Exchange<T> {
   readonly signal: AbortSignal | null;
   /** With null, every status is passed to `read`. Otherwise only 200 is, and the others become errors. */
   readonly errors: "codes" | null;
+  /** The body of a pipeline that may go over the WebSocket instead. Its result is then the parsed response. */
+  readonly message?: string | undefined;
   read(response: Response, node: RemoteNode, stop: AbortController): Promise<T>;
 }
 
@@ -62,7 +64,8 @@ export class Sender {
     let lost: string | null = null;
     for (let failures = 1; ; failures++) {
       const node = this.#nodes.current;
-      const attempt = await this.#attempt(node, exchange);
+      const attempt =
+        (failures === 1 && (await this.#attemptOnSocket(node, exchange))) || (await this.#attempt(node, exchange));
       if (attempt.type === "done") {
         if (clock.monotonicMs() - this.#discoveredMs > (failures > 1 ? membersMs.afterFailover : membersMs.usual))
           void this.discover();
@@ -80,6 +83,20 @@ export class Sender {
       if (lost !== null && (isOver || exchange.kind === "write")) throw unknown(lost);
       if (isOver) throw failure("UNAVAILABLE", `no node can answer. The last was ${reason}`);
       if (failures % count === 0) await this.pause(failures / count - 1, exchange.signal);
+    }
+  }
+
+  /** Returns null if the request has not run, and has to go over HTTP. */
+  async #attemptOnSocket<T>(node: RemoteNode, { path, message, signal }: Exchange<T>): Promise<Attempt<T> | null> {
+    if (message === undefined || this.isClosed || signal?.aborted) return null;
+    try {
+      const sent = node.socket.send(path, message, this.#authorization ?? "", signal);
+      const response = sent && (await node.watch(sent, node.socket));
+      if (response === null) return null;
+      const { status, text } = response;
+      return status === 200 ? { type: "done", value: JSON.parse(text) } : attemptOf(status, text, true);
+    } catch (error) {
+      return { type: "lost", reason: reasonOf(error) };
     }
   }
 

@@ -58,7 +58,7 @@ async function client(url: string, members: readonly string[] = []) {
     const baton = statement.endsWith("COMMIT") ? null : "1.a";
     return Response.json({ result, baton, results: [{ type: "ok", response: { result } }] });
   };
-  const db = await connect({ clock: time, timers: time, fetch }, { url });
+  const db = await connect({ clock: time, timers: time, fetch, WebSocket: undefined }, { url });
   seen.length = 0;
   /** Returns the code of a call's error, or `done`. */
   const outcome = async (call: Promise<unknown>): Promise<string> => {

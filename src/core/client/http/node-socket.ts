@@ -1,0 +1,158 @@
+/** The client's side of the subprotocol that `api/hrana/pipeline-socket.ts` describes. */
+import type { Clock, Timers } from "../../ports/mod.ts";
+
+const subprotocol = "quolite-pipeline1";
+const route = "/v3/pipeline";
+/** A handshake pays off only for a busy client, so this many requests without an idle period go over HTTP first. */
+const warmUpRequests = 8;
+/** An idle WebSocket is closed soon, because on Bun and Deno it keeps the process alive. */
+const idleMs = 500;
+/** The time between attempts to open a WebSocket, while they fail. */
+const retryMs = 30_000;
+const pendingMax = 64;
+const decoder = new TextDecoder();
+
+/** Null if the node has not run the request, and asks for it over HTTP. */
+type SocketResponse = { readonly status: number; readonly text: string } | null;
+
+interface Pending {
+  resolve(response: SocketResponse): void;
+  reject(reason: unknown): void;
+  /** The parts of a long response so far. They may end within a character. */
+  parts?: { readonly decoder: typeof decoder; text: string };
+}
+
+export interface SocketPorts {
+  readonly timers: Pick<Timers, "after">;
+  readonly clock: Pick<Clock, "monotonicMs">;
+  /** Missing if the client must use only `fetch`. */
+  readonly WebSocket?: typeof WebSocket | undefined;
+}
+
+/** A WebSocket to one node, shared by all transactions. It opens in the background, so no request waits for it. */
+export class NodeSocket {
+  readonly #url: string;
+  readonly #ports: SocketPorts;
+  readonly #pending = new Map<number, Pending>();
+  #socket: WebSocket | null = null;
+  /** The node's limit for a message, or 0 while the socket is not ready. */
+  #bytesMax = 0;
+  #requests = 0;
+  #usedMs = 0;
+  #retryAtMs = 0;
+  #cancelTimer = (): void => undefined;
+
+  constructor(url: string, ports: SocketPorts) {
+    this.#url = url.replace("http", "ws") + route;
+    this.#ports = ports;
+  }
+
+  /** Sends a pipeline, or returns null if it has to go over HTTP. */
+  send(path: string, body: string, authorization: string, signal: AbortSignal | null): Promise<SocketResponse> | null {
+    // The timer may not have run, for example in a serverless function that was frozen.
+    this.#closeIfIdle();
+    this.#usedMs = this.#ports.clock.monotonicMs();
+    const id = 1 + (this.#requests++ % 999_999_999);
+    if (this.#socket === null && id > warmUpRequests && this.#usedMs >= this.#retryAtMs) this.#open(authorization);
+    const [socket, head] = [this.#socket, `${id} ${path.slice(route.length)}\n`];
+    // A UTF-16 code unit takes up to three bytes.
+    if (socket?.readyState !== 1 || head.length + 3 * body.length > this.#bytesMax || this.#pending.size === pendingMax)
+      return null;
+    socket.send(head + body);
+    const response = new Promise<SocketResponse>((resolve, reject) => this.#pending.set(id, { resolve, reject }));
+    if (signal === null) return response;
+    const cancel = (): void => {
+      this.#pending.get(id)?.reject(signal.reason);
+      this.#pending.delete(id);
+      if (socket.readyState === 1) socket.send(head);
+    };
+    signal.addEventListener("abort", cancel);
+    return response.finally(() => signal.removeEventListener("abort", cancel));
+  }
+
+  /** Closes the socket and rejects its requests. Later requests open a new one. */
+  abort(reason?: unknown): void {
+    const socket = this.#socket;
+    this.#socket = null;
+    this.#bytesMax = this.#requests = 0;
+    this.#cancelTimer();
+    for (const { reject } of this.#pending.values()) reject(reason);
+    this.#pending.clear();
+    if (socket === null) return;
+    socket.onopen = socket.onmessage = socket.onclose = null;
+    // Bun has `terminate`, which doesn't wait for a node that hangs.
+    (Object(socket).terminate ?? socket.close).call(socket);
+  }
+
+  #open(authorization: string): void {
+    this.#retryAtMs = this.#usedMs + retryMs;
+    if (this.#ports.WebSocket === undefined) return;
+    try {
+      unrefOnNode();
+      this.#socket = new this.#ports.WebSocket(this.#url, subprotocol);
+    } catch {
+      // A sandbox or a page's content security policy forbids it.
+      return;
+    }
+    const socket = this.#socket;
+    socket.binaryType = "arraybuffer";
+    socket.onopen = () => socket.send(authorization);
+    socket.onmessage = ({ data }) => {
+      try {
+        this.#received(data);
+      } catch (error) {
+        // The message is malformed, or the response is too long for a string.
+        this.abort(error);
+      }
+    };
+    socket.onclose = ({ code }) => {
+      if (code === 4421) for (const { resolve } of this.#pending.values()) resolve(null);
+      this.abort(new Error(`the WebSocket was closed with code ${code}`));
+    };
+    this.#watchIdle();
+  }
+
+  #received(data: ArrayBuffer): void {
+    const head = new DataView(data);
+    const [id, status, body] = [head.getUint32(0), head.getUint16(4), new Uint8Array(data, 6)];
+    if (id === 0) [this.#bytesMax, this.#retryAtMs] = [Number(decoder.decode(body)) || 0, 0];
+    const pending = this.#pending.get(id);
+    if (pending === undefined) return;
+    if (status === 206) {
+      pending.parts ??= { decoder: new TextDecoder(), text: "" };
+      pending.parts.text += pending.parts.decoder.decode(body, { stream: true });
+      return;
+    }
+    this.#pending.delete(id);
+    this.#usedMs = this.#ports.clock.monotonicMs();
+    pending.resolve(status === 421 ? null : { status, text: pending.parts?.text ?? decoder.decode(body) });
+  }
+
+  #watchIdle(): void {
+    this.#cancelTimer = this.#ports.timers.after(idleMs, () => this.#watchIdle(), "background");
+    this.#closeIfIdle();
+  }
+
+  #closeIfIdle(): void {
+    if (this.#pending.size === 0 && this.#ports.clock.monotonicMs() - this.#usedMs >= idleMs) this.abort();
+  }
+}
+
+let handshakes: { subscribe(listener: (event: Handshake) => void): void } | undefined;
+
+interface Handshake {
+  readonly headers: string;
+  readonly socket: { unref?(): void };
+}
+
+/**
+ * Node's WebSocket has no `unref`, and its `close` waits for the peer forever, so a node that hangs would keep the process
+ * alive. Only this diagnostics channel exposes the connection. Requests in flight keep the process alive by their timers.
+ */
+function unrefOnNode(): void {
+  if (handshakes !== undefined) return;
+  handshakes = Object(globalThis)
+    .process?.getBuiltinModule?.("diagnostics_channel")
+    ?.channel("undici:client:sendHeaders");
+  handshakes?.subscribe(({ headers, socket }) => String(headers).includes(subprotocol) && socket.unref?.());
+}

@@ -1,0 +1,99 @@
+import { setImmediate as settle } from "node:timers/promises";
+import { expect, onTestFinished, test } from "vitest";
+import type { HttpConfig } from "../../../../src/core/api/http/mod.ts";
+import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
+import { bytesOf, FakeNode } from "../routes/fake-node.ts";
+
+const empty: Reply = { type: "json", body: bytesOf("{}"), failed: false, statements: 1 };
+
+/** Connects a client without credentials to a node whose requests run until the test answers them. */
+function connected(config: Partial<HttpConfig> = {}) {
+  const calls: { caller: Caller; answer(reply: Reply): void }[] = [];
+  const node = new FakeNode({ submit: (_, caller) => new Promise((answer) => calls.push({ caller, answer })) }, config);
+  const heard: string[] = [];
+  const peer = {
+    url: "http://localhost/v3/pipeline",
+    remoteAddress: "127.0.0.1",
+    subprotocol: "quolite-pipeline1",
+    unsentBytes: 0,
+    send(message: string | Uint8Array) {
+      const bytes = Buffer.from(message);
+      heard.push(`${bytes.readUint32BE(0)} ${bytes.readUint16BE(4)} ${bytes.subarray(6)}`.trim());
+    },
+    close: (code: number) => heard.push(`closed ${code}`),
+  };
+  const listener = node.app.webSockets.connected(peer);
+  onTestFinished(() => listener.closed());
+  listener.received("");
+  heard.length = 0;
+  const say = (...messages: readonly string[]): Promise<void> => {
+    for (const message of messages) listener.received(message);
+    return settle();
+  };
+  return { calls, heard, peer, listener, say };
+}
+
+const requests = (count: number): string[] => Array.from({ length: count }, (_, id) => `${id + 1} \n{}`);
+
+test("a client cancels one request by a message, and all by disconnecting", async () => {
+  const { calls, listener, say } = connected();
+  await say(...requests(2), "1 \n", "9 \n");
+  expect(calls.map(({ caller }) => caller.isClosed())).toEqual([true, false]);
+  listener.closed();
+  expect(calls[1]?.caller.isClosed()).toBe(true);
+});
+
+test("a stopping node finishes the running requests and sends new ones to HTTP", async () => {
+  const { calls, heard, listener, say } = connected();
+  await say("70000 \n{}");
+  listener.leave();
+  await say("2 \n{}");
+  calls[0]?.answer(empty);
+  await settle();
+  expect(heard).toEqual(["2 421", "70000 200 {}", "closed 4421"]);
+});
+
+test("every request is authorized", async () => {
+  let isAllowed = true;
+  const { calls, heard, say } = connected({ authorizer: () => (isAllowed ? "allow" : "deny") });
+  await say("1 \n{}");
+  isAllowed = false;
+  await say("2 \n{}");
+  expect([calls.length, heard]).toEqual([1, [expect.stringMatching(/^2 401/)]]);
+});
+
+test("requests beyond the memory for responses are sent to HTTP, and the memory comes back", async () => {
+  const { calls, heard, say } = connected({ bodiesBytesMax: 2 * 1024 * 1024 });
+  for (let round = 0; round < 2; round++) {
+    heard.length = 0;
+    await say(...requests(64));
+    expect([calls.length, heard.filter((line) => line.endsWith("421")).length]).toEqual([21, 43]);
+    for (const { answer } of calls.splice(0)) answer(empty);
+    await settle();
+  }
+});
+
+test("a client that doesn't read gets no further part of a response, and runs no further request", async () => {
+  const { calls, heard, peer, say } = connected();
+  await say("1 \n{}");
+  peer.unsentBytes = 2 * 1024 * 1024;
+  calls[0]?.answer({
+    type: "stream",
+    failed: false,
+    body: new ReadableStream({ pull: (parts) => parts.enqueue(bytesOf("part")) }),
+  });
+  await say("2 \n{}");
+  expect(heard.toSorted()).toEqual(["1 206 part", "2 421"]);
+});
+
+test.for([
+  ["no first line", ["{}"], 1007],
+  ["a parameter other than db", ["1 ?db=a&level=none\n{}"], 1007],
+  ["an ID in use", ["1 \n{}", "1 \n{}"], 1008],
+  ["a long message", [`1 \n${" ".repeat(40_000)}`], 1008],
+  ["too many requests", requests(129), 1008],
+] as const)("the connection is closed for %s", async ([, messages, code]) => {
+  const { heard, say } = connected();
+  await say(...messages);
+  expect(heard).toContain(`closed ${code}`);
+});
