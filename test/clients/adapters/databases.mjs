@@ -91,3 +91,33 @@ export async function checkConnection(db, run, transaction) {
   await assert.rejects(rolledBack, { code: "TRANSACTION_CLOSED" });
   assert.equal(await value("SELECT count(*) FROM book"), 2);
 }
+
+/** Checks an ORM's ways to choose a mode. Each way calls its argument in a transaction, with a function that runs SQL. */
+export async function checkModes(db, { locking, parallel, reading }) {
+  await db.exec("CREATE TABLE counter(n); INSERT INTO counter VALUES(0)");
+  const read = async (run) => Number((await run("SELECT n FROM counter"))[0].n);
+  const interfere = () => db.execute("UPDATE counter SET n = n + 1");
+  for (const transaction of reading)
+    await transaction(async (run) => {
+      const before = await read(run);
+      await interfere();
+      assert.equal(await read(run), before);
+    });
+  for (const transaction of parallel) {
+    let [runs, other] = [0, null];
+    const result = await transaction(async (run) => {
+      await read(run);
+      other = interfere();
+      // The fourth run holds the lock, so the other write comes after it.
+      if (++runs < 4) await other;
+      await run("UPDATE counter SET n = -1 RETURNING n");
+      return runs;
+    });
+    await other;
+    assert.deepEqual([result, await db.query("SELECT n FROM counter")], [4, [{ n: 0 }]]);
+  }
+  const increment = async (run) => run(`UPDATE counter SET n = ${(await read(run)) + 1} RETURNING n`);
+  for (const transaction of [locking, parallel[0]])
+    await Promise.all(Array.from({ length: 50 }, () => transaction(increment)));
+  assert.deepEqual(await db.query("SELECT n FROM counter"), [{ n: 100 }]);
+}

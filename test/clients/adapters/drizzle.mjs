@@ -5,7 +5,7 @@ import { eq, relations, sql } from "drizzle-orm";
 import { migrate } from "drizzle-orm/libsql/migrator";
 import { blob, customType, integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
 import { drizzle } from "quolite/drizzle";
-import { checkConnection, family, withEach } from "./databases.mjs";
+import { checkConnection, checkModes, family, withEach } from "./databases.mjs";
 
 const users = sqliteTable("users", {
   id: integer().primaryKey(),
@@ -87,4 +87,17 @@ await withEach(async (db) => {
   await db.exec(family);
   const runOn = (on) => (text) => on.all(sql.raw(text)).catch((error) => Promise.reject(error.cause));
   await checkConnection(db, runOn(orm), (work) => orm.transaction((tx) => work(runOn(tx))));
+  const overlapping = drizzle(db, { transactionMode: "parallel" });
+  await checkModes(db, {
+    locking: (work) => overlapping.transaction((tx) => work(runOn(tx)), { behavior: "exclusive" }),
+    parallel: [
+      (work) => overlapping.transaction((tx) => work(runOn(tx))),
+      (work) => orm.transaction((tx) => tx.transaction((inner) => work(runOn(inner))), { behavior: "parallel" }),
+    ],
+    reading: [
+      (work) => orm.transaction((tx) => work(runOn(tx)), { behavior: "deferred" }),
+      (work) => orm.transaction((tx) => work(runOn(tx)), { behavior: "readonly" }),
+    ],
+  });
+  assert.throws(() => drizzle(db, Object({ transactionMode: "fast" })), { code: "ARGS_INVALID" });
 });

@@ -4,8 +4,8 @@ import { setTimeout } from "node:timers/promises";
 import { Kysely, sql } from "kysely";
 import { Migrator } from "kysely/migration";
 import { open } from "quolite";
-import { dialect } from "quolite/kysely";
-import { checkConnection, family, rebuild, withEach } from "./databases.mjs";
+import { dialect, transaction } from "quolite/kysely";
+import { checkConnection, checkModes, family, rebuild, withEach } from "./databases.mjs";
 
 const first = {
   up: (orm) =>
@@ -86,6 +86,17 @@ await withEach(async (db, isRemote) => {
   const upsert = sql`INSERT INTO users(name) VALUES('x') ON CONFLICT DO UPDATE SET name = 'x'`;
   assert.equal((await upsert.execute(orm)).insertId, undefined);
   await checkConnection(db, runOn(orm), (work) => orm.transaction().execute((tx) => work(runOn(tx))));
+  const overlapping = new Kysely({ dialect: dialect(db, { transactionMode: "parallel" }) });
+  const reader = new Kysely({ dialect: dialect(db, { transactionMode: "readonly" }) });
+  const way = (builder) => (work) => builder.execute((tx) => work(runOn(tx)));
+  await checkModes(db, {
+    locking: way(reader.transaction().setAccessMode("read write")),
+    parallel: [
+      (work) => transaction(overlapping, (tx) => work(runOn(tx))),
+      (work) => transaction(orm, (tx) => work(runOn(tx)), "parallel"),
+    ],
+    reading: [orm.transaction().setAccessMode("read only"), reader.transaction(), overlapping.transaction()].map(way),
+  });
 
   // With `memory: true` and no port, nothing can stop a statement.
   if (!isRemote) return orm.destroy();

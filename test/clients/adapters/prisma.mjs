@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 import { open } from "quolite";
 import { open as connect } from "quolite/client";
-import { adapter } from "quolite/prisma";
-import { checkConnection, family, withEach } from "./databases.mjs";
+import { adapter, transactions } from "quolite/prisma";
+import { checkConnection, checkModes, family, withEach } from "./databases.mjs";
 import { Prisma, PrismaClient } from "./generated/client.ts";
 
 await withEach(async (db) => {
@@ -71,6 +71,40 @@ await withEach(async (db) => {
   await db.exec(family);
   const runOn = (on) => (text) => on.$queryRawUnsafe(text);
   await checkConnection(db, runOn(orm), (work) => orm.$transaction((tx) => work(runOn(tx))));
+
+  const extended = orm.$extends(transactions());
+  const overlapping = new PrismaClient({ adapter: adapter(db, { transactionMode: "parallel" }) });
+  const retrying = overlapping.$extends(transactions());
+  const way = (client) => (work) => client.$transaction((tx) => work(runOn(tx)));
+  await checkModes(db, {
+    locking: way(extended),
+    parallel: [
+      way(retrying),
+      (work) => extended.$extends(transactions("parallel")).$transaction((tx) => way(tx)(work)),
+    ],
+    reading: [overlapping, orm.$extends(transactions("deferred"))].map(way),
+  });
+  const conflicting = way(overlapping)(async (run) => {
+    await run("UPDATE counter SET n = n + 1 RETURNING n");
+    await db.execute("UPDATE counter SET n = 0");
+  });
+  await assert.rejects(conflicting, { code: "P2034" });
+  const fifty = (call) => Promise.all(Array.from({ length: 50 }, call));
+  await fifty(() =>
+    retrying.$transaction([retrying.pet.count(), retrying.$queryRaw`UPDATE counter SET n = n + 1 RETURNING n`]),
+  );
+  assert.deepEqual(await db.query("SELECT n FROM counter"), [{ n: 50 }]);
+  // Lists of reads finish while another transaction holds the lock.
+  await db.transaction(() =>
+    fifty(async () => {
+      const [pets, count] = await extended.$transaction([extended.pet.findMany(), extended.pet.count()]);
+      /** @type {0 extends 1 & typeof count ? never : number} */
+      const typed = count;
+      assert.equal(pets.length, typed);
+    }),
+  );
+  const later = retrying.$extends({ client: { $answer: () => 42 } });
+  assert.equal(await later.$transaction(async (tx) => tx.$answer()), 42);
 
   const celebrate = () =>
     orm.$transaction(

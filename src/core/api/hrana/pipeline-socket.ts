@@ -32,6 +32,7 @@ const encoder = new TextEncoder();
 
 type Response = Pick<ApiResponse, "body"> & { readonly status: number };
 
+/** One client's WebSocket. Its requests run concurrently, and each is authorized, counted and logged as over HTTP. */
 export class PipelineSocket implements WebSocketListener {
   readonly #api: Api;
   readonly #budgets: SocketBudgets;

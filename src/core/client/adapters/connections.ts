@@ -10,6 +10,7 @@ import {
   type BatchStatement,
   batchResults,
   ConcurrencyLimiter,
+  checkedMode,
   type Database,
   encodeBatch,
   encodeExecution,
@@ -19,6 +20,7 @@ import {
   type RawRun,
   rawCalls,
   type StreamRequest,
+  type TransactionAttempt,
   type TransactionMode,
 } from "../mod.ts";
 import { readsCounters, Stream } from "./stream.ts";
@@ -50,16 +52,24 @@ function mentionsTemporary(stream: Stream | null, sql: string): boolean {
   return /\btemp\b|sqlite_temp_/i.test(sql) || stream.temporaryNames.some((name) => text.includes(comparable(name)));
 }
 
+/** The options that all adapters have. */
+export interface AdapterOptions {
+  readonly transactionMode?: TransactionMode | undefined;
+}
+
 /** The state of one ORM instance's connection. */
 export class Pool {
   readonly database: RawDatabase;
+  /** The mode of transactions that name none. */
+  readonly mode: TransactionMode;
   state = newStream;
   /** The stream with the temporary objects, or null. Only one connection at a time can use it. */
   session: Stream | null = null;
   readonly #limiter: ConcurrencyLimiter;
   #isLent = false;
 
-  constructor(database: Database) {
+  constructor(database: Database, mode?: TransactionMode) {
+    this.mode = checkedMode(mode);
     this.database = Object(database)[rawCalls];
     if (this.database === undefined)
       throw failure("ARGS_INVALID", "an adapter takes a database: the result of await open(…)");
@@ -77,9 +87,9 @@ export class Pool {
   }
 
   /** Returns a connection with an open transaction, for `commit` or `rollback` and then `release`. */
-  async begin(): Promise<Connection> {
+  async begin(attempt: TransactionAttempt): Promise<Connection> {
     const connection = new Connection(this);
-    await connection.begin("immediate").catch((error) => connection.release().then(() => Promise.reject(error)));
+    await connection.begin(attempt).catch((error) => connection.release().then(() => Promise.reject(error)));
     return connection;
   }
 
@@ -179,7 +189,7 @@ export class Connection {
   }
 
   /** Begins a transaction, which is queued like those of `Database.transaction`. */
-  async begin(mode: TransactionMode): Promise<void> {
+  async begin(attempt: TransactionAttempt): Promise<void> {
     const stream = await this.#streamFor("");
     const [begun, end] = [Promise.withResolvers<RawRun>(), Promise.withResolvers<void>()];
     const work = (transaction: object): Promise<void> => {
@@ -187,7 +197,7 @@ export class Connection {
       return end.promise;
     };
     const ended = stream.use(async (holder) => {
-      await this.#pool.database.transaction(work, { mode }, holder);
+      await this.#pool.database.transaction(work, attempt, holder);
       // A node that recovered the COMMIT from its log doesn't know the stream's state, so keep ours.
       if (holder.baton === blankBaton && stream.session === null) holder.baton = null;
     });

@@ -2,8 +2,19 @@
 import { construct } from "drizzle-orm/libsql/driver-core";
 import type { SqlInput } from "../../sql/extensions/mod.ts";
 import { base64Of } from "../../sql/results/mod.ts";
-import { type Database, decodeValue, encodeExecution, executionOf, type HranaResult, type HranaValue } from "../mod.ts";
-import { type Connection, Pool } from "./connections.ts";
+import {
+  checkedMode,
+  type Database,
+  decodeValue,
+  encodeExecution,
+  executionOf,
+  type HranaResult,
+  type HranaValue,
+  retryConflicts,
+  type TransactionAttempt,
+  type TransactionMode,
+} from "../mod.ts";
+import { type AdapterOptions, type Connection, Pool } from "./connections.ts";
 
 type Input = SqlInput | Date | ArrayBuffer;
 
@@ -13,14 +24,15 @@ interface Statement {
 }
 
 /** Returns a Drizzle database. `config` holds Drizzle's options, such as `schema`. */
-export function drizzle(database: Database, config: object = {}): object {
-  const pool = new Pool(database);
+export function drizzle(database: Database, { transactionMode, ...config }: AdapterOptions = {}): object {
+  const pool = new Pool(database, transactionMode);
+  let next: TransactionAttempt = { mode: pool.mode };
   const client = {
     execute: (statement: Statement) => pool.use((connection) => execute(connection, statement)),
     batch: (statements: readonly Statement[]) => pool.use((connection) => batch(connection, statements)),
     migrate: (statements: readonly Statement[]) => pool.use((connection) => migrate(connection, statements)),
     async transaction(): Promise<object> {
-      const connection = await pool.begin();
+      const connection = await pool.begin(next);
       return {
         execute: (statement: Statement) => execute(connection, statement),
         commit: () => connection.finish("commit"),
@@ -28,7 +40,18 @@ export function drizzle(database: Database, config: object = {}): object {
       };
     },
   };
-  return Object.assign(construct(client, config), { $client: database });
+  const orm = construct(client, config);
+  const runOnce = orm.transaction.bind(orm);
+  const transaction = async (
+    work: unknown,
+    { behavior = pool.mode }: { behavior?: TransactionMode | "exclusive" } = {},
+  ) =>
+    retryConflicts(behavior === "exclusive" ? "immediate" : checkedMode(behavior), (attempt) => {
+      // Drizzle passes no options to `client.transaction`, but calls it synchronously.
+      next = attempt;
+      return runOnce(work);
+    });
+  return Object.assign(orm, { $client: database, transaction });
 }
 
 const execute = async (connection: Connection, { sql, args }: Statement): Promise<object> =>

@@ -1,8 +1,20 @@
 /** `quolite/kysely`: a dialect for Kysely. */
 import { SqliteAdapter, SqliteIntrospector, SqliteQueryCompiler } from "kysely";
 import type { SqlInput } from "../../sql/extensions/mod.ts";
-import { type CallOptions, type Database, encodeExecution, executionOf, hasCode, rowsOf, sql } from "../mod.ts";
-import { Connection, Pool } from "./connections.ts";
+import {
+  type CallOptions,
+  checkedMode,
+  type Database,
+  encodeExecution,
+  executionOf,
+  hasCode,
+  retryConflicts,
+  rowsOf,
+  sql,
+  type TransactionAttempt,
+  type TransactionMode,
+} from "../mod.ts";
+import { type AdapterOptions, Connection, Pool } from "./connections.ts";
 
 interface CompiledQuery {
   readonly sql: string;
@@ -10,9 +22,11 @@ interface CompiledQuery {
   readonly query?: { readonly kind: string };
 }
 
-/** The part of Kysely that the migrator passes to its adapter. */
+/** The parts of a Kysely instance that this file uses. */
 interface Executing {
-  getExecutor(): { provideConnection(use: (connection: KyselyConnection) => Promise<void>): Promise<void> };
+  getExecutor(): { provideConnection<T>(use: (connection: KyselyConnection) => Promise<T>): Promise<T> };
+  connection(): { execute<T>(use: (bound: Executing) => Promise<T>): Promise<T> };
+  transaction(): { execute(work: unknown): Promise<unknown> };
 }
 
 /** A migrator's attempts to get the write lock. By default they outlast `-tx-age-max`, and so any other migration. */
@@ -22,6 +36,9 @@ const nothing = async (): Promise<void> => undefined;
 class KyselyConnection {
   readonly #database: Database;
   readonly own: Connection;
+  readonly defaultMode: TransactionMode;
+  /** Set by `transaction` for the next BEGIN. */
+  next: TransactionAttempt | null = null;
   isMigrating = false;
   /** The signal has already cancelled the statement, but Kysely refuses these abort strategies if the methods are missing. */
   readonly cancelQuery = nothing;
@@ -30,6 +47,7 @@ class KyselyConnection {
   constructor(database: Database, pool: Pool) {
     this.#database = database;
     this.own = new Connection(pool);
+    this.defaultMode = pool.mode;
   }
 
   async executeQuery({ sql: text, parameters, query }: CompiledQuery, { signal }: CallOptions = {}): Promise<object> {
@@ -63,17 +81,21 @@ class KyselyConnection {
   }
 
   async begin({ accessMode }: { readonly accessMode?: string }): Promise<void> {
-    await this.#begin(accessMode === "read only" ? "readonly" : "immediate");
+    const needsLock = this.isMigrating || (accessMode === "read write" && this.defaultMode === "readonly");
+    const mode = needsLock ? "immediate" : this.defaultMode;
+    const attempt = this.next ?? { mode: accessMode === "read only" ? "readonly" : mode };
+    this.next = null;
+    await this.#begin(attempt);
     // This no-op DDL marks the transaction as a migration, so it may exceed `-tx-lock-max` even if it changes only
     // rows.
     if (this.isMigrating) await this.own.run(encodeExecution('DROP INDEX IF EXISTS "quolite migration"', [], false));
   }
 
   /** A migrator retries while another process is migrating. */
-  async #begin(mode: "readonly" | "immediate"): Promise<void> {
+  async #begin(attempt: TransactionAttempt): Promise<void> {
     for (let attempts = 1; ; attempts++) {
       try {
-        return await this.own.begin(mode);
+        return await this.own.begin(attempt);
       } catch (error) {
         if (!this.isMigrating || !hasCode(error, "SQLITE_BUSY") || attempts === migrationAttemptsMax) throw error;
       }
@@ -101,9 +123,20 @@ class Adapter extends SqliteAdapter {
 const savepointCall = (verb: string) => async (connection: KyselyConnection, name: string) =>
   void (await connection.executeQuery({ sql: `${verb} ${sql.identifier(name).text}`, parameters: [] }));
 
+/** Like `kysely.transaction().execute(work)`, which gives a dialect no way to run `work` again after a conflict. */
+export function transaction(kysely: Executing, work: unknown, mode?: TransactionMode): Promise<unknown> {
+  return kysely.connection().execute(async (bound) => {
+    const connection = await bound.getExecutor().provideConnection(async (provided) => provided);
+    return retryConflicts(checkedMode(mode ?? connection.defaultMode), (attempt) => {
+      connection.next = attempt;
+      return bound.transaction().execute(work);
+    });
+  });
+}
+
 /** Returns the `dialect` option for Kysely. `destroy` leaves the database open. */
-export function dialect(database: Database): object {
-  const pool = new Pool(database);
+export function dialect(database: Database, { transactionMode }: AdapterOptions = {}): object {
+  const pool = new Pool(database, transactionMode);
   const driver = {
     init: nothing,
     acquireConnection: async () => new KyselyConnection(database, pool),

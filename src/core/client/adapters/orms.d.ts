@@ -1,7 +1,7 @@
 // The project does not install the ORMs. A test checks the published types against the real ones.
 
 declare module "drizzle-orm/libsql/driver-core" {
-  export function construct(client: object, config: object): object;
+  export function construct(client: object, config: object): { transaction(work: unknown): Promise<unknown> };
 }
 
 declare module "kysely" {

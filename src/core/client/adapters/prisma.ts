@@ -11,10 +11,12 @@ import {
   failure,
   type HranaResult,
   type HranaValue,
+  retryConflicts,
   type StreamRequest,
   sql,
+  type TransactionAttempt,
 } from "../mod.ts";
-import { Pool } from "./connections.ts";
+import { type AdapterOptions, Pool } from "./connections.ts";
 
 /** Prisma's codes for column types. */
 const types = {
@@ -142,16 +144,20 @@ const commitCodes: Readonly<Record<string, string>> = {
 /** Returns the `adapter` option for `PrismaClient`. `$disconnect` leaves the database open. */
 export function adapter(
   database: Database,
-  { timestampFormat = "iso8601" }: { readonly timestampFormat?: TimestampFormat } = {},
+  {
+    timestampFormat = "iso8601",
+    transactionMode,
+  }: AdapterOptions & { readonly timestampFormat?: TimestampFormat } = {},
 ): object {
   if (timestampFormat !== "iso8601" && timestampFormat !== "unixepoch-ms")
     throw failure("ARGS_INVALID", `timestampFormat must be "iso8601" or "unixepoch-ms", not ${timestampFormat}`);
-  const pool = new Pool(database);
+  const pool = new Pool(database, transactionMode);
   const run = (request: StreamRequest): Promise<HranaResult> => pool.use((connection) => connection.run(request));
   const connection = {
     ...queryable(run, timestampFormat),
     executeScript: async (script: string) => void (await run(encodeScript(script)).catch(rethrow)),
-    startTransaction: () => startTransaction(pool, timestampFormat),
+    startTransaction: (level = "") =>
+      startTransaction(pool, { mode: modesByLevel[level] ?? pool.mode }, timestampFormat),
     dispose: () => pool.close(),
   };
   const connect = async (): Promise<object> => {
@@ -159,6 +165,56 @@ export function adapter(
     return { ...connection, getConnectionInfo: () => info };
   };
   return { ...about, connect };
+}
+
+/**
+ * The isolation level is the only option of a transaction that Prisma passes to an adapter. Applications can't choose these
+ * levels for SQLite, so `transactions` uses them to name a mode. All modes are serializable.
+ */
+const levels = { immediate: "RepeatableRead", parallel: "ReadCommitted", deferred: "ReadUncommitted" } as const;
+const modesByLevel: Readonly<Record<string, keyof typeof levels>> = {
+  "REPEATABLE READ": "immediate",
+  "READ COMMITTED": "parallel",
+  "READ UNCOMMITTED": "deferred",
+};
+const parallelConflict =
+  "the transaction conflicts with another: to retry it, use $extends(transactions()) of quolite/prisma";
+/** Replaces Prisma's `maxWait` of 2 s, which a burst of transactions exceeds while they queue for the write lock. */
+const maxWait = 60_000;
+
+interface PrismaClient {
+  /** Missing inside a transaction. */
+  readonly $connect?: unknown;
+  $extends(extension: object): object;
+  $transaction(work: unknown, options?: { isolationLevel?: string | undefined; maxWait?: number }): Promise<unknown>;
+}
+
+const onlyReads = (work: unknown): boolean =>
+  Array.isArray(work) && work.every((query) => /^(?:find|count|aggregate|groupBy)/.test(query?.spec?.action));
+
+/** Returns a client extension for `$transaction`, because an adapter can neither see its queries in advance nor run it again. */
+export function transactions(mode?: keyof typeof levels): (client: PrismaClient) => object {
+  if (mode !== undefined && !Object.hasOwn(levels, mode))
+    throw failure("ARGS_INVALID", `the mode must be "immediate", "parallel" or "deferred", not ${mode}`);
+  return (client) => {
+    const $transaction: PrismaClient["$transaction"] = function (this: PrismaClient, work, options) {
+      // A later use of this extension may have chosen the mode already.
+      if (this.$connect === undefined || (options?.isolationLevel ?? "Serializable") !== "Serializable")
+        return client.$transaction.call(this, work, options);
+      const first = onlyReads(work) ? "deferred" : mode;
+      // Only the adapter knows its default mode, and only a parallel transaction fails with `parallelConflict`.
+      return retryConflicts("parallel", (attempt) => {
+        const isolationLevel = attempt.mode === "immediate" ? levels.immediate : first && levels[first];
+        return client.$transaction.call(this, work, { maxWait, ...options, isolationLevel }).catch((error) => {
+          // Prisma keeps our message in `meta` for a statement, and only in its own message for a COMMIT.
+          const message = error?.meta?.driverAdapterError?.cause?.originalMessage ?? error?.message;
+          if (String(message).endsWith(parallelConflict)) attempt.hasConflict = true;
+          throw error;
+        });
+      });
+    };
+    return client.$extends({ name: "quolite", client: { $transaction } });
+  };
 }
 
 /** Returns the number of values at which Prisma splits a statement, so that it fits into the node's `-http-body-max`. */
@@ -181,15 +237,24 @@ function queryable(run: (request: StreamRequest) => Promise<HranaResult>, format
   };
 }
 
-async function startTransaction(pool: Pool, format: TimestampFormat): Promise<object> {
-  const connection = await pool.begin().catch(rethrow);
+async function startTransaction(pool: Pool, attempt: TransactionAttempt, format: TimestampFormat): Promise<object> {
+  const connection = await pool.begin(attempt).catch(rethrow);
+  // After a conflict, later statements fail because the transaction has ended.
+  const marked = (error: DatabaseError): never => {
+    throw attempt.mode === "parallel" && attempt.hasConflict ? failure("SQLITE_BUSY", parallelConflict) : error;
+  };
+  const run = (request: StreamRequest): Promise<HranaResult> => connection.run(request).catch(marked);
   const savepointCall = (verb: string) => async (name: string) =>
-    void (await connection.run(encodeExecution(`${verb} ${sql.identifier(name).text}`, [], false)).catch(rethrow));
+    void (await run(encodeExecution(`${verb} ${sql.identifier(name).text}`, [], false)).catch(rethrow));
   return {
-    ...queryable((request) => connection.run(request), format),
+    ...queryable(run, format),
     // With this option Prisma sends no COMMIT or ROLLBACK of its own.
     options: { usePhantomQuery: true },
-    commit: () => connection.finish("commit").catch((error) => rethrow(error, true)),
+    commit: () =>
+      connection
+        .finish("commit")
+        .catch(marked)
+        .catch((error) => rethrow(error, true)),
     rollback: () => connection.finish("rollback"),
     createSavepoint: savepointCall("SAVEPOINT"),
     rollbackToSavepoint: savepointCall("ROLLBACK TO"),
@@ -221,6 +286,7 @@ function kindOf({
     case "SQLITE_CONSTRAINT_NOTNULL":
       return { kind: "NullConstraintViolation", constraint };
     case "SQLITE_BUSY":
+    case "SQLITE_BUSY_SNAPSHOT":
     case "STREAM_EXPIRED":
     case "TRANSACTION_TIMEOUT":
       return { kind: "TransactionWriteConflict" };
