@@ -4,8 +4,10 @@ import {
   creationOf,
   InvalidFileError,
   planFor,
+  type Reading,
   sourceOf,
   survey,
+  type TableColumn,
 } from "../../tabular/reading/mod.ts";
 import {
   type ApiResponse,
@@ -20,7 +22,7 @@ import { ImportBudget, ImportEnd } from "./import-budget.ts";
 import { choicesOf, pageOf } from "./import-options.ts";
 import { ImportRequests } from "./import-requests.ts";
 import { ReceivedFile } from "./received-file.ts";
-import { TableWriter } from "./table-writer.ts";
+import { TableWriter, type Target } from "./table-writer.ts";
 
 /** The leader needs longer for a large file than for other requests. */
 const timeoutMsDefault = 600_000;
@@ -28,6 +30,14 @@ const timeoutMsDefault = 600_000;
 const linesInBodyLeast = 16;
 /** Memory for the pieces of a file while it is received and read. */
 const piecesBytes = 128 * 1024;
+/** Size of the sample from which the column types of a large file are guessed in advance. */
+const guessedBytes = 64 * 1024;
+
+function targetOf(reading: Reading, table: string, existing: readonly TableColumn[]): Target {
+  if (existing.length > 0) return { ...planFor(reading, table, existing), creation: null };
+  // Another import may create the table meanwhile.
+  return { ...reading, table, creation: creationOf({ ...reading, table }).replace("TABLE", "TABLE IF NOT EXISTS") };
+}
 
 async function store(
   file: ReceivedFile,
@@ -43,20 +53,27 @@ async function store(
   if (wrapped !== null) return textError(400, wrapped);
   const source = choices.isLossless ? file : await sourceOf(file, budget);
   const { page, remarks } = pageOf(source, query.get("sheet"));
-  const statementCount = (): number => config.metrics.db.executions + config.metrics.db.requests;
-  const countBefore = statementCount();
-  const reading = await budget.finish(
-    survey(source, { ...choices, page }, Math.floor(config.bodyBytesMax / linesInBodyLeast)),
-  );
-  const isIdle = statementCount() === countBefore;
   const timeoutMs = query.has("timeout") ? parameters.timeoutMs : timeoutMsDefault;
   const writer = new TableWriter(config, budget, new ImportRequests(context, budget, timeoutMs));
+  const lengthMax = Math.floor(config.bodyBytesMax / linesInBodyLeast);
+  async function guessTarget(): Promise<Target> {
+    const start = file.subarray(0, guessedBytes);
+    const sample = await budget.finish(survey(start.subarray(0, start.lastIndexOf(0x0a) + 1), choices, lengthMax));
+    return targetOf(sample, table, await writer.columnsOf(table));
+  }
+  const mayDraft = source === file && (await writer.fitsSpareMemory(file.length));
+  // The sample may end inside a quoted value. A real error recurs with the whole file.
+  const guess = mayDraft ? await guessTarget().catch(() => null) : null;
+  const statementCount = (): number => config.metrics.db.executions + config.metrics.db.requests;
+  const countBefore = statementCount();
+  const isIdle = (): boolean => statementCount() === countBefore;
+  const work = survey(source, { ...choices, page }, lengthMax);
+  const reading = await (guess === null ? budget.finish(work) : writer.draft(work, guess, isIdle));
+  const wasIdle = isIdle();
   const existing = await writer.columnsOf(table);
   const created = existing.length === 0;
-  const plan = created ? { ...reading, table } : planFor(reading, table, existing);
-  // Another import may create the table meanwhile.
-  const creation = created ? creationOf(plan).replace("TABLE", "TABLE IF NOT EXISTS") : null;
-  if (created || reading.rowCount > 0) await writer.store(plan, creation, file.length, isIdle);
+  const plan = targetOf(reading, table, existing);
+  if (created || reading.rowCount > 0) await writer.store(plan, file.length, wasIdle);
   const types = new Map(existing.map(({ name, type }) => [name, type]));
   const all = [...(created ? addedKey(plan) : []), ...plan.columns];
   const columns = all.map(({ name, type }) => ({ name, type: types.get(name) ?? type }));

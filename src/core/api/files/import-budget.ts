@@ -56,7 +56,7 @@ export class ImportBudget {
   }
 
   /** Runs long work in time slices. */
-  async finish<T>(work: Work<T>): Promise<T> {
+  async finish<T>(work: Work<T, unknown>): Promise<T> {
     for (;;) {
       const step = work.next();
       if (step.done) return step.value;

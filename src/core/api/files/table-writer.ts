@@ -1,6 +1,14 @@
 import { waitingPrefix } from "../../base/mod.ts";
 import { randomHex } from "../../ports/mod.ts";
-import { InvalidFileError, insertOf, type Plan, rowsOf, type TableColumn } from "../../tabular/reading/mod.ts";
+import {
+  InvalidFileError,
+  insertOf,
+  type Plan,
+  type Reading,
+  rowsOf,
+  type survey,
+  type TableColumn,
+} from "../../tabular/reading/mod.ts";
 import { literal } from "../../tabular/writing/mod.ts";
 import { type HttpConfig, textError } from "../http/mod.ts";
 import { type ImportBudget, ImportEnd } from "./import-budget.ts";
@@ -28,6 +36,12 @@ interface WaitingTable {
   span: Span;
 }
 
+/** A plan with its `CREATE TABLE`, or null if the table exists. */
+export type Target = Plan & { readonly creation: string | null };
+
+/** Plans with the same key turn the same rows into the same statements. */
+const statementsKey = ({ creation, columns, mark }: Target): string => JSON.stringify([creation, columns, mark]);
+
 /** Adds the statements that store all rows. With `suspects` those lines get several statements, and later ones none. */
 type AddRows = (suspects: Span | null) => Promise<void> | void;
 
@@ -40,6 +54,8 @@ export class TableWriter {
   readonly #budget: ImportBudget;
   readonly #requests: ImportRequests;
   readonly #requestBytesMax: number;
+  /** The plan whose statements `draft` has added to the next request. */
+  #drafted: Target | null = null;
 
   constructor(config: HttpConfig, budget: ImportBudget, requests: ImportRequests) {
     this.#config = config;
@@ -61,17 +77,41 @@ export class TableWriter {
     }));
   }
 
+  /** Returns whether a file is larger than a usual request, but this node has the memory to store it in one. */
+  async fitsSpareMemory(fileBytes: number): Promise<boolean> {
+    const isLarge = fileBytes > this.#requestBytesMax;
+    return isLarge && fileBytes * sqlPerFileByte < this.#requests.spareBytes && this.#requests.isLeader();
+  }
+
+  /**
+   * Runs a survey, and meanwhile builds the request for a guessed plan from its rows, until other clients write. If the guess was right,
+   * `store` needs no second pass over the file.
+   */
+  async draft(work: ReturnType<typeof survey>, guess: Target, isIdle: () => boolean): Promise<Reading> {
+    let step = work.next();
+    function* rows() {
+      for (; !step.done && isIdle(); step = work.next()) yield step.value ?? null;
+    }
+    if (guess.creation !== null) this.#requests.add(guess.creation);
+    const fits = await this.#addValues({ ...guess, sheet: { ...guess.sheet, rows } }, null, true);
+    if (fits && step.done) this.#drafted = guess;
+    else this.#requests.clear();
+    return step.done ? step.value : this.#budget.finish(work);
+  }
+
   /**
    * Stores all rows of a file, or none. Throws an `InvalidFileError` that names the line which SQLite refuses. `isIdle`: no other client is
    * writing. Only then a large file may go in one request, which is faster but keeps the writer busy for twice as long at a time.
    */
-  async store(plan: Plan, creation: string | null, fileBytes: number, isIdle: boolean): Promise<void> {
+  async store(plan: Target, fileBytes: number, isIdle: boolean): Promise<void> {
     const requests = this.#requests;
     const isLarge = fileBytes > this.#requestBytesMax;
-    const mayFit =
-      !isLarge || (isIdle && fileBytes * sqlPerFileByte < requests.spareBytes && (await requests.isLeader()));
-    if (creation !== null) requests.add(creation);
-    if (mayFit && (await this.#addValues(plan, null, isLarge)))
+    const { creation } = plan;
+    const isDrafted = isIdle && this.#drafted !== null && statementsKey(this.#drafted) === statementsKey(plan);
+    if (!isDrafted) requests.clear();
+    const mayFit = isDrafted || !isLarge || (isIdle && (await this.fitsSpareMemory(fileBytes)));
+    if (!isDrafted && creation !== null) requests.add(creation);
+    if (isDrafted || (mayFit && (await this.#addValues(plan, null, isLarge))))
       return this.#commit(creation, async (suspects) => void (await this.#addValues(plan, suspects, isLarge)));
     requests.clear();
     const tables: WaitingTable[] = [];

@@ -23,6 +23,9 @@ export type ColumnType = (typeof columnTypes)[number];
 /** Words that stand for a missing number. Among texts they stay: NA is also Namibia. */
 const missing = /^(?:|null|none|nan|n\/?a|#n\/a|\\N|[-–—])$/i;
 
+/** Fast path for most texts: five lowercase letters rule out a number and a missing value, and BLOBs and guards need an apostrophe. */
+const prose = new RegExp(`^${"[^a-z']*[a-z]".repeat(5)}[^']*$`);
+
 /** Returns whether a text is empty, or a word for a missing value. */
 export function isMissing(text: string): boolean {
   const trimmed = text.trim();
@@ -234,14 +237,15 @@ export class ColumnTally {
       this.#addTyped(field, line);
       return;
     }
-    const scale = plainScale(field);
-    if (scale < 0 && isMissing(field)) {
+    const isProse = this.#point.count + this.#comma.count === 0 && prose.test(field);
+    const scale = isProse ? -1 : plainScale(field);
+    if (scale < 0 && !isProse && isMissing(field)) {
       if (field.trim() === "") return;
       this.#missing.add(line, field);
-    } else {
-      this.#addNumber(field, scale, line);
-      this.dates.add(field, line);
-    }
+    } else if (this.dates.add(field, line) || isProse) {
+      this.#point.texts.add(line, field);
+      this.#comma.texts.add(line, field);
+    } else this.#addNumber(field, scale, line);
     this.isEmpty = false;
   }
 

@@ -15,6 +15,7 @@ const unsure = /^(?:\d\d?-\d\d?-|\d\.\d\d?\.|\d\d\.\d\.)\d\d$/;
 
 const monthOf = (name = ""): number => months.indexOf(name.slice(0, 3).toLowerCase()) + 1;
 const twoDigits = (part: number | string): string => String(part).padStart(2, "0");
+const dashed = Array.from({ length: 32 }, (_, part) => `-${twoDigits(part)}`);
 const twoDigitsAt = (text: string, at: number): number =>
   (text.charCodeAt(at) - 0x30) * 10 + text.charCodeAt(at + 1) - 0x30;
 /** Two digits are a year from 1969 to 2068, as in POSIX. */
@@ -29,14 +30,18 @@ function partsOf(text: string, order: DateOrder): readonly number[] {
   return named === null ? [] : [yearOf(named[5]), monthOf(named[2] ?? named[3]), Number(named[1] ?? named[4])];
 }
 
-/** Converts a text that matches `padded`, several times faster than the general way. `dayAt` is the place of its day. */
-function paddedDate(text: string, dayAt: 0 | 3): string | null {
-  const monthAt = 3 - dayAt;
+/** Returns whether a text that matches `padded` is a date. `dayAt` is the place of its day. */
+function isPaddedDate(text: string, dayAt: 0 | 3): boolean {
   const day = twoDigitsAt(text, dayAt);
-  const month = twoDigitsAt(text, monthAt);
-  if (day < 1 || month < 1 || month > 12) return null;
-  if (day > 28 && new Date(Date.UTC(Number(text.slice(6, 10)), month - 1, day)).getUTCDate() !== day) return null;
-  return `${text.slice(6, 10)}-${text.slice(monthAt, monthAt + 2)}-${text.slice(dayAt, dayAt + 2)}${text.slice(10)}`;
+  const month = twoDigitsAt(text, 3 - dayAt);
+  if (day < 1 || month < 1 || month > 12) return false;
+  return day <= 28 || new Date(Date.UTC(Number(text.slice(6, 10)), month - 1, day)).getUTCDate() === day;
+}
+
+/** Converts a text that matches `padded`, several times faster than the general way. */
+function paddedDate(text: string, dayAt: 0 | 3): string | null {
+  if (!isPaddedDate(text, dayAt)) return null;
+  return `${text.slice(6, 10)}${dashed[twoDigitsAt(text, 3 - dayAt)]}${dashed[twoDigitsAt(text, dayAt)]}${text.slice(10)}`;
 }
 
 /** Returns a date as `2026-01-31` or `2026-01-31 14:05:00`, or null if the text is none. */
@@ -64,16 +69,23 @@ export class DateTally {
   /** Whether a value is a different date in each order. */
   #isAmbiguous = false;
 
-  add(text: string, line: number): void {
-    if (this.#surplus > othersMax) return;
-    const isIso = iso.test(text);
-    const dmy = isIso ? text : dateIn(text, "dmy");
-    const mdy = isIso ? text : dateIn(text, "mdy");
-    this.#surplus += (dmy ?? mdy) === null ? 1 : -1;
-    if (dmy === null) this.#misfits.dmy.add(line, text);
-    if (mdy === null) this.#misfits.mdy.add(line, text);
-    if ((dmy ?? mdy ?? text) !== text) this.#written.add(line, text);
-    this.#isAmbiguous ||= dmy !== null && mdy !== null && dmy !== mdy;
+  /** Returns true for a value in one of the usual forms of dates, which can't be a number. Those are checked without being converted. */
+  add(text: string, line: number): boolean {
+    if (this.#surplus > othersMax) return false;
+    if (iso.test(text)) {
+      this.#surplus--;
+      return true;
+    }
+    const isPadded = padded.test(text);
+    // Each is false or null if the value is not a date in that order. The days are enough to compare padded dates.
+    const dmy = isPadded ? isPaddedDate(text, 0) && twoDigitsAt(text, 0) : dateIn(text, "dmy");
+    const mdy = isPadded ? isPaddedDate(text, 3) && twoDigitsAt(text, 3) : dateIn(text, "mdy");
+    this.#surplus += dmy || mdy ? -1 : 1;
+    if (!dmy) this.#misfits.dmy.add(line, text);
+    if (!mdy) this.#misfits.mdy.add(line, text);
+    if (dmy || mdy) this.#written.add(line, text);
+    if (dmy && mdy && dmy !== mdy) this.#isAmbiguous = true;
+    return isPadded;
   }
 
   get #fitting(): readonly DateOrder[] {

@@ -10,7 +10,7 @@ export const nothingBelow = (skip = 0): InvalidFileError =>
   );
 
 /** Long work that yields often, so that its caller can pause. */
-export type Work<T> = Generator<void, T>;
+export type Work<T, Progress = never> = Generator<Progress | undefined, T>;
 
 /** The bytes of a file, in memory or on a disk. */
 export interface FileBytes {

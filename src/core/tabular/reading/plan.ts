@@ -123,19 +123,27 @@ interface RowsForm {
 }
 
 const statementLengthMax = 32_000;
+const needsEscape = /['\0]/;
+
+/** Appends a row to a list of `VALUES`. A plain text shares one piece of punctuation with each neighbor, which halves the concatenations. */
+function withRow(values: string, { number, fields }: Line, { columns, mark }: Plan, isNumbered: boolean): string {
+  let sql = values + (values === "" ? "(" : ",(") + (isNumbered ? `${number},` : "");
+  let wasText: boolean | null = null;
+  for (const column of columns) {
+    const field = fields[column.place];
+    const keepsText = column.type === "TEXT" && column.dates === null && column.guardedFor === undefined;
+    const isText = keepsText && typeof field === "string" && field.length > 0 && !needsEscape.test(field);
+    const gap = wasText === null ? (isText ? "'" : "") : wasText ? (isText ? "','" : "',") : isText ? ",'" : ",";
+    sql = `${sql}${gap}${isText ? field : fieldSql(field, column, mark)}`;
+    wasText = isText;
+  }
+  return sql + (wasText ? "')" : ")");
+}
 
 /** Yields all rows, and null now and then for a pause. */
-export function* rowsOf(
-  { sheet, columns, mark }: Plan,
-  { isAlone, isNumbered }: RowsForm = {},
-): Generator<Rows | null> {
-  const valuesOf = ({ number, fields }: Line): string => {
-    let sql = isNumbered ? `${number}` : "";
-    for (const column of columns) sql += (sql === "" ? "" : ",") + fieldSql(fields[column.place], column, mark);
-    return sql;
-  };
+export function* rowsOf(plan: Plan, { isAlone, isNumbered = false }: RowsForm = {}): Generator<Rows | null> {
   let [values, firstLine, lastLine] = ["", 0, 0];
-  for (const row of sheet.rows()) {
+  for (const row of plan.sheet.rows()) {
     if (row === null) {
       yield null;
       continue;
@@ -145,7 +153,7 @@ export function* rowsOf(
       values = "";
     }
     if (values === "") firstLine = row.number;
-    values += `${values === "" ? "(" : ",("}${valuesOf(row)})`;
+    values = withRow(values, row, plan, isNumbered);
     lastLine = row.number;
   }
   if (values !== "") yield { values, firstLine, lastLine };

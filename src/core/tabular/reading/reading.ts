@@ -152,8 +152,8 @@ function swallowsRows(text: string, place: number, width: number, separator: Sep
   );
 }
 
-/** Reads a whole file once to find its table. `lengthMax` limits the characters of a line. Throws a `InvalidFileError`. */
-export function* survey(source: Source, choices: Choices, lengthMax: number): Work<Reading> {
+/** Reads a whole file to find its table, and yields its rows. `lengthMax` limits a line's characters. Throws an `InvalidFileError`. */
+export function* survey(source: Source, choices: Choices, lengthMax: number): Work<Reading, Line | null> {
   let isDamaged = false;
   const [sheet, used] = yield* openSheet(source, choices, lengthMax, (piece) => {
     isDamaged ||= piece.includes("\ufffd");
@@ -188,9 +188,7 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
   }
   let [rowCount, idPlace] = [0, -1];
   let previous: Line | null = null;
-  for (const row of sheet.rows()) {
-    yield;
-    if (row === null) continue;
+  function addRow(row: Line): Line {
     const { number, fields } = row;
     if (rowCount === 0) idPlace = (choices.columns ?? sheet.heads).findIndex((name) => name?.toLowerCase() === "id");
     if (rowCount++ < firstRowsMax) firstRows.push(row);
@@ -203,7 +201,9 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
     // A row spans several lines only if a gap in the line numbers follows it.
     if (previous !== null && (isDamaged || number > previous.number + 1)) inspect(previous);
     previous = row;
+    return row;
   }
+  for (const row of sheet.rows()) yield row && addRow(row);
   if (previous !== null) inspect(previous);
   const places = Array.from({ length: Math.max(sheet.heads.length, tallies.length) }, (_, place) => place).filter(
     (place) => sheet.heads[place] || tallies[place]?.isEmpty === false,

@@ -82,6 +82,7 @@ export function* sheetOf(
       hasHead &&
       first.length > 1 &&
       fields.length === first.length &&
+      textIn(fields[0]) === first[0] &&
       first.every((text, at) => textIn(fields[at]) === text)
     )
       return leaveOut(line);

@@ -1,8 +1,8 @@
 /** Tells the lines of a table from the notes around it, and its header from its rows. */
 import { isMissing } from "./column-types.ts";
 import { dateIn } from "./dates.ts";
-import type { Line } from "./lines.ts";
-import { writtenNumber } from "./numbers.ts";
+import type { Line, Work } from "./lines.ts";
+import { plainScale, writtenNumber } from "./numbers.ts";
 
 /** The texts of a line that is not empty. */
 export type Texts = readonly string[];
@@ -18,6 +18,7 @@ export function commonest(numbers: readonly number[]): readonly [number: number,
 function kindOf(text = ""): "year" | "number" | "amount" | "code" | "date" | null {
   if (!/\d/.test(text)) return null;
   if (/^\s*(?:19|20)\d\d\s*$/.test(text)) return "year";
+  if (plainScale(text) >= 0) return "number";
   const number = writtenNumber(text, ".") ?? writtenNumber(text, ",");
   if (number !== null) return number.unit === "" ? "number" : "amount";
   if (/^(?:\d+|(?:\d+\.){3}\d+|\d\d?:\d\d(?::\d\d)?|\+\d[\d ]{6,})$/.test(text.trim())) return "code";
@@ -147,7 +148,7 @@ function endsPreamble(sample: readonly Line<string>[], start: number, at: number
 }
 
 /** Returns the place at which the table begins among the first lines that are not empty. */
-export function* tableStart(sample: readonly Line<string>[]): Generator<void, number> {
+export function* tableStart(sample: readonly Line<string>[]): Work<number> {
   let start = afterTitles(sample.map(({ fields }) => fields));
   for (let at = start + 1; at < sample.length; at++) {
     if (endsPreamble(sample, start, at)) start = at;

@@ -3,7 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { TableWriter } from "../../../../src/core/api/files/table-writer.ts";
 import { workbook } from "../../tabular/workbook.ts";
 import { open } from "../../this-runtime.ts";
 
@@ -54,6 +55,34 @@ test("footer=keep stores a last row that looks like a total", async () => {
 test("the last line of a long file counts for the types", async () => {
   await post("table=late", `id,name\n${numbered(20_000)}0123,last\n`);
   expect(await values("SELECT count(*), min(id), typeof(max(id)) FROM late")).toEqual([[20_001, "0123", "text"]]);
+});
+
+describe("a large file whose request is built from a guess", () => {
+  const start = Array.from({ length: 4000 }, (_, at) => `${at + 1};1,500;01/02/2026;${"x".repeat(120)}\n`).join("");
+  async function drafted(table: string, last: string): Promise<string> {
+    const draft = vi.spyOn(TableWriter.prototype, "draft");
+    onTestFinished(() => draft.mockRestore());
+    const answer = await post(`table=${table}`, `id;size;day;note\n${start}${last}\n`);
+    expect(draft).toHaveBeenCalledOnce();
+    return answer;
+  }
+
+  test.each([
+    ["nothing", "4001;2,5;01/02/2026;x", [1.5, "01/02/2026"]],
+    ["type", "4001;big;01/02/2026;x", ["1,500", "01/02/2026"]],
+    ["mark", "4001;2.5;01/02/2026;x", [1500, "01/02/2026"]],
+    ["dates", "4001;2,5;31/01/2026;x", [1.5, "2026-02-01"]],
+    ["key", "2;2,5;01/02/2026;x", [1.5, "01/02/2026"]],
+  ])("follows what its last line changes: %s", async (name, last, first) => {
+    expect(await drafted(`guessed_${name}`, last)).toMatch(/^200/);
+    expect(await values(`SELECT count(*), min(id), size, day FROM guessed_${name}`)).toEqual([[4001, 1, ...first]]);
+  });
+
+  test("names the line that a table refuses, and stores nothing", async () => {
+    await db.exec("CREATE TABLE guessed(id, size CHECK (size < 9), day, note)");
+    expect(await drafted("guessed", "4001;9,5;01/02/2026;x")).toMatch(/^400 Line 4002: CHECK/);
+    expect(await values("SELECT count(*) FROM guessed")).toEqual([[0]]);
+  });
 });
 
 test("a table that exists gets the columns by name or by order, and its types decide", async () => {
