@@ -2,6 +2,7 @@
 import type { Buffer } from "node:buffer";
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
+import { setImmediate } from "node:timers";
 import type { WebSocket, WebSocketServer } from "web-socket-library";
 import { type HttpRequest, webSocketRefusal } from "../../core/ports/mod.ts";
 import { refusalText } from "../../core/server/guard/mod.ts";
@@ -12,6 +13,8 @@ import type { OpenWebSocket, WebSockets } from "./web-sockets.ts";
 const pingMs = 30_000;
 /** The size of a client's ping or pong frame without its payload. */
 const controlHeadBytes = 6;
+/** Messages are held back for one write until they reach this size, which is far below that of backpressure. */
+const corkedBytesMax = 16 * 1024;
 
 /** Turns the connections that `node:http` hands over into WebSockets. */
 export class WebSocketUpgrades {
@@ -51,13 +54,25 @@ export class WebSocketUpgrades {
   }
 
   #opened(socket: WebSocket, connection: Duplex, url: string, remoteAddress: string): void {
+    const flush = (): void => connection.uncork();
     const open = this.#sockets.add({
       url,
       remoteAddress,
       subprotocol: socket.protocol,
       unsentBytes: () => socket.bufferedAmount,
-      send: (message, isText) => socket.send(message, { binary: !isText }),
-      close: (code, reason) => socket.close(code, reason),
+      send(message, isText) {
+        // A write is a quarter of a short message's cost, so the messages of one turn of the event loop share it.
+        if (!connection.writableCorked) {
+          connection.cork();
+          setImmediate(flush);
+        }
+        socket.send(message, { binary: !isText });
+        if (connection.writableLength > corkedBytesMax) flush();
+      },
+      close(code, reason) {
+        socket.close(code, reason);
+        flush();
+      },
       terminate: () => socket.terminate(),
     });
     socket.on("error", () => undefined);

@@ -3,7 +3,7 @@
  * in Hrana's subprotocols, the client holds the batons, so a transaction can continue over HTTP or through another node.
  *
  * - The client's first message is its `Authorization` header. The response has the ID 0 and the size limit for messages.
- * - A request is `ID QUERY\nBODY`, where the URL's query may be empty. Without a body, it cancels the request with that ID.
+ * - Later messages have requests of the form `ID QUERY\nBODY\n`. The URL's query may be empty. An empty body cancels that ID.
  * - A response is binary: the ID in four bytes, the status in two, and the body. Status 206 marks a part that more follow.
  * - Status 421 means that the request has not run and should be sent over HTTP. Close code 4421 means that for all requests.
  */
@@ -61,7 +61,7 @@ export class PipelineSocket implements WebSocketListener {
     const message = typeof given === "string" ? encoder.encode(given) : given;
     this.#incomplete.resize(0);
     if (message.length > messageBytesMax) this.#peer.close(closing.misused, "the message is too big");
-    else if (this.#authorization !== null) this.#request(message);
+    else if (this.#authorization !== null) this.#requests(message);
     // A proxy has changed the URL, and may treat HTTP requests in a way that we can't know.
     else if (!this.#peer.url.endsWith(route) || this.#peer.url.includes("?")) this.leave();
     else {
@@ -80,16 +80,30 @@ export class PipelineSocket implements WebSocketListener {
     this.#incomplete.resize(0);
   }
 
-  #request(message: Bytes): void {
-    const start = message.indexOf(0x0a) + 1;
-    const [, digits, query] = /^(\d{1,9}) (|\?db=[^&\s]+)\n$/.exec(textOf(message.subarray(0, start))) ?? [];
+  #requests(message: Bytes): void {
+    for (let at = 0; at < message.length && !this.#isClosed; ) {
+      const start = message.indexOf(0x0a, at) + 1;
+      const found = start === 0 ? -1 : message.indexOf(0x0a, start);
+      const end = found < 0 ? message.length : found;
+      this.#request(textOf(message.subarray(at, start)), message.subarray(start, end));
+      at = end + 1;
+    }
+  }
+
+  #refuse(code: number, reason: string): void {
+    this.closed();
+    this.#peer.close(code, reason);
+  }
+
+  #request(head: string, body: Bytes): void {
+    const [, digits, query] = /^(\d{1,9}) (|\?db=[^&\s]+)\n$/.exec(head) ?? [];
     const id = Number(digits);
-    if (query === undefined) this.#peer.close(closing.unreadable, "expected an ID and a query in the first line");
-    else if (start === message.length) {
+    if (query === undefined) this.#refuse(closing.unreadable, "expected an ID and a query in the first line");
+    else if (body.length === 0) {
       if (this.#pending.has(id)) this.#pending.set(id, "canceled");
     } else if (this.#pending.has(id) || this.#pending.size === pendingMax)
-      this.#peer.close(closing.misused, "the ID is taken, or there are too many requests without an answer");
-    else void this.#serve(id, query, message.subarray(start));
+      this.#refuse(closing.misused, "the ID is taken, or there are too many requests without an answer");
+    else void this.#serve(id, query, body);
   }
 
   async #serve(id: number, query: string, body: Bytes): Promise<void> {

@@ -37,6 +37,8 @@ export class NodeSocket {
   #socket: WebSocket | null = null;
   /** The node's limit for a message, or 0 while the socket is not ready. */
   #bytesMax = 0;
+  /** The requests for the next message. */
+  #unsent = "";
   #requests = 0;
   #usedMs = 0;
   #retryAtMs = 0;
@@ -56,24 +58,44 @@ export class NodeSocket {
     if (this.#socket === null && id > warmUpRequests && this.#usedMs >= this.#retryAtMs) this.#open(authorization);
     const [socket, head] = [this.#socket, `${id} ${path.slice(route.length)}\n`];
     // A UTF-16 code unit takes up to three bytes.
-    if (socket?.readyState !== 1 || head.length + 3 * body.length > this.#bytesMax || this.#pending.size === pendingMax)
+    if (
+      socket?.readyState !== 1 ||
+      3 * (head.length + body.length + 1) > this.#bytesMax ||
+      this.#pending.size === pendingMax
+    )
       return null;
-    socket.send(head + body);
+    this.#queue(`${head}${body}\n`);
     const response = new Promise<SocketResponse>((resolve, reject) => this.#pending.set(id, { resolve, reject }));
     if (signal === null) return response;
     const cancel = (): void => {
       this.#pending.get(id)?.reject(signal.reason);
       this.#pending.delete(id);
-      if (socket.readyState === 1) socket.send(head);
+      if (socket === this.#socket) this.#queue(`${head}\n`);
     };
     signal.addEventListener("abort", cancel);
     return response.finally(() => signal.removeEventListener("abort", cancel));
+  }
+
+  /** Transactions that continue at the same time share a message, because the write is a third of a request's cost. */
+  #queue(request: string): void {
+    if (3 * (this.#unsent.length + request.length) > this.#bytesMax) this.#flush();
+    if (this.#unsent === "")
+      Promise.resolve()
+        .then(() => this.#flush())
+        .catch((error) => this.abort(error));
+    this.#unsent += request;
+  }
+
+  #flush(): void {
+    if (this.#unsent !== "") this.#socket?.send(this.#unsent);
+    this.#unsent = "";
   }
 
   /** Closes the socket and rejects its requests. Later requests open a new one. */
   abort(reason?: unknown): void {
     const socket = this.#socket;
     this.#socket = null;
+    this.#unsent = "";
     this.#bytesMax = this.#requests = 0;
     this.#cancelTimer();
     for (const { reject } of this.#pending.values()) reject(reason);

@@ -37,7 +37,7 @@ const requests = (count: number): string[] => Array.from({ length: count }, (_, 
 
 test("a client cancels one request by a message, and all by disconnecting", async () => {
   const { calls, listener, say } = connected();
-  await say(...requests(2), "1 \n", "9 \n");
+  await say("1 \n{}\n2 \n{}\n", "9 \n\n1 \n\n");
   expect(calls.map(({ caller }) => caller.isClosed())).toEqual([true, false]);
   listener.closed();
   expect(calls[1]?.caller.isClosed()).toBe(true);
@@ -89,6 +89,7 @@ test("a client that doesn't read gets no further part of a response, and runs no
 test.for([
   ["no first line", ["{}"], 1007],
   ["a parameter other than db", ["1 ?db=a&level=none\n{}"], 1007],
+  ["text after a request", ["1 \n{}\nrest"], 1007],
   ["an ID in use", ["1 \n{}", "1 \n{}"], 1008],
   ["a long message", [`1 \n${" ".repeat(40_000)}`], 1008],
   ["too many requests", requests(129), 1008],
