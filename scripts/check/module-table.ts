@@ -52,6 +52,7 @@ export const table: Readonly<Record<string, Module>> = {
   "sql/dump": { modules: ["base", "sql/words", "sql/sqlite", "sql/results"] },
   "sql/executor": {
     modules: ["base", "sql/words", "sql/sqlite", "sql/results", "sql/request", "sql/dump"],
+    packages: ["msgpackr"],
     types: ["ports"],
   },
   "tabular/writing": { modules: ["sql/words"] },

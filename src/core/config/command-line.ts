@@ -333,6 +333,7 @@ function buildConfig(
     writeQueueTransaction: values["write-queue-tx"],
     transactions: Object.freeze({
       openMax: Number(values["tx-max"]),
+      isParallel: values["tx-parallel"],
       waitMsMax: Math.max(0, toMs(values["tx-wait-max"])),
       lockMsMax: Math.max(0, toMs(values["tx-lock-max"])),
       idleMsMax: Math.max(0, toMs(values["tx-idle-max"])),

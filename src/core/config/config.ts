@@ -76,6 +76,8 @@ export interface TransactionLimits {
   readonly openMax: number;
   /** Time to wait for the write lock. */
   readonly waitMsMax: number;
+  /** Whether a plain `BEGIN IMMEDIATE` begins a parallel transaction. */
+  readonly isParallel: boolean;
   /** Time with the write lock. It may take longer while nobody waits. */
   readonly lockMsMax: number;
   /** Pause between two requests. */

@@ -210,6 +210,9 @@ const queue = {
 
 const transactions = {
   "tx-max": uint(256n, "N", "Maximum number of open transactions.", { ours: true }),
+  "tx-parallel": bool(false, "Treat BEGIN IMMEDIATE of libSQL clients as BEGIN PARALLEL; they must retry conflicts.", {
+    ours: true,
+  }),
   "tx-wait-max": duration(8n * second, "Maximum time a transaction waits for others; keep it above -tx-lock-max.", {
     ours: true,
   }),

@@ -142,6 +142,8 @@ export interface NodeOptions {
   readonly writeQueueTx?: boolean | undefined;
   /** `-tx-max`: Maximum number of open transactions. */
   readonly txMax?: number | undefined;
+  /** `-tx-parallel`: Treat BEGIN IMMEDIATE of libSQL clients as BEGIN PARALLEL; they must retry conflicts. */
+  readonly txParallel?: boolean | undefined;
   /** `-tx-wait-max`: Maximum time a transaction waits for others; keep it above -tx-lock-max. */
   readonly txWaitMax?: string | undefined;
   /** `-tx-lock-max`: Maximum time that a transaction can block other writers, unless it is an active migration. */

@@ -217,6 +217,7 @@ export const counterNames = {
     "begun_deferred",
     "begun_exclusive",
     "begun_immediate",
+    "begun_parallel",
     "begun_readonly",
     "broken_off",
     "committed",

@@ -31,7 +31,7 @@ export const parameters = {
   seq,
   "tx.required": needed(tx),
   "seq.required": needed(seq),
-  mode: query(choice("deferred", "immediate", "concurrent", "readonly"), "`deferred` by default."),
+  mode: query(choice("deferred", "immediate", "concurrent", "parallel", "readonly"), "`deferred` by default."),
   queue: flag("Acknowledges at once, and writes a moment later. A crash can lose the write."),
   wait: flag("Responds only when the queued write, or the change of the leader, is done."),
   noleader: flag("Goes on without a leader: uses only this node's state."),

@@ -70,7 +70,14 @@ export const request: FastPathRoute = {
   respond: (request, context) => submitBody("request", "json", request, context),
 };
 
-const modes: ReadonlySet<string> = new Set(["deferred", "immediate", "concurrent", "readonly"]);
+/** The statement that begins a transaction of each mode. See `readTransactionVerb` for the names. */
+const beginnings: ReadonlyMap<string, string> = new Map([
+  ["deferred", "BEGIN DEFERRED"],
+  ["immediate", "BEGIN IMMEDIATE TRANSACTION locked"],
+  ["concurrent", "BEGIN CONCURRENT"],
+  ["parallel", "BEGIN CONCURRENT TRANSACTION parallel"],
+  ["readonly", "BEGIN READONLY"],
+]);
 const noHeaders = {};
 
 const ownRoute = (respond: (request: HttpRequest, context: RouteContext) => Promise<ApiResponse>): FastPathRoute => ({
@@ -82,11 +89,12 @@ const ownRoute = (respond: (request: HttpRequest, context: RouteContext) => Prom
 /** `/db/transaction`: begins a transaction that stays open between requests. */
 export const begin = ownRoute(async (_request, context) => {
   const mode = context.parameters.mode.toLowerCase();
-  if (!modes.has(mode)) return textError(400, "mode must be deferred, immediate, concurrent or readonly");
+  const sql = beginnings.get(mode);
+  if (sql === undefined) return textError(400, "mode must be deferred, immediate, concurrent, parallel or readonly");
   const endpoint = mode === "readonly" ? "query" : "execute";
   const entry = await admit(context, [endpoint]);
   if (!entry.ok) return deniedResponse(entry.error, [endpoint]);
-  const begun = await runVerb(`BEGIN ${mode.toUpperCase()}`, null, endpoint, { ...context, parameters: entry.value });
+  const begun = await runVerb(sql, null, endpoint, { ...context, parameters: entry.value });
   if (!begun.ok) return begun.error;
   return { status: 200, headers: noHeaders, body: JSON.stringify({ tx: tokenOf(begun.value ?? "") }) };
 });

@@ -89,7 +89,7 @@ export class OpenStore {
       released: (through) => dispatch({ type: "reader-released", reader: mainReader, through }),
       failed: events.failed,
     });
-    this.pool = new ReaderPool(ports, cancelTokens, this.history, readers, events);
+    this.pool = new ReaderPool(ports, cancelTokens, this.history, readers, events, this.shortReads);
   }
 
   /** Returns the startup data for another SQLite instance that runs short reads. */

@@ -2,8 +2,8 @@ import type { LogIndex } from "../../base/mod.ts";
 import type { TransactionLimits } from "../../config/mod.ts";
 import type { ConnectionInfo, Timers } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import type { SessionStep } from "../../sql/executor/mod.ts";
-import { noSuchDatabase, summaryOf } from "../../sql/request/mod.ts";
+import type { SessionOptions, SessionStep } from "../../sql/executor/mod.ts";
+import { noSuchDatabase, type RequestSummary } from "../../sql/request/mod.ts";
 import { changedError, failedReply, type HranaError } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
 import type { ReaderSession, SessionEvents } from "../../storage/threads/mod.ts";
@@ -51,7 +51,7 @@ interface OpenTransactionParts {
   /** Null for the default database. */
   readonly database: string | null;
   /** Commits what a session has written. Returns the error, or null. */
-  commit(body: Uint8Array<ArrayBuffer>): Promise<HranaError | null>;
+  commit(format: "commit" | "record", body: Uint8Array<ArrayBuffer>): Promise<HranaError | null>;
   /** Waits until this node can read everything committed before the call. Returns the error, or null. */
   catchUp(caller: ConnectionInfo): Promise<HranaError | null>;
   /** Whether the node that the client is connected to has not responded for an election timeout. */
@@ -60,16 +60,6 @@ interface OpenTransactionParts {
   left(next: TransactionMode | null): void;
   /** Called when the stream ends. `error` is set if the server aborted it. */
   closed(error: HranaError | null): void;
-}
-
-/** Candidate batons for the next request. The state that this request leaves behind selects one. */
-interface NextBatons {
-  /** The same transaction is still open. */
-  readonly baton: string;
-  /** A new transaction has begun after a COMMIT. */
-  readonly nextBaton: string;
-  /** Only temporary objects remain. If absent, they end with the transaction. */
-  readonly restingBaton?: string;
 }
 
 /**
@@ -218,12 +208,12 @@ export class OpenTransaction {
     return this.#session !== null;
   }
 
-  /** Runs one request. See `SessionRequest` for `commitsOnce`. */
+  /** Runs one request. */
   async run(
     { endpoint, format, body, requestOptions }: StatementWork,
-    batons: NextBatons,
+    summary: RequestSummary,
+    sessionOptions: SessionOptions,
     caller: ConnectionInfo,
-    commitsOnce = false,
   ): Promise<Reply> {
     const { host } = this.#parts;
     const session = this.#session;
@@ -232,14 +222,15 @@ export class OpenTransaction {
     const task = new EventTask(impatient(caller), (event) => this.#gone(event));
     if (!host.admit(task)) return this.#fail(failure("too many requests under way", "TRANSACTION_BUSY"));
     this.#task = task;
-    this.#isMigration ||= summaryOf(format, body).changesSchema;
+    if (this.#hasLock) host.cancelTokens.discount();
+    this.#isMigration ||= summary.changesSchema;
     this.#cancelIdle();
     if (this.#isClientNodeLost) {
       this.#isClientNodeLost = false;
       this.#watchLock(this.#lockMsLeft);
     }
     const rules = endpoint === "execute" || endpoint === "query" ? endpoint : "request";
-    const request = { endpoint: rules, format, body, options: requestOptions.options, commitsOnce, ...batons } as const;
+    const request = { endpoint: rules, format, body, options: requestOptions.options, ...sessionOptions } as const;
     const wasResting = this.#isWaking;
     this.#isWaking = false;
     const [hasLock, { isCapturing }] = [this.#hasLock, host];
@@ -272,7 +263,7 @@ export class OpenTransaction {
     }
     if (step.isOpen) {
       this.#watchIdle();
-      if (step.isNext === true) this.#leave(summaryOf(format, body).leavesOpen ?? "deferred");
+      if (step.isNext === true) this.#leave(summary.leavesOpen ?? "deferred");
     } else if (step.isResting === true) this.#leave(null);
     else this.#close(null);
     // The request failed as a whole after a COMMIT, so the error must not suggest that nothing happened.
@@ -322,17 +313,21 @@ export class OpenTransaction {
     });
   }
 
-  async #commit({ body, attached = [] }: Extract<SessionStep, { type: "commit" }>): Promise<HranaError | null> {
+  async #commit({
+    body,
+    isRecord,
+    attached = [],
+  }: Extract<SessionStep, { type: "commit" }>): Promise<HranaError | null> {
     if (body === null || this.#isOver) {
       this.hasCommitted = !this.#isOver;
       return this.#error;
     }
     this.#isCommitting = true;
     const { host, database } = this.#parts;
-    // Unless the transaction holds the default database's lock, its COMMIT queues like an ordinary write.
+    // Unless the transaction holds the default database's lock, its COMMIT queues like an ordinary write. A record is such a write.
     const names = this.#hasLock ? [] : this.#unlocked(attached);
-    const turn = this.#hasLock && database === null ? null : await host.writeLock.turn(names);
-    const error = await this.#parts.commit(body);
+    const turn = isRecord === true || (this.#hasLock && database === null) ? null : await host.writeLock.turn(names);
+    const error = await this.#parts.commit(isRecord === true ? "record" : "commit", body);
     turn?.leave();
     this.#isCommitting = false;
     // Statements after the COMMIT autocommit, and their failure must not clear this flag.

@@ -7,6 +7,7 @@ const partBytes = 1024;
 /** Limits on the number and total size of cached replies for finished transactions. */
 const endedMax = 1_000;
 const endedBytesMax = 4 * 1024 * 1024;
+const decoder = new TextDecoder();
 
 /** A request's fingerprint and its reply. `reply` is null if it was too large to cache. */
 interface KnownRequest {
@@ -73,7 +74,7 @@ export class ReplyCache {
   /** Returns the cached reply to the same request from the same user, "too long" if it wasn't kept, or null. */
   find(baton: string, user: string | null, body: Uint8Array): Promise<LocalReply> | "too long" | null {
     const known = this.#open.get(baton) ?? this.#ended.get(baton);
-    if (known?.mark !== markOf(user, body)) return null;
+    if (known === undefined || known.mark !== markOf(user, body)) return null;
     return known.reply?.then(copyOf) ?? "too long";
   }
 }
@@ -83,5 +84,7 @@ export const copyOf = (reply: LocalReply): LocalReply =>
   reply.type === "json" ? { ...reply, body: reply.body.slice() } : reply;
 
 /** Fingerprints a request by its length, first and last bytes, and user. */
-const markOf = (user: string | null, body: Uint8Array): string =>
-  `${body.length} ${body.subarray(0, partBytes).join()} ${body.subarray(-partBytes).join()} ${user}`;
+function markOf(user: string | null, body: Uint8Array): string {
+  const end = body.length > partBytes ? decoder.decode(body.subarray(-partBytes)) : "";
+  return `${body.length} ${JSON.stringify(user)} ${decoder.decode(body.subarray(0, partBytes))}${end}`;
+}

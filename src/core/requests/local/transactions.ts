@@ -11,7 +11,7 @@ import { answerLost, expired, failure, notKept, OpenTransaction } from "./open-t
 import { type LocalReply, type NotLeader, unknownReply } from "./refusal-reply.ts";
 import { copyOf, ReplyCache } from "./reply-cache.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
-import { internalOptions, mayArriveAgain, ownCaller, type StatementWork, summaryOfWork } from "./request-routing.ts";
+import { internalOptions, mayArriveAgain, ownCaller, type StatementWork } from "./request-routing.ts";
 import type { IndexEnd } from "./task-ends.ts";
 
 /** Maximum number of errors remembered for clients whose transaction the server aborted. */
@@ -190,7 +190,7 @@ export class Transactions {
   run(work: StatementWork, summary: RequestSummary, caller: Caller): LocalReply | Promise<LocalReply> {
     const { baton } = summary;
     return andThen(this.#operations.userOf(caller), (user) =>
-      baton === null ? this.#begin(summary, work, caller, user) : this.#continue(baton, work, caller, user),
+      baton === null ? this.#begin(summary, work, caller, user) : this.#continue(baton, summary, work, caller, user),
     );
   }
 
@@ -206,8 +206,8 @@ export class Transactions {
         timers: this.#ports.timers,
         limits: this.#limits,
         database,
-        commit: async (body) => {
-          const error = await this.#commit(keyOf(stream.id, stream.commits), stream, body);
+        commit: async (format, body) => {
+          const error = await this.#commit(keyOf(stream.id, stream.commits), stream, format, body);
           // After a definite error no entry has this key. Reuse it, so that the first entry always has the first key.
           if (error === null || error.code === unknownOutcome.code) stream.commits++;
           return error;
@@ -231,9 +231,10 @@ export class Transactions {
     const stream: OpenStream = { transaction, ...place, id, origin, nextId: id, ...counts, isOfOwnApi: false };
     this.#open.set(id, stream);
     this.#host.metrics.transactions.open++;
+    const isParallel = this.#limits.isParallel && summary.mayBeParallel;
     // A request that was rerun here leaves a transaction open even though its keywords don't show it.
-    this.#count(stream, summary.leavesOpen ?? (summary.isTemporary ? null : "deferred"));
-    const mustWait = work.endpoint !== "query" && summary.needsLock;
+    this.#count(stream, isParallel ? "parallel" : (summary.leavesOpen ?? (summary.isTemporary ? null : "deferred")));
+    const mustWait = work.endpoint !== "query" && summary.needsLock && !isParallel;
     const locked = mustWait ? await transaction.acquireLock() : null;
     if (locked !== null || this.#drains.size > 0) {
       transaction.abort(locked ?? leaderChanged);
@@ -246,7 +247,7 @@ export class Transactions {
     }
     if (transaction.error === leaderChanged) return this.#postponed();
     if (!transaction.open()) transaction.abort(leaderChanged);
-    const reply = await this.#run(stream, work, caller, mayArriveAgain(work, summary));
+    const reply = await this.#run(stream, work, summary, caller, mayArriveAgain(work, summary), isParallel);
     // A client that disconnected while waiting for the lock never gets the baton, so nobody could continue the transaction.
     if (caller.isClosed(true)) transaction.abort(expired);
     const isUndone = transaction.error === leaderChanged && !leadsIn(this.#host, term) && summary.commits === "never";
@@ -266,7 +267,13 @@ export class Transactions {
     return mayTakeMore(2 * own, this.#limits.openMax - this.#open.size);
   }
 
-  async #continue(baton: string, work: StatementWork, caller: Caller, user: string | null): Promise<LocalReply> {
+  async #continue(
+    baton: string,
+    summary: RequestSummary,
+    work: StatementWork,
+    caller: Caller,
+    user: string | null,
+  ): Promise<LocalReply> {
     const reach = reachOf(work);
     const sender = reach === "" ? user : `${reach}\n${user}`;
     const answer = this.#answers.find(baton, sender, work.body);
@@ -287,7 +294,9 @@ export class Transactions {
     transaction.baton = baton;
     stream.origin = caller.remoteAddress;
     stream.isNew = transaction.isResting;
-    const reply = transaction.isResting ? this.#wake(stream, work, caller) : this.#run(stream, work, caller);
+    const reply = transaction.isResting
+      ? this.#wake(stream, work, summary, caller)
+      : this.#run(stream, work, summary, caller);
     this.#answers.keep(baton, sender, work.body, reply);
     // The transaction may have ended before its first step.
     if (!this.#open.has(stream.id)) this.#answers.end(baton);
@@ -295,26 +304,43 @@ export class Transactions {
   }
 
   /** Runs a request on a resting stream, after a ReadIndex so that it sees all earlier commits. */
-  async #wake(stream: OpenStream, work: StatementWork, caller: ConnectionInfo): Promise<LocalReply> {
+  async #wake(
+    stream: OpenStream,
+    work: StatementWork,
+    summary: RequestSummary,
+    caller: ConnectionInfo,
+  ): Promise<LocalReply> {
     const { transaction } = stream;
     transaction.wake();
-    this.#count(stream, summaryOfWork(work).leavesOpen);
+    this.#count(stream, summary.leavesOpen);
     const end = await this.#operations.readIndex(null, caller);
     if (end.type !== "index") transaction.abort(objectsLost);
-    return this.#run(stream, work, caller);
+    return this.#run(stream, work, summary, caller);
   }
 
-  #run(stream: OpenStream, work: StatementWork, caller: ConnectionInfo, commitsOnce = false): Promise<LocalReply> {
+  /** See `SessionOptions` for the flags. */
+  #run(
+    stream: OpenStream,
+    work: StatementWork,
+    summary: RequestSummary,
+    caller: ConnectionInfo,
+    commitsOnce = false,
+    isParallel = false,
+  ): Promise<LocalReply> {
     const { transaction, id } = stream;
     const { commitIndex } = this.#host.node;
     if (work.format === "transaction") stream.isOfOwnApi = true;
-    stream.nextId = randomHex(this.#ports.entropy, idBytes);
+    if (stream.nextId === id) stream.nextId = randomHex(this.#ports.entropy, idBytes);
     transaction.number++;
     const baton = `1.${id}.${transaction.number}.${transaction.since}`;
     const next = `${stream.nextId}.0.${commitIndex}`;
-    const batons = { baton, nextBaton: `1.${next}` };
-    const offered = stream.isOfOwnApi ? batons : { ...batons, restingBaton: `2.${next}` };
-    return transaction.run(work, offered, caller, commitsOnce);
+    const restingBaton = stream.isOfOwnApi ? undefined : `2.${next}`;
+    return transaction.run(
+      work,
+      summary,
+      { baton, nextBaton: `1.${next}`, restingBaton, commitsOnce, isParallel },
+      caller,
+    );
   }
 
   /** Gives the stream's next transaction a new ID, because the log may have an entry under the current one. */
@@ -370,11 +396,12 @@ export class Transactions {
   async #commit(
     key: bigint,
     { term, database }: OpenStream,
+    format: "commit" | "record",
     body: Uint8Array<ArrayBuffer>,
   ): Promise<HranaError | null> {
     const write = { key, isAllowed: () => leadsIn(this.#host, term) };
     const requestOptions = internalOptions("weak", database === null ? plainOptions : { ...plainOptions, database });
-    const work = { endpoint: "request", format: "commit", body, requestOptions, write } as const;
+    const work = { endpoint: "request", format, body, requestOptions, write } as const;
     const reply = await this.#operations.statements(work, ownCaller);
     if (reply.type === "json") return reply.failed ? JSON.parse(new TextDecoder().decode(reply.body)) : null;
     if (reply.type === "not-leader") return leaderChanged;

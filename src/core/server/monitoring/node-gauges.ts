@@ -62,6 +62,7 @@ export function addNodeGauges(
         deferred: transactions.begun_deferred,
         exclusive: transactions.begun_exclusive,
         immediate: transactions.begun_immediate,
+        parallel: transactions.begun_parallel,
         readonly: transactions.begun_readonly,
       }),
     );

@@ -1,7 +1,7 @@
 import { assert, decodeContinuation, present } from "../../base/mod.ts";
-import type { Clock } from "../../ports/mod.ts";
 import {
   disallowedPragma,
+  type HranaBody,
   type HranaStream,
   newStream,
   type ParseMemory,
@@ -12,13 +12,14 @@ import {
 } from "../request/mod.ts";
 import type { BodyFormat, JsonReply, RunLimit, StatementEndpoint, StatementOptions } from "../results/mod.ts";
 import { failedReply, type HranaError } from "../results/mod.ts";
-import type { SqlConnection } from "../sqlite/mod.ts";
+import { readTransactionVerb } from "../words/mod.ts";
 import { reasonOf } from "./halt.ts";
 import { HranaScript } from "./hrana-script.ts";
 import { RqliteScript } from "./rqlite-script.ts";
-import { RunContext } from "./run-context.ts";
+import type { RunContext } from "./run-context.ts";
 import type { Pause, Steps } from "./run-statement.ts";
-import { type SessionOptions, SessionScope } from "./session-scope.ts";
+import { type SessionOptions, SessionScope, type SessionSettings } from "./session-scope.ts";
+import { encodeRecord, type TransactionRecord } from "./transaction-record.ts";
 
 /** A request that opens or continues a session. */
 export interface SessionRequest extends SessionOptions {
@@ -27,6 +28,14 @@ export interface SessionRequest extends SessionOptions {
   readonly body: Uint8Array<ArrayBuffer>;
   /** Used by the format `transaction`. */
   readonly options: StatementOptions;
+  /** Set for the first request after the session has left the main thread. */
+  readonly moved?: MovedSession;
+}
+
+/** What a reader thread needs to continue an inline session. Both are null before the first request. */
+export interface MovedSession {
+  readonly stream: HranaStream | null;
+  readonly record: TransactionRecord | null;
 }
 
 /** The result of a session's request, or what the request is waiting for. */
@@ -35,8 +44,13 @@ export type SessionStep =
   | { readonly type: "lock"; readonly waitMsMax?: number; readonly attached?: readonly string[] }
   /** Write conflict: pages that the transaction has read changed before it got the lock. */
   | { readonly type: "outdated" }
-  /** Needs its changes committed. `body` has them in the engine's format, or is null if there are none. */
-  | { readonly type: "commit"; readonly body: Uint8Array<ArrayBuffer> | null; readonly attached?: readonly string[] }
+  /** Needs its changes committed. `body` has the pages, or the record if `isRecord` is set. It is null if nothing has changed. */
+  | {
+      readonly type: "commit";
+      readonly body: Uint8Array<ArrayBuffer> | null;
+      readonly isRecord?: true;
+      readonly attached?: readonly string[];
+    }
   /** Needs the newest snapshot, because the transaction has ended. The lock can be released. */
   | { readonly type: "snapshot" }
   /**
@@ -55,7 +69,22 @@ export type SessionStep =
   | { readonly type: "refused"; readonly message: string }
   /** The named database does not exist. The session is over. */
   | { readonly type: "missing" }
+  /** The request was cancelled. An inline session also stops at a request that has to run in a reader thread. */
   | { readonly type: "stopped" };
+
+const stopped: SessionStep = { type: "stopped" };
+const notMoved: HranaError = {
+  code: "TRANSACTION_BUSY",
+  message: "transaction rolled back: no reader thread could continue it, so try again",
+};
+
+/** Whether SQL may follow a commit in this body. An inline session could then neither run that SQL nor move. */
+function mayContinueAfterCommit({ requests, statements }: HranaBody): boolean {
+  for (const { type } of requests) if (type === "sequence" || type === "describe") return true;
+  let left = statements.length;
+  for (const { sql } of statements) if (--left > 0 && readTransactionVerb(sql)?.type === "commit") return true;
+  return false;
+}
 
 const abortedError: HranaError = {
   code: "TRANSACTION_TIMEOUT",
@@ -64,6 +93,8 @@ const abortedError: HranaError = {
 
 /** A client's open transaction, on a dedicated connection. Its changes are private until the engine has committed them. */
 export class HranaSession {
+  /** False if no SQL can follow a commit in the current request. */
+  hasMoreSql = true;
   readonly #context: RunContext;
   readonly #scope: SessionScope;
   readonly #takeChanges: () => Uint8Array<ArrayBuffer> | null;
@@ -75,33 +106,42 @@ export class HranaSession {
   #pause: Pause | null = null;
   /** True if temporary objects may keep the session alive after the current request. */
   #mayRest = false;
+  readonly #isInline: boolean;
+  /** The record, and the number of its statements, after the last complete request. */
+  #settled: { readonly record: TransactionRecord | null; readonly length: number } = { record: null, length: 0 };
 
-  /**
-   * `connection` comes from `openSession`. A null `foreignKeys` means the node's default. `takeChanges` returns the
-   * changes that SQLite has committed. For `hasAllLocks`, see `SessionScope`.
-   */
+  /** The context's connection comes from `openSession`. `takeChanges` returns the changes that SQLite has committed. */
   constructor(
-    connection: SqlConnection,
-    clock: Clock,
-    resultBytesMax: number,
-    foreignKeys: true | null,
+    context: RunContext,
+    settings: SessionSettings,
     takeChanges: () => Uint8Array<ArrayBuffer> | null,
     memory: ParseMemory = {},
-    hasAllLocks = (): boolean => true,
   ) {
     this.#memory = memory;
-    connection.setForeignKeys(foreignKeys);
-    this.#context = new RunContext(connection, clock, resultBytesMax);
-    this.#scope = new SessionScope(this.#context, "session", true);
-    this.#scope.hasAllLocks = hasAllLocks;
+    context.connection.setForeignKeys(settings.foreignKeys);
+    restoreCounters(context.connection, newStream);
+    this.#context = context;
+    this.#scope = new SessionScope(context, settings);
+    this.#isInline = settings.isInline === true;
     this.#takeChanges = takeChanges;
   }
 
-  /** Memory used by the SQL strings that the client has stored with `store_sql`. */
+  /** The state of an inline session after its last complete request. It does not depend on the connection, which may be broken. */
+  get moved(): MovedSession {
+    const { record, length } = this.#settled;
+    return { stream: this.#stream, record: record && { ...record, statements: record.statements.slice(0, length) } };
+  }
+
+  /** Whether the connection is as good as new, once its transaction is rolled back. */
+  get leavesNoTrace(): boolean {
+    return this.#steps === null && !this.#scope.isAltered && !this.#context.connection.isAborted;
+  }
+
+  /** Memory used by the record, and by the SQL strings that the client has stored with `store_sql`. */
   get textBytes(): number {
     let length = 0;
     for (const text of this.#texts.values()) length += text.length;
-    return 2 * length;
+    return 2 * length + this.#scope.recordBytes;
   }
 
   get isInTransaction(): boolean {
@@ -110,9 +150,11 @@ export class HranaSession {
 
   /** Starts a request. `hasLock` is true if the session holds the write lock. */
   begin(request: SessionRequest, hasLock: boolean, limit: RunLimit): SessionStep {
-    const { endpoint, format, body, options } = request;
+    const { endpoint, format, body, options, moved } = request;
     const scope = this.#scope;
     scope.beginRequest(request, endpoint !== "query", hasLock);
+    if (moved?.record && !scope.adopt(moved.record)) return failedStep(notMoved);
+    if (moved?.stream) [this.#stream, this.#texts] = [moved.stream, moved.stream.texts];
     if (format === "transaction") {
       const continuation = decodeContinuation(body);
       if (continuation === null) return { type: "refused", message: "invalid request" };
@@ -124,7 +166,9 @@ export class HranaSession {
     } else {
       const parsed = parseHrana(format === "cursor" ? "cursor" : "pipeline", body, this.#stream, this.#memory);
       if (!parsed.ok) return failedStep({ code: "INVALID_REQUEST", message: parsed.error });
-      const { stream, texts, isClosed } = parsed.value;
+      const { stream, texts, isClosed, statements } = parsed.value;
+      this.hasMoreSql = (!this.#isInline && statements.length > 1) || mayContinueAfterCommit(parsed.value);
+      if (this.#isInline && (this.hasMoreSql || Object.keys(stream.settings).length > 0)) return stopped;
       if (this.#stream === null) {
         restoreCounters(scope.connection, stream);
         scope.connection.settings.change(stream.settings);
@@ -140,7 +184,10 @@ export class HranaSession {
 
   /** Continues after a step that asked for a lock, commit or snapshot. `error` says why that failed, or is null. */
   resume(error: HranaError | null): SessionStep {
+    const isPageCommit = this.#pause === "commit" && this.#scope.toReplay === null;
     if (this.#pause !== null) this.#scope.resumed(this.#pause, error === null);
+    // A virtual table may have cached what SQLite has committed and the engine has refused.
+    this.#scope.isAltered ||= isPageCommit && error !== null;
     try {
       const step = present(this.#steps, "a session continues what it has begun").next(error);
       // Unlike an interrupt, an abort ends the transaction even during a read. The stream must not silently continue in autocommit.
@@ -148,10 +195,19 @@ export class HranaSession {
       return step.done === true ? this.#finish(step.value) : this.#need(step.value);
     } catch (thrown) {
       const reason = reasonOf(thrown);
+      if (this.#isInline) return this.#leave();
       assert(reason !== "alone", "a session has a transaction of its own");
       this.#context.setLimit(null);
       return reason === "stopped" ? { type: reason } : failedStep(reason);
     }
+  }
+
+  /** Abandons an inline request, and releases its statement so that the connection can serve other sessions. */
+  #leave(): SessionStep {
+    this.#steps?.return(failedReply(notMoved));
+    this.#steps = null;
+    this.#context.setLimit(null);
+    return stopped;
   }
 
   #aborted(): SessionStep {
@@ -162,7 +218,11 @@ export class HranaSession {
   #need(pause: Pause): SessionStep {
     assert(pause !== "output", "a session does not pause for its output");
     this.#pause = pause;
+    const { toReplay } = this.#scope;
+    if (toReplay !== null)
+      return { type: "commit", body: toReplay === "nothing" ? null : encodeRecord(toReplay), isRecord: true };
     if (pause === "commit") return { type: pause, body: this.#takeChanges() };
+    if (this.#isInline) return this.#leave();
     const timeout = pause === "lock" ? this.#context.connection.settings.changed()["busy_timeout"] : undefined;
     return timeout === undefined ? { type: pause } : { type: "lock", waitMsMax: Number(timeout) };
   }
@@ -171,11 +231,14 @@ export class HranaSession {
     const scope = this.#scope;
     this.#context.setLimit(null);
     this.#context.output.shrink();
-    this.#stream = { ...stateOf(scope.connection), texts: this.#texts };
     const isOpen = this.isInTransaction;
+    const record = this.#isInline ? scope.record : null;
+    if (this.#isInline && isOpen && record === null) return stopped;
+    this.#settled = { record, length: record?.statements.length ?? 0 };
+    this.#stream = { ...stateOf(scope.connection), texts: this.#texts };
+    this.#steps = null;
+    if (!isOpen) scope.connection.rowIds.release();
     const isResting = !isOpen && this.#mayRest && scope.keptBaton() !== null;
-    // Empty the page cache, because cache hits would hide the next transaction's reads from conflict detection.
-    if (isResting) this.#context.runWithoutLimit("PRAGMA shrink_memory");
     const reply: JsonReply = { type: "json", body, failed: false, statements: 1 };
     return { type: "done", reply, isOpen, isNext: isOpen && scope.hasCommitted, isResting };
   }
@@ -183,12 +246,6 @@ export class HranaSession {
   /** See `SessionScope`. */
   beginAgain(between: () => void): boolean {
     return this.#scope.beginAgain(between);
-  }
-
-  /** Closes the connection, including any paused statement. */
-  close(): void {
-    this.#context.output.clear();
-    this.#context.connection.close();
   }
 }
 

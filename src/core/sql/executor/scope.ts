@@ -8,7 +8,7 @@ import {
   type StatementError,
   type StopReason,
 } from "../results/mod.ts";
-import type { PreparedText, SqlConnection, SqlError, SqlStatement } from "../sqlite/mod.ts";
+import type { PreparedText, SqlConnection, SqlError, SqlStatement, StatementTape } from "../sqlite/mod.ts";
 import { isOn, readStatement, type TransactionMode, type TransactionVerb } from "../words/mod.ts";
 import { Halt } from "./halt.ts";
 import type { RunContext } from "./run-context.ts";
@@ -81,9 +81,9 @@ export class Scope {
   }
 
   /** Prepares the statement that starts at the offset `from`. */
-  prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError> {
+  prepare(sql: Uint8Array, from: number, tape: StatementTape | null = null): Outcome<PreparedText, SqlError> {
     collectAfter(++this.#preparedCount);
-    const prepared = this.connection.prepare(sql, from);
+    const prepared = this.connection.prepare(sql, from, tape);
     const { dumpLoad } = this.context;
     return prepared.ok || dumpLoad === null ? prepared : dumpLoad.runRefused(sql, from, prepared.error);
   }

@@ -1,9 +1,13 @@
+import type { Outcome } from "../../base/mod.ts";
 import { hasTemporaryObjects } from "../request/mod.ts";
-import type { HranaError, StatementError } from "../results/mod.ts";
-import type { SqlConnection, SqlStatement } from "../sqlite/mod.ts";
-import type { TransactionMode, TransactionVerb } from "../words/mod.ts";
+import { type HranaError, isConstraint, isInterrupt, isSqlError, type StatementError } from "../results/mod.ts";
+import type { PreparedText, SqlConnection, SqlError, SqlStatement } from "../sqlite/mod.ts";
+import { isOptimistic, type TransactionMode, type TransactionVerb, WordReader } from "../words/mod.ts";
+import { Halt } from "./halt.ts";
+import type { RunContext } from "./run-context.ts";
 import type { Pause } from "./run-statement.ts";
 import { isPlainRead, isWrite, Scope } from "./scope.ts";
+import { replay, Tape, type TransactionRecord } from "./transaction-record.ts";
 
 /** Options for one request in a session. */
 export interface SessionOptions {
@@ -12,12 +16,26 @@ export interface SessionOptions {
   /** The next baton, if another transaction is open after a COMMIT. */
   readonly nextBaton: string;
   /** The next baton, if only temporary objects remain. If absent, they are dropped when the transaction ends. */
-  readonly restingBaton?: string;
+  readonly restingBaton?: string | undefined;
   /**
    * True for a request that only begins a transaction, and may therefore be retried after a crash. Such a request must
    * not commit anything before its BEGIN.
    */
   readonly commitsOnce?: boolean;
+  /** True if `BEGIN IMMEDIATE` means `BEGIN PARALLEL` in this request (`-tx-parallel`). */
+  readonly isParallel?: boolean;
+}
+
+/** Options that last as long as a session. */
+export interface SessionSettings {
+  /** Null means the node's default. */
+  readonly foreignKeys: true | null;
+  /** True on the main thread. A request that needs more than short statements halts there, and the session moves to a reader thread. */
+  readonly isInline?: boolean;
+  /** The database's time limit for a request on the writer, or 0 for none. */
+  readonly timeoutMs?: number;
+  /** Returns false if the lock does not cover a database that was attached later. */
+  hasAllLocks?(): boolean;
 }
 
 const outsideTransaction: HranaError = {
@@ -33,6 +51,16 @@ const beginSql = new TextEncoder().encode("BEGIN");
 /** Limits on the number and length of the statements kept for `beginAgain` to replay. */
 const openingMax = 64;
 const openingBytesMax = 1024;
+
+/** A transaction whose statements took longer is not replayed, because all other writes would have to wait for that. */
+const replayedMsMax = 500;
+const savepointVerbs = ["savepoint", "release", "rollback"] as const;
+
+/** Whether a statement only reads or changes rows, or handles a savepoint that can't be confused with one of the writer's. */
+function isOrdinary({ kind, readonly }: SqlStatement, sql: Uint8Array): boolean {
+  if (kind !== "transaction") return kind === "change" || kind === "with" || (kind === "other" && readonly);
+  return new WordReader(sql).takeOneOf(savepointVerbs) !== null && !/quolite_replay/i.test(decoder.decode(sql));
+}
 
 /** Whether a write certainly touches only the `temp` database. */
 function writesOnlyTemporary(connection: SqlConnection, sql: Uint8Array): boolean {
@@ -52,14 +80,92 @@ export class SessionScope extends Scope {
   #requestOptions: SessionOptions = { baton: "", nextBaton: "" };
   /** True while the session holds the write lock. */
   #hasLock = false;
-  /** Returns false if the lock does not cover a database that was attached later. */
-  hasAllLocks = (): boolean => true;
+  readonly #settings: SessionSettings;
+  /** True once a statement may have left something on the connection, such as a temporary table or an uncommitted schema. */
+  isAltered = false;
+  /** The open transaction's statements. Null if it needs no record, or can't be replayed. */
+  #record: TransactionRecord | null = null;
+  /** The tape of the record's last statement, the time at which that began, and the time that all statements took. */
+  #tape: Tape | null = null;
+  #beganMs = 0;
+  #tookMs = 0;
+  /** Set from a COMMIT that the writer has to replay until its outcome is known. `nothing`: the transaction has changed nothing. */
+  toReplay: TransactionRecord | "nothing" | null = null;
   /** True if the last statement has committed something, provided that no transaction is open after it. */
   #mayCommit = false;
   /** True if the current snapshot belongs to a transaction, which may since have ended. */
   #isOfTransaction = false;
   /** The statements to replay in `beginAgain`: BEGIN, savepoints and settings. Null after a write, or if there are too many. */
   #opening: Uint8Array[] | null = [];
+
+  constructor(context: RunContext, settings: SessionSettings) {
+    super(context, "session", true);
+    this.#settings = settings;
+  }
+
+  /** The open transaction's record, or null if there is none that another connection could replay. */
+  get record(): TransactionRecord | null {
+    const msMax = Math.min(replayedMsMax, (this.#settings.timeoutMs || Number.POSITIVE_INFINITY) / 4);
+    const isLost = this.#tape?.isReplayable === false || this.#tookMs > msMax || this.isAutocommit;
+    if (this.#record !== null && (isLost || this.#hasTemporaryObjects)) this.#record = this.#tape = null;
+    return this.#record;
+  }
+
+  get recordBytes(): number {
+    return this.record === null ? 0 : (this.#tape?.bytes ?? 0);
+  }
+
+  get #hasTemporaryObjects(): boolean {
+    return this.isAltered && hasTemporaryObjects(this.connection);
+  }
+
+  /** Continues a transaction that began on another connection to the same snapshot. Returns false if that fails. */
+  adopt(record: TransactionRecord): boolean {
+    if (this.change("begin", record.mode) !== null) return false;
+    this.#record &&= record;
+    this.#chooseRowIds();
+    return replay(this.connection, record, "same") === null;
+  }
+
+  #chooseRowIds(): void {
+    const reserves = this.mode === "parallel" && !this.isAutocommit;
+    this.connection.rowIds.source = reserves ? "reserved" : this.#hasLock ? "shared" : "sqlite";
+  }
+
+  override prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError> {
+    const { record } = this;
+    if (record === null) this.#leaveMainThread();
+    const tape = record && new Tape(this.connection, this.#tape?.bytes ?? 0);
+    if (tape !== null) record?.statements.push(tape.record);
+    this.#tape = tape;
+    this.#beganMs = this.context.clock.monotonicMs();
+    this.#chooseRowIds();
+    const prepared = super.prepare(sql, from, tape);
+    const { statement, tail } = prepared.ok ? prepared.value : { statement: null, tail: from };
+    if (statement === null || isOrdinary(statement, sql.subarray(from, tail))) return prepared;
+    this.isAltered = true;
+    // Of the other statements, only DDL means the same on the writer, and only if no earlier PRAGMA applies to it.
+    if (statement.kind !== "other" || this.earlierKeys !== null) tape?.spoil();
+    return prepared;
+  }
+
+  override ended(): void {
+    super.ended();
+    this.#tookMs += this.context.clock.monotonicMs() - this.#beganMs;
+  }
+
+  /** On the main thread, only a violated constraint is final. Other errors may be due to that connection's tighter limits. */
+  override failed(error: StatementError): void {
+    // After an interrupt, SQLite may have loaded only part of the schema.
+    this.isAltered ||= isInterrupt(error);
+    if (!isSqlError(error) || !isConstraint(error.code)) this.#leaveMainThread();
+    super.failed(error);
+  }
+
+  /** After a commit it is too late to run the request again elsewhere. */
+  #leaveMainThread(): void {
+    if (this.#settings.isInline === true && !this.hasCommitted) throw new Halt("alone");
+  }
 
   beginRequest(requestOptions: SessionOptions, mayWrite: boolean, hasLock: boolean): void {
     this.#requestOptions = requestOptions;
@@ -73,6 +179,7 @@ export class SessionScope extends Scope {
   resumed(pause: Pause, isMet: boolean): void {
     this.#hasLock = pause === "lock" && isMet;
     if (pause === "commit") this.hasCommitted = true;
+    this.toReplay = null;
     if (pause === "snapshot") this.#isOfTransaction = !isMet;
   }
 
@@ -85,8 +192,39 @@ export class SessionScope extends Scope {
   override change(type: TransactionVerb["type"], mode?: TransactionMode): StatementError | null {
     if (type === "begin" && this.#requestOptions.commitsOnce === true && this.hasCommitted) return outsideTransaction;
     this.#mayCommit = type === "commit";
-    if (type === "begin" && this.isAutocommit) this.#opening = [beginSql];
-    return super.change(type, mode);
+    if (type === "begin" && this.isAutocommit) return this.#begin(this.#modeOf(mode ?? "deferred"));
+    // A COMMIT with violated foreign keys must fail here, because that leaves the transaction open.
+    if (type !== "commit" || !isOptimistic(this.mode) || this.connection.hasDeferredViolations)
+      return super.change(type, mode);
+    const record = this.#hasLock ? null : this.record;
+    if (record === null) {
+      this.#leaveMainThread();
+      return super.change(type);
+    }
+    const error = super.change("rollback");
+    if (error === null)
+      this.toReplay = this.isAltered || record.totalChanges !== this.connection.totalChanges ? record : "nothing";
+    return error;
+  }
+
+  #modeOf(mode: TransactionMode): TransactionMode {
+    return mode === "immediate" && this.#requestOptions.isParallel === true ? "parallel" : mode;
+  }
+
+  #begin(mode: TransactionMode): StatementError | null {
+    const { connection } = this;
+    const { foreignKeys, isInline = false } = this.#settings;
+    const { settings, totalChanges, attached, hasCompiledExtensions } = connection;
+    // A replay could fail forever on a random function in C, which only the mode that depends on replays has to accept.
+    const isWanted = mode === "concurrent" ? !hasCompiledExtensions : mode === "parallel" || isInline;
+    const isLikeWriter =
+      attached.size === 0 && Object.keys(settings.changed()).every((name) => name === "busy_timeout");
+    const start = { mode, foreignKeys, identity: settings.identity, counters: connection.counters(), totalChanges };
+    this.#record = isWanted && isLikeWriter ? { ...start, statements: [] } : null;
+    this.#tape = null;
+    this.#tookMs = 0;
+    this.#opening = [beginSql];
+    return super.change("begin", mode);
   }
 
   override admit(statement: SqlStatement, sql: Uint8Array): HranaError | null {
@@ -113,12 +251,18 @@ export class SessionScope extends Scope {
   }
 
   override needsLock(statement: SqlStatement, sql: Uint8Array): boolean {
-    if (!isWrite(statement) || (this.#hasLock && this.hasAllLocks()) || this.mode === "concurrent") return false;
+    if (!isWrite(statement) || (this.#hasLock && this.#settings.hasAllLocks?.() !== false) || isOptimistic(this.mode))
+      return false;
     return !writesOnlyTemporary(this.connection, sql);
   }
 
   override needsLockToBegin(mode: TransactionMode): boolean {
-    return (mode === "immediate" || mode === "exclusive") && !this.#hasLock && this.mayWrite && this.isAutocommit;
+    return (
+      (this.#modeOf(mode) === "immediate" || mode === "exclusive") &&
+      !this.#hasLock &&
+      this.mayWrite &&
+      this.isAutocommit
+    );
   }
 
   /** True after COMMIT, RELEASE of the outermost savepoint or an autocommit write, whose changes must go to the engine. */
@@ -135,6 +279,6 @@ export class SessionScope extends Scope {
   override keptBaton(): string | null {
     const { baton, nextBaton, restingBaton } = this.#requestOptions;
     if (!this.isAutocommit) return this.hasCommitted ? nextBaton : baton;
-    return restingBaton !== undefined && hasTemporaryObjects(this.connection) ? restingBaton : null;
+    return restingBaton !== undefined && this.#hasTemporaryObjects ? restingBaton : null;
   }
 }

@@ -3,8 +3,12 @@ import type { Clock } from "../../ports/mod.ts";
 import { abandonedDump, DumpLoad } from "../dump/mod.ts";
 import { foreignKeysOf, type ParsedBody, restoreCounters, stateOf } from "../request/mod.ts";
 import {
+  changedError,
+  commitResult,
   failedReply,
   type GroupRunResult,
+  hranaSqlError,
+  isInterrupt,
   type JsonReply,
   type Move,
   move,
@@ -25,6 +29,10 @@ import { RqliteScript } from "./rqlite-script.ts";
 import { RunContext } from "./run-context.ts";
 import type { Steps } from "./run-statement.ts";
 import { GroupScope, isWrite, Scope, SnapshotScope } from "./scope.ts";
+import { replay, type TransactionRecord } from "./transaction-record.ts";
+
+/** A replay that takes longer counts as a conflict. Its statements were quick, so the data must have changed a lot. */
+const replayMsMax = 2_000;
 
 /** Runs requests on one connection, one at a time, and writes their responses. */
 export class StatementRunner {
@@ -76,6 +84,32 @@ export class StatementRunner {
       endpoint === "load" ? load(scope, body, options, limit) : new Run(scope, endpoint, body, options, limit).write();
     if (isQuery) context.runWithoutLimit("PRAGMA query_only=0");
     return outcome;
+  }
+
+  /** Commits an optimistic transaction by replaying it. If any result differs, it changes nothing and fails with a conflict. */
+  runRecord(record: TransactionRecord, kind: TransactionScope, limit: RunLimit): GroupRunResult {
+    const context = this.#context;
+    const { connection, clock } = context;
+    this.#last = new Scope(context, kind, true);
+    if (record.identity !== connection.settings.identity) return { type: "done", result: commitResult(changedError) };
+    const before = stateOf(connection);
+    const dueMs = clock.monotonicMs() + replayMsMax;
+    context.setLimit({ stopReason: () => limit.stopReason() ?? (clock.monotonicMs() < dueMs ? null : "timeout") });
+    let outcome = context.runWatched("SAVEPOINT quolite_replay");
+    const different = outcome.ok ? replay(connection, record, "newer") : null;
+    const isSame = outcome.ok && different === null && !connection.hasDeferredViolations;
+    if (isSame) outcome = context.runWatched("RELEASE quolite_replay");
+    context.setLimit(null);
+    restoreCounters(connection, before);
+    this.#last.mayHaveChanged = isSame && outcome.ok;
+    if (this.#last.mayHaveChanged) return { type: "done", result: commitResult(null) };
+    const accident = outcome.ok ? different?.accident : outcome.error;
+    const result = commitResult(accident && !isInterrupt(accident) ? hranaSqlError(accident) : changedError);
+    if (kind === "alone") return { type: "undone", result };
+    // The savepoint is gone if `OR ROLLBACK` or an interrupt has ended the group's transaction.
+    const isUndone =
+      context.runWithoutLimit("ROLLBACK TO quolite_replay").ok && context.runWithoutLimit("RELEASE quolite_replay").ok;
+    return isUndone ? { type: "done", result } : move("alone", true);
   }
 
   /** Commits the transaction that the writes of a group have shared. Returns false if that fails. */

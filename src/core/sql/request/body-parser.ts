@@ -63,7 +63,7 @@ export function parseBody(
     return hrana.ok ? done({ statements: hrana.value.statements, disallowedPragma: false, hrana: hrana.value }) : hrana;
   }
   if (format === "transaction") return failed("no transaction has this token");
-  assert(format !== "commit", "a COMMIT brings pages");
+  assert(format !== "commit" && format !== "record", "the COMMIT of a session is not parsed");
   const text = toUtf8(body);
   if (!text.ok) return text;
   const only = statement(text.value, noParameters);

@@ -35,7 +35,10 @@ export const stateOf = (connection: SqlConnection): ConnectionState => ({
 });
 
 /** Restores the counters but not the settings, because other requests may share the connection. */
-export function restoreCounters(connection: SqlConnection, { counters, totalChanges }: ConnectionState): void {
+export function restoreCounters(
+  connection: SqlConnection,
+  { counters, totalChanges }: Omit<ConnectionState, "settings">,
+): void {
   connection.restoreCounters(counters);
   connection.totalChanges = totalChanges;
 }

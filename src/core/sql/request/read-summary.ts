@@ -37,6 +37,7 @@ export function summaryOf(format: BodyFormat, body: Uint8Array<ArrayBuffer>): Re
     }
     case "batch":
     case "commit":
+    case "record":
     case "databases":
       return plainWrite;
     case "transaction": {

@@ -1,5 +1,6 @@
 import {
   isOn,
+  isOptimistic,
   readStatement,
   type StatementWords,
   statementEnd,
@@ -21,6 +22,8 @@ export interface RequestSummary {
   readonly commits: "never" | "implicitly" | "explicitly";
   /** True if its transaction certainly writes and has no `busy_timeout` of its own. The node then takes the lock first. */
   readonly needsLock: boolean;
+  /** True if it begins a transaction to which `-tx-parallel` applies. */
+  readonly mayBeParallel: boolean;
   /** True if the body is too large to scan completely. The unscanned rest may commit anything. */
   readonly isPartial: boolean;
   /** The PRAGMAs with an argument. For rqlite's requests the list ends at the first write. */
@@ -46,6 +49,7 @@ const unread: RequestSummary = {
   isTemporary: false,
   commits: "never",
   needsLock: false,
+  mayBeParallel: false,
   isPartial: false,
   pragmas: [],
   loneKeys: null,
@@ -74,6 +78,7 @@ export class SummaryBuilder {
   #changesSchema = false;
   #hasOthers = false;
   #writes = false;
+  #isLocked = false;
   #isTemporary = false;
   #commits: RequestSummary["commits"] = "never";
   #mode: TransactionMode | null = null;
@@ -120,6 +125,7 @@ export class SummaryBuilder {
       case "begin":
         this.#mode ??= words.mode;
         this.#begun = this.#mode;
+        this.#isLocked ||= words.isLocked === true;
         break;
       case "savepoint":
         if (this.#mode === null) this.#outermost = words.name;
@@ -176,7 +182,8 @@ export class SummaryBuilder {
       leavesOpen: this.#mode,
       isTemporary,
       commits: isTemporary ? "explicitly" : this.#commits,
-      needsLock: writes && !isTemporary && !this.hasTimeout && this.#begun !== "concurrent",
+      needsLock: writes && !isTemporary && !this.hasTimeout && !isOptimistic(this.#begun),
+      mayBeParallel: this.#mode === "immediate" && !this.#isLocked && this.#commits === "never" && !isPartial,
       isPartial,
       pragmas: this.#pragmas,
       loneKeys: this.#hasOthers || isPartial ? null : this.#loneKeys(),

@@ -34,7 +34,7 @@ export {
 } from "./options.ts";
 export { ProtobufOutput } from "./protobuf-output.ts";
 export type { ReadRun, ReadStep } from "./read-step.ts";
-export { failedReply, type JsonReply, type TextReply } from "./reply.ts";
+export { commitResult, failedReply, type JsonReply, type TextReply } from "./reply.ts";
 export { type EntryKind, ResponseWriter } from "./response-writer.ts";
 export { firstStepOnly, ignoredRows, type ResultSink } from "./result-sink.ts";
 export { RowsWriter } from "./rows-writer.ts";

@@ -28,3 +28,10 @@ export function failedReply({ message, code, extendedCode }: HranaError): JsonRe
   const json = JSON.stringify({ message, code, extended_code: extendedCode, error: message });
   return { type: "json", body: new TextEncoder().encode(json), failed: true };
 }
+
+/** Returns the writer's result for the COMMIT of a session. A null `error` means success. */
+export const commitResult = (error: HranaError | null): JsonReply => ({
+  type: "json",
+  body: new TextEncoder().encode(JSON.stringify(error ?? {})),
+  failed: error !== null,
+});

@@ -1,4 +1,4 @@
-import type { DatabaseIdentity, Outcome } from "../../base/mod.ts";
+import type { DatabaseIdentity, Hasher, Outcome } from "../../base/mod.ts";
 import type { StatementKind } from "./statement-kind.ts";
 
 /**
@@ -61,6 +61,7 @@ export type Decode = (bytes: Uint8Array) => number;
  * columns' count, names and types only after the first `step`, which re-prepares the statement if the schema has changed.
  */
 export interface SqlStatement {
+  readonly kind: StatementKind;
   /** `sqlite3_stmt_readonly`. */
   readonly readonly: boolean;
   /** `sqlite3_stmt_isexplain`: 0 no, 1 EXPLAIN, 2 EXPLAIN QUERY PLAN. */
@@ -111,6 +112,45 @@ export interface SqlStatement {
   release(): void;
 }
 
+/** All that is needed to run a statement again, and to compare the results. */
+export interface RecordedStatement {
+  sql: Uint8Array;
+  readonly bindings: (readonly [index: number, storageClass: number, value: number | bigint | "-0" | Uint8Array])[];
+  /** The times and random values that it has used, in order. */
+  readonly drawn: (readonly [source: string, value: SqlResult])[];
+  /** The IDs that it has taken from a `RowIdSequence`, and the generation of that sequence. */
+  readonly rowIds: bigint[];
+  generation: bigint;
+  steps: number;
+  /** Covers the columns, the typed rows, the number of changes and the last row ID, or the error. */
+  hash: bigint;
+}
+
+/** Is told about everything that goes into one run of a statement, and about everything that comes out. */
+export interface StatementTape {
+  readonly record: RecordedStatement;
+  /** The first run, if this one is a replay. */
+  readonly original: RecordedStatement | undefined;
+  prepared(sql: Uint8Array, error: SqlError | null): void;
+  /** Bytes are a view of WASM memory. */
+  bound(index: number, storageClass: number, value: number | bigint | Uint8Array): void;
+  /** Returns the value that the first run got from `source` at this point, or else `fresh`. */
+  draw<T extends SqlResult>(source: string, fresh: T): T;
+  stepped(statement: SqlStatement, step: "row" | "done" | SqlError): void;
+  /** Reports that the run can't be replayed. */
+  spoil(): void;
+}
+
+/** How a connection's `INSERT … VALUES` statements get the IDs of new rows. */
+export interface RowIds {
+  /**
+   * `sqlite`: as usual. `reserved`: from a sequence, until `release`. `shared`: from that sequence while somebody has reserved IDs,
+   * which is only allowed for a connection that sees all writes.
+   */
+  source: "sqlite" | "reserved" | "shared";
+  release(): void;
+}
+
 export interface PreparedText {
   /** Null if the rest of the SQL has no statement, only white space, comments or `;`. */
   readonly statement: SqlStatement | null;
@@ -134,6 +174,8 @@ export type ConnectionSettings = Readonly<Record<string, string>>;
 export interface ChangeableSettings {
   /** The identity of the named database that the connection is on, or 0. */
   identity: DatabaseIdentity;
+  /** True if no PRAGMA has set anything since `resetState`. */
+  readonly isUntouched: boolean;
   /** Returns the settings that SQL has changed and `resetState` would restore. */
   changed(): ConnectionSettings;
   /** Changes settings as a PRAGMA would, until `resetState`. Only allowed outside of transactions. Ignores unknown names. */
@@ -157,15 +199,20 @@ export interface SqlConnection {
   /**
    * Prepares the first statement of `sql` (UTF-8) at byte offset `from`, using a statement cache. Fails with an
    * explanation for SQL that is not allowed here (ATTACH, files, PRAGMAs that the node manages, …). To prepare the next
-   * statement, pass the same unchanged bytes and `tail`. A PRAGMA may take effect as soon as it is prepared.
+   * statement, pass the same unchanged bytes and `tail`. A PRAGMA may take effect as soon as it is prepared. `tape` follows
+   * the statement until it is released.
    */
-  prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError>;
+  prepare(sql: Uint8Array, from: number, tape?: StatementTape | null): Outcome<PreparedText, SqlError>;
+  readonly rowIds: RowIds;
+  readonly hasher: Hasher;
+  /** Whether extensions in C are loaded, whose functions may use randomness that no tape sees. */
+  readonly hasCompiledExtensions: boolean;
   /** Runs internal SQL to completion, ignoring its rows. Bypasses the authorizer. Short statements stay prepared. */
   run(sql: string): Outcome<null, SqlError>;
   /** Runs an internal query. Calls `onRow` for each row, whose values are only valid during that call. */
   read(sql: string, onRow: (row: SqlStatement) => void): Outcome<null, SqlError>;
   /**
-   * Runs one of a fixed set of internal statements up to its first row, and returns `read`'s result for it, or null without a
+   * Runs an internal statement, which stays prepared, up to its first row, and returns `read`'s result for it, or null without a
    * row. The observer is not notified. May be called while another connection is in the middle of a statement, but not this one.
    */
   runNested<T>(
@@ -301,7 +348,8 @@ export interface ConnectionOptions {
   readonly cacheBytes?: number;
   /**
    * Set on a thread that must not block. Rejects statements that might run for long without an interrupt check (see
-   * `short-statements.ts`), and checks more often. A reader then only allows short reads, and a writer only short writes.
+   * `short-statements.ts`), and checks more often. A reader then only allows short reads, a writer only short writes, and a
+   * session both.
    */
   readonly isShort?: boolean;
   /** Called after each page that SQLite reads from a store that is not nested. It may throw to end the statement. */

@@ -8,6 +8,7 @@ export const ResultCode = {
   notFound: 12,
   full: 13,
   cantOpen: 14,
+  mismatch: 20,
   auth: 23,
   row: 100,
   done: 101,

@@ -30,6 +30,10 @@ export class Settings implements ChangeableSettings {
     this.#foreignKeys = foreignKeys;
   }
 
+  get isUntouched(): boolean {
+    return this.arguments.size === 0;
+  }
+
   changed(): ConnectionSettings {
     const settings: Record<string, string> = {};
     for (const [pragma, argument] of this.arguments) {

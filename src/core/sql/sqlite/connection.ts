@@ -1,4 +1,5 @@
-import { assert, done, failed, type Outcome, present } from "../../base/mod.ts";
+import { assert, done, failed, type Hasher, type Outcome, present } from "../../base/mod.ts";
+import { foldCase } from "../words/mod.ts";
 import {
   type ChangeCounters,
   type ConnectionOptions,
@@ -9,6 +10,7 @@ import {
   type SqlError,
   SqliteCrash,
   type SqlStatement,
+  type StatementTape,
   type Tenant,
   type TransactionStore,
 } from "./api.ts";
@@ -22,6 +24,8 @@ import type { InstanceState, NativeConnection } from "./instance-state.ts";
 import { type ObservedWrites, savepointTable } from "./observed-writes.ts";
 import { ParsedSchema } from "./parsed-schema.ts";
 import { pragmaRules } from "./pragma-rules.ts";
+import type { ReplayableFunctions } from "./replayable-functions.ts";
+import { ReservedRowIds, rowIdFunction } from "./reserved-row-ids.ts";
 import {
   allowsShortRead,
   allowsShortWrite,
@@ -30,6 +34,7 @@ import {
   isShortWrite,
   notShort,
 } from "./short-statements.ts";
+import { define } from "./sql-functions.ts";
 import { SqlWindow } from "./sql-window.ts";
 import { Statement } from "./statement.ts";
 import { cachedTextBytesMax, StatementCache } from "./statement-cache.ts";
@@ -44,6 +49,7 @@ const stepsPerCheck = 2_000;
 const stepsPerCheckOfShort = 100;
 /** Maximum number of internal statements that stay prepared. */
 const ownStatementsMax = 64;
+const nestedStatementsMax = 256;
 /** A SQL length limit that just fits quolite's own PRAGMAs and SQLite's definition of its schema table. */
 const pragmaBytesMax = 100;
 
@@ -56,6 +62,8 @@ const interrupted: SqlError = { code: ResultCode.interrupt, message: "interrupte
 
 type Prepared = PreparedText & { readonly statement: Statement | null };
 
+type Role = "writer" | "session" | "reader";
+
 /** A `sqlite3` object, opened and configured by `loadSqlite`. */
 export class Connection implements NativeConnection {
   readonly heap: Heap;
@@ -65,11 +73,19 @@ export class Connection implements NativeConnection {
   readonly shared: InstanceState;
   readonly database: number;
   readonly number: number;
+  readonly hasher: Hasher;
+  readonly rowIds: ReservedRowIds;
+  tape: StatementTape | null = null;
   closed = false;
   isAborted = false;
   /** Null if this connection has no observer. */
   observed: ObservedWrites | null = null;
   readonly #options: ConnectionOptions;
+  readonly #role: Role;
+  /** The `replayableFunctions` that it has. They are added on first use, because SQLite's own are faster. */
+  readonly #replayable = new Set<string>();
+  /** The table of the rewritten INSERT that is being prepared, or null. */
+  #reservedTable: string | null = null;
   readonly #rights: AuthorizerContext;
   readonly #window: SqlWindow;
   readonly #schema: ParsedSchema;
@@ -101,7 +117,7 @@ export class Connection implements NativeConnection {
   #totalChangesBefore = 0;
   #interruptCheck: ((isWatchdog: boolean) => boolean) | null = null;
 
-  constructor(shared: InstanceState, database: number, number: number, isWriter: boolean, options: ConnectionOptions) {
+  constructor(shared: InstanceState, database: number, number: number, role: Role, options: ConnectionOptions) {
     this.heap = shared.heap;
     this.memory = shared.memory;
     this.shared = shared;
@@ -110,10 +126,14 @@ export class Connection implements NativeConnection {
     this.#options = options;
     this.settings = new Settings(this, options.foreignKeys);
     this.#attachments = new Attachments(this, options.attach);
-    this.#rights = { isWriter, vacuuming: false, isNamed: options.attach !== undefined };
+    this.#rights = { isWriter: role === "writer", vacuuming: false, isNamed: options.attach !== undefined };
     this.#window = new SqlWindow(shared.heap);
     this.#schema = new ParsedSchema(this);
     this.#guard = new InnerTableGuard(this, this.#schema);
+    this.#role = role;
+    this.hasher = shared.hasher;
+    this.rowIds = new ReservedRowIds(this, this.#schema);
+    if (role === "writer") this.rowIds.source = "shared";
     this.watchdog = shared.createWatchdog();
   }
 
@@ -121,8 +141,51 @@ export class Connection implements NativeConnection {
     this.observed?.report(isOn);
   }
 
-  prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError> {
+  get hasCompiledExtensions(): boolean {
+    return this.shared.extensions !== null;
+  }
+
+  prepare(sql: Uint8Array, from: number, tape: StatementTape | null = null): Outcome<PreparedText, SqlError> {
     if (this.isAborted) return failed(interrupted);
+    if (tape !== null && !(this.#define("random") && (this.#options.isShort === true || this.#define("randomblob"))))
+      tape.spoil();
+    let prepared = this.#prepareGuarded(sql, from);
+    if (prepared.ok && prepared.value.statement?.countsChanges === true && this.rowIds.watch(tape))
+      prepared = this.#withReservedIds(prepared.value, sql.subarray(from, prepared.value.tail), tape);
+    if (tape === null) return prepared;
+    tape.prepared(
+      sql.subarray(from, prepared.ok ? prepared.value.tail : sql.length),
+      prepared.ok ? null : prepared.error,
+    );
+    if (prepared.ok && prepared.value.statement !== null) prepared.value.statement.tape = this.tape = tape;
+    return prepared;
+  }
+
+  /** Replaces an INSERT by one that takes its row IDs from a sequence, where that is needed and possible. */
+  #withReservedIds(plain: Prepared, sql: Uint8Array, tape: StatementTape | null): Outcome<Prepared, SqlError> {
+    const rewritten = this.rowIds.rewrite(sql, tape, this.#schemaChanges);
+    if (rewritten === null) return done(plain);
+    const { insert } = this.rowIds;
+    this.#reservedTable = insert?.table ?? null;
+    const prepared = this.#define("rowId") ? this.#prepareGuarded(rewritten, 0) : failed(noMemory);
+    this.#reservedTable = null;
+    // A statement that has only become too long for a short connection gets its IDs in another thread.
+    const isReplaced = prepared.ok || this.#options.isShort === true;
+    if (isReplaced) plain.statement?.release();
+    this.rowIds.insert = prepared.ok ? insert : null;
+    if (!isReplaced) return done(plain);
+    return prepared.ok ? done({ statement: prepared.value.statement, tail: plain.tail }) : prepared;
+  }
+
+  /** Returns false if there is no memory for the function. */
+  #define(name: keyof ReplayableFunctions): boolean {
+    if (this.#replayable.has(name)) return true;
+    const isDefined = define(this.heap, this.database, this.shared.replayables()[name], this.number) === ResultCode.ok;
+    if (isDefined) this.#replayable.add(name);
+    return isDefined;
+  }
+
+  #prepareGuarded(sql: Uint8Array, from: number): Outcome<Prepared, SqlError> {
     const cacheable = sql.length - from <= cachedTextBytesMax;
     if (cacheable) {
       const idle = this.#cache.take(sql, from);
@@ -173,6 +236,10 @@ export class Connection implements NativeConnection {
         const prepared = this.#prepare(new TextEncoder().encode(sql), 0, true);
         if (!prepared.ok) return prepared;
         statement = present(prepared.value.statement, "the text has a statement");
+        if (this.#nested.size === nestedStatementsMax) {
+          for (const old of this.#nested.values()) this.#finalize(old);
+          this.#nested.clear();
+        }
         this.#nested.set(sql, statement);
       }
       bind(statement);
@@ -320,6 +387,7 @@ export class Connection implements NativeConnection {
   }
 
   close(): void {
+    this.rowIds.release();
     if (this.closed) return;
     this.closed = true;
     if (this.heap.broken) return;
@@ -372,6 +440,7 @@ export class Connection implements NativeConnection {
 
   /** Caches or finalizes a statement that is idle again. */
   releaseStatement(statement: Statement): void {
+    statement.tape = this.tape = this.rowIds.insert = null;
     statement.reset();
     statement.clearBindings();
     for (const out of statement.text.length > 0 ? this.#cache.put(statement) : [statement]) this.#finalize(out);
@@ -385,15 +454,21 @@ export class Connection implements NativeConnection {
     if (this.observed?.hides(first) === true) return this.#refuse(`no such table: ${savepointTable}`);
     if (!rights.isNamed && !rights.vacuuming && changesNamedDatabases(heap, action, first))
       return this.#refuse(`table ${heap.string(first)} may not be modified: it holds the named databases`);
+    if (this.#reservedTable !== null && action === Action.insert) {
+      // The sequence belongs to the table in `main`, and a trigger that inserts into that table could take the statement's own IDs.
+      const isSameName = foldCase(heap.string(first)) === this.#reservedTable;
+      if (isSameName && (trigger !== 0 || heap.string(database) !== "main")) return Verdict.deny;
+    }
     if (this.#options.isShort === true) {
       // This is the only interrupt check while a statement is prepared, and foreign key actions can add any number of statements.
       if (this.shouldInterrupt()) return Verdict.deny;
       const name = (): string => heap.stringOrNull(action === Action.call ? second : first) ?? "";
-      const isAllowed = this.#rights.isWriter
-        ? trigger === 0 &&
-          allowsShortWrite(action, name, () => heap.stringOrNull(database), this.#innerPrefixes ?? everyPrefix)
-        : allowsShortRead(action, name);
-      return isAllowed ? Verdict.ok : Verdict.deny;
+      const isAllowed =
+        this.#role !== "reader"
+          ? trigger === 0 &&
+            allowsShortWrite(action, name, () => heap.stringOrNull(database), this.#innerPrefixes ?? everyPrefix)
+          : allowsShortRead(action, name);
+      return isAllowed || (action === Action.call && name() === rowIdFunction) ? Verdict.ok : Verdict.deny;
     }
     this.#guard.note(action, first, second);
     if (action === Action.pragma) {
@@ -467,9 +542,10 @@ export class Connection implements NativeConnection {
     const { heap, outPointer } = this.shared;
     if (this.isAborted) return failed(interrupted);
     if (this.#options.isShort === true && !this.#trusted) {
-      const isShort = this.#rights.isWriter ? isShortWrite(sql, from) : isShortRead(sql, from);
+      const isShort =
+        (this.#role !== "reader" && isShortWrite(sql, from)) || (this.#role !== "writer" && isShortRead(sql, from));
       if (!isShort) return failed({ code: ResultCode.auth, message: notShort });
-      if (this.#rights.isWriter) this.#innerPrefixes ??= this.#readColumn(innerTablePrefixes);
+      if (this.#role !== "reader") this.#innerPrefixes ??= this.#readColumn(innerTablePrefixes);
     }
     const kind = statementKind(sql, from);
     const refusal = kind === "vacuum" ? this.#options.vacuumRefusal?.(this) : null;

@@ -1,5 +1,5 @@
 import { assert } from "../../base/mod.ts";
-import { SqliteCrash, StatementAborted, type Tenant, type TransactionStore } from "./api.ts";
+import { SqliteCrash, StatementAborted, type StatementTape, type Tenant, type TransactionStore } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { WasmExports } from "./wasm-exports.ts";
 
@@ -24,6 +24,8 @@ export interface Caller {
   attach(name: string): TransactionStore | null;
   /** Null for the default database. */
   readonly tenant: Tenant | null;
+  /** The tape of its running statement, if that is recorded. */
+  readonly tape: StatementTape | null;
 }
 
 /**

@@ -1,6 +1,9 @@
+import type { Hasher } from "../../base/mod.ts";
 import type { Clock, Entropy } from "../../ports/mod.ts";
 import type { AddedFunction, ScratchDisk, SharedMemory, SqlConnection } from "./api.ts";
 import type { Caller, Heap, ScratchBuffer } from "./heap.ts";
+import type { ReplayableFunctions } from "./replayable-functions.ts";
+import type { RowIdSequences } from "./row-id-sequences.ts";
 import type { Watchdog } from "./watchdog.ts";
 
 /** Access to an instance's internals, for the code that loads extensions into it. */
@@ -41,6 +44,8 @@ export interface SqlitePorts {
    * instance is replaced. By default the call throws StatementAborted, and the instance is lost.
    */
   readonly survivesAborts?: boolean;
+  /** The memory in which all instances of a node keep their `RowIdSequences`. Default: the instance has its own. */
+  readonly sequences?: SharedArrayBuffer | undefined;
   /** Limits the instance's memory. Default: the runtime's limit. */
   readonly memory?: SharedMemory;
   /** Page caches of connections without a size of their own. Default: see `ConnectionOptions.cacheBytes`. */
@@ -79,6 +84,12 @@ export interface InstanceState {
   readonly progressFunction: number;
   /** Creates the hooks on first use. */
   writeHooks(): WriteHooks;
+  readonly hasher: Hasher;
+  readonly sequences: RowIdSequences;
+  /** Returns a pointer to the update hook of `ReservedRowIds`. */
+  insertHook(): number;
+  /** Creates the functions on first use. */
+  replayables(): ReplayableFunctions;
   /** Null: no extensions were loaded. */
   readonly extensions: ExtensionLoader | null;
   createWatchdog(): Watchdog;

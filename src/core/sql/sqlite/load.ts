@@ -1,4 +1,4 @@
-import { assert, ConfigurationError, present } from "../../base/mod.ts";
+import { assert, ConfigurationError, createHasher, type Hasher, present } from "../../base/mod.ts";
 import { connectChecks, withSqliteChecks } from "../wasm/mod.ts";
 import {
   type ConnectionOptions,
@@ -12,12 +12,15 @@ import {
 } from "./api.ts";
 import { attachedMax } from "./attachments.ts";
 import { CSystem } from "./c-system.ts";
-import { configPageCache, DatabaseConfig, LimitId, OpenFlag, ResultCode } from "./codes.ts";
+import { Action, configPageCache, DatabaseConfig, LimitId, OpenFlag, ResultCode } from "./codes.ts";
 import { Connection } from "./connection.ts";
 import { Heap, ScratchBuffer, stackBytes } from "./heap.ts";
 import type { InstanceState, SqlitePorts, WriteHooks } from "./instance-state.ts";
 import { makeWriteHooks, ObservedWrites } from "./observed-writes.ts";
 import { type PageFile, ReaderFile, WriterFile } from "./page-file.ts";
+import { type ReplayableFunctions, replayableFunctions } from "./replayable-functions.ts";
+import { rowIdFunction } from "./reserved-row-ids.ts";
+import { RowIdSequences } from "./row-id-sequences.ts";
 import { isShortFunction, scalarFunctions, shortExpressionDepthMax, shortValueBytesMax } from "./short-statements.ts";
 import { type Definition, define, SqlFunctions } from "./sql-functions.ts";
 import { bindScratchBytes } from "./statement.ts";
@@ -66,7 +69,7 @@ export async function loadSqlite(wasm: unknown, ports: SqlitePorts): Promise<Sql
   const stack = heap.allocate(stackBytes);
   assert(stack !== 0, "WASM memory was just made");
   heap.exports._emscripten_stack_restore((stack + stackBytes) & -stackAlignment);
-  return new Instance(heap, ports, memory);
+  return new Instance(heap, ports, memory, await createHasher());
 }
 
 /**
@@ -123,7 +126,7 @@ class Instance implements Sqlite {
   /** Null until the instance is retired. */
   #released: (() => void) | null = null;
 
-  constructor(heap: Heap, ports: SqlitePorts, memory: WasmMemory) {
+  constructor(heap: Heap, ports: SqlitePorts, memory: WasmMemory, hasher: Hasher) {
     const { exports } = heap;
     this.#heap = heap;
     this.#memory = memory;
@@ -159,8 +162,18 @@ class Instance implements Sqlite {
       present(this.#connection(number).observed, "only observed connections have hooks");
     const stackTop = exports.emscripten_stack_get_current();
     let hooks: WriteHooks | undefined;
+    let insertHook: number | undefined;
+    let replayables: ReplayableFunctions | undefined;
+    const idOf = (number: number, given: bigint | null): bigint | null => this.#connection(number).rowIds.idOf(given);
+    const updated = (number: number, action: number, schema: number, table: number, id: bigint): void => {
+      if (action === Action.insert) this.#connection(number).rowIds.inserted(schema, table, id);
+    };
     this.#shared = {
       heap,
+      hasher,
+      sequences: new RowIdSequences(ports.clock, ports.sequences),
+      insertHook: () => (insertHook ??= heap.install("v(pippj)", updated)),
+      replayables: () => (replayables ??= replayableFunctions(heap, valueBytesMax, { name: rowIdFunction, idOf })),
       memory: ports.memory ?? null,
       bindScratch: new ScratchBuffer(heap, bindScratchBytes),
       outPointer: heap.allocate(8),
@@ -281,7 +294,8 @@ class Instance implements Sqlite {
       heap.exports.sqlite3__wasm_db_config_pii(database, DatabaseConfig.lookaside, 0, 0, 0);
     const free = this.#connections.indexOf(null);
     const number = free === -1 ? this.#connections.length : free;
-    const connection = new Connection(this.#shared, database, number, isWriter, options);
+    const role = isWriter ? "writer" : flags === OpenFlag.readOnly ? "reader" : "session";
+    const connection = new Connection(this.#shared, database, number, role, options);
     this.#connections[number] = connection;
     try {
       this.#configure(connection, options);

@@ -15,12 +15,18 @@ export class ParsedSchema {
 
   /** Whether the table exists, and has `column` unless that is null. Views don't count. */
   has(table: string, column: string | null = null): boolean {
-    const { heap, database } = this.#owner;
+    const { heap, database, shared } = this.#owner;
     const code = this.#call(`${table}\0${column ?? ""}`, (name) => {
       const columnName = column === null ? 0 : heap.bytes.indexOf(0, name) + 1;
-      return heap.exports.sqlite3_table_column_metadata(database, 0, name, columnName, 0, 0, 0, 0, 0);
+      return heap.exports.sqlite3_table_column_metadata(database, 0, name, columnName, 0, 0, 0, 0, shared.outPointer);
     });
     return code === ResultCode.ok;
+  }
+
+  /** Whether a table has AUTOINCREMENT. Null if it has no row IDs. */
+  isAutoincrement(table: string): boolean | null {
+    const { heap, shared } = this.#owner;
+    return this.has(table, "_rowid_") ? heap.word(shared.outPointer) !== 0 : null;
   }
 
   /** Reads the schema again if another connection has changed it. */

@@ -119,7 +119,13 @@ export class SqlFunctions {
     const call = (context = 0, count = 0, values = 0): void => {
       const called = this.#called(context);
       assert("call" in called, "each function has its own calls");
-      this.#run(context, called.name, () => called.call(this.#read(count, values), this.#services));
+      const tape = called.isDeterministic ? null : heap.running?.tape;
+      // A replay can't reuse a result that depends on arguments, because those may differ then.
+      if (count > 0) tape?.spoil();
+      this.#run(context, called.name, () => {
+        const result = called.call(this.#read(count, values), this.#services);
+        return tape ? tape.draw(called.name, result instanceof Uint8Array ? new Uint8Array(result) : result) : result;
+      });
     };
     const general = heap.install("v(pip)", call);
     const free = heap.install("v(p)", heap.exports.sqlite3_free);

@@ -1,4 +1,4 @@
-import type { Decode, SqlError, SqlStatement } from "./api.ts";
+import { type Decode, type SqlError, type SqlStatement, type StatementTape, StorageClass } from "./api.ts";
 import { ResultCode, statusPreparations, statusRuns, statusScanSteps, transientDestructor } from "./codes.ts";
 import type { Heap } from "./heap.ts";
 import type { TableChange } from "./inner-tables.ts";
@@ -47,6 +47,7 @@ export class Statement implements SqlStatement {
   readonly outsideTransaction: boolean;
   readonly countsChanges: boolean;
   readonly parameterCount: number;
+  tape: StatementTape | null = null;
   readonly #owner: Owner;
   readonly #heap: Heap;
   readonly #exports: WasmExports;
@@ -92,10 +93,12 @@ export class Statement implements SqlStatement {
   }
 
   bindNull(index: number): void {
+    this.tape?.bound(index, StorageClass.null, 0);
     this.#bind(this.#exports.sqlite3_bind_null(this.pointer, index));
   }
 
   bindInteger(index: number, value: number | bigint): void {
+    this.tape?.bound(index, StorageClass.integer, BigInt(value));
     this.#bind(
       typeof value === "number" && value >= -int32Max && value <= int32Max
         ? this.#exports.sqlite3_bind_int(this.pointer, index, value)
@@ -104,15 +107,16 @@ export class Statement implements SqlStatement {
   }
 
   bindReal(index: number, value: number): void {
+    this.tape?.bound(index, StorageClass.real, value);
     this.#bind(this.#exports.sqlite3_bind_double(this.pointer, index, value));
   }
 
   bindText(index: number, utf8: Uint8Array, decode?: Decode): void {
-    this.#bindBytes(this.#exports.sqlite3_bind_text, index, utf8, decode);
+    this.#bindBytes(StorageClass.text, index, utf8, decode);
   }
 
   bindBlob(index: number, bytes: Uint8Array, decode?: Decode): void {
-    this.#bindBytes(this.#exports.sqlite3_bind_blob, index, bytes, decode);
+    this.#bindBytes(StorageClass.blob, index, bytes, decode);
   }
 
   step(): "row" | "done" | SqlError {
@@ -135,6 +139,7 @@ export class Statement implements SqlStatement {
       this.#owner.afterStep(this, !this.#isUnfinished);
     }
     this.#heap.rethrow();
+    this.tape?.stepped(this, result);
     return result;
   }
 
@@ -215,7 +220,7 @@ export class Statement implements SqlStatement {
   }
 
   /** Copies a value to WASM memory. SQLite copies short values from there, and takes over the memory of long ones. */
-  #bindBytes(bind: WasmExports["sqlite3_bind_blob"], index: number, bytes: Uint8Array, decode?: Decode): void {
+  #bindBytes(type: number, index: number, bytes: Uint8Array, decode?: Decode): void {
     const { heap, bindScratch, freeFunction } = this.#owner.shared;
     const isShort = bytes.length <= bindScratchBytes;
     const pointer = isShort ? bindScratch.take(bindScratchBytes) : heap.allocate(bytes.length);
@@ -226,6 +231,8 @@ export class Statement implements SqlStatement {
     }
     heap.bytes.set(bytes, pointer);
     const length = decode === undefined ? bytes.length : decode(heap.view(pointer, bytes.length));
+    this.tape?.bound(index, type, heap.view(pointer, length));
+    const bind = type === StorageClass.text ? this.#exports.sqlite3_bind_text : this.#exports.sqlite3_bind_blob;
     this.#bind(bind(this.pointer, index, pointer, length, isShort ? transientDestructor : freeFunction));
   }
 

@@ -51,7 +51,8 @@ export class Vfs {
 
   /** Returns the Unix time that SQL sees. */
   nowMs(): number {
-    return Math.floor(this.#ports.clock.nowMs());
+    const nowMs = Math.floor(this.#ports.clock.nowMs());
+    return this.#heap.running?.tape?.draw("time", nowMs) ?? nowMs;
   }
 
   /** Closes temporary files that SQLite will never close itself: those of an aborted connection, or else all. */

@@ -96,6 +96,7 @@ export interface WasmExports {
   sqlite3_result_double(context: number, value: number): void;
   sqlite3_result_error(context: number, message: number, length: number): void;
   sqlite3_result_error_code(context: number, code: number): void;
+  sqlite3_result_error_toobig(context: number): void;
   sqlite3_result_int(context: number, value: number): void;
   sqlite3_result_int64(context: number, value: bigint): void;
   sqlite3_result_text(context: number, text: number, length: number, destructor: number): void;
@@ -120,6 +121,7 @@ export interface WasmExports {
   sqlite3_total_changes64(database: number): bigint;
   /** Returns 0 if no statement or transaction uses the database. */
   sqlite3_txn_state(database: number, name: number): number;
+  sqlite3_update_hook(database: number, callback: number, argument: number): number;
   sqlite3_user_data(context: number): number;
   sqlite3_value_blob(value: number): number;
   sqlite3_value_bytes(value: number): number;

@@ -1,9 +1,11 @@
 /** sql/words: tokenizes SQL and classifies statements by their keywords, without SQLite. */
 
+export { type InsertColumns, insertedTable, withRowIds } from "./insert-values.ts";
 export { codeOf, isComment, isOpenTrigger, quotations, quotedName, statementRanges, tokens } from "./sql-text.ts";
 export {
   insertsRows,
   isOn,
+  isOptimistic,
   readStatement,
   readTransactionVerb,
   type StatementWords,
@@ -12,4 +14,4 @@ export {
   type TransactionMode,
   type TransactionVerb,
 } from "./statement-words.ts";
-export { isBlankFrom, isSpace, WordReader } from "./word-reader.ts";
+export { foldCase, isBlankFrom, isSpace, WordReader } from "./word-reader.ts";

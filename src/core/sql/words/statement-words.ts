@@ -1,14 +1,19 @@
 import { WordReader } from "./word-reader.ts";
 
-const modes = ["deferred", "immediate", "exclusive", "readonly", "concurrent"] as const;
+const modes = ["deferred", "immediate", "exclusive", "readonly", "concurrent", "parallel"] as const;
 const verbs = ["begin", "commit", "end", "rollback"] as const;
 
-/** Mode in which a transaction begins. libSQL has the last two in addition to SQLite's. */
+/** Mode in which a transaction begins. The first three are SQLite's, the next two libSQL's, and the last is quolite's. */
 export type TransactionMode = (typeof modes)[number];
 
+/** Whether transactions of this mode write without the lock, and are validated at their COMMIT. */
+export const isOptimistic = (mode: TransactionMode | null): boolean => mode === "concurrent" || mode === "parallel";
+
 /** A statement that begins or ends a transaction, with the position behind it. */
-export type TransactionVerb = { readonly end: number } & (
-  | { readonly type: "begin"; readonly mode: TransactionMode }
+export type TransactionVerb = {
+  readonly end: number;
+} /** `isLocked` is set by the name `locked`, which exempts a transaction from `-tx-parallel`. */ & (
+  | { readonly type: "begin"; readonly mode: TransactionMode; readonly isLocked?: true }
   | { readonly type: "commit" | "rollback" }
 );
 
@@ -25,6 +30,9 @@ export function readTransactionVerb(sql: Uint8Array, from = 0): TransactionVerb 
   if (!words.isAtEnd || name === "to") return null;
   const end = Math.min(sql.length, words.at + 1);
   if (verb !== "begin") return { type: verb === "rollback" ? verb : "commit", end };
+  // Our clients use these names, which earlier releases ignore.
+  if (mode === "concurrent" && name === "parallel") return { type: verb, mode: name, end };
+  if (mode === "immediate" && name === "locked") return { type: verb, mode, end, isLocked: true };
   // libSQL's clients begin with BEGIN TRANSACTION READONLY, which is a mere name for SQLite.
   return { type: verb, mode: name === "readonly" ? name : (mode ?? "deferred"), end };
 }

@@ -44,6 +44,9 @@ const isWordByte = (byte: number): boolean =>
 
 const isQuote = (byte: number): boolean => byte === 0x27 || byte === 0x22 || byte === 0x60 || byte === 0x5b;
 
+/** Puts ASCII letters in lower case, as SQLite does when it compares names. */
+export const foldCase = (name: string): string => name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+
 /** Reader of one statement's tokens, in UTF-8. It creates no strings for keywords. */
 export class WordReader {
   readonly #sql: Uint8Array;
@@ -98,7 +101,7 @@ export class WordReader {
     const quote = text.charAt(0);
     const name = isQuote(first) ? text.slice(1, -1) : text;
     const plain = isQuote(first) && quote !== "[" ? name.replaceAll(quote + quote, quote) : name;
-    return plain.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+    return foldCase(plain);
   }
 
   /** Reads a word, a string, a quoted name or one other byte. Returns the position behind it. */

@@ -31,7 +31,7 @@ export class StoredSchema {
   }
 
   /** Returns whether the store has the same schema. */
-  isIn(store: DatabasePages): boolean {
+  isIn(store: Pick<DatabasePages, "firstPage" | "readPage">): boolean {
     const { firstPage } = store;
     if (!this.#isWhole || firstPage.length !== this.#firstPage.length) return false;
     for (const at of sizeFieldOffsets) this.#firstPage[at] = firstPage[at] ?? 0;

@@ -16,14 +16,20 @@ export const stampStep = 16;
 /** Maximum size of the read set. A transaction that reads more pages conflicts with every change. */
 const readMax = 262_144;
 
+const schemaCookie = (firstPage: Uint8Array): Uint8Array => firstPage.subarray(40, 44);
+
 /** A session's view of the default database. Records which pages of its snapshot it reads, to detect conflicts. */
 export class TransactionPages extends OverlaidPages implements TransactionStore {
+  /** Changes with each pin, so that SQLite drops its page cache, which would hide reads from conflict detection. */
+  stamp = 0;
   readonly #versions: PageVersions;
   readonly #snapshot: SnapshotPages;
   readonly #rows: PendingRows;
   readonly #read = new Set<number>();
   /** Page 1 of the snapshot, once it was read. */
   #firstPage: Uint8Array | null = null;
+  /** True once two snapshots that it has read had different schemas. */
+  #hasNewSchema = false;
   /** Index of the last pin. */
   #since: LogIndex;
   /** True once `takeChanges` has returned the changes since the last pin. */
@@ -50,8 +56,8 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     const { index } = this.#versions;
     // A checkpoint removes the record of earlier loads.
     if (index.base.index > this.#since) return true;
-    const image = index.nextImage(logIndex(this.#since + 1));
-    return image !== null && image <= at;
+    const image = index.nextImage(logIndex(Math.min(this.#since, at) + 1));
+    return image !== null && image <= Math.max(this.#since, at);
   }
 
   /** Approximate memory used by the read and write sets. */
@@ -59,13 +65,10 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     return 32 * this.#read.size + this.writtenListBytes;
   }
 
-  get stamp(): number {
-    return Math.imul(this.#snapshot.stamp, stampStep) >>> 0;
-  }
-
   /** Starts a transaction, discarding what the previous one has written. */
   pin(): void {
     this.#snapshot.pin();
+    this.stamp = (this.stamp + stampStep) >>> 0;
     this.#since = this.#snapshot.pinned ?? this.#since;
     this.begin(this.#snapshot);
     this.#rows.clear();
@@ -78,8 +81,13 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
 
   override readBefore(pgno: number, into: Uint8Array): void {
     this.#snapshot.readPage(pgno, into);
-    if (pgno === 1) this.#firstPage = into.slice();
-    else if (this.#read.size <= readMax) this.#read.add(pgno);
+    if (pgno !== 1) {
+      if (this.#read.size <= readMax) this.#read.add(pgno);
+      return;
+    }
+    if (this.#firstPage !== null) this.#hasNewSchema ||= !equalBytes(schemaCookie(this.#firstPage), schemaCookie(into));
+    if (this.#firstPage?.length === into.length) this.#firstPage.set(into);
+    else this.#firstPage = into.slice();
   }
 
   /**
@@ -114,7 +122,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     return hasOnlyNewSizes(this.#firstPage, firstPage);
   }
 
-  /** Clears the read set. SQLite must have an empty cache and no open transaction. */
+  /** Clears the read set. SQLite must have no open transaction. */
   forgetReads(): void {
     this.#read.clear();
   }
@@ -129,6 +137,19 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     if (pageCount === this.pagesBefore && pgnos.every((pgno) => pgno === 0)) return null;
     const read = this.#read.size > readMax ? "all" : Uint32Array.from(this.#read);
     return encodeChanges({ since: this.#since, read, pageCount, pgnos, pages, file, rows: this.#rows.handOver() });
+  }
+
+  /** Continues after `close`, on the snapshot `at`. Returns false if the schema may differ from the one that SQLite has parsed. */
+  reopen(at: LogIndex): boolean {
+    const { index } = this.#versions;
+    if (this.#firstPage === null || this.#hasNewSchema || this.isReplacedAt(at)) return false;
+    const isSame = index.isSame([1], logIndex(Math.min(this.#since, at)), logIndex(Math.max(this.#since, at)));
+    this.target(at);
+    this.pin();
+    if (!isSame && this.pageCount > 0) this.readBefore(1, new Uint8Array(this.pageSize));
+    this.release();
+    this.forgetReads();
+    return !this.#hasNewSchema && this.pageCount > 0;
   }
 
   close(): void {

@@ -8,6 +8,7 @@ import { PageVersions, SnapshotPages } from "../files/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
 import type { FolderPorts, InlineRequest, SqliteData, StatementSettings } from "../work/mod.ts";
 import { DeadlineExceeded, KnownSlowStatements, RunCounter, type RunCounts, StatementDeadline } from "../work/mod.ts";
+import { SessionWorker } from "./session-worker.ts";
 import { ReaderView, type SnapshotConnection, SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
 const resultBytesMax = 64 * 1024;
@@ -32,6 +33,7 @@ export type InlineResult = JsonReply | Move<"thread">;
  * them at their deadline, and only returns successful results. Everything else is retried on a reader thread.
  */
 export class InlineReader extends ReaderView {
+  readonly sessions: SessionWorker;
   readonly #limit: StatementDeadline;
   readonly #refused = new KnownSlowStatements();
   readonly #counter: RunCounter;
@@ -49,6 +51,7 @@ export class InlineReader extends ReaderView {
     super(sqlite, { ...parts, bounds }, base);
     this.#counter = new RunCounter(parts.counts);
     this.#limit = new StatementDeadline(parts.clock);
+    this.sessions = new SessionWorker(this, { ...parts, bounds }, { deadline: new StatementDeadline(parts.clock) });
     this.#direct = new DirectRunner(parts.clock);
     this.#unstopped = parts.isPatient === true ? checksMin : 0;
     const { onPageRead } = this.#limit;
@@ -61,6 +64,7 @@ export class InlineReader extends ReaderView {
   /** Resets the reader to the database file `base`, with an empty page index. */
   restart(base: BaseShape): void {
     const { files, folder, hasher } = this.parts;
+    this.sessions.evictAll();
     this.renew();
     this.versions.close();
     this.versions = new PageVersions(files, folder, hasher, base);
@@ -135,6 +139,7 @@ export class InlineReader extends ReaderView {
   }
 
   close(): void {
+    this.sessions.evictAll();
     this.sqlite.abandon();
     this.versions.close();
   }

@@ -1,7 +1,7 @@
-import { equalBytes, type Hasher, type LogIndex } from "../../base/mod.ts";
+import { equalBytes, type Hasher, type LogIndex, present } from "../../base/mod.ts";
 import type { HranaError } from "../../sql/results/mod.ts";
 import { NoMemoryError, type SqlConnection } from "../../sql/sqlite/mod.ts";
-import { attachedPages, type DatabasePages, pagesOf } from "../databases/mod.ts";
+import { attachedPages, type DatabasePages, pagesOf, StoredSchema } from "../databases/mod.ts";
 import type { PendingPages, PendingRows } from "../files/mod.ts";
 import { encodeNamedCommit } from "../work/mod.ts";
 import { NamedSessionPages } from "./named-session-pages.ts";
@@ -14,6 +14,8 @@ interface NamedSessionParts {
   readonly hasher: Hasher;
   readonly rows: PendingRows;
   readonly isConfined: boolean;
+  /** Whether the connection may serve later sessions, so that a copy of its schema is worth the memory. */
+  readonly isKept: boolean;
   /** `attached` numbers the session's attached databases from 1, and is 0 for its main database. */
   openPending(attached: number, pageSize: number): PendingPages;
 }
@@ -35,7 +37,10 @@ export class NamedSession {
   #attachments = 0;
   #connection: Pick<SqlConnection, "attached"> = { attached: new Map() };
   #forgetSchema = (): void => undefined;
-  #snapshot: SnapshotConnection;
+  /** Null after `close`. */
+  #snapshot: SnapshotConnection | null;
+  /** The schema of `main` as of the last time that SQLite had to forget it. Null before that. */
+  #schema: StoredSchema | null = null;
   /** Log index of the snapshot. Null once the snapshot must no longer be read. */
   #at: LogIndex | null;
   /** The attached databases that were covered when the session last acquired its locks. */
@@ -44,7 +49,7 @@ export class NamedSession {
   /** Returns null if there is no such database. Throws NoMemoryError. */
   static open(name: string, at: LogIndex, parts: NamedSessionParts): NamedSession | null {
     const snapshot = begin(parts.connections, at);
-    if (snapshot === null) throw new NoMemoryError("opening the first database");
+    if (snapshot === null) throw new NoMemoryError("opening the default database");
     const below = pagesIn(snapshot, name, parts.connections);
     if (below === null) {
       parts.connections.give(snapshot);
@@ -71,7 +76,12 @@ export class NamedSession {
   /** See `ConnectionOptions.attach`. */
   attach(name: string): NamedSessionPages | string {
     const { isConfined, openPending, hasher } = this.#parts;
-    const below = attachedPages(this.#snapshot.named.rows, name, this.main.name, isConfined);
+    const below = attachedPages(
+      present(this.#snapshot, "the session is open").named.rows,
+      name,
+      this.main.name,
+      isConfined,
+    );
     if (typeof below === "string") return below;
     this.#closeDetached();
     const pages = new NamedSessionPages(name, below, openPending(++this.#attachments, below.pageSize), hasher);
@@ -125,7 +135,14 @@ export class NamedSession {
   close(): void {
     for (const pages of [this.main, ...this.#attached]) pages.close();
     this.#parts.rows.close();
-    this.#parts.connections.give(this.#snapshot);
+    if (this.#snapshot !== null) this.#parts.connections.give(this.#snapshot);
+    this.#snapshot = null;
+  }
+
+  /** Continues after `close`, on the snapshot `at`. Returns false if the database or its quota is no longer the same. */
+  reopen(at: LogIndex): boolean {
+    const { bytesMax } = this.main.limits;
+    return this.#move(at, () => false) === null && this.main.limits.bytesMax === bytesMax;
   }
 
   /** Switches to another snapshot, or returns an error and changes nothing. Databases for which `isKept` is false restart. */
@@ -146,7 +163,7 @@ export class NamedSession {
       }
       moves.push({ pages, below, keeps });
     }
-    connections.give(this.#snapshot);
+    if (this.#snapshot !== null) connections.give(this.#snapshot);
     this.#snapshot = snapshot;
     this.#at = at;
     for (const { pages, below, keeps } of moves) {
@@ -154,8 +171,12 @@ export class NamedSession {
       else pages.restart(below);
     }
     if (moves.every(({ keeps }) => !keeps)) rows.clear();
-    // SQLite only compares schema version numbers, and a newly loaded database may have the same number.
-    if (moves.some(({ keeps }) => !keeps)) this.#forgetSchema();
+    if (moves.every(({ keeps }) => keeps)) return null;
+    // SQLite only compares schema version numbers, and a newly loaded database may have the same number. Comparing the schema through
+    // `main` puts its pages into the read set, as parsing it would.
+    if (moves.length === 1 && this.#schema?.hasOwnState === false && this.#schema.isIn(this.main)) return null;
+    this.#forgetSchema();
+    this.#schema = moves[0] === undefined || !this.#parts.isKept ? null : new StoredSchema(moves[0].below);
     return null;
   }
 

@@ -85,7 +85,8 @@ export class ReaderWorker {
       this.#parts.post({ type: "snapshot-chunk", id, bytes }, [bytes.buffer]);
     },
     session: ({ id, at, order }) => {
-      this.#sessions.receive(id, at, order);
+      const step = this.#sessions.receive(id, at, order);
+      if (step !== null) this.#parts.post({ type: "session", id, step });
       if (order.type === "end") this.#parts.post({ type: "session-ended", id });
     },
     credit: ({ id }) => this.#streams.advance(id),
@@ -100,7 +101,7 @@ export class ReaderWorker {
     this.#connections = new SnapshotConnections(this.#view, SnapshotPages, longAnswersMax);
     this.#watchedConnections = new SnapshotConnections(this.#view, RecordedPages, 1);
     this.#streams = new ReadStreams(parts.post, longAnswersMax);
-    this.#sessions = new SessionWorker(this.#view, parts);
+    this.#sessions = new SessionWorker(this.#view, parts, { cells: parts.cells });
     this.#slow = new SlowRequests(parts);
     this.#view.add(parts.frames);
     parts.post({ type: "ready" });

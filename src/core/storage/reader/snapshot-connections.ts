@@ -51,9 +51,6 @@ function close({ named, connection }: SnapshotConnection): void {
   connection.close();
 }
 
-/** Maximum idle connections in a pool. They keep their parsed schema and a warm cache. */
-const idleMax = 2;
-
 /** One reader's view of the database: the page index, the SQLite instance, and the connection pools that use them. */
 export class ReaderView {
   readonly parts: FolderPorts & StatementSettings;
@@ -87,6 +84,8 @@ type PagesClass<Pages> = new (versions: PageVersions) => Pages;
 
 /** A pool of read-only connections. It usually has one, plus one for each streamed result in progress. */
 export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
+  /** Maximum idle connections. They keep their parsed schema and a warm cache. */
+  idleMax = 2;
   readonly #view: ReaderView;
   readonly #Pages: PagesClass<Pages>;
   readonly #connectionsMax: number;
@@ -130,7 +129,11 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     this.#taken--;
     if (connection.generation === this.#generation) this.#takenOfGeneration--;
     showDatabase(connection, {});
-    if (connection.generation === this.#generation && !connection.connection.isAborted && this.#idle.length < idleMax)
+    if (
+      connection.generation === this.#generation &&
+      !connection.connection.isAborted &&
+      this.#idle.length < this.idleMax
+    )
       this.#idle.push(connection);
     else close(connection);
   }

@@ -44,7 +44,12 @@ export class CancelTokenPool {
     this.#takenTotal++;
   }
 
-  /** Calls of `take` and `skip` so far. */
+  /** Stops counting a request of the transaction that holds the write lock, because it can never have to wait for a write. */
+  discount(): void {
+    this.#takenTotal--;
+  }
+
+  /** The number of requests so far, by which `InlineWrites` judges how busy the node is. */
   get takenTotal(): number {
     return this.#takenTotal;
   }

@@ -4,6 +4,8 @@ import type { BaseShape, PageList, PageRequest } from "../pages/mod.ts";
 import { createSlowMarks, type SqlMemory } from "../work/mod.ts";
 import type { CancelTokenPool } from "./cancel-tokens.ts";
 import type { FrameHistory } from "./frame-history.ts";
+import { InlineBudget } from "./inline-budget.ts";
+import { InlineSession } from "./inline-session.ts";
 import {
   databaseOf,
   isBackup,
@@ -13,6 +15,7 @@ import {
   stuckMs,
 } from "./read-job.ts";
 import { type ReaderSession, ReaderThread, type ReaderThreadParts, type SessionEvents } from "./reader-thread.ts";
+import type { ShortReads } from "./short-reads.ts";
 
 /** Maximum requests per message to a reader thread. Larger batches would save few messages and balance the load badly. */
 const batchMax = 64;
@@ -34,6 +37,10 @@ type ReadOrder = (left: ReadJob, right: ReadJob) => number;
  * threads that hold sessions of other databases.
  */
 export class ReaderPool {
+  /** The main thread's reader, on which sessions begin. */
+  readonly #shortReads: ShortReads | undefined;
+  readonly #inline = new Set<InlineSession>();
+  readonly #inlineBudget = new InlineBudget();
   readonly #timers: Timers;
   readonly #options: ReaderPoolOptions;
   readonly #events: ReaderPoolEvents;
@@ -57,7 +64,9 @@ export class ReaderPool {
     history: FrameHistory,
     options: ReaderPoolOptions,
     events: ReaderPoolEvents,
+    shortReads?: ShortReads,
   ) {
+    this.#shortReads = shortReads;
     this.#timers = ports.timers;
     this.#options = options;
     this.#events = events;
@@ -84,7 +93,7 @@ export class ReaderPool {
   /** Age of the oldest snapshot pinned by a session or a streamed read, or 0 if there is none. */
   get snapshotAgeMs(): number {
     const nowMs = this.#parts.clock.monotonicMs();
-    let sinceMs = nowMs;
+    let sinceMs = this.#inline.values().next().value?.sinceMs ?? nowMs;
     for (const reader of this.#readers.values()) sinceMs = Math.min(sinceMs, reader.snapshotSinceMs);
     return nowMs - sinceMs;
   }
@@ -93,7 +102,8 @@ export class ReaderPool {
   limitSnapshots(): void {
     const { history } = this.#parts;
     const oldest = history.oldestAffordable(this.memory.sizes.transactionPagesMax);
-    if (oldest > history.base.index) for (const reader of this.#readers.values()) reader.breakOlderThan(oldest);
+    if (oldest > history.base.index)
+      for (const reader of [...this.#readers.values(), ...this.#inline]) reader.breakOlderThan(oldest);
   }
 
   /** Number of reads not yet assigned to a thread. */
@@ -187,11 +197,47 @@ export class ReaderPool {
     for (const reader of this.#readers.values()) reader.credit(id);
   }
 
+  /** Opens a session on the newest snapshot, on the main thread if possible. Returns null if the pool is closed. */
+  openSession(events: SessionEvents, database?: string): ReaderSession | null {
+    const { clock, history } = this.#parts;
+    const [at, reads, budget] = [history.newest, this.#shortReads, this.#inlineBudget];
+    const openInThread = (): ReaderSession | null => this.#openInThread(events, database, at);
+    const hasSpace = this.#inline.size < this.memory.sizes.idleSessionsMax && !budget.isExceeded(clock.monotonicMs());
+    const worker = database === undefined && hasSpace ? reads?.sessions() : null;
+    if (!reads || !worker) return openInThread();
+    const unpin = this.#pin(at);
+    const left = (): void => {
+      this.#inline.delete(session);
+      unpin();
+    };
+    const id = ++this.#lastSession;
+    const session = new InlineSession({
+      clock,
+      timers: this.#timers,
+      id,
+      at,
+      reads,
+      worker,
+      budget,
+      events,
+      openInThread,
+      left,
+    });
+    this.#inline.add(session);
+    return session;
+  }
+
+  #pin(at: LogIndex): () => void {
+    const pin = ++this.#lastPin;
+    this.#events.dispatch({ type: "pinned", pin, at });
+    return () => this.#events.dispatch({ type: "unpinned", pin });
+  }
+
   /**
    * Opens a session on the newest snapshot, in the thread with the fewest sessions. Uses an extra thread only if other
    * databases block all permanent ones. Returns null if the pool is closed.
    */
-  openSession(events: SessionEvents, database?: string): ReaderSession | null {
+  #openInThread(events: SessionEvents, database: string | undefined, at: LogIndex): ReaderSession | null {
     this.start();
     const readers = [...this.#readers.values()].sort(
       (left, right) => Number(left.isExtra) - Number(right.isExtra) || left.sessions.size - right.sessions.size,
@@ -200,7 +246,7 @@ export class ReaderPool {
     const thread = readers.find((one) => !one.isKeptFrom(database)) ?? (canGrow ? this.#startReader(true) : readers[0]);
     if (thread === undefined) return null;
     if (thread.isExtra) this.#watch();
-    return thread.openSession(++this.#lastSession, events, database);
+    return thread.openSession(++this.#lastSession, events, database, at);
   }
 
   /** Reads pages of the snapshot `at`, which must stay pinned until `pagesRead`. Returns false if no reader is ready. */
@@ -240,11 +286,7 @@ export class ReaderPool {
     const { base } = this.#parts.history;
     const reader = new ReaderThread(isExtra, this.#parts, {
       ...this.#events,
-      pin: (at) => {
-        const pin = ++this.#lastPin;
-        dispatch({ type: "pinned", pin, at });
-        return () => dispatch({ type: "unpinned", pin });
-      },
+      pin: (at) => this.#pin(at),
       calling: () => this.#watch(),
       idle: () => this.dispatch(),
       yielded: (read) => {

@@ -123,7 +123,7 @@ interface HeldRequest {
   readonly isNewest: boolean;
 }
 
-const snapshotTooOld = "snapshot too old: the node has no memory to keep it beside all that was written since";
+export const snapshotTooOld = "snapshot too old: the node has no memory to keep it beside all that was written since";
 
 /** The main thread's handle for one reader thread. Tracks its batch, streams and sessions. */
 export class ReaderThread {
@@ -243,9 +243,8 @@ export class ReaderThread {
     return [...this.sessions.values()].some((one) => one.database !== databaseOf(read) && one.askedMs <= askedMs);
   }
 
-  /** Opens a session on the newest snapshot. It stays pinned until the session ends. */
-  openSession(id: number, events: SessionEvents, database: string | undefined): ReaderSession {
-    const at = this.#parts.history.newest;
+  /** Opens a session on the snapshot `at`, which stays pinned until the session ends. */
+  openSession(id: number, events: SessionEvents, database: string | undefined, at: LogIndex): ReaderSession {
     const sinceMs = this.#parts.clock.monotonicMs();
     const pins = [this.#events.pin(at)];
     this.sessions.set(id, {

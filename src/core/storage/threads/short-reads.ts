@@ -8,7 +8,10 @@ import type { FrameHistory } from "./frame-history.ts";
 import { InlineBudget } from "./inline-budget.ts";
 
 /** The part of `InlineReader` that this file uses. */
-export type InlineReadWorker = Pick<InlineReader, "add" | "restart" | "dropThrough" | "read" | "query" | "close">;
+export type InlineReadWorker = Pick<
+  InlineReader,
+  "add" | "restart" | "dropThrough" | "read" | "query" | "sessions" | "close"
+>;
 
 /** The dependencies of one thread's short reads. */
 export interface ShortReadsParts {
@@ -85,11 +88,8 @@ export class ShortReads {
   /** Runs a read immediately. Returns null if a reader thread has to run it. */
   read(work: InlineRequest): JsonReply | null {
     if (!mayBeShortRead(work) || work.options.transaction) return null;
-    const reader = this.#reader;
-    if (reader === null) {
-      if (this.#state === "unused" && ++this.#readsBefore >= this.#readsNeeded) this.#start();
-      return null;
-    }
+    const reader = this.#wantReader();
+    if (reader === null) return null;
     const { clock } = this.#ports;
     const leftMs = this.#beginIteration();
     const startedMs = clock.monotonicMs();
@@ -108,6 +108,41 @@ export class ShortReads {
     }
     this.#budget.add(startedMs, clock.monotonicMs());
     return null;
+  }
+
+  #wantReader(): InlineReadWorker | null {
+    if (this.#state === "unused" && ++this.#readsBefore >= this.#readsNeeded) this.#start();
+    return this.#reader;
+  }
+
+  /** Returns the worker for a session on the newest snapshot, or null if a reader thread has to run it. */
+  sessions(): InlineReadWorker["sessions"] | null {
+    const reader = this.#wantReader();
+    return reader !== null && this.#addFrames(reader) ? reader.sessions : null;
+  }
+
+  /** False if the worker's reader has crashed or was closed. */
+  isCurrent(worker: InlineReadWorker["sessions"]): boolean {
+    return this.#reader?.sessions === worker;
+  }
+
+  /** Whether this event loop iteration has time left for SQL. */
+  get hasTime(): boolean {
+    return this.#beginIteration() > 0;
+  }
+
+  /** Runs a session's work, and charges it to this event loop iteration. Returns null if the reader crashes. */
+  attempt<T>(work: () => T): T | null {
+    const { clock } = this.#ports;
+    const dueMs = clock.monotonicMs() + this.#beginIteration();
+    try {
+      return work();
+    } catch (error) {
+      if (this.#reader !== null) this.#abandon(error);
+      return null;
+    } finally {
+      this.#leftMs = dueMs - clock.monotonicMs();
+    }
   }
 
   /** Returns the remaining time budget of this event loop iteration. */

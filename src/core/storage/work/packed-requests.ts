@@ -34,6 +34,7 @@ const formats = [
   "single",
   "transaction",
   "databases",
+  "record",
 ] as const;
 /** For longer bodies, transferring a buffer costs less than copying it. */
 export const longBodyBytes = 64 * 1024;

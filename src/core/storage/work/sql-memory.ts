@@ -14,6 +14,8 @@ interface MemorySizes {
   readonly readerSoftHeapBytes: number;
   /** Memory that the sessions of a reader may keep, besides their changes. */
   readonly sessionBytes: number;
+  /** Connections that a thread keeps for its next sessions. */
+  readonly idleSessionsMax: number;
   /** The fraction of the shared SQL memory limit that sessions may hold on top of `sessionBytes`. */
   readonly sessionShare: number;
   /** Maximum size of the captured row changes that a session may pass to the engine. */
@@ -47,6 +49,7 @@ export function memorySizes(nodeBytes: number): MemorySizes {
     softHeapBytes: nodeBytes >= 1024 * mebibyte ? null : part(12, 10, 128),
     readerSoftHeapBytes: part(12, 10, 64),
     sessionBytes: part(10, 13, 96),
+    idleSessionsMax: nodeBytes < 256 * mebibyte ? 0 : Math.min(64, Math.floor(nodeBytes / (32 * mebibyte))),
     sessionShare: nodeBytes > 3072 * mebibyte ? 0.9 : 0.25,
     sessionRowBytesMax: Math.min(64, Math.max(12, Math.floor(nodeBytes / mebibyte / 5) - 13)) * mebibyte,
     transactionBytes: part(32, 4, 64),
@@ -73,6 +76,8 @@ export interface MemoryShare {
   readonly systemBytesMax: number;
   /** The expected process size after the latest growth in any thread, and the time of that growth (see `MeasuredMemory`). */
   readonly forecast: BigInt64Array<SharedArrayBuffer>;
+  /** See `SqlitePorts.sequences`. */
+  readonly sequences: SharedArrayBuffer;
   readonly sizes: MemorySizes;
 }
 
@@ -100,6 +105,8 @@ export class SqlMemory {
   readonly #bytesMax: number;
   readonly sizes: MemorySizes;
   readonly #taken = createCounters();
+  /** Enough for 8,192 tables. */
+  readonly #sequences = new SharedArrayBuffer(512 * 1024);
   readonly system: SystemMemory;
 
   constructor(
@@ -128,7 +135,14 @@ export class SqlMemory {
   }
 
   share(): MemoryShare {
-    return { bytesMax: this.#bytesMax, taken: this.#taken, own: createCounters(), sizes: this.sizes, ...this.system };
+    return {
+      bytesMax: this.#bytesMax,
+      taken: this.#taken,
+      own: createCounters(),
+      sequences: this.#sequences,
+      sizes: this.sizes,
+      ...this.system,
+    };
   }
 
   /** Releases the memory of a thread that has exited. */

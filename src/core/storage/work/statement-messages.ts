@@ -58,6 +58,7 @@ export type ThreadResult =
   | ({ readonly type: "watched" } & WatchedResults);
 
 const shortBytesMax = 4 * 1024;
+const shortCommitBytesMax = 128 * 1024;
 
 /** The parts of a request that affect its result. */
 export type InlineRequest = Pick<StatementRequest, "endpoint" | "format" | "body" | "options">;
@@ -67,6 +68,7 @@ export const mayBeShortRead = ({ format, body, options }: Omit<InlineRequest, "e
   body.length <= shortBytesMax &&
   format !== "batch" &&
   format !== "commit" &&
+  format !== "record" &&
   format !== "databases" &&
   options.dbTimeoutMs === 0;
 
@@ -74,7 +76,7 @@ export const mayBeShortRead = ({ format, body, options }: Omit<InlineRequest, "e
 export const mayBeShortWrite = (request: StatementRequest): boolean =>
   (request.endpoint === "execute" || request.endpoint === "request") &&
   request.options.database === undefined &&
-  mayBeShortRead(request);
+  (request.format === "commit" ? request.body.length <= shortCommitBytesMax : mayBeShortRead(request));
 
 /** Builds the reply for a request that has failed as a whole. Includes `elapsedMs` unless it is null. */
 export function failedRequest(
@@ -84,6 +86,6 @@ export function failedRequest(
   elapsedMs: number | null,
 ): JsonReply | TextReply {
   if (endpoint === "watch") return { type: "text", status: 500, message };
-  if (isHrana(format) || format === "commit") return failedReply({ code, message });
+  if (isHrana(format) || format === "commit" || format === "record") return failedReply({ code, message });
   return { type: "json", body: errorBody(message, options, elapsedMs), failed: true };
 }

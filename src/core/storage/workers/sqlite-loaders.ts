@@ -72,6 +72,7 @@ export function sqliteLoaders(
         memory: new ThreadMemory(memory, freeBytes, new MeasuredMemory(ports, memory)),
         scratchMemoryBytesMax: sizes.temporaryBytes,
         scratchBytesMax,
+        sequences: memory.sequences,
         openScratchDisk: scratchDisks(ports, folder),
         ...(await extended),
       });

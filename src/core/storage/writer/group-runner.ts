@@ -1,16 +1,22 @@
 import { assert, freeBytes, present, type Term } from "../../base/mod.ts";
 import type { ParsedBody } from "../../sql/request/mod.ts";
-import { encodeErrors, foreignKeysOf, notBegun, parseBody, refusedBody } from "../../sql/request/mod.ts";
-import { changedError, type GroupRunResult, namingLimit, type TransactionScope } from "../../sql/results/mod.ts";
+import { encodeErrors, notBegun, parseBody, refusedBody } from "../../sql/request/mod.ts";
+import {
+  changedError,
+  commitResult,
+  type GroupRunResult,
+  namingLimit,
+  type TransactionScope,
+} from "../../sql/results/mod.ts";
 import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, StatementAborted } from "../../sql/sqlite/mod.ts";
 import type { Storage } from "../files/mod.ts";
 import type { EntryReplies } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
 import type { LimitParts, PackedResults, SlowParts, StatementRequest, StatementSettings } from "../work/mod.ts";
 import { beginCancelToken, failedRequest, longBodyBytes, RequestLimit, ResultPacker } from "../work/mod.ts";
-import { createJob, type Job, packJob, repliesOf, settle, stoppedResult, withIndex } from "./job.ts";
+import { createJob, foreignKeysIn, type Job, packJob, repliesOf, settle, stoppedResult, withIndex } from "./job.ts";
 import { JobRunner } from "./job-runner.ts";
-import { commitResult, fullError } from "./named-commits.ts";
+import { fullError } from "./named-commits.ts";
 import type { Writer } from "./writer.ts";
 
 /** The result of a write group: entries that are in the log but not yet synced, and one result per request. */
@@ -44,8 +50,6 @@ interface Group {
   resultBytes: number;
 }
 
-const noStatements: ParsedBody = { statements: [], disallowedPragma: false };
-
 /** Whether a request commits the changed pages of a session in the default database. */
 const isDefaultCommit = ({ request }: Job): boolean =>
   request.format === "commit" && request.options.database === undefined;
@@ -55,8 +59,8 @@ const isNested = ({ request }: Job): boolean =>
   request.options.database !== undefined || request.format === "databases";
 
 /** The default database's `foreign_keys` setting for a request. Users' foreign keys must not act on the catalog of databases. */
-const foreignKeysFor = ({ request, body }: Job): boolean | null =>
-  request.format === "databases" || request.format === "commit" ? false : foreignKeysOf(body);
+const foreignKeysFor = (job: Job): boolean | null =>
+  job.request.format === "databases" || job.request.format === "commit" ? false : foreignKeysIn(job);
 
 /**
  * Group commit: runs a group of requests on the writer, with the same results as if they had run one by one. A group is split into
@@ -157,8 +161,8 @@ export class GroupRunner {
   /** Parses a request into a job. The `groupSize` requests of the group share the memory limit for parsing. */
   #admit(request: StatementRequest, groupSize: number): Job {
     const { format, body } = request;
-    const job = createJob(request, noStatements);
-    if (format === "commit" || format === "databases") return job;
+    const job = createJob(request);
+    if (format === "commit" || format === "record" || format === "databases") return job;
     const parsed = parseBody(format, body, this.#parts.bounds, groupSize);
     if (parsed.ok) job.body = parsed.value;
     else settle(job, refusedBody(parsed.error));

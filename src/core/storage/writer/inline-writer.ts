@@ -2,8 +2,10 @@ import { AssertionError, assert, failed, type LogIndex, present, type Term } fro
 import { FileError } from "../../ports/mod.ts";
 import { DirectRunner, type DirectWrite } from "../../sql/executor/mod.ts";
 import { foreignKeysOf, type ParsedBody, parseBody } from "../../sql/request/mod.ts";
+import { commitResult } from "../../sql/results/mod.ts";
 import type { ChangeCounters, SqlConnection, Sqlite } from "../../sql/sqlite/mod.ts";
 import {
+  decodeChanges,
   EntryAppender,
   EntryLog,
   inlinePendingFile,
@@ -157,6 +159,8 @@ export class InlineWriter {
    */
   run(ticket: number, term: Term, requests: readonly StatementRequest[], limitMs: number): boolean {
     this.#isFull = false;
+    const commit = requests.find(({ format }) => format === "commit");
+    if (commit !== undefined) return requests.length === 1 && this.#takeTransaction(ticket, term, commit);
     const jobs = this.#admit(requests);
     if (jobs === null) return false;
     const refuse = (nowMs: number): void => {
@@ -171,6 +175,24 @@ export class InlineWriter {
     const work = (writer: Writer): boolean =>
       this.#attempt(writer, jobs) && this.#log(ticket, term, repliesOf(jobs), changedBytesMax, pack);
     return this.#try(limitMs, refuse, work);
+  }
+
+  /** Commits the changed pages of a session. The engine thread has to validate it if anything was written since its snapshot. */
+  #takeTransaction(ticket: number, term: Term, request: StatementRequest): boolean {
+    const state = this.#leased;
+    const { log, appender, known } = state;
+    const changes = decodeChanges(request.body);
+    if (log.writer.hasTakenReserve || changes.file !== null || changes.since < known.versions.index.newest)
+      return false;
+    // A new page 1 may mean a new schema, which a connection for short statements does not follow.
+    if (changes.pgnos.includes(1)) this.#closeWriter(state);
+    else state.writer?.outdate(state.counters);
+    const job = { ...createJob(request), result: commitResult(null), mayHaveChanged: true };
+    const pack = (): void => packJob(this.#packer, job);
+    const isDone =
+      appender.takeTransaction(changes) === null && this.#log(ticket, term, repliesOf([job]), changedBytesMax, pack);
+    if (!isDone) appender.discardPending();
+    return isDone;
   }
 
   /** Like `run`, for direct writes, which get their `effect` set instead of a result. */
@@ -311,7 +333,7 @@ export class InlineWriter {
     const entryFrames = appended.value;
     // In a cluster, a group without changes appends a no-op, because a deposed leader may have read stale data.
     if (entryFrames === null && state.lease.isShared && !appender.appendNoop(term).ok) return false;
-    state.counters = writer?.counters ?? null;
+    state.counters = writer?.counters ?? state.counters;
     known.last = entryFrames ?? known.last;
     pack(entryFrames?.index ?? log.last.index);
     const frames = entryFrames === null ? [] : [entryFrames];

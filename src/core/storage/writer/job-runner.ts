@@ -1,10 +1,10 @@
 import type { StatementRunner } from "../../sql/executor/mod.ts";
-import { type DatabaseOrder, foreignKeysOf, noSuchDatabase } from "../../sql/request/mod.ts";
-import { type GroupRunResult, move, type TransactionScope } from "../../sql/results/mod.ts";
+import { type DatabaseOrder, noSuchDatabase } from "../../sql/request/mod.ts";
+import { changedError, commitResult, type GroupRunResult, move, type TransactionScope } from "../../sql/results/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
 import type { LimitParts, PackedResults, SlowParts, WriterUse } from "../work/mod.ts";
 import { RequestLimit, SlowRequests } from "../work/mod.ts";
-import type { Job } from "./job.ts";
+import { foreignKeysIn, type Job } from "./job.ts";
 import type { Writer } from "./writer.ts";
 
 /** Once a named database has used this much time in a group, its remaining requests are postponed. */
@@ -90,8 +90,9 @@ export class JobRunner {
   #runNamed(job: Job, name: string, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
     const { options, cancelToken } = job.request;
     const beganMs = this.#parts.clock.monotonicMs();
-    const shown = this.#writer.named.enter(name, options, scope, foreignKeysOf(job.body));
-    if (shown === null) return { type: "done", result: noSuchDatabase(name) };
+    const shown = this.#writer.named.enter(name, options, scope, foreignKeysIn(job));
+    if (shown === null)
+      return { type: "done", result: job.record === null ? noSuchDatabase(name) : commitResult(changedError) };
     const timeoutMs = timeoutMsOf(options, shown.limits, true);
     this.#timeoutMs = timeoutMs;
     // A run that was rolled back because of another request does not count against the timeout.
@@ -118,7 +119,10 @@ export class JobRunner {
   }
 
   #runStatements(job: Job, runner: StatementRunner, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
-    const outcome = runner.runWrite(job.endpoint, job.body, job.request.options, scope, limit);
+    const outcome =
+      job.record === null
+        ? runner.runWrite(job.endpoint, job.body, job.request.options, scope, limit)
+        : runner.runRecord(job.record, scope, limit);
     this.#slow.ran(job.body, limit);
     if (outcome.type === "done") {
       job.mayHaveChanged = runner.mayHaveChanged;

@@ -1,5 +1,6 @@
 import { assert, type LogIndex } from "../../base/mod.ts";
-import { type ParsedBody, shortenErrors } from "../../sql/request/mod.ts";
+import { decodeRecord, type TransactionRecord } from "../../sql/executor/mod.ts";
+import { foreignKeysOf, type ParsedBody, shortenErrors } from "../../sql/request/mod.ts";
 import { move, type RunResult, type RunTally, type StatementEndpoint, withRaftIndex } from "../../sql/results/mod.ts";
 import { encodeReplies, type LoggedReply, noReplies } from "../log/mod.ts";
 import type { RequestLimit, ResultPacker, StatementRequest } from "../work/mod.ts";
@@ -9,6 +10,8 @@ export interface Job {
   readonly request: StatementRequest;
   readonly endpoint: StatementEndpoint;
   body: ParsedBody;
+  /** The transaction to replay instead of `body`, or null. */
+  readonly record: TransactionRecord | null;
   result: RunResult;
   final: boolean;
   /** Whether the log entry may contain its changes. Even a failed statement can leave some. */
@@ -28,14 +31,20 @@ export interface Job {
 /** The result of a request that has not run. */
 export const stoppedResult: RunResult = { type: "stopped" };
 
+const noStatements: ParsedBody = { statements: [], disallowedPragma: false };
+
+/** See `foreignKeysOf`. */
+export const foreignKeysIn = ({ record, body }: Job): true | null => record?.foreignKeys ?? foreignKeysOf(body);
+
 /** Returns a job that has not run. */
-export function createJob(request: StatementRequest, body: ParsedBody): Job {
+export function createJob(request: StatementRequest, body = noStatements): Job {
   const { endpoint, format, options } = request;
   assert(endpoint !== "analyse" && endpoint !== "check" && endpoint !== "watch", "only writes go to a writer");
   return {
     request,
     endpoint,
     body,
+    record: format === "record" ? decodeRecord(request.body) : null,
     result: stoppedResult,
     final: false,
     mayHaveChanged: false,

@@ -1,7 +1,7 @@
 import { equalBytes, type Hasher } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import { fileTooLarge, noSuchDatabase } from "../../sql/request/mod.ts";
-import { changedError, type HranaError, type RunResult } from "../../sql/results/mod.ts";
+import { changedError, commitResult, type HranaError, type RunResult } from "../../sql/results/mod.ts";
 import {
   type DatabasePages,
   type DatabaseRows,
@@ -40,13 +40,6 @@ const brokenOff: RunResult = {
   status: 409,
   message: "another leader or the load of all databases has broken this load off: nothing has changed",
 };
-
-/** Returns the result of a commit. A null `error` means success. */
-export const commitResult = (error: HranaError | null): RunResult => ({
-  type: "json",
-  body: new TextEncoder().encode(JSON.stringify(error ?? {})),
-  failed: error !== null,
-});
 
 /** Writes a session's pages, provided that no page it has read has changed since. Returns the error result, or null on success. */
 export function takeTransaction({ databases, rows }: NamedTransaction, place: CommitPlace): RunResult | null {

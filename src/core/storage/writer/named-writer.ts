@@ -1,6 +1,13 @@
 import { assert } from "../../base/mod.ts";
 import type { DatabaseOrder } from "../../sql/request/mod.ts";
-import type { DatabaseChoice, GroupRunResult, RunLimit, RunResult, TransactionScope } from "../../sql/results/mod.ts";
+import {
+  commitResult,
+  type DatabaseChoice,
+  type GroupRunResult,
+  type RunLimit,
+  type RunResult,
+  type TransactionScope,
+} from "../../sql/results/mod.ts";
 import {
   carryOut,
   type DefaultDatabasePages,
@@ -10,7 +17,7 @@ import {
   vacatedBy,
 } from "../databases/mod.ts";
 import { decodeNamedCommit, type FolderPorts } from "../work/mod.ts";
-import { commitResult, takeLoad, takeTransaction } from "./named-commits.ts";
+import { takeLoad, takeTransaction } from "./named-commits.ts";
 import type { RowCapture } from "./row-capture.ts";
 
 /** The named database in use. Consecutive requests of a group share its transaction. */

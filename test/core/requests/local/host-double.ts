@@ -10,6 +10,7 @@ import { CancelTokenPool } from "../../../../src/core/storage/threads/cancel-tok
 import { VirtualTime } from "../../cdc/virtual-time.ts";
 
 export const transactionLimits = {
+  isParallel: false,
   openMax: 256,
   waitMsMax: 8_000,
   lockMsMax: 5_000,

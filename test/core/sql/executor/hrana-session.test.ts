@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeContinuation } from "../../../../src/core/base/mod.ts";
-import { HranaSession, type SessionStep } from "../../../../src/core/sql/executor/mod.ts";
+import { HranaSession, RunContext, type SessionStep } from "../../../../src/core/sql/executor/mod.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { type BodyFormat, plainOptions, type StatementEndpoint } from "../../../../src/core/sql/results/mod.ts";
 import { MemoryTransaction } from "../sqlite/memory-store.ts";
@@ -26,12 +26,14 @@ function open(): TestDatabase {
 class Client {
   readonly #pages: MemoryTransaction;
   readonly #session: HranaSession;
+  readonly #context: RunContext;
   isOpen = true;
 
   constructor(database: TestDatabase, hasLock = true) {
     this.#pages = new MemoryTransaction(database.store);
     const connection = sqlite.openSession(this.#pages, { foreignKeys: true });
-    this.#session = new HranaSession(connection, new TestClock(), 1 << 20, true, () => this.#pages.takeChanges());
+    this.#context = new RunContext(connection, new TestClock(), 1 << 20);
+    this.#session = new HranaSession(this.#context, { foreignKeys: true }, () => this.#pages.takeChanges());
     this.hasLock = hasLock;
   }
 
@@ -75,7 +77,7 @@ class Client {
   }
 
   close(): void {
-    this.#session.close();
+    this.#context.connection.close();
   }
 }
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { analyse, HranaSession, StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
+import { analyse, HranaSession, RunContext, StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
 import {
   joinBatch,
   type ParsedBody,
@@ -218,7 +218,11 @@ test.each([
 ])("a session that %s gives the memory of its response back when it ends", (_, sql, type) => {
   const database = new TestDatabase(sqlite);
   const connection = sqlite.openSession(new MemoryTransaction(database.store), { foreignKeys: true });
-  const session = new HranaSession(connection, database.clock, 2 ** 30, true, () => null);
+  const session = new HranaSession(
+    new RunContext(connection, database.clock, 2 ** 30),
+    { foreignKeys: true },
+    () => null,
+  );
   const requests = ["BEGIN", sql, "CREATE TABLE t(x)"].map((text) => ({ type: "execute", stmt: { sql: text } }));
   const requestOptions = {
     endpoint: "request",
@@ -230,7 +234,7 @@ test.each([
   expect(session.begin({ ...requestOptions, body: encode({ requests }) }, false, { stopReason: () => null }).type).toBe(
     type,
   );
-  session.close();
+  connection.close();
   const left = takenBytes;
   takenBytes = 0;
   expect(left).toBe(0);

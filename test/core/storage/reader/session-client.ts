@@ -71,7 +71,7 @@ export class SessionClient {
       return { type: "resume", error: null };
     }
     if (step.type !== "commit") throw new Error(step.type);
-    const result = step.body === null ? undefined : await this.#node.commit(step.body, this.#choice);
+    const result = step.body === null ? undefined : await this.#node.commit(step.body, this.#choice, step.isRecord);
     if (result !== undefined && result.type !== "json") throw new Error(result.type);
     return { type: "resume", error: result?.failed === true ? JSON.parse(resultText(result)) : null };
   }

@@ -71,11 +71,15 @@ test("temporary tables last, and hold back no checkpoint between transactions", 
   await client.end();
 });
 
-/** Changes rows in several transactions at a time. Returns whether each could commit. */
+/** Changes rows in several transactions at a time. Returns whether each could commit. The PRAGMA rules out a replay. */
 async function changeTogether(ids: readonly number[], meanwhile: () => Promise<unknown>): Promise<readonly boolean[]> {
   const clients = ids.map(() => new Client());
   for (const [at, client] of clients.entries())
-    await client.send("BEGIN CONCURRENT", `UPDATE b SET n = n - 1 WHERE id = ${ids[at]}`);
+    await client.send(
+      "BEGIN CONCURRENT",
+      "PRAGMA defer_foreign_keys=1",
+      `UPDATE b SET n = n - 1 WHERE id = ${ids[at]}`,
+    );
   await meanwhile();
   const committed: boolean[] = [];
   for (const client of clients) {
@@ -88,7 +92,7 @@ async function changeTogether(ids: readonly number[], meanwhile: () => Promise<u
   return committed;
 }
 
-test("concurrent transactions can commit if nobody has changed what they have read", async () => {
+test("transactions that are not replayed can commit if nobody has changed the pages that they have read", async () => {
   await createTable("b", 20);
   await createTable("c", 5);
   const grow = (): Promise<string> => write("INSERT INTO c(n, filling) VALUES (1, zeroblob(100000))");
@@ -101,7 +105,7 @@ test("concurrent transactions can commit if nobody has changed what they have re
 
 test("nothing of a refused COMMIT is seen later", async () => {
   const client = new Client();
-  await client.send("BEGIN CONCURRENT", "UPDATE b SET n = 1 WHERE id = 1");
+  await client.send("BEGIN CONCURRENT", "SELECT n FROM b WHERE id = 1", "UPDATE b SET n = 1 WHERE id = 1");
   await write("UPDATE b SET n = 2 WHERE id = 1");
   expect(await client.send("COMMIT", "SELECT n FROM b WHERE id = 1")).toContain('"value":"2"');
   client.end();

@@ -19,6 +19,7 @@ const work: InlineRequest = { endpoint: "query", format: "json", body: new Uint8
 
 /** Short reads over a reader that ends each read as it is told to, after so long. */
 class World implements InlineReadWorker {
+  declare readonly sessions: InlineReadWorker["sessions"];
   readonly told: string[] = [];
   readonly events: string[] = [];
   readonly history = new FrameHistory(baseAt(0), 0n, []);

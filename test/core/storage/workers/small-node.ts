@@ -166,10 +166,18 @@ export class SmallNode {
   }
 
   /** Commits the changes of an open transaction, in one group with a request whose client is gone. */
-  async commit(changes: Uint8Array<ArrayBuffer>, options: DatabaseChoice = {}): Promise<UnpackedResult | undefined> {
+  async commit(
+    changes: Uint8Array<ArrayBuffer>,
+    options: DatabaseChoice = {},
+    isRecord = false,
+  ): Promise<UnpackedResult | undefined> {
     const gone = this.request({ sql: ["DROP TABLE everything"] });
     this.stopRequest(gone);
-    const commit = { ...this.request({ sql: [], options }), format: "commit" as const, body: changes };
+    const commit = {
+      ...this.request({ sql: [], options }),
+      format: isRecord ? "record" : "commit",
+      body: changes,
+    } as const;
     const results = await this.#write([gone, commit]);
     return results[1];
   }

@@ -1,0 +1,168 @@
+/**
+ * Records a transaction's statements, and replays them on another connection. If every statement has the same result there, the
+ * client can't tell that the transaction has not run there in the first place.
+ */
+import { Packr } from "msgpackr/pack";
+import type { DatabaseIdentity } from "../../base/mod.ts";
+import { restoreCounters } from "../request/mod.ts";
+import { isConstraint } from "../results/mod.ts";
+import type {
+  ChangeCounters,
+  RecordedStatement,
+  SqlConnection,
+  SqlError,
+  SqlResult,
+  SqlStatement,
+  StatementTape,
+} from "../sqlite/mod.ts";
+import { StorageClass } from "../sqlite/mod.ts";
+import type { TransactionMode } from "../words/mod.ts";
+
+/** A transaction's statements, including failed and undone ones, and the state of its connection at the BEGIN. */
+export interface TransactionRecord {
+  readonly mode: TransactionMode;
+  /** See `foreignKeysOf`. */
+  readonly foreignKeys: true | null;
+  readonly identity: DatabaseIdentity;
+  readonly counters: ChangeCounters;
+  readonly totalChanges: number;
+  readonly statements: RecordedStatement[];
+}
+
+const recordBytesMax = 1024 * 1024;
+/** Estimated memory of a statement's objects, and of a value's. */
+const [statementBytes, valueBytes] = [256, 48];
+/** The hasher copies its input into memory that never shrinks. */
+const hashedBytesMax = 64 * 1024;
+/** `SQLITE_ERROR`, `SQLITE_TOOBIG` and `SQLITE_MISMATCH`. Like violated constraints, they depend only on the SQL and the data. */
+const repeatableCodes = [1, 18, 20];
+
+const noSql = new Uint8Array(0);
+const encoder = new TextEncoder();
+const numberBytes = new Uint8Array(8);
+const numberView = new DataView(numberBytes.buffer);
+const packer = new Packr({ useRecords: false });
+
+export const encodeRecord = (record: TransactionRecord): Uint8Array<ArrayBuffer> => new Uint8Array(packer.pack(record));
+export const decodeRecord = (bytes: Uint8Array): TransactionRecord => packer.unpack(bytes);
+
+/** Records one run of a statement. */
+export class Tape implements StatementTape {
+  readonly record: RecordedStatement = {
+    sql: noSql,
+    bindings: [],
+    drawn: [],
+    rowIds: [],
+    generation: 0n,
+    steps: 0,
+    hash: 0n,
+  };
+  readonly original: RecordedStatement | undefined;
+  /** Estimated size of the transaction's record so far. Infinite once the tape is spoiled. */
+  bytes: number;
+  /** An error that is due to the circumstances, such as a timeout or a lack of memory. */
+  accident: SqlError | null = null;
+  readonly #connection: SqlConnection;
+
+  constructor(connection: SqlConnection, bytesBefore: number, original?: RecordedStatement) {
+    this.#connection = connection;
+    this.bytes = bytesBefore + statementBytes;
+    this.original = original;
+  }
+
+  get isReplayable(): boolean {
+    return this.bytes <= recordBytesMax;
+  }
+
+  spoil(): void {
+    this.bytes = Number.POSITIVE_INFINITY;
+  }
+
+  prepared(sql: Uint8Array, error: SqlError | null): void {
+    if (this.#fits(sql)) this.record.sql = new Uint8Array(sql);
+    if (error !== null) this.#failed(error);
+  }
+
+  bound(index: number, type: number, value: number | bigint | Uint8Array): void {
+    // MessagePack would drop the sign of a negative zero.
+    const exact = Object.is(value, -0) ? "-0" : value;
+    if (this.#fits(value))
+      this.record.bindings.push([index, type, exact instanceof Uint8Array ? exact.slice() : exact]);
+  }
+
+  draw<T extends SqlResult>(source: string, fresh: T): T {
+    const { drawn } = this.record;
+    const earlier = this.original?.drawn[drawn.length];
+    const value = earlier?.[0] === source ? (earlier[1] as T) : fresh;
+    if (this.#fits(value)) drawn.push([source, value]);
+    return value;
+  }
+
+  stepped(statement: SqlStatement, step: "row" | "done" | SqlError): void {
+    const isFirst = this.record.steps++ === 0;
+    if (typeof step === "object") this.#failed(step);
+    if (typeof step === "object" || !this.isReplayable) return;
+    for (let column = 0, count = statement.columnCount(); column < count; column++) {
+      if (isFirst) this.#hash(0, statement.columnName(column));
+      if (step === "done") continue;
+      const type = statement.columnType(column);
+      if (type === StorageClass.integer) numberView.setBigInt64(0, statement.columnBigInt(column));
+      else if (type === StorageClass.real) numberView.setFloat64(0, statement.columnNumber(column));
+      this.#hash(type, type <= StorageClass.real ? numberBytes : statement.columnBytes(column));
+    }
+    if (step === "row" || !statement.countsChanges) return;
+    const { changes, lastInsertRowid } = this.#connection.counters();
+    numberView.setBigInt64(0, lastInsertRowid);
+    this.#hash(changes, numberBytes);
+  }
+
+  #failed(error: SqlError): void {
+    this.#hash(error.code, encoder.encode(error.message));
+    if (isConstraint(error.code) || repeatableCodes.includes(error.code & 0xff)) return;
+    this.accident = error;
+    this.spoil();
+  }
+
+  #fits(value: SqlResult): boolean {
+    this.bytes += valueBytes + (typeof value === "string" || value instanceof Uint8Array ? value.length : 0);
+    return this.isReplayable;
+  }
+
+  #hash(tag: number, bytes: Uint8Array): void {
+    const { record } = this;
+    // The hash function adds the length to the seed, so the tag is kept clear of the bits of a length.
+    record.hash ^= BigInt(tag) << 32n;
+    for (let at = 0; at === 0 || at < bytes.length; at += hashedBytesMax) {
+      const part = bytes.length > hashedBytesMax ? bytes.subarray(at, at + hashedBytesMax) : bytes;
+      record.hash = this.#connection.hasher.hash64(part, record.hash);
+    }
+  }
+}
+
+/**
+ * Runs recorded statements in the connection's open transaction. Returns the tape of the first one whose result differs, or null.
+ * Reads on the `same` snapshot are not compared, because another query plan may return the same rows in another order.
+ */
+export function replay(connection: SqlConnection, record: TransactionRecord, snapshot: "same" | "newer"): Tape | null {
+  restoreCounters(connection, record);
+  for (const original of record.statements) {
+    const tape = new Tape(connection, 0, original);
+    const prepared = connection.prepare(original.sql, 0, tape);
+    const statement = prepared.ok ? prepared.value.statement : null;
+    if (statement !== null) runAgain(statement, original);
+    const isSame = tape.record.hash === original.hash || (snapshot === "same" && statement?.readonly === true);
+    if (!isSame || !tape.isReplayable || !connection.inTransaction) return tape;
+  }
+  return null;
+}
+
+function runAgain(statement: SqlStatement, { bindings, steps }: RecordedStatement): void {
+  for (const [index, type, value] of bindings) {
+    if (value instanceof Uint8Array) statement[type === StorageClass.text ? "bindText" : "bindBlob"](index, value);
+    else if (type === StorageClass.null) statement.bindNull(index);
+    else if (type === StorageClass.real) statement.bindReal(index, Number(value));
+    else statement.bindInteger(index, BigInt(value));
+  }
+  for (let step = 0; step < steps && statement.step() === "row"; step++);
+  statement.release();
+}

@@ -1,0 +1,182 @@
+import { joinBytes } from "../../base/mod.ts";
+import { foldCase, type InsertColumns, insertedTable, quotedName, WordReader, withRowIds } from "../words/mod.ts";
+import type { RowIds, StatementTape } from "./api.ts";
+import type { NativeConnection } from "./instance-state.ts";
+import type { ParsedSchema } from "./parsed-schema.ts";
+import type { RowIdSequence } from "./row-id-sequences.ts";
+import { textRows } from "./text-rows.ts";
+
+/** The SQL function through which a rewritten INSERT passes the ID of each row. */
+export const rowIdFunction = "sqlite_reserved_id";
+/** Longer statements are not rewritten, because SQLite needs much more memory for rows that call a function. */
+const rewrittenBytesMax = 128 * 1024;
+const encoder = new TextEncoder();
+
+/** An ordinary table with row IDs. */
+interface Table extends InsertColumns {
+  readonly isAutoincrement: boolean;
+  /** Queries the ID after which SQLite would continue. */
+  readonly largestSql: string;
+  readonly existsSql: string;
+}
+
+/** The rewritten INSERT that is about to run, or is running. */
+interface Insert {
+  readonly table: string;
+  readonly sequence: RowIdSequence | null;
+  readonly tape: StatementTape | null;
+  /** The IDs of the original run that a replay has yet to use, the next one last. */
+  readonly replayed: bigint[];
+  /** The IDs that it has from `sequence`. */
+  readonly own: Set<bigint>;
+  largest: bigint;
+}
+
+/**
+ * Takes a connection's new row IDs from shared sequences. SQLite would give the same next ID to all transactions on one snapshot, and
+ * clients see that ID, so any two inserts into a table would conflict.
+ */
+export class ReservedRowIds implements RowIds {
+  source: RowIds["source"] = "sqlite";
+  insert: Insert | null = null;
+  readonly #connection: NativeConnection;
+  readonly #schema: ParsedSchema;
+  /** Describes the tables as of `#tablesVersion`. Null stands for one whose IDs can't be reserved. */
+  readonly #tables = new Map<string, Table | null>();
+  #tablesVersion = "";
+  /** The sequences from which the open transaction has IDs, by generation. */
+  readonly #held = new Map<bigint, RowIdSequence>();
+  /** The sequences of the tables that the running statement inserts into, by the pointer to the table's name. */
+  readonly #watched = new Map<number, RowIdSequence | null>();
+  #isWatching = false;
+
+  constructor(connection: NativeConnection, schema: ParsedSchema) {
+    this.#connection = connection;
+    this.#schema = schema;
+  }
+
+  /** Call before each statement that changes rows. Returns false if no sequence can concern it. */
+  watch(tape: StatementTape | null): boolean {
+    const { shared, heap, database, number } = this.#connection;
+    const isOn = this.source === "reserved" || shared.sequences.isInUse || tape?.original !== undefined;
+    if (isOn !== this.#isWatching) heap.exports.sqlite3_update_hook(database, isOn ? shared.insertHook() : 0, number);
+    this.#isWatching = isOn;
+    if (isOn) this.#watched.clear();
+    return isOn;
+  }
+
+  /** Returns the SQL to run instead of a statement and sets `insert`, or returns null. `schemaChanges` counts the connection's DDL. */
+  rewrite(sql: Uint8Array, tape: StatementTape | null, schemaChanges: number): Uint8Array | null {
+    const { shared, tenant, settings } = this.#connection;
+    const original = tape?.original;
+    const mayReserve = original === undefined ? this.source !== "sqlite" : original.rowIds.length > 0;
+    const name = mayReserve && sql.length <= rewrittenBytesMax ? insertedTable(new WordReader(sql)) : null;
+    if (name === null) return null;
+    const key = this.#keyOf(tenant?.name, name);
+    let sequence = this.source === "reserved" ? null : shared.sequences.find(key);
+    if (this.source === "shared" && original === undefined && sequence?.isHeld !== true) return null;
+    const version = this.#integer("PRAGMA main.schema_version");
+    const table = version === null ? null : this.#table(name, `${version} ${schemaChanges}`);
+    const pieces = table && withRowIds(sql, table, rowIdFunction);
+    const largest = table && pieces && this.#integer(table.largestSql);
+    if (version === null || table === null || pieces === null || largest === null) return null;
+    if (this.source === "reserved")
+      sequence = this.#hold(shared.sequences.use(key, (BigInt(settings.identity) << 10n) ^ version));
+    // Only a connection that sees all writes knows the table's largest ID.
+    const voided = this.source === "shared" ? sequence?.voidedThrough(largest) : undefined;
+    const isOwn = sequence?.generation === original?.generation;
+    // AUTOINCREMENT also rules out an ID whose row was inserted and deleted in the meantime.
+    const isFree = (id: bigint): boolean =>
+      id > largest ||
+      ((!table.isAutoincrement || (isOwn && id > (voided ?? id))) && this.#integer(table.existsSql, id) === 0n);
+    const replayed = original?.rowIds.every(isFree) === true ? original.rowIds.toReversed() : [];
+    if (tape !== null) tape.record.generation = sequence?.generation ?? 0n;
+    this.insert = { table: name, sequence, tape, replayed, own: new Set(isOwn ? replayed : []), largest };
+    return joinBytes(pieces);
+  }
+
+  /** Implements `rowIdFunction`. `given` is the row's explicit ID, if it has one. A null result lets SQLite choose. */
+  idOf(given: bigint | null): bigint | null {
+    const { insert } = this;
+    if (insert === null) return given;
+    const known = given ?? insert.replayed.pop();
+    const id = known ?? insert.sequence?.next(insert.largest) ?? null;
+    if (id === null) return null;
+    if (known === undefined) insert.own.add(id);
+    if (given === null) insert.tape?.record.rowIds.push(id);
+    if (id > insert.largest) insert.largest = id;
+    return id;
+  }
+
+  /** SQLite's update hook for each new row, including those of triggers. The names are pointers. */
+  inserted(schemaName: number, tableName: number, id: bigint): void {
+    let sequence = this.#watched.get(tableName);
+    if (sequence === undefined) {
+      const { heap, shared, attached, tenant } = this.#connection;
+      const database = attached.get(heap.string(schemaName)) ?? tenant?.name;
+      sequence = shared.sequences.find(this.#keyOf(database, foldCase(heap.string(tableName))));
+      this.#watched.set(tableName, sequence);
+    }
+    const { insert } = this;
+    if (insert?.sequence?.generation !== sequence?.generation || insert?.own.has(id) !== true) sequence?.taken(id);
+  }
+
+  release(): void {
+    for (const sequence of this.#held.values()) sequence.hold(-1n);
+    this.#held.clear();
+  }
+
+  #hold(sequence: RowIdSequence | null): RowIdSequence | null {
+    if (sequence === null || this.#held.has(sequence.generation)) return sequence;
+    sequence.hold(1n);
+    this.#held.set(sequence.generation, sequence);
+    return sequence;
+  }
+
+  #keyOf(database: string | undefined, table: string): bigint {
+    return BigInt.asIntN(64, this.#connection.shared.hasher.hash64(encoder.encode(`${database ?? ""}.${table}`)));
+  }
+
+  /** Returns a query's only value, or null if it fails. */
+  #integer(sql: string, parameter?: bigint): bigint | null {
+    const result = this.#connection.runNested(
+      sql,
+      (statement) => parameter === undefined || statement.bindInteger(1, parameter),
+      (row) => row.columnBigInt(0),
+    );
+    return result.ok ? result.value : null;
+  }
+
+  #table(name: string, version: string): Table | null {
+    if (version !== this.#tablesVersion) this.#tables.clear();
+    this.#tablesVersion = version;
+    const table = this.#tables.has(name) ? this.#tables.get(name) : this.#describe(name);
+    if (table !== undefined) this.#tables.set(name, table);
+    return table ?? null;
+  }
+
+  /** Returns undefined if a query has failed. */
+  #describe(name: string): Table | null | undefined {
+    const connection = this.#connection;
+    const [quoted, isNamed] = [quotedName(name), `name = '${name.replaceAll("'", "''")}' COLLATE NOCASE`];
+    const stored = textRows(connection, `SELECT 1 FROM main.sqlite_schema WHERE rootpage > 0 AND ${isNamed}`);
+    const info = textRows(connection, `PRAGMA main.table_xinfo(${quoted})`);
+    const indexes = textRows(connection, `PRAGMA main.index_list(${quoted})`);
+    if (!stored.ok || !info.ok || !indexes.ok) return undefined;
+    const all = info.value.map(([, column = "", , , , key, hidden]) => ({ name: foldCase(column), key, hidden }));
+    const isAutoincrement = this.#schema.isAutoincrement(name);
+    if (stored.value.length === 0 || isAutoincrement === null || all.some(({ name }) => name === "_rowid_"))
+      return null;
+    // A primary key is the row ID exactly if it needs no index.
+    const hasKeyIndex = indexes.value.some(([, , , origin]) => origin === "pk");
+    const largest = `SELECT max(_rowid_) FROM main.${quoted}`;
+    const given = `SELECT seq FROM main.sqlite_sequence WHERE ${isNamed}`;
+    return {
+      columns: all.filter(({ hidden }) => hidden === "0").map(({ name }) => name),
+      key: hasKeyIndex ? null : (all.find(({ key }) => key === "1")?.name ?? null),
+      isAutoincrement,
+      largestSql: isAutoincrement ? `SELECT max(ifnull((${largest}), 0), ifnull((${given}), 0))` : largest,
+      existsSql: `SELECT count(*) FROM main.${quoted} WHERE _rowid_ = ?`,
+    };
+  }
+}

@@ -1,0 +1,77 @@
+import type { LogIndex } from "../../base/mod.ts";
+import type { RuntimePorts } from "../../ports/mod.ts";
+import type { SessionOrder } from "../work/mod.ts";
+import type { InlineBudget } from "./inline-budget.ts";
+import { type ReaderSession, type SessionEvents, snapshotTooOld } from "./reader-thread.ts";
+import type { InlineReadWorker, ShortReads } from "./short-reads.ts";
+
+const bodyBytesMax = 8 * 1024;
+
+interface InlineSessionParts extends Pick<RuntimePorts, "clock" | "timers"> {
+  readonly id: number;
+  /** Its snapshot, which is pinned until `left` is called. */
+  readonly at: LogIndex;
+  readonly reads: ShortReads;
+  readonly worker: InlineReadWorker["sessions"];
+  /** Is charged for a request that had to be abandoned. */
+  readonly budget: InlineBudget;
+  readonly events: SessionEvents;
+  /** Opens a session on the same snapshot in a reader thread. */
+  openInThread(): ReaderSession | null;
+  left(): void;
+}
+
+/**
+ * A session that begins on the main thread, where a short statement takes less time than waking another thread. At the first request
+ * that is not short, it moves to a reader thread, which replays the earlier statements and then runs that request.
+ */
+export class InlineSession implements ReaderSession {
+  readonly sinceMs: number;
+  readonly #parts: InlineSessionParts;
+  #moved: ReaderSession | null = null;
+  #state: "open" | "committing" | "left" = "open";
+
+  constructor(parts: InlineSessionParts) {
+    this.#parts = parts;
+    this.sinceMs = parts.clock.monotonicMs();
+  }
+
+  order(order: SessionOrder, isNewest: boolean): void {
+    const { reads, timers, worker, id, at } = this.#parts;
+    if (this.#state === "left") this.#moved?.order(order, isNewest);
+    else if (order.type === "end") {
+      reads.attempt(() => worker.receive(id, at, order));
+      this.#leave();
+    } else if (order.type === "run" && !reads.hasTime) timers.soon(() => this.order(order, isNewest));
+    else this.#run(order);
+  }
+
+  /** See `ReaderThread`. */
+  breakOlderThan(index: LogIndex): void {
+    if (this.#parts.at < index && this.#state === "open") this.#parts.events.broken(snapshotTooOld);
+  }
+
+  #run(order: SessionOrder): void {
+    const { reads, clock, worker, id, at, events, budget } = this.#parts;
+    const startedMs = clock.monotonicMs();
+    const mayRun = order.type !== "run" || (order.request.body.length <= bodyBytesMax && reads.isCurrent(worker));
+    const step = mayRun ? reads.attempt(() => worker.receive(id, at, order)) : null;
+    if (order.type !== "run") events.stepped(step ?? { type: "stopped" });
+    else if (step === null || step.type === "stopped" || (step.type === "done" && step.reply.failed)) {
+      const moved = reads.attempt(() => worker.takeOut(id));
+      budget.add(startedMs, clock.monotonicMs());
+      this.#moved = moved && this.#parts.openInThread();
+      this.#leave();
+      if (moved === null || this.#moved === null) events.broken("no reader thread can continue the transaction");
+      else this.#moved.order({ ...order, request: { ...order.request, moved } }, false);
+    } else {
+      if (step.type === "commit") this.#state = "committing";
+      events.stepped(step);
+    }
+  }
+
+  #leave(): void {
+    this.#state = "left";
+    this.#parts.left();
+  }
+}
