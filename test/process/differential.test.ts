@@ -35,5 +35,7 @@ test(`${requests * statementsPerRequest} generated statements (seed ${seed}) ans
     const first = `INSERT INTO log VALUES('request', ${request})`;
     await compare([first, ...Array.from({ length: statementsPerRequest - 1 }, () => generateStatement(dice))]);
   }
+  // Few seeds produce an infinite value.
+  await compare(["INSERT INTO log VALUES('infinite', 0) RETURNING -9e999", "SELECT 9e999", "SELECT count(*) FROM log"]);
   expect(plain.entry("SELECT count(*) FROM docs")).toMatch(/"values":\[\[[1-9]/);
 });

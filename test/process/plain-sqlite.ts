@@ -35,8 +35,6 @@ function string(text: string): string {
   return `"${quoted.replace(special, (c) => short[c] ?? (c === "\ufffd" ? "\\ufffd" : `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`))}"`;
 }
 
-const number = (value: number): string => (Object.is(value, -0) ? "-0" : String(value));
-
 type StatementPointer = NonNullable<PreparedStatement["pointer"]>;
 
 function timeText(date: Date, fraction: string, offset: string): string {
@@ -122,6 +120,17 @@ export class PlainSqlite {
     throw new Error(capi.sqlite3_errmsg(this.#pointer));
   }
 
+  /** JSON has no infinity, so such a value fails its statement, which is rolled back (docs/compatibility.md). */
+  #real(pointer: StatementPointer, column: number): string {
+    const { capi } = this.#sqlite;
+    const value = capi.sqlite3_column_double(pointer, column);
+    if (Number.isFinite(value)) return Object.is(value, -0) ? "-0" : String(value);
+    // SQLite rolls back an interrupted write at its next step.
+    capi.sqlite3_interrupt(this.#pointer);
+    capi.sqlite3_step(pointer);
+    throw new Error(`json: unsupported value: ${value > 0 ? "+" : "-"}Inf`);
+  }
+
   #rows(statement: PreparedStatement, pointer: StatementPointer): string {
     const { capi, wasm } = this.#sqlite;
     const count = statement.columnCount;
@@ -153,7 +162,7 @@ export class PlainSqlite {
           }
           case capi.SQLITE_FLOAT:
             fill("real");
-            return number(capi.sqlite3_column_double(pointer, column));
+            return this.#real(pointer, column);
           case capi.SQLITE_TEXT: {
             const text = decodeBytes(bytes());
             fill("text");
