@@ -16,7 +16,9 @@ export const losses = {
   error: "has errors such as {}, which become NULL.",
   noResult: "has formulas without a stored result, which become NULL. Open and save the file in Excel to compute them.",
   placeholder: "has formulas whose result 0 may be a placeholder. Open and save the file in Excel to compute them.",
-  noDate: "has cells such as {} that are formatted as dates, but are no day of the calendar.",
+  noDate: "has cells such as {} that are formatted as dates, but are not valid calendar dates.",
+  hiddenDays:
+    "has cells of 24 hours or more that are formatted as a time of day. They become durations or dates, such as {}.",
 };
 
 const dayMs = 86_400_000;
@@ -50,11 +52,12 @@ function serialCell(days: number, { kind, showsFraction }: Section, epoch: Epoch
   const ms = Math.abs(days * dayMs - wholeMs) < errorMs ? wholeMs : Math.round(days * dayMs);
   if (!Number.isSafeInteger(ms)) return null;
   const day = epoch === 1900 ? Math.floor(ms / dayMs) : Number.NaN;
-  if (kind === "duration" || (kind === "time" && Math.abs(days) < summedDaysMax) || day === 0)
-    return timeCell(durationText(ms));
-  const text = dateText(epochsMs[epoch] + ms + (day > 0 && day < leapDay ? dayMs : 0));
+  const isDuration = kind === "duration" || (kind === "time" && Math.abs(days) < summedDaysMax) || day === 0;
+  const text = isDuration ? durationText(ms) : dateText(epochsMs[epoch] + ms + (day > 0 && day < leapDay ? dayMs : 0));
   if (text === null) return null;
-  return day === leapDay ? { type: "TEXT", text: text.replace("02-28", "02-29"), loss: losses.noDate } : timeCell(text);
+  if (kind === "date" && (day === 0 || day === leapDay))
+    return { type: "TEXT", text: text.replace("02-28", "02-29"), loss: losses.noDate };
+  return kind === "time" && Math.abs(days) >= 1 ? { type: "TEXT", text, loss: losses.hiddenDays } : timeCell(text);
 }
 
 /** Returns digits as a format such as `00000` or `000-00-0000` shows them, or null if they are an ordinary number. */
@@ -66,7 +69,7 @@ function codeText(digits: string, { gaps: [prefix = "", ...gaps] }: Section): st
   return text === digits || (gaps.length < 3 && text !== padded) ? null : text;
 }
 
-/** Returns the value of a numeric cell. A content that is no number stays text. */
+/** Returns the value of a numeric cell. Content that is not a number stays text. */
 export function numberCell(content: string, format: Format, epoch: Epoch): Cell {
   const value = Number(content);
   if (!Number.isFinite(value)) return textCell(content);

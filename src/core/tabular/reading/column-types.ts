@@ -48,7 +48,7 @@ class NumberTally {
   #scaleMin = Number.POSITIVE_INFINITY;
   #paddedScaleMax = 0;
   #hasFraction = false;
-  #hasPlus = false;
+  readonly #plus = new Occurrences();
   /** Whether a value is clearly a quantity, so that the doubtful ones are quantities too. */
   #isProven = false;
   count = 0;
@@ -102,7 +102,7 @@ class NumberTally {
       this.#isProven || (!isCode && (type === "REAL" || signs !== "n" || (isGrouped && !mayBeList(text))));
     if (isCode && unit === "") {
       // Removing a plus needs no warning, unless it may begin a phone number.
-      if (signs === "+n" && (type === "REAL" || sql.length < 8)) this.#hasPlus = true;
+      if (signs === "+n" && (type === "REAL" || sql.length < 8)) this.#plus.add(line, text);
       else this.#doubtful.add(line, text);
     }
     this.#checkDigits(sql, type, line, text);
@@ -128,7 +128,7 @@ class NumberTally {
     const { count, example } = this.#doubtful;
     return (
       !this.#isProven &&
-      (this.#hasPlus ||
+      (this.#plus.count > 0 ||
         (count > 0 && (/[-−–)]$/.test(example) ? count === this.count : count * 2 >= this.#grouped.count)))
     );
   }
@@ -148,13 +148,14 @@ class NumberTally {
   whyText(): readonly string[] {
     const advice = this.isComplete ? " Choose the type real to compute with it." : "";
     if (this.count <= this.texts.count + this.#codes.count) return [];
+    const codes = this.#plus.count > this.#doubtful.count ? this.#plus : this.#doubtful;
     return [
       this.texts.warning("is text because of “{}”."),
       this.#percents.warning("is text because of the unit in “{}”."),
       this.#money.warning(`is text because of the unit in “{}”.${advice}`),
       this.#hasFraction ? this.#long.warning("is text because of “{}”.") : [],
-      this.isCodes && !this.#doubtful.example.startsWith("+")
-        ? this.#doubtful.warning(`is text because “{}” looks like a code.${advice}`)
+      this.isCodes && !/^\+(?:\D*\d){8}/.test(codes.example)
+        ? codes.warning(`is text because “{}” looks like a code.${advice}`)
         : [],
     ].flat();
   }
@@ -215,6 +216,9 @@ export class ColumnTally {
   readonly #marked = new Occurrences();
   /** Cells that a spreadsheet marks as text. They are converted only at the user's request. */
   readonly textCells = new Occurrences();
+  /** Whether the first of `textCells` is a number that is formatted as a code. */
+  #isFormatted = false;
+  readonly #typedNumbers = new Occurrences();
   /** Texts that an export has written for a BLOB, or has guarded against formulas. */
   readonly blobs = new Occurrences();
   readonly guarded = new Occurrences();
@@ -259,7 +263,9 @@ export class ColumnTally {
     if (field.loss !== undefined) this.losses.add(field.loss, line, field.text);
     this.isEmpty &&= field.text.trim() === "";
     if (field.type !== null) this.statedType = (this.statedType ?? field.type) === field.type ? field.type : "BLOB";
+    if (field.type === "INTEGER" || field.type === "REAL") this.#typedNumbers.add(line, field.text);
     if (field.raw !== undefined) {
+      if (this.textCells.count === 0) this.#isFormatted = field.raw !== field.text;
       if (!isMissing(field.raw)) this.textCells.add(line, field.text);
       this.add(field.raw, line);
       return;
@@ -297,14 +303,15 @@ export class ColumnTally {
     if (this.textCells.count > 0) {
       const advice = own.type === "TEXT" ? "" : ` Choose the type ${own.type.toLowerCase()} to compute with it.`;
       if (advice === "" && this.textCells.count * 2 >= own.count + own.texts.count) return remarks;
-      return [...remarks, ...this.textCells.warning(`is text because the workbook has “{}” as text.${advice}`)];
+      const cause = this.#isFormatted ? "formats a number as the code “{}”" : "has “{}” as text";
+      return [...remarks, ...this.textCells.warning(`is text because the workbook ${cause}.${advice}`)];
     }
-    return [
-      ...remarks,
-      ...(other.isComplete && !other.isCodes && !own.isComplete
+    const causes =
+      other.isComplete && !other.isCodes && !own.isComplete
         ? own.texts.warning("is text because of the decimal mark in “{}”.")
-        : own.whyText()),
-    ];
+        : own.whyText();
+    const mixed = this.#typedNumbers.warning("has numbers or booleans that become text, such as “{}”.");
+    return [...remarks, ...(causes.length > 0 ? causes : mixed)];
   }
 
   #addNumber(text: string, scale: number, line: number): void {

@@ -4,16 +4,18 @@ import { Occurrences } from "./warnings.ts";
 /** Day first or month first. */
 export type DateOrder = "dmy" | "mdy";
 
-const months = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+const months = "january february march april may june july august september october november december".split(" ");
 const iso = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d[\d:.Z+-]*)?$/;
 /** The usual forms in long exports: `31.01.2026` and `01/31/2026 14:05:00`. */
-const padded = /^\d\d([./-])\d\d\1[1-9]\d{3}(?: (?:[01]\d|2[0-3]):[0-5]\d:\d\d)?$/;
-const withTime = /^(.{6,20}?)(?:,? (\d\d?):(\d\d)(?::(\d\d))?(?:\s?([ap])m)?)?$/i;
+const padded = /^\d\d([./-])\d\d\1[1-9]\d{3}(?: (?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d)?$/;
+const withTime = /^(.{6,20}?)(?:,? ([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?(?:\s?([ap])m)?)?$/i;
 const shortYear = /^\d\d?[./ -]\w+[./ -]\d\d\b|, \d\d\b(?!:)/;
 /** Forms that are just as often a version, a bank's sort code, or a date with the year first. */
 const unsure = /^(?:\d\d?-\d\d?-|\d\.\d\d?\.|\d\d\.\d\.)\d\d$/;
 
-const monthOf = (name = ""): number => months.indexOf(name.slice(0, 3).toLowerCase()) + 1;
+/** Accepts English names, their abbreviations, and the spellings Juni and Juli. Returns 0 for other words. */
+const monthOf = (name = ""): number =>
+  months.findIndex((month) => month.startsWith(name.toLowerCase().replace(/(?<=^ju.)i$/, ""))) + 1;
 const twoDigits = (part: number | string): string => String(part).padStart(2, "0");
 const dashed = Array.from({ length: 32 }, (_, part) => `-${twoDigits(part)}`);
 const twoDigitsAt = (text: string, at: number): number =>
@@ -54,7 +56,7 @@ export function dateIn(text: string, order: DateOrder): string | null {
   const start = `${year}-${twoDigits(month)}-${twoDigits(day)}`;
   if (hour === undefined) return start;
   const hours = half === undefined ? Number(hour) : (Number(hour) % 12) + (/p/i.test(half) ? 12 : 0);
-  return Number(hour) > 23 || Number(minute) > 59 ? null : `${start} ${twoDigits(hours)}:${minute}:${second}`;
+  return Number(hour) > 12 && hours < 12 ? null : `${start} ${twoDigits(hours)}:${minute}:${second}`;
 }
 
 /** Surplus of other values after which a column is no longer searched for dates. */

@@ -3,42 +3,54 @@ import { bytesOf, hexOf } from "../writing/mod.ts";
 import { textLines } from "./decoding.ts";
 import { columnsMax, InvalidFileError, type Sheet, type TypedField } from "./lines.ts";
 import { typeOfNumber } from "./numbers.ts";
+import { Occurrences, Warnings } from "./warnings.ts";
 
+/** Stands for a name that an object lacks. It is compared by identity, so an explicit null is another object. */
 const absent: TypedField = { type: null, text: "" };
 
-/** ES2024's types lack the source text of numbers. */
-const exactJson = JSON as JSON & {
-  rawJSON(text: string): object;
-};
-
-/** Numbers that `JSON.parse` would change: long ones, `2.0`, and those with an exponent. */
-const inexact = /\d{16}|\.0+\b|\d[eE]/;
-
-const keepNumber = (_key: string, value: unknown, context?: { readonly source?: string }): unknown =>
-  typeof value === "number" && context?.source !== undefined ? exactJson.rawJSON(context.source) : value;
-
-/** Returns a member as a field. Objects and arrays stay JSON. */
-function fieldOf(value: unknown, isLossless: boolean): TypedField {
-  if (value === null) return absent;
-  if (typeof value === "string") return { type: "TEXT", text: value };
-  if (typeof value === "boolean") return { type: "INTEGER", text: value ? "1" : "0" };
-  const text = JSON.stringify(value);
+/** Returns the JSON text of a value as a field. Objects and arrays stay JSON. */
+function fieldOf(text: string, isLossless: boolean): TypedField {
+  if (text === "null") return { type: null, text: "" };
+  if (text.startsWith('"')) return { type: "TEXT", text: JSON.parse(text) };
+  if (text === "true" || text === "false") return { type: "INTEGER", text: text === "true" ? "1" : "0" };
   const blob = isLossless ? /^\{"blob":"([^"]*)"\}$/.exec(text)?.[1] : undefined;
   if (blob !== undefined) return { type: "BLOB", text: `x'${hexOf(bytesOf({ blob }))}'` };
   return { type: /^[[{]/.test(text) ? "TEXT" : typeOfNumber(text), text };
 }
 
+/** Splits a valid object into names and compact JSON texts, because `JSON.parse` rounds numbers and hides duplicate names. */
+function splitObject(text: string): readonly (readonly [name: string, json: string])[] {
+  const members: [string, string][] = [];
+  let [name, json, depth, from] = ["", "", 0, text.indexOf("{") + 1];
+  for (let at = from; depth >= 0; at++) {
+    const sign = text.charAt(at);
+    const isEnd = depth === 0 && ":,}".includes(sign);
+    if (sign === "{" || sign === "[") depth++;
+    if (sign === "}" || sign === "]") depth--;
+    if (!isEnd && sign !== '"' && sign > " ") continue;
+    json += text.slice(from, at);
+    if (sign === '"') {
+      for (from = at++; text[at] !== '"'; at++) if (text[at] === "\\") at++;
+      const string = text.slice(from, at + 1);
+      json += string.includes("\\") ? JSON.stringify(JSON.parse(string)) : string;
+    } else if (sign === ":") name = JSON.parse(json);
+    else if (isEnd && json !== "") members.push([name, json]);
+    if (isEnd) json = "";
+    from = at + 1;
+  }
+  return members;
+}
+
 function membersOf(text: string, number: number, isLossless: boolean): readonly (readonly [string, TypedField])[] {
   try {
+    JSON.parse(text);
     if (text.trimStart().startsWith("{"))
-      return Object.entries(inexact.test(text) ? JSON.parse(text, keepNumber) : JSON.parse(text)).map(
-        ([name, value]) => [name, fieldOf(value, isLossless)],
-      );
+      return splitObject(text).map(([name, json]) => [name, fieldOf(json, isLossless)]);
   } catch {
     // The runtimes' own messages differ.
   }
   throw new InvalidFileError(
-    `Line ${number} is no JSON object. Expected a whole object on each line, or an array of objects.`,
+    `Line ${number} is not a JSON object. Expected a whole object on each line, or an array of objects.`,
   );
 }
 
@@ -91,13 +103,16 @@ export function jsonSheet(pieces: () => Iterable<string>, start: string, lengthM
   const objectsOf = arrayStart.test(start) ? arrayItems : textLines;
   const heads: string[] = [];
   const places = new Map<string, number>();
+  let [skipped, losses] = [new Occurrences(), new Warnings()];
   return {
     heads,
     hasHead: true,
-    remarks: () => [],
+    remarks: () => [...skipped.warning("Left out: {}", "line"), ...losses.list()],
     *rows() {
+      [skipped, losses] = [new Occurrences(), new Warnings()];
       for (const [number, text] of objectsOf(pieces(), lengthMax)) {
         if (text.trim() === "" || isAside.test(text)) {
+          if (text.trim() !== "") skipped.add(number, text);
           yield null;
           continue;
         }
@@ -106,6 +121,10 @@ export function jsonSheet(pieces: () => Iterable<string>, start: string, lengthM
           const place = places.get(name) ?? heads.push(name.replaceAll("\0", "")) - 1;
           if (place >= columnsMax) throw new InvalidFileError(`Line ${number} makes more than ${columnsMax} columns.`);
           places.set(name, place);
+          if ((fields[place] ?? absent) !== absent)
+            losses.add(`${name} occurs more than once in an object, so only its last value is kept.`, number, "");
+          if (!name.isWellFormed() || !field.text.isWellFormed())
+            losses.add(`${name} has unpaired Unicode surrogates, which become U+FFFD.`, number, "");
           fields[place] = field;
         }
         yield { number, fields };

@@ -19,7 +19,7 @@ const currencies =
 const unit = `(?:([A-Z]{0,2}\\p{Sc}|%|(?:${currencies.join("|")})\\.?)\\s?)?`;
 const [opening, closing] = ["(?:([-+−–(])\\s?)?", "(?:([-+−–)])\\s?)?"];
 const parts = new RegExp(
-  `^${opening}${unit}${opening}(\\.?\\d(?:[\\d.,'’\\s]*\\d)?(?:[eE][+-]?\\d+)?)\\s?${closing}${unit}${closing}([CD][Rr]\\.?)?$`,
+  `^${opening}${unit}${opening}(\\.?\\d(?:[\\d.,'’\\s]*\\d)?(?:[eE][+-]?\\d+)?)\\s?${closing}${unit}${closing}([CD][Rr]\\.?|(?<=[.,]\\d\\d\\D*)[SH])?$`,
   "u",
 );
 
@@ -51,7 +51,7 @@ export interface WrittenNumber {
   readonly sql: string;
   /** The signs around the digits, for which `n` stands: `n`, `-n`, `+n`, `n-`, `n+` or `(n)`. */
   readonly signs: string;
-  /** A currency, `%`, `CR` or `DR` for credit or debit, or nothing. */
+  /** A currency, `%`, `CR` or `H` (Haben) for credit, `DR` or `S` (Soll) for debit, or nothing. */
   readonly unit: string;
   readonly isGrouped: boolean;
 }
@@ -61,7 +61,7 @@ export function writtenNumber(text: string, mark: DecimalMark): WrittenNumber | 
   const found = mayBeNumber(text) ? parts.exec(text.trim()) : null;
   if (found === null) return null;
   const [, a = "", before, b = "", digits = "", c = "", after, d = "", side] = found;
-  const signs = `${a}${b}n${c}${d}${side?.startsWith("D") ? "-" : ""}`.replace(/[−–]/, "-");
+  const signs = `${a}${b}n${c}${d}${/^[DS]/.test(side ?? "") ? "-" : ""}`.replace(/[−–]/, "-");
   const magnitude = magnitudes[mark].exec(digits);
   if (magnitude === null || !/^(?:[-+]?n|n[-+]|\(n\))$/.test(signs)) return null;
   if ((signs === "n+" || side !== undefined) && !digits.includes(mark)) return null;

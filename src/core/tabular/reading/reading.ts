@@ -80,12 +80,12 @@ const unlimited: Allowance = { take: () => undefined, pause: async () => undefin
 export async function sourceOf(bytes: FileBytes, allowance = unlimited): Promise<Source> {
   const start = String.fromCharCode(...bytes.subarray(0, 16));
   if (start.startsWith("\xd0\xcf\x11\xe0"))
-    throw new InvalidFileError("This Excel file is of the old kind, or has a password. Save it as .xlsx or CSV.");
+    throw new InvalidFileError("This Excel file has the old .xls format or a password. Save it as .xlsx or CSV.");
   if (start.startsWith("PK\x03\x04")) {
     const { readExcel } = await import("../excel/mod.ts");
     return readExcel(bytes, allowance).catch((error: unknown) => {
       if (error instanceof InvalidFileError) throw error;
-      throw new InvalidFileError("This file is damaged, or an archive that is no Excel file. Save it as .xlsx or CSV.");
+      throw new InvalidFileError("This file is damaged, or is not an Excel workbook. Save it as .xlsx or CSV.");
     });
   }
   if (start === "SQLite format 3\0")

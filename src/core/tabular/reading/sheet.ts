@@ -45,7 +45,7 @@ export function* sheetOf(
   const { number: firstNumber, fields: first } = sample[start];
   const below = sample.slice(start + 1, start + 1 + nearMax).map(({ fields }) => fields);
   const hasHead = headChoice ?? isHead(first, below);
-  // A space after each separator of the head is no part of the values either.
+  // A space after each separator of the head is not part of the values either.
   const isSpaced = first.length > 1 && first.slice(1).every((text) => text.startsWith(" "));
   const isFooter =
     headChoice !== false && footer !== "keep" && below.length > 1
@@ -57,11 +57,7 @@ export function* sheetOf(
       /\w@\w+\.|^https?:/.test(text) ||
       (/\p{L}{2}/u.test(text) && below.some((row) => row[place] === text && row[0] !== first[0])),
   );
-  const isSure =
-    headChoice !== undefined ||
-    (hasHead &&
-      !isLikeRow &&
-      first.every((text) => !isValue(text) || (/^(?:19|20)\d\d$/.test(text) && first.filter(isValue).length > 1)));
+  const isSure = headChoice !== undefined || (hasHead && !isLikeRow && !first.some(isValue));
   const guess = `Line ${firstNumber} ${first.some(isValue) ? "has numbers or dates" : "looks like a row"}, ${hasHead ? "but was read as the names of the columns. If it is a row, choose no header" : "so the file was read without names. If they are names, choose a header"}.`;
   let [skipped, skippedText, empty] = [new Occurrences(), "", new Occurrences()];
 

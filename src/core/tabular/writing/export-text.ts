@@ -69,11 +69,12 @@ function json(value: Value, isLossless: boolean): string {
 
 /** Returns names without doubles, whatever their case: a second `id` becomes `id_2`. */
 export function distinctNames(names: readonly string[]): readonly string[] {
-  const taken = new Set<string>();
+  // Each name maps to the next suffix to try, so that many equal names take linear time.
+  const taken = new Map<string, number>();
   return names.map((name) => {
-    let free = name;
-    for (let number = 2; taken.has(free.toLowerCase()); number++) free = `${name}_${number}`;
-    taken.add(free.toLowerCase());
+    let [free, number] = [name, taken.get(name.toLowerCase()) ?? 2];
+    while (taken.has(free.toLowerCase())) free = `${name}_${number++}`;
+    taken.set(free.toLowerCase(), 2).set(name.toLowerCase(), number);
     return free;
   });
 }

@@ -67,6 +67,13 @@ test.each([
   expect((await imported(column([numberCell(44565, 1)], { formats: [14], settings }))).rows).toEqual([[day]]);
 });
 
+test("the warning about a zero-padded number names its format as the cause", async () => {
+  expect(await imported(column([numberCell(1234, 1), numberCell(90210, 1)], { formats: ["00000"] }))).toMatchObject({
+    rows: [["01234"], ["90210"]],
+    warnings: [expect.stringContaining("x is text because the workbook formats a number as the code “01234”.")],
+  });
+});
+
 test("errors and formulas without a result are NULL, and warnings count them", async () => {
   const cells = ['<c t="e"><v>#DIV/0!</v></c>', "<c><f>1+1</f><v/></c>", "<c><f>1+1</f><v>2</v></c>", "<c><f/></c>"];
   expect(await imported(column(cells))).toMatchObject({

@@ -10,6 +10,7 @@ import {
   separators,
   sourceOf,
 } from "../../../../src/core/tabular/reading/mod.ts";
+import { distinctNames } from "../../../../src/core/tabular/writing/mod.ts";
 
 /** Returns the columns and the values that a file gets, and the remarks about it. */
 function imported(text: string, choices: Choices = {}): readonly string[] {
@@ -95,6 +96,7 @@ describe("a CSV file", () => {
     ['a,b\nx,1.234 €\ny,"2,5 €"', "('x',1234),('y',2.5)"],
     ["a;b\nx;$1,234\ny;-$2.5", "('x',1234),('y',-2.5)"],
     ["a,b\nx,Rs.500\ny,$.5\nz,CHF 1'234.50-", "('x',500),('y',.5),('z',-1234.50)"],
+    ["a;b\nx;12,00 S\ny;5,00 H\nz;1,5 S", "('x',-12.00),('y',5.00),('z','1,5 S')"],
     ["a,b\nx,5%\ny,1$2", "('x','5%'),('y','1$2')"],
   ])("like %j stores money as numbers in a column of numbers", (text, stored) => {
     expect(imported(text, { types: [undefined, "REAL"] })[1]).toBe(stored);
@@ -102,7 +104,8 @@ describe("a CSV file", () => {
 
   test.each([
     ["0123\n456", "TEXT", "('0123'),('456')"],
-    ["+4930\n+4940", "TEXT", "('+4930'),('+4940')"],
+    ["+4930123456\n+4940123456", "TEXT", "('+4930123456'),('+4940123456')"],
+    ["1 Marketing 20\n2 Decks 30", "TEXT", "('1 Marketing 20'),('2 Decks 30')"],
     ["12E4\n13E5", "TEXT", "('12E4'),('13E5')"],
     ["9007199254740993\n-1", "INTEGER", "(9007199254740993),(-1)"],
     ["+100\n0", "INTEGER", "(100),(0)"],
@@ -125,6 +128,10 @@ describe("a CSV file", () => {
     ["a,b\nx,$1.50\ny,$2\n", /^b is text because of the unit in “\$1.50”. Choose the type real/],
     ["a,b\nx,5%\n", /^b is text because of the unit in “5%”. \(/],
     ['a,b,c\n1.5,2.5,"3,5"\n', /^c is text because of the decimal mark in “3,5”/],
+    ["Rent,2000,2010\nFood,120,130\nCar,300,310", /^Line 1 has numbers or dates, but was read as the names/],
+    ["a\n+100\n+250", /^a is text because “\+100” looks like a code. Choose the type real/],
+    ["a\n+1 000\n+2 500", /^a is text because “\+1 000” looks like a code/],
+    ["a;b\nx;12,00 S\ny;5,00 H", /^b is text because of the unit in “12,00 S”. Choose the type real/],
     ["prices.csv", /^This file has only one line/],
     ["a,b\nx,01/02/2024\n", /^b keeps dates like 01\/02\/2024. Choose whether the day or the month is first/],
     ["a,b\nx,13.02.2024\n", /^b keeps .* not a date in the order mdy/, { dates: "mdy" }],
@@ -223,8 +230,8 @@ describe("a CSV file", () => {
 });
 
 test.each([
-  ["\xd0\xcf\x11\xe0", "of the old kind"],
-  ["PK\x03\x04rest", "no Excel file"],
+  ["\xd0\xcf\x11\xe0", "the old .xls format"],
+  ["PK\x03\x04rest", "not an Excel workbook"],
   ["\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01", "neither CSV, NDJSON nor Excel"],
   ["[[1,2]]", "looks like JSON"],
   ["<rows><row>1</row>", "looks like JSON or XML"],
@@ -288,7 +295,7 @@ describe("a JSON array of objects", () => {
     ['[{"a":1},\n{"a":2}', "cut off in line 2"],
     ['[{"a":1},\n2]', "Line 2 has “2” instead of “{”"],
     ['[{"a":1}]\n[{"a":2}]', "Line 2 has “[” instead of the end of the file"],
-    ['[\n{"a":}]', "Line 2 is no JSON object"],
+    ['[\n{"a":}]', "Line 2 is not a JSON object"],
   ])("like %j is refused", (text, message) => expect(() => imported(text)).toThrow(message));
 });
 
@@ -302,8 +309,38 @@ describe("an NDJSON file", () => {
 
   test.each(['```json\n{"a":1,"b":2}\n{"a":3,"b":4}\n```\n', '// export\r{"a":1,"b":2}\r{"a":3,"b":4}\r'])(
     "like %j is no CSV file",
-    (text) => expect(imported(text)).toEqual(["id INTEGER PRIMARY KEY, a INTEGER, b INTEGER", "(1,2),(3,4)"]),
+    (text) =>
+      expect(imported(text)).toEqual([
+        "id INTEGER PRIMARY KEY, a INTEGER, b INTEGER",
+        "(1,2),(3,4)",
+        expect.stringMatching(/^Left out: /),
+      ]),
   );
+
+  test.each<[string, string, RegExp, Choices?]>([
+    ['{"a":"yes"}\n{"a":true}', "('yes'),('1')", /^a .* booleans .* text.*“1”. \(1 value, at line 2\)$/],
+    ['{"a":"1.10"}\n{"a":1}', "('1.10'),('1')", /^a .* numbers .* text.*“1”. \(1 value, at line 2\)$/],
+    ['{"a":1,"\\u0061":2}', "(2)", /^a occurs more than once .* \(1 value, at line 1\)$/],
+    ['{"a":null,"a":1}', "(1)", /^a occurs more than once/, { isLossless: true }],
+    ['{"a":"\\ud83c\\udf75"}\n{"a":"\\ud800"}', "('🍵'),('\ud800')", /^a has unpaired .* \(1 value, at line 2\)$/],
+    ['{"a":1}\n#{"a":2}', "(1)", /^Left out: #\{"a":2\} \(1 line, at line 2\)$/],
+  ])("like %j gets a warning", (text, values, warning, choices = {}) => {
+    expect(imported(text, choices).slice(1)).toEqual([values, expect.stringMatching(warning)]);
+  });
+
+  test("keeps nested values, whatever their layout, depth and names", () => {
+    const stored = (json: string) => readingOf(Buffer.from(`[ { "a" : ${json} } , { } ]`)).firstRows[0]?.fields;
+    const expectText = (json: string, text = json) => {
+      expect(stored(json)).toEqual([{ type: "TEXT", text }]);
+    };
+    expectText("[".repeat(100_000) + "]".repeat(100_000));
+    expectText('{"x": "\\u00e9", "x": 2}', '{"x":"é","x":2}');
+    fc.assert(
+      fc.property(fc.array(fc.jsonValue()), (list) =>
+        expectText(JSON.stringify(list, null, "\t"), JSON.stringify(list)),
+      ),
+    );
+  });
 
   test("with any values has a row for each line, and names a line that is cut off", () => {
     const objects = fc.array(fc.dictionary(fc.string(), fc.jsonValue(), { minKeys: 1 }), { minLength: 1 });
@@ -311,7 +348,7 @@ describe("an NDJSON file", () => {
       fc.property(objects, (rows) => {
         const text = rows.map((row) => `${JSON.stringify({ ...row, a: 1 })}\n`).join("");
         expect(readingOf(Buffer.from(text)).rowCount).toBe(rows.length);
-        expect(() => imported(text.slice(0, -2))).toThrow(`Line ${rows.length} is no JSON object`);
+        expect(() => imported(text.slice(0, -2))).toThrow(`Line ${rows.length} is not a JSON object`);
       }),
     );
   });
@@ -333,6 +370,21 @@ test.each<readonly [string, () => string, Choices]>([
   ["spaces as separators", () => `a b\n${`1${" ".repeat(16_000)}\n`.repeat(200)}`, { separator: " " }],
 ])("a file with %s is read in linear time", (_, text, choices) => {
   expect(readingOf(Buffer.from(text()), choices).rowCount).toBeGreaterThan(0);
+});
+
+test.each([
+  ["31.01.2026 10:00:99", "dmy", null],
+  ["1/31/2026 10:00:60", "mdy", null],
+  ["1/31/2026 13:00 AM", "mdy", null],
+  ["1/31/2026 12:00:59 AM", "mdy", "2026-01-31 00:00:59"],
+  ["1 Sept 2026", "dmy", "2026-09-01"],
+  ["1 Juli 2026", "dmy", "2026-07-01"],
+  ["MARCH 1, 2026", "dmy", "2026-03-01"],
+] as const)("%s in the order %s is the date %s", (text, order, date) => expect(dateIn(text, order)).toBe(date));
+
+test("equal names are numbered in linear time", () => {
+  expect(distinctNames(["a", "a_3", "A", "a", "a_2"])).toEqual(["a", "a_3", "A_2", "a_4", "a_2_2"]);
+  expect(distinctNames(Array(50_000).fill("a")).at(-1)).toBe("a_50000");
 });
 
 test("a file with far too many columns is refused before its later rows are read", () => {
