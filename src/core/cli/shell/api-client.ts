@@ -1,5 +1,5 @@
 import { basicHeader } from "../../auth/mod.ts";
-import { withDatabase } from "../../client/protocol/mod.ts";
+import { nextNode, withDatabase } from "../../client/protocol/mod.ts";
 import {
   type ClientTls,
   type Clock,
@@ -100,7 +100,7 @@ export class ApiClient {
         if (request.method !== "GET" && uncertainErrors.includes(error.code))
           throw new NoResponseError(`${error.message}; whether this request was carried out is unknown`);
         this.#ports.log(`host '${this.host}' is unavailable (${error.message}), retrying with the next available host`);
-        this.#current = (this.#current + 1) % hosts.length;
+        this.#current = nextNode([...hosts.keys()], this.#current);
       }
     }
     this.#ports.log("none of the available hosts are responsive; name a running node with -H and -p, or start one");
