@@ -150,7 +150,7 @@ describe.each(runtimesFor("node"))("credentials on %s", (runtime) => {
 describe("a credentials file", () => {
   test.each([
     ["that isn't there", null, /failed to get credential store: open .*: no such file or directory/],
-    ["that makes no sense", "null", /failed to get credential store: .*users\.json: it is no list of users/],
+    ["that makes no sense", "null", /failed to get credential store: .*users\.json: expected a JSON array/],
   ])("%s ends the start", async (_name, text, reason) => {
     const folder = workspace();
     const file = join(folder, "users.json");

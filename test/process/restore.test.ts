@@ -130,7 +130,7 @@ test("a replica that can't be restored ends the start", async () => {
   for (const [flags, reason] of [
     [["-restore-from", "file:///none"], "failed to preload restore-from data: file:///none: no LTX files were found"],
     [["-restore-from", "x://y"], "failed to open the replica of -restore-from: the URL must be "],
-    [["-restore-from", url, "-restore-at", "now"], 'of -restore-from: "now" is no time like '],
+    [["-restore-from", url, "-restore-at", "now"], "of -restore-from: expected a time like "],
   ] as const) {
     const server = await ServerProcess.launch({ runtime: "bun", folder, flags });
     expect(await server.ended).toBe(1);

@@ -153,7 +153,7 @@ test("a node stops with code 0 while a statement is inside one call of a functio
     await new Promise((resolve) => setTimeout(resolve, 500));
     const code = await server.end("SIGTERM");
     await write;
-    return { code, isClean: !server.said.includes("as if the power had gone") };
+    return { code, isClean: !server.said.includes("as after a power failure") };
   });
   expect(await Promise.all(runs)).toEqual(runs.map(() => ({ code: 0, isClean: true })));
 });

@@ -1,6 +1,6 @@
 import * as z from "zod/mini";
 import { databaseNameError, done, failed, isJsonObject, type Outcome, parseJson } from "../base/mod.ts";
-import { expected, parseObject, string } from "../base/schema/mod.ts";
+import { expected, mismatch, parseObject, string } from "../base/schema/mod.ts";
 import { isPermission, type Permissions, permissionsOf } from "./permission.ts";
 
 /** One entry of the credentials file. */
@@ -22,8 +22,8 @@ export interface CredentialsFile {
 const userFields = {
   username: string,
   password: string,
-  perms: z._default(z.array(z.string(expected("list of strings")), expected("list of strings")), []),
-  db: z.optional(z.string(expected("string"))),
+  perms: z._default(z.array(z.string(expected("a string")), expected("an array of strings")), []),
+  db: z.optional(z.string(expected("a string"))),
 };
 
 /** Each increment doubles the time of a check: about 0.1 s at cost 10, and several seconds at this limit. */
@@ -36,7 +36,7 @@ export function parseCredentials(text: string): Outcome<CredentialsFile> {
   const { value } = parsed;
   if (typeof value === "object" && value !== null && Object.keys(value).length === 0)
     return done({ users: [], warnings: [] });
-  if (!Array.isArray(value)) return failed("it is no list of users");
+  if (!Array.isArray(value)) return failed(mismatch("a JSON array of users", value));
   const users = new Map<string, User>();
   const warnings: string[] = [];
   for (const [at, entry] of value.entries()) {
@@ -60,7 +60,7 @@ function firstValue(text: string): string {
 }
 
 function parseUser(entry: unknown): Outcome<User> {
-  const parsed = isJsonObject(entry) ? parseObject(userFields, entry) : failed("is no object");
+  const parsed = isJsonObject(entry) ? parseObject(userFields, entry) : failed(mismatch("an object", entry));
   if (!parsed.ok) return parsed;
   const { username: name, password, perms: permissions, db: database } = parsed.value;
   const secret = parseSecret(password);
@@ -86,6 +86,6 @@ function parseSecret(text: string): Outcome<User["secret"]> {
   const cost = text.match(/^\$2[a-z]?\$(\d\d)\$/)?.[1];
   if (cost === undefined) return done({ type: "password", text });
   if (!/^\$2[aby]\$\d\d\$[./A-Za-z0-9]{53}$/.test(text) || Number(cost) < 4) return failed("a damaged bcrypt hash");
-  if (Number(cost) > bcryptCostMax) return failed(`a bcrypt hash of cost ${cost}; ${bcryptCostMax} is the most`);
+  if (Number(cost) > bcryptCostMax) return failed(`expected a bcrypt cost of at most ${bcryptCostMax}, found ${cost}`);
   return done({ type: "bcrypt", text });
 }

@@ -33,7 +33,7 @@ export function readTokenKeys(files: ReadFiles, path: string): Outcome<TokenKeys
     : [keyHead + (decodeBase64Url(text.value) ?? "")];
   const keys = found.filter((key) => key.length === keyBytes && key.startsWith(keyHead)).map(toJwk);
   if (keys.length === 0)
-    return failed(`${path} has no public key of Ed25519 in PEM: make one with openssl pkey -pubout`);
+    return failed(`${path}: expected an Ed25519 public key in PEM format. Create one with openssl pkey -pubout`);
   const warning = `${path}: only ${keys.length} of ${found.length} public keys are Ed25519 keys, and the others are ignored`;
   return done({ keys, warnings: keys.length < found.length ? [warning] : [] });
 }

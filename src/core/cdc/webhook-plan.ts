@@ -1,5 +1,5 @@
 import { done, failed, isJsonObject, type JsonObject, messageOf, type Outcome } from "../base/mod.ts";
-import { anyValue, durationMs, flag, integer, parseConfig, parseObject, string } from "../base/schema/mod.ts";
+import { anyValue, durationMs, flag, integer, mismatch, parseConfig, parseObject, string } from "../base/schema/mod.ts";
 import type { ClientTls } from "../ports/mod.ts";
 
 /** The settings of `-cdc-config`, with the names and defaults of rqlite's file (docs/changes.md). */
@@ -172,7 +172,7 @@ const schemeOf = (text: string): string => /^([a-z][a-z0-9+.-]*):/i.exec(text)?.
 
 function tlsOf(value: unknown, sources: PlanSources): Outcome<ClientTls | null> {
   if (value === undefined) return done(null);
-  if (!isJsonObject(value)) return failed(`"tls" is no object`);
+  if (!isJsonObject(value)) return failed(`"tls": ${mismatch("an object", value)}`);
   const parsed = parseObject(tlsFields, value, (key) => sources.ignored(`tls.${key}`));
   if (!parsed.ok) return failed(`tls: ${parsed.error}`);
   const fields = parsed.value;
@@ -183,7 +183,7 @@ function tlsOf(value: unknown, sources: PlanSources): Outcome<ClientTls | null> 
     pems.push(pem.value);
   }
   const [cert = null, key = null, authorities = null] = pems;
-  if ((cert === null) !== (key === null)) return failed(`tls: "cert_file" and "key_file" need each other`);
+  if ((cert === null) !== (key === null)) return failed(`tls: "cert_file" and "key_file" must be set together`);
   const serverName = fields.server_name || null;
   return done({ cert, key, authorities, trustsAnyServer: fields.insecure_skip_verify, serverName });
 }

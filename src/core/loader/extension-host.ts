@@ -175,7 +175,7 @@ export class ExtensionHost implements ExtensionLoader {
   }
 
   #start({ name, module }: ExtensionFile): Started {
-    if (!(module instanceof WebAssembly.Module)) throw new ConfigurationError(`${name} is no module`);
+    if (!(module instanceof WebAssembly.Module)) throw new ConfigurationError(`${name} is not a WASM module`);
     const needs = needsOf(module);
     if (needs === null) throw new ConfigurationError(`${name} is not position-independent`);
     const imports = WebAssembly.Module.imports(module);
@@ -189,7 +189,7 @@ export class ExtensionHost implements ExtensionLoader {
     };
     const missing = imports.filter((one) => !isThere(one) && !needs.weak.has(one.name)).map((one) => one.name);
     if (missing.length + needs.libraries.length > 0)
-      throw new ConfigurationError(`${name} needs what is not there: ${[...needs.libraries, ...missing].join(", ")}`);
+      throw new ConfigurationError(`${name} has unresolved imports: ${[...needs.libraries, ...missing].join(", ")}`);
 
     const memoryBase = this.#allocate(needs.memoryBytes, needs.memoryAlignment);
     const padding = -this.#table.length & (needs.tableAlignment - 1);

@@ -62,7 +62,7 @@ export const isLibrary = (bytes: Uint8Array): boolean => startOf(bytes) === wasm
 export async function compileExtension(bytes: Uint8Array): Promise<WebAssembly.Module> {
   const start = startOf(bytes);
   if (native.test(start)) throw new TypeError(`native code can't be loaded. Compile the source as WASM: ${compile}`);
-  if (start !== wasm) throw new TypeError(`this is no WASM. Compile an extension like this: ${compile}`);
+  if (start !== wasm) throw new TypeError(`expected a WASM file. Compile an extension like this: ${compile}`);
   const module = await WebAssembly.compile(new Uint8Array(bytes));
   if (needsOf(module) === null) throw new TypeError(`not position-independent. Compile it like this: ${compile}`);
   return WebAssembly.compile(withExtensionChecks(bytes));

@@ -43,15 +43,15 @@ describe("a credentials file", () => {
     ["nonsense", "JSON syntax error in line 1, column 1"],
     ["[{}", "JSON syntax error in line 1, column 4"],
     [`[\n{"username":"a"},\n]`, "JSON syntax error in line 3, column 1"],
-    ["null", "it is no list of users"],
-    [`{"username":"a"}`, "it is no list of users"],
-    ["[{},1]", "user 2: is no object"],
-    [`[{"username":1}]`, `user 1: "username" is no string`],
-    [`[{"password":{}}]`, `user 1: "password" is no string`],
-    [`[{"perms":"all"}]`, `user 1: "perms" is no list of strings`],
-    [`[{"perms":["all",1]}]`, `user 1: "perms" is no list of strings`],
+    ["null", "expected a JSON array of users, found null"],
+    [`{"username":"a"}`, "expected a JSON array of users, found an object"],
+    ["[{},1]", "user 2: expected an object, found a number"],
+    [`[{"username":1}]`, `user 1: "username": expected a string, found a number`],
+    [`[{"password":{}}]`, `user 1: "password": expected a string, found an object`],
+    [`[{"perms":"all"}]`, `user 1: "perms": expected an array of strings, found a string`],
+    [`[{"perms":["all",1]}]`, `user 1: "perms.1": expected a string, found a number`],
     [`[{"password":"${hash.slice(1)}"},{"password":"${hash.slice(0, 59)}"}]`, "user 2: a damaged bcrypt hash"],
-    [`[{"password":"${hash.replace("10", "16")}"}]`, "user 1: a bcrypt hash of cost 16; 15 is the most"],
+    [`[{"password":"${hash.replace("10", "16")}"}]`, "user 1: expected a bcrypt cost of at most 15, found 16"],
   ])("%j doesn't", (text, error) => expect(parseCredentials(text)).toEqual({ ok: false, error }));
 
   test("is told about names that mean nothing", () => {

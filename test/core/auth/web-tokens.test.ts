@@ -94,7 +94,7 @@ test("its user is known by name", async () => {
 
 test("the file must have the right key, and there must be users", async () => {
   const certificate = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
-  expect(await open(certificate)).toMatchObject({ error: expect.stringContaining("key has no public key of Ed25519") });
+  expect(await open(certificate)).toMatchObject({ error: expect.stringContaining("key: expected an Ed25519 public") });
   expect(await open(issuer.publicKey, null)).toMatchObject({ error: expect.stringContaining("needs -auth") });
   const without = await open(null);
   expect(

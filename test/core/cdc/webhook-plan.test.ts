@@ -78,7 +78,10 @@ describe("-cdc-config", () => {
     [`{"endpoint": "stdout", "table_filter": "("}`, expect.stringMatching(/^invalid regexp "\(": /)],
     [`{"endpoint": "stdout", "transmit_retry_policy": "never"}`, 'unknown transmit_retry_policy "never"'],
     [`{"endpoint": "stdout", "transmit_timeout": "5"}`, 'time: missing unit in duration "5"'],
-    [`{"endpoint": "http://x", "tls": {"cert_file": "ca.pem"}}`, 'tls: "cert_file" and "key_file" need each other'],
+    [
+      `{"endpoint": "http://x", "tls": {"cert_file": "ca.pem"}}`,
+      'tls: "cert_file" and "key_file" must be set together',
+    ],
     [`{"endpoint": "http://x", "tls": {"ca_cert_file": "no.pem"}}`, "tls: open no.pem: no such file or directory"],
   ])("is refused with a reason: %s", (value, reason) => {
     const plan = parse(value);

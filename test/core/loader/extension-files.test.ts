@@ -60,7 +60,7 @@ test.each([
     "native.so",
     /^failed to load extension from file: native.so: .*native code can't be loaded. Compile the source as WASM: emcc /,
   ],
-  ["readme", /^failed to load extension from file: readme: this is no WASM. /],
+  ["readme", /^failed to load extension from file: readme: expected a WASM file. /],
   ["inner.zip", /^failed to load extensions from zip file: zip file contains subdirectories$/],
   ["broken.zip", /^failed to load extensions from zip file: /],
   ["broken.tar.gz", /^failed to load extensions from tar.gz file: /],

@@ -10,7 +10,7 @@ type Methods = Readonly<Record<string, { readonly permissions: readonly Permissi
 
 const overview = `quolite is a fault-tolerant SQL database with the HTTP API of rqlite. Send any request to any node.
 
-- A statement that fails is no HTTP error: the status is 200, and its entry in \`results\` has an \`error\`.
+- A statement that fails is not an HTTP error: the status is 200, and its entry in \`results\` has an \`error\`.
 - A flag is on if its name is in the URL, whatever its value. Leave it out to turn it off.
 - Durations are written \`500ms\`, \`10s\` or \`1m30s\`. Integers have up to 64 bits.
 - Credentials are needed only if the node has users. The roles of a security requirement are permissions; \`all\` includes every other.

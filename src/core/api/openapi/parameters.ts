@@ -24,7 +24,7 @@ const seq = query(
 const prefix = { ...string, pattern: "^[a-z0-9_-]{0,64}$" };
 
 export const parameters = {
-  db: query(databaseName, "The named database. By default the first database, or the one to which the user is bound."),
+  db: query(databaseName, "The named database. If omitted, the default database or the one the user is bound to."),
   q: needed(query(sql, "An SQL text.")),
   transaction: flag("Runs all statements or none."),
   tx,

@@ -19,5 +19,5 @@ export function parseRestoreTarget(text: string): Outcome<RestoreTarget> {
   // `Date` rolls the 31st of a short month over into the next month.
   const isDay = new Date(Date.UTC(year ?? 0, (month ?? 0) - 1, day)).getUTCDate() === day;
   if (isDay && Number.isFinite(timeMs)) return done({ type: "time", timeMs });
-  return failed(`"${text}" is no time like 2026-01-31T09:30:00Z and no TXID of 16 hexadecimal digits`);
+  return failed(`expected a time like 2026-01-31T09:30:00Z or a TXID of 16 hexadecimal digits, found "${text}"`);
 }

@@ -30,8 +30,8 @@ export function parseServiceAccount(text: string): Outcome<ServiceAccount> {
   if (!parsed.ok) return parsed;
   const members = membersOf(parsed.value);
   const [email, privateKey, tokenUrl] = ["client_email", "private_key", "token_uri"].map((name) => members.get(name));
-  if (typeof email !== "string" || typeof privateKey !== "string")
-    return failed("it has no client_email and private_key, so it is no key of a service account");
+  if (typeof email !== "string") return failed(`expected a service account key, found no "client_email" string`);
+  if (typeof privateKey !== "string") return failed(`expected a service account key, found no "private_key" string`);
   return done({ email, privateKey, tokenUrl: typeof tokenUrl === "string" ? tokenUrl : null });
 }
 

@@ -1,5 +1,5 @@
 import { done, failed, isJsonObject, type Outcome } from "../../base/mod.ts";
-import { flag, type Parsed, parseObject, type Shape, string } from "../../base/schema/mod.ts";
+import { flag, mismatch, type Parsed, parseObject, type Shape, string } from "../../base/schema/mod.ts";
 import {
   FileStore,
   type ObjectStore,
@@ -41,7 +41,7 @@ const fileFields = { dir: string, name: string };
 /** Opens the store that the fields `type` and `sub` describe, without sending a request. */
 export function openPlace(type: unknown, sub: unknown, sources: StoreSources): Outcome<BackupPlace> {
   function open<Fields extends Shape>(fields: Fields, opener: Opener<Fields>): Outcome<BackupPlace> {
-    if (!isJsonObject(sub)) return failed(`"sub" is missing or no object`);
+    if (!isJsonObject(sub)) return failed(`"sub": ${mismatch("an object", sub)}`);
     const parsed = parseObject(fields, sub);
     return parsed.ok ? opener(parsed.value, sources) : failed(`sub: ${parsed.error}`);
   }

@@ -6,23 +6,30 @@ export type Shape = z.core.$ZodShape;
 /** The validated fields, with defaults filled in. */
 export type Parsed<Fields extends Shape> = z.output<z.ZodMiniObject<Fields>>;
 
+/** Describes a value of the wrong type by its type alone, because it may be a password. */
+export function mismatch(wanted: string, value: unknown): string {
+  const type = Array.isArray(value) ? "an array" : isJsonObject(value) ? "an object" : `a ${typeof value}`;
+  const isShown = value === null || (typeof value === "number" && wanted.endsWith("integer"));
+  return `expected ${wanted}, found ${isShown ? value : value === undefined ? "nothing" : type}`;
+}
+
 /** Returns the zod option that reports a field of the wrong type by its key. */
 export const expected = (type: string): { error: z.core.$ZodErrorMap } => ({
-  error: ({ path }) => `"${String(path?.[0])}" is no ${type}`,
+  error: ({ path, input }) => `"${path?.join(".")}": ${mismatch(type, input)}`,
 });
 
 /** Empty if it is missing, as in Go. */
-export const string = z._default(z.string(expected("string")), "");
+export const string = z._default(z.string(expected("a string")), "");
 /** False if it is missing. */
-export const flag = z._default(z.boolean(expected("boolean")), false);
+export const flag = z._default(z.boolean(expected("true or false")), false);
 /** A safe integer, 0 if it is missing. */
-export const integer = z._default(z.int(expected("integer")), 0);
+export const integer = z._default(z.int(expected("an integer")), 0);
 /** An `integer` that is not negative. */
-export const count = z._default(z.int(expected("whole number")).check(z.gte(0, expected("whole number"))), 0);
+export const count = z._default(z.int(expected("an integer")).check(z.gte(0, expected("a non-negative integer"))), 0);
 /** A field that the caller interprets itself. */
 export const anyValue = z.optional(z.unknown());
 /** A nested object, whose fields need another call of `parseObject`. */
-export const object = z.optional(z.custom<JsonObject>(isJsonObject, expected("object")));
+export const object = z.optional(z.custom<JsonObject>(isJsonObject, expected("an object")));
 
 /** A duration in Go's notation, or a number of nanoseconds. Undefined if it is missing. */
 export const durationMs = z.optional(
@@ -42,7 +49,7 @@ export const durationMs = z.optional(
 export function parseConfig(text: string): Outcome<JsonObject> {
   const parsed = parseJson(text);
   if (!parsed.ok) return parsed;
-  return isJsonObject(parsed.value) ? done(parsed.value) : failed("it is no object");
+  return isJsonObject(parsed.value) ? done(parsed.value) : failed(mismatch("a JSON object", parsed.value));
 }
 
 /** Validates an object, and fails with the first error. As in Go, keys are case-insensitive, and null is the same as a missing field. */

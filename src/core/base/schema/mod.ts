@@ -6,6 +6,7 @@ export {
   expected,
   flag,
   integer,
+  mismatch,
   object,
   type Parsed,
   parseConfig,

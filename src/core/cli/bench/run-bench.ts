@@ -74,7 +74,7 @@ export async function runBench(ports: Ports, args: readonly string[]): Promise<n
     return parsed.ok ? 1 : 0;
   }
   if (excess.length > 0) {
-    system.writeError(`the SQL must be one word, in quotes, after all flags; there is more: ${excess.join(" ")}\n`);
+    system.writeError(`expected the SQL as one quoted argument after all flags, found more: ${excess.join(" ")}\n`);
     return 1;
   }
   const { values } = parsed.value;

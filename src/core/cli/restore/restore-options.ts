@@ -31,7 +31,7 @@ export function restoreOrder({ values, rest }: ParsedFlags<typeof restoreOptions
   const d = values.database || values.d;
   if (url === undefined)
     return failed("the replica's URL is missing: s3://BUCKET/PREFIX, gs://…, sftp://… or file:///DIR");
-  if (excess.length > 0) return failed(`the URL comes last, after all flags; there is more: ${excess.join(" ")}`);
+  if (excess.length > 0) return failed(`expected the URL to come last, found more arguments: ${excess.join(" ")}`);
   if (timestamp !== "" && txid !== "") return failed("-timestamp and -txid can't be used together");
   if (list && o !== "") return failed("-list writes no file, so it can't be used with -o");
   if (!list && o === "") return failed("-o FILE is missing");

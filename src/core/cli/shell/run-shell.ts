@@ -111,7 +111,7 @@ async function converse(
     const version = await client.send({ method: "GET", path: "status" }, async ({ status, headers, body }) => {
       await body.cancel();
       if (status === 401 && (isRqlite || settings.user === ""))
-        log("this node asks who you are; start the shell with -u USER:PASSWORD");
+        log("this node requires authentication; start the shell with -u USER:PASSWORD");
       return headers.get("x-rqlite-version") ?? "unknown";
     });
     if (work.database !== null) await useDatabase(session, work.database);

@@ -150,7 +150,7 @@ export class Formation {
   }
 
   #warn(): void {
-    if (this.#config.bootstrapExpect > 0) this.#joining.log("-bootstrap-expect means nothing without -join");
+    if (this.#config.bootstrapExpect > 0) this.#joining.log("-bootstrap-expect has no effect without -join");
   }
 
   async #alone(): Promise<FormationEnd> {

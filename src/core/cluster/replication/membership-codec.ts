@@ -21,7 +21,7 @@ export function decodeConfiguration(body: Uint8Array): Outcome<StoredConfigurati
   try {
     value = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(body));
   } catch {
-    return failed("a membership entry is no JSON");
+    return failed("a membership entry is not valid JSON");
   }
   if (typeof value !== "object" || value === null || !("version" in value) || value.version !== version)
     return failed("a membership entry is of a newer version");

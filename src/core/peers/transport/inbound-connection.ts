@@ -60,10 +60,10 @@ export class InboundConnection implements ConnectionEvents {
     if (!decoded.ok) return decoded.error;
     const { message, images } = decoded.value;
     if (message.from !== peer?.from.id || message.to !== this.#events.id)
-      return "a message that is none of these nodes'";
+      return `expected a message from ${peer?.from.id} to ${this.#events.id}, found another sender or recipient`;
     // The data directory may have been opened since the handshake.
     if (peer.to !== null && isOtherFolder(peer.to, this.#events)) return otherFolderText;
-    if (images === null && tail.length > 0) return "entries with what has none";
+    if (images === null && tail.length > 0) return "unexpected log entries after a message";
     this.#events.raft(message, images === null ? null : { bytes: tail, images });
     return null;
   }

@@ -72,16 +72,16 @@ function unpack<T>(
   tailBytes: number,
   read: (view: DataView, at: number, id: number, bodyBytes: number) => T,
 ): Outcome<readonly T[]> {
-  if (packed.length === 0 || packed.length % itemBytes !== 0) return failed("a group that is cut");
+  if (packed.length === 0 || packed.length % itemBytes !== 0) return failed("a truncated group of calls");
   const view = new DataView(packed.buffer, packed.byteOffset, packed.length);
   const items: T[] = [];
   let bodiesBytes = 0;
   for (let at = 0; at < packed.length; at += itemBytes) {
     const id = view.getFloat64(at, true);
-    if (!Number.isSafeInteger(id) || id < 0) return failed("a group with a number that is none");
+    if (!Number.isSafeInteger(id) || id < 0) return failed(`expected a non-negative integer call ID, found ${id}`);
     const bodyBytes = view.getUint32(at + 8, true);
     bodiesBytes += bodyBytes;
     items.push(read(view, at, id, bodyBytes));
   }
-  return bodiesBytes === tailBytes ? done(items) : failed("a group whose bodies have another length");
+  return bodiesBytes === tailBytes ? done(items) : failed(`expected ${bodiesBytes} body bytes, found ${tailBytes}`);
 }

@@ -19,7 +19,7 @@ export class HeadReader {
 
   constructor(head: unknown) {
     if (Array.isArray(head)) this.#fields = head;
-    else this.#fault = "a head that is no array";
+    else this.#fault = "a frame header that is not an array";
   }
 
   get isValid(): boolean {
@@ -33,7 +33,7 @@ export class HeadReader {
 
   /** Returns the value, or the first error. Unread fields are an error. */
   finish<T>(value: T): Outcome<T> {
-    if (this.#next !== this.#fields.length) this.reject("a field too many");
+    if (this.#next !== this.#fields.length) this.reject("too many fields");
     return this.#fault === null ? done(value) : failed(this.#fault);
   }
 
@@ -41,11 +41,16 @@ export class HeadReader {
     this.#fault ??= fault;
   }
 
+  #expected<T>(type: string, placeholder: T): T {
+    this.reject(`expected ${type} in field ${this.#next}, found type ${typeof this.#fields[this.#next - 1]}`);
+    return placeholder;
+  }
+
   /** Enters an array, and returns its length. Call `leave` after its last field. */
   enter(): number {
     const value = this.raw();
     const inner: readonly unknown[] = Array.isArray(value) && this.#fault === null ? value : [];
-    if (!Array.isArray(value)) this.reject("no array where one should be");
+    if (!Array.isArray(value)) this.#expected("an array", null);
     this.#outer.push({ fields: this.#fields, next: this.#next });
     this.#fields = inner;
     this.#next = 0;
@@ -53,7 +58,7 @@ export class HeadReader {
   }
 
   leave(): void {
-    if (this.#next !== this.#fields.length) this.reject("a field too many");
+    if (this.#next !== this.#fields.length) this.reject("too many fields");
     const outer = this.#outer.pop();
     this.#fields = outer?.fields ?? [];
     this.#next = outer?.next ?? 0;
@@ -83,48 +88,36 @@ export class HeadReader {
 
   natural(): number {
     const value = this.raw();
-    if (isNatural(value)) return value;
-    this.reject("no natural number where one should be");
-    return 0;
+    return isNatural(value) ? value : this.#expected("a non-negative integer", 0);
   }
 
   /** Reads an array of natural numbers, without copying it. */
   naturals(): readonly number[] {
     const value = this.raw();
-    if (Array.isArray(value) && value.every(isNatural)) return value;
-    this.reject("no natural numbers where they should be");
-    return [];
+    return Array.isArray(value) && value.every(isNatural) ? value : this.#expected("non-negative integers", []);
   }
 
   /** Reads a finite number. */
   number(): number {
     const value = this.raw();
-    if (typeof value === "number" && Number.isFinite(value)) return value;
-    this.reject("no number where one should be");
-    return 0;
+    return typeof value === "number" && Number.isFinite(value) ? value : this.#expected("a finite number", 0);
   }
 
   /** Reads an unsigned 64-bit integer. */
   uint64(): bigint {
     const value = this.raw();
     if (typeof value === "bigint" && value >= 0n) return value;
-    if (isNatural(value)) return BigInt(value);
-    this.reject("no number of 64 bits where one should be");
-    return 0n;
+    return isNatural(value) ? BigInt(value) : this.#expected("a 64-bit integer", 0n);
   }
 
   flag(): boolean {
     const value = this.raw();
-    if (typeof value === "boolean") return value;
-    this.reject("no flag where one should be");
-    return false;
+    return typeof value === "boolean" ? value : this.#expected("a boolean", false);
   }
 
   text(): string {
     const value = this.raw();
-    if (typeof value === "string") return value;
-    this.reject("no text where one should be");
-    return "";
+    return typeof value === "string" ? value : this.#expected("a string", "");
   }
 
   /** Reads a string, mapping null to undefined. */
@@ -134,9 +127,7 @@ export class HeadReader {
 
   textOrNull(): string | null {
     const value = this.raw();
-    if (value === null || typeof value === "string") return value;
-    this.reject("no text where one should be");
-    return null;
+    return value === null || typeof value === "string" ? value : this.#expected("a string", null);
   }
 
   /** Reads a string that must be one of these. */
@@ -149,9 +140,7 @@ export class HeadReader {
 
   bytes(): Uint8Array {
     const value = this.raw();
-    if (value instanceof Uint8Array) return value;
-    this.reject("no bytes where they should be");
-    return new Uint8Array(0);
+    return value instanceof Uint8Array ? value : this.#expected("bytes", new Uint8Array(0));
   }
 
   index(): LogIndex {

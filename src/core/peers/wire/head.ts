@@ -23,6 +23,6 @@ export function unpackHead(bytes: Uint8Array): Outcome<unknown> {
     const value: unknown = unpackr.unpack(bytes);
     return done(value);
   } catch {
-    return failed("a head that is no MessagePack");
+    return failed("a frame header that is not valid MessagePack");
   }
 }

@@ -205,7 +205,7 @@ export class LogRecovery {
   #damaged(id: SegmentId, position: number, reason: string): Outcome<null> {
     return failed(
       `the log is damaged at byte ${position} of segment ${id}, after entry ${this.#entries.lastIndex}: ${reason}. ` +
-        `What was written later is there, so this is no unfinished write, and entries would be lost. Nothing was changed. ${repairAdvice}`,
+        `Later writes are intact, so this is not a torn write, and entries would be lost. Nothing was changed. ${repairAdvice}`,
     );
   }
 }

@@ -98,7 +98,7 @@ export function hasSettings(entry: SettingsEntry): boolean {
 /** Decodes the body of the settings entry at `index`. The error is the reason why this version can't read it. */
 export function decodeSettings(index: LogIndex, body: Uint8Array): Outcome<ClusterSettings> {
   const parsed = parseJson(new TextDecoder().decode(body));
-  if (!parsed.ok || !isJsonObject(parsed.value)) return failed("a settings entry that is no JSON object");
+  if (!parsed.ok || !isJsonObject(parsed.value)) return failed("a settings entry that is not a JSON object");
   const { version } = parsed.value;
   if (version !== firstVersion && version !== versionWithDatabases)
     return failed("a settings entry of a newer version");

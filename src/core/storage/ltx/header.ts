@@ -5,7 +5,7 @@ export type Txid = Brand<number, "Txid">;
 
 /** Asserts that the number is a TXID. */
 export function txid(value: number): Txid {
-  assert(Number.isSafeInteger(value) && value > 0, `TXID ${value} is no positive integer`);
+  assert(Number.isSafeInteger(value) && value > 0, `expected a positive integer TXID, found ${value}`);
   return value as Txid;
 }
 
@@ -107,7 +107,7 @@ export function parseLtxHeader(bytes: Uint8Array): Outcome<FoundHeader> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, ltxHeaderBytes);
   const natural = (position: number): number => Number(view.getBigUint64(position));
   const flags = view.getUint32(at.flags);
-  if (view.getUint32(at.magic) !== magic) return failed("is no LTX file");
+  if (view.getUint32(at.magic) !== magic) return failed("is not an LTX file");
   if ((flags & ~noDatabaseChecksums) !== 0) return failed("was written by a newer version");
   const [pageSize, pageCount] = [view.getUint32(at.pageSize), view.getUint32(at.pageCount)];
   const [first, last, timeMs] = [natural(at.firstTxid), natural(at.lastTxid), natural(at.timeMs)];

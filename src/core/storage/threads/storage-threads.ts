@@ -177,7 +177,7 @@ export class StorageThreads {
   checkEngine(timers: Timers, lost: () => void): void {
     this.toEngine({ type: "ping" });
     this.#cancelPing = timers.after(pingMsMax, () => {
-      this.#events.log("a statement can't be stopped; the log is left as if the power had gone");
+      this.#events.log("a statement can't be stopped; the log is left as after a power failure");
       lost();
     });
   }

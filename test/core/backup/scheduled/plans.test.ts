@@ -8,7 +8,7 @@ const folder = { dir: "/x", name: "n" };
 test.each([
   [{ version: 2 }, "invalid version"],
   [{ type: "ftp" }, "unsupported storage type"],
-  [{ type: "file", interval: "5s" }, '"sub" is missing or no object'],
+  [{ type: "file", interval: "5s" }, '"sub": expected an object, found nothing'],
   [{ type: "file", interval: "5", sub: folder }, 'time: missing unit in duration "5"'],
   [{ type: "file", interval: true, sub: folder }, "invalid duration"],
   [{ type: "file", sub: folder }, "invalid interval"],
@@ -19,7 +19,7 @@ test.each([
     "invalid file parameter: ../n (must be a simple filename without path separators)",
   ],
   [{ type: "s3", interval: "5s", sub: { bucket: "b" } }, '"path" is missing'],
-  [{ type: "s3", interval: "5s", sub: { bucket: 5, path: "p" } }, 'sub: "bucket" is no string'],
+  [{ type: "s3", interval: "5s", sub: { bucket: 5, path: "p" } }, 'sub: "bucket": expected a string, found a number'],
   [
     { type: "s3", interval: "5s", sub: { endpoint: "http://h/p", bucket: "b", path: "p" } },
     "invalid endpoint: http://h/p (must be a URL without a path)",

@@ -14,12 +14,12 @@ test("keys are case-insensitive, null is missing, and unknown keys are reported"
 });
 
 test.each([
-  [{ Name: 5, count: -1 }, '"name" is no string'],
-  [{ flag: "true" }, '"flag" is no boolean'],
-  [{ count: -1 }, '"count" is no whole number'],
-  [{ count: 1.5 }, '"count" is no whole number'],
-  [{ integer: 2 ** 53 }, '"integer" is no integer'],
-  [{ tls: [] }, '"tls" is no object'],
+  [{ Name: 5, count: -1 }, '"name": expected a string, found a number'],
+  [{ flag: "true" }, '"flag": expected true or false, found a string'],
+  [{ count: -1 }, '"count": expected a non-negative integer, found -1'],
+  [{ count: 1.5 }, '"count": expected an integer, found 1.5'],
+  [{ integer: 2 ** 53 }, '"integer": expected an integer, found 9007199254740992'],
+  [{ tls: [] }, '"tls": expected an object, found an array'],
   [{ interval: "5" }, 'time: missing unit in duration "5"'],
   [{ interval: true }, "invalid duration"],
 ])("%j fails with its first error", (given, error) => expect(parseObject(shape, given)).toEqual({ ok: false, error }));

@@ -22,11 +22,11 @@ test("a command line names a state, a file and a replica", () => {
 
 test.each([
   ["", "the replica's URL is missing"],
-  ["u -o a", "the URL comes last, after all flags; there is more: -o a"],
+  ["u -o a", "expected the URL to come last, found more arguments: -o a"],
   ["u", "-o FILE is missing"],
   ["-list -o a u", "-list writes no file"],
   ["-txid 000000000000000a -timestamp 2026-01-31T09:30:00Z -o a u", "can't be used together"],
-  ["-txid 10 -o a u", '"10" is no time'],
+  ["-txid 10 -o a u", 'found "10"'],
   ["-txid 2026-01-31T09:30:00Z -o a u", "is a time: use -timestamp"],
   ["-timestamp 000000000000000a -o a u", "is a TXID: use -txid"],
 ])("%s is refused", (line, reason) => {

@@ -30,13 +30,13 @@ test.each([
 
 test.each([
   ["etcd-kv", "/etc/disco.json", "open /etc/disco.json: no such file or directory"],
-  ["etcd-kv", "[]", "it is no object"],
-  ["etcd-kv", { username: 1 }, '"username" is no string'],
+  ["etcd-kv", "[]", "expected a JSON object, found an array"],
+  ["etcd-kv", { username: 1 }, '"username": expected a string, found a number'],
   ["consul-kv", { token_file: "/token" }, "open /token: no such file or directory"],
   ["consul-kv", { scheme: "https", tls_config: { ca_file: "/ca" } }, "open /ca: no such file or directory"],
   ["consul-kv", { scheme: "https", tls_config: { ca_path: "/cas" } }, "there are no certificates in /cas"],
   ["consul-kv", { scheme: "https", tls_config: { ca_pem: "-----BEGIN" } }, '"ca_pem" is not base64'],
-  ["consul-kv", { tls_config: true }, '"tls_config" is no object'],
+  ["consul-kv", { tls_config: true }, '"tls_config": expected an object, found a boolean'],
 ])("%s refuses %j", async (mode, settings, reason) => {
   await expect(new DiscoveryWorld().open(mode, settings)).rejects.toThrow(`error reading disco config: ${reason}`);
 });

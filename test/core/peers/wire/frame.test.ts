@@ -132,7 +132,7 @@ test("what no MessagePack is, is told", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
       const unpacked = unpackHead(bytes);
-      if (!unpacked.ok) expect(unpacked.error).toBe("a head that is no MessagePack");
+      if (!unpacked.ok) expect(unpacked.error).toBe("a frame header that is not valid MessagePack");
     }),
     { numRuns: 2000 },
   );

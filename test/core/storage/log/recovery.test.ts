@@ -68,7 +68,7 @@ describe("recovery, from bytes to outcome", () => {
     [
       "damage in front of a later group",
       () => change(new SegmentFixture().segment(1).noop().group().noop().group().noop(), 128 + 8),
-      /^refused: the log is damaged at byte 128 of segment 1, after entry 1: no entry\. What was written later is there/,
+      /^refused: the log is damaged at byte 128 of segment 1, after entry 1: no entry\. Later writes are intact/,
     ],
     [
       "damage in front of a later segment",

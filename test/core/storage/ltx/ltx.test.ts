@@ -168,7 +168,7 @@ test("headers of other formats are refused with the reason", () => {
     const parsed = parseLtxHeader(changed);
     return parsed.ok ? "valid" : parsed.error;
   };
-  expect(withByte(0, 0x53)).toBe("is no LTX file");
+  expect(withByte(0, 0x53)).toBe("is not an LTX file");
   expect(withByte(7, 4)).toBe("was written by a newer version");
   expect(withByte(11, 1)).toBe("has a damaged header");
   expect(withByte(23, 2), "first TXID after the last").toBe("has a damaged header");
