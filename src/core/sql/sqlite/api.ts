@@ -37,6 +37,8 @@ export interface SnapshotStore extends PageStore {
    * page cache exactly when the snapshot has changed.
    */
   readonly stamp: number;
+  /** Returns all pages that may differ between the snapshot with this stamp and the pinned one, or null if unknown. */
+  changedSince?(stamp: number): Iterable<number> | null;
 }
 
 /** Pages of an open transaction: those that it has written, over a pinned snapshot. */
@@ -346,6 +348,8 @@ export interface ConnectionOptions {
    * the limit.
    */
   readonly cacheBytes?: number;
+  /** Gives a reader one of the `ScanCaches`, if the instance has them. */
+  readonly hasScanCache?: boolean;
   /**
    * Set on a thread that must not block. Rejects statements that might run for long without an interrupt check (see
    * `short-statements.ts`), and checks more often. A reader then only allows short reads, a writer only short writes, and a
@@ -446,8 +450,9 @@ export interface SharedMemory {
 
 /** The memory that SQLite has allocated. */
 export interface MemoryUse {
-  /** Total of all connections of the instance, without the stack. */
+  /** Total of all connections of the instance, without the stack and `scanBytes` (`ScanCaches.extraBytes`). */
   readonly instanceBytes: number;
+  readonly scanBytes: number;
   /** Returns the memory of the connection's page caches. */
   cacheBytes(): number;
   /** Measures the connection's parsed schemas and prepared statements, by walking them. */

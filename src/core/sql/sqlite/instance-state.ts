@@ -51,6 +51,8 @@ export interface SqlitePorts {
   /** Page caches of connections without a size of their own. Default: see `ConnectionOptions.cacheBytes`. */
   readonly writerCacheBytes?: number;
   readonly readerCacheBytes?: number | null;
+  /** Size of each of the `ScanCaches`. By default there are none. */
+  readonly scanCacheBytes?: number;
   /**
    * Soft heap limit, excluding the stack, above which page caches stop growing. It also bounds the caches of temporary
    * tables, which SQLite gives 16 MiB each. Default: no limit.
@@ -74,6 +76,7 @@ export interface SqlitePorts {
 export interface InstanceState {
   readonly memory: SharedMemory | null;
   readonly heap: Heap;
+  scanBytes(): number;
   /** Buffer from which SQLite copies bound values and names. */
   readonly bindScratch: ScratchBuffer;
   /** Pointer to two words for results that C functions return by pointer. */

@@ -17,10 +17,11 @@ import { Connection } from "./connection.ts";
 import { Heap, ScratchBuffer, stackBytes } from "./heap.ts";
 import type { InstanceState, SqlitePorts, WriteHooks } from "./instance-state.ts";
 import { makeWriteHooks, ObservedWrites } from "./observed-writes.ts";
-import { type PageFile, ReaderFile, WriterFile } from "./page-file.ts";
+import { type PageFile, ReaderFile, ScanFile, WriterFile } from "./page-file.ts";
 import { type ReplayableFunctions, replayableFunctions } from "./replayable-functions.ts";
 import { rowIdFunction } from "./reserved-row-ids.ts";
 import { RowIdSequences } from "./row-id-sequences.ts";
+import { ScanCaches } from "./scan-cache.ts";
 import { isShortFunction, scalarFunctions, shortExpressionDepthMax, shortValueBytesMax } from "./short-statements.ts";
 import { type Definition, define, SqlFunctions } from "./sql-functions.ts";
 import { bindScratchBytes } from "./statement.ts";
@@ -66,6 +67,7 @@ export async function loadSqlite(wasm: unknown, ports: SqlitePorts): Promise<Sql
   connectChecks(exports, heap.install("v()", abortIfOverdue));
   heap.exports.__wasm_call_ctors();
   allocatePagesOnDemand(heap);
+  if (ports.scanCacheBytes) memory.scans = new ScanCaches(heap, ports.scanCacheBytes);
   const stack = heap.allocate(stackBytes);
   assert(stack !== 0, "WASM memory was just made");
   heap.exports._emscripten_stack_restore((stack + stackBytes) & -stackAlignment);
@@ -175,6 +177,7 @@ class Instance implements Sqlite {
       insertHook: () => (insertHook ??= heap.install("v(pippj)", updated)),
       replayables: () => (replayables ??= replayableFunctions(heap, valueBytesMax, { name: rowIdFunction, idOf })),
       memory: ports.memory ?? null,
+      scanBytes: () => memory.scans?.extraBytes ?? 0,
       bindScratch: new ScratchBuffer(heap, bindScratchBytes),
       outPointer: heap.allocate(8),
       freeFunction: heap.install("v(p)", exports.sqlite3_free),
@@ -194,6 +197,8 @@ class Instance implements Sqlite {
         if (ports.survivesAborts !== true) return false;
         exports._emscripten_stack_restore(stackTop);
         this.#vfs.closeScratchFiles(aborted);
+        if (memory.scans !== null) memory.scans.clearing = null;
+        memory.hasLeak ||= this.#shared.scanBytes() > 0;
         return true;
       },
       onClosed: (number) => {
@@ -250,7 +255,9 @@ class Instance implements Sqlite {
   }
 
   openReader(store: SnapshotStore, options: ConnectionOptions): SqlConnection {
-    return this.#open(new ReaderFile(this.#heap, store), OpenFlag.readOnly, false, options, (connection) => {
+    const scans = options.hasScanCache === true ? this.#memory.scans : null;
+    const file = scans === null ? new ReaderFile(this.#heap, store) : new ScanFile(this.#heap, store, scans);
+    return this.#open(file, OpenFlag.readOnly, false, options, (connection) => {
       set(connection, "PRAGMA query_only=1");
       const cacheBytes = options.cacheBytes ?? this.#ports.readerCacheBytes ?? null;
       if (cacheBytes !== null) setPager(connection, cachePragma(cacheBytes), options);

@@ -2,6 +2,7 @@ import { assert } from "../../base/mod.ts";
 import type { PageStore, SnapshotStore, WritablePageStore } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { Heap } from "./heap.ts";
+import type { ScanCaches } from "./scan-cache.ts";
 import type { VfsFile } from "./vfs-file.ts";
 
 /** Offsets of page 1's fields that the VFS replaces (sqlite.org/fileformat2.html §1.3). */
@@ -213,5 +214,34 @@ export class ReaderFile extends PageFile {
     fields.setUint32(changeCounterAt, stamp);
     fields.setUint32(versionValidForAt, agree ? stamp : ~stamp);
     this.#version.set(firstPage.subarray(changeCounterAt, changeCounterAt + versionBytes));
+  }
+}
+
+/** A reader's file whose connection has one of the `ScanCaches`. */
+export class ScanFile extends ReaderFile {
+  readonly #store: SnapshotStore;
+  readonly #scans: ScanCaches;
+  /** The stamp of the snapshot whose pages are cached. */
+  #stamp = -1;
+
+  constructor(heap: Heap, store: SnapshotStore, scans: ScanCaches) {
+    super(heap, store);
+    this.#store = store;
+    this.#scans = scans;
+  }
+
+  override read(into: number, length: number, offset: number): number {
+    const store = this.#store;
+    if (offset !== changeCounterAt || store.stamp === this.#stamp) return super.read(into, length, offset);
+    // The impossible version guarantees that SQLite's next call clears this file's cache.
+    this.heap.bytes.fill(noVersion, into, into + length);
+    this.#scans.clearing = { store, pgnos: store.changedSince?.(this.#stamp) ?? null };
+    this.#stamp = store.stamp;
+    return ResultCode.ok;
+  }
+
+  override close(): void {
+    this.#scans.caches.delete(this.#store);
+    super.close();
   }
 }

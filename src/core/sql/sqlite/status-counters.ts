@@ -32,8 +32,11 @@ export function memoryUse(instance: InstanceState, database: number): MemoryUse 
     heap.exports.sqlite3_status(counter, out, out + 4, 0);
     return heap.word(out);
   };
+  const scanBytes = instance.scanBytes();
   return {
-    instanceBytes: status(statusMemoryBytes) + allocationHeaderBytes * status(statusAllocations) - stackBytes,
+    scanBytes,
+    instanceBytes:
+      status(statusMemoryBytes) + allocationHeaderBytes * status(statusAllocations) - stackBytes - scanBytes,
     cacheBytes: () => counterOf(instance, database, statusCacheBytes),
     schemaBytes: () =>
       counterOf(instance, database, statusSchemaBytes) + counterOf(instance, database, statusStatementBytes),

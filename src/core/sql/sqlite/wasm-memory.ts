@@ -1,5 +1,6 @@
 import { garbage } from "../../base/mod.ts";
 import type { SharedMemory } from "./api.ts";
+import type { ScanCaches } from "./scan-cache.ts";
 
 /** Size up to which an instance may always grow. Its stack alone has 16 MiB, and is mostly untouched. */
 const ordinaryBytes = 32 * 1024 * 1024;
@@ -16,6 +17,11 @@ export class WasmMemory {
   runningDatabase: (() => string | null) | null = null;
   /** The numbers of the sessions' connections. They keep the instance and all its memory alive until they end. */
   readonly sessions = new Set<number>();
+  scans: ScanCaches | null = null;
+  /** Set if an aborted connection may have leaked a scan cache, which only replacing the instance frees. */
+  hasLeak = false;
+  /** The peak of `scans.extraBytes`, because an emptied cache may leave gaps that are too small for a large value. */
+  #scanBytes = 0;
   #reservedBytes = 0;
   /** The same bytes by database. */
   readonly #shares = new Map<string | null, number>();
@@ -33,7 +39,7 @@ export class WasmMemory {
     const { keptBytes } = this.#shared;
     // A small node can't afford a second instance, which the next sessions would fill in the same way.
     if (this.sessions.size > 0 && !this.#hasHeldLargeValue && Number.isFinite(keptBytes)) return false;
-    return this.#reservedBytes > 0 || this.#sizeBytes > keptBytes;
+    return this.hasLeak || this.#reservedBytes > 0 || this.#sizeBytes > keptBytes;
   }
 
   /** Grows `memory` by `pages` of 64 KiB, of which C has asked for `askedBytes`. Returns false if a limit prevents that. */
@@ -45,7 +51,8 @@ export class WasmMemory {
       // A large schema consists of small allocations. Those of open transactions are counted by `SessionMemory` instead.
       const isMeasured = !isOrdinary || (sizeBytes > shared.keptBytes && this.sessions.size === 0);
       if (isMeasured && shared.growth?.admit(pages * pageBytes, this.sessions.size > 0) === false) return false;
-      const wantedBytes = Math.max(0, sizeBytes - shared.unsharedBytes) - this.#reservedBytes;
+      this.#scanBytes = Math.max(this.#scanBytes, this.scans?.extraBytes ?? 0);
+      const wantedBytes = Math.max(0, sizeBytes - shared.unsharedBytes - this.#scanBytes) - this.#reservedBytes;
       if (wantedBytes > 0) {
         const database = this.runningDatabase?.() ?? null;
         if (!shared.reserve(wantedBytes, database)) return false;
@@ -75,8 +82,9 @@ export class WasmMemory {
         for (const [database, bytes] of shares) this.#shared?.release(bytes, database);
       });
     this.#shares.clear();
-    // The function would keep the instance alive.
+    // These would keep the instance alive.
     this.runningDatabase = null;
+    this.scans = null;
     this.#reservedBytes = 0;
     this.#sizeBytes = 0;
   }

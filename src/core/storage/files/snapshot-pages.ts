@@ -1,4 +1,4 @@
-import { assert, type LogIndex } from "../../base/mod.ts";
+import { assert, type LogIndex, logIndex } from "../../base/mod.ts";
 import type { SnapshotStore } from "../../sql/sqlite/mod.ts";
 import type { DatabaseShape } from "../pages/mod.ts";
 import type { BaseFile } from "./base-sums.ts";
@@ -6,6 +6,8 @@ import type { PageVersions } from "./page-versions.ts";
 
 /** Read-ahead in the base file during sequential access, in pages. */
 const prefetchPages = 16;
+/** With more changed pages, a cache is cleared, because evicting them one by one would delay a short read. */
+const evictedPagesMax = 4096;
 
 /** A pinned snapshot. */
 interface Pin {
@@ -66,6 +68,15 @@ export class SnapshotPages implements SnapshotStore {
 
   get stamp(): number {
     return this.#requirePin().stamp;
+  }
+
+  changedSince(stamp: number): Iterable<number> | null {
+    const { index } = this.#versions;
+    // Below 2^32, a stamp is a log index. Changes before the last checkpoint are no longer indexed.
+    if (stamp < index.base.index || stamp > this.stamp || index.newest >= 2 ** 32) return null;
+    const from = logIndex(stamp);
+    if (index.nextImage(logIndex(from + 1)) !== null || index.shape(from).pageCount > this.pageCount) return null;
+    return index.pagesAfter(from, evictedPagesMax);
   }
 
   pin(): void {

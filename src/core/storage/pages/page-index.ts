@@ -111,6 +111,12 @@ export class PageIndex {
     };
   }
 
+  /** Returns the page numbers of the versions after `index`, or null if there are more than `countMax`. */
+  pagesAfter(index: LogIndex, countMax: number): Uint32Array | null {
+    const before = this.#versions.length - countMax - 1;
+    return before >= 0 && this.#versions.index(before) > index ? null : this.#versions.columnsAfter(index).pgnos;
+  }
+
   /** Adds entries of another thread's index. */
   addAll({ indexes, pageCounts, versions }: IndexedEntries): void {
     for (let place = 0; place < indexes.length; place++) {

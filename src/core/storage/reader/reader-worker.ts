@@ -98,7 +98,7 @@ export class ReaderWorker {
     this.#parts = parts;
     this.#view = new ReaderView(sqlite, parts, parts.base);
     this.#recycler = new SqliteRecycler(sqlite, parts.loadSqlite);
-    this.#connections = new SnapshotConnections(this.#view, SnapshotPages, longAnswersMax);
+    this.#connections = new SnapshotConnections(this.#view, SnapshotPages, longAnswersMax, { hasScanCache: true });
     this.#watchedConnections = new SnapshotConnections(this.#view, RecordedPages, 1);
     this.#streams = new ReadStreams(parts.post, longAnswersMax);
     this.#sessions = new SessionWorker(this.#view, parts, { cells: parts.cells });
@@ -114,6 +114,7 @@ export class ReaderWorker {
   receive(message: ToReader): unknown {
     if ("frames" in message) this.#view.add(message.frames);
     const work = handleMessage(this.#handlers, message);
+    this.#connections.trim(this.#parts.memory.sizes.readerSoftHeapBytes);
     if (!this.#sessions.mustKeepInstance)
       this.#recycler.check((sqlite) => this.#view.renew(sqlite), this.#isInstanceUnused);
     return work;

@@ -91,6 +91,8 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
   readonly #connectionsMax: number;
   readonly #options: Partial<ConnectionOptions>;
   readonly #idle: SnapshotConnection<Pages>[] = [];
+  /** The only connection that gets `hasScanCache`. It is kept and used in preference to the others. */
+  #scanning: SnapshotConnection<Pages> | null = null;
   #taken = 0;
   /** How many of the checked-out connections belong to the current generation. */
   #takenOfGeneration = 0;
@@ -129,13 +131,18 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     this.#taken--;
     if (connection.generation === this.#generation) this.#takenOfGeneration--;
     showDatabase(connection, {});
-    if (
-      connection.generation === this.#generation &&
-      !connection.connection.isAborted &&
-      this.#idle.length < this.idleMax
-    )
-      this.#idle.push(connection);
-    else close(connection);
+    if (connection.generation !== this.#generation || connection.connection.isAborted) close(connection);
+    else if (this.#idle.at(-1) !== this.#scanning) this.#idle.push(connection);
+    else this.#idle.unshift(connection);
+    if (this.#idle.length > this.idleMax) this.#idle.splice(0, 1).forEach(close);
+  }
+
+  /** Empties the scan cache near the soft heap limit, where it would keep the caches of other connections from growing. */
+  trim(softHeapBytes: number): void {
+    const idle = this.#idle.at(-1);
+    if (idle !== this.#scanning) return;
+    const { instanceBytes, scanBytes } = idle.connection.memoryUse();
+    if (scanBytes > 0 && instanceBytes + scanBytes > 0.95 * softHeapBytes) idle.connection.run("PRAGMA shrink_memory");
   }
 
   /** Returns `taken`, or a replacement if the watchdog has aborted it. Null if there is no memory for a replacement. */
@@ -151,6 +158,7 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
    */
   beginGeneration(): void {
     this.#generation++;
+    this.#scanning = null;
     this.#takenOfGeneration = 0;
     for (const connection of this.#idle.splice(0)) close(connection);
   }
@@ -163,14 +171,17 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     // SQLite may read the schema at once (`ConnectionOptions.cacheBytes`).
     pages.target(at);
     const open = (store: SnapshotStore, own: Partial<ConnectionOptions>): Omit<ShownDatabase, "limits"> => {
-      const options = { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, ...this.#options, ...own };
-      const connection = sqlite.openReader(store, options);
+      const options = { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, ...this.#options, hasScanCache: false };
+      const connection = sqlite.openReader(store, { ...options, ...own });
       return { connection, runner: new StatementRunner(connection, clock, bounds.resultBytesMax) };
     };
     try {
-      const first = open(pages, {});
+      const hasScanCache = this.#options.hasScanCache === true && (this.#scanning?.connection.isAborted ?? true);
+      const first = open(pages, { hasScanCache });
       const named = new NamedConnection(new DatabaseRows(first.connection), open);
-      return { ...first, limits: {}, pages, named, generation: this.#generation };
+      const opened = { ...first, limits: {}, pages, named, generation: this.#generation };
+      if (hasScanCache) this.#scanning = opened;
+      return opened;
     } catch (error) {
       if (error instanceof NoMemoryError) return null;
       throw error;

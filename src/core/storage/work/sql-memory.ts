@@ -6,6 +6,8 @@ interface MemorySizes {
   readonly writerCacheBytes: number;
   /** Page cache of a connection that reads. Null: SQLite's own size, 16 MiB. */
   readonly readerCacheBytes: number | null;
+  /** The larger cache of one connection per reader, within `readerSoftHeapBytes`. 0 for none. */
+  readonly readerScanBytes: number;
   /** Page cache for short reads, in the main thread and in each serving thread. A miss makes a point read 20 % slower. */
   readonly shortCacheBytes: number;
   /** Soft heap limit of an instance, above which its page caches stop growing. Null for no limit. */
@@ -45,6 +47,7 @@ export function memorySizes(nodeBytes: number): MemorySizes {
   return {
     writerCacheBytes: part(32, 4, 64),
     readerCacheBytes: nodeBytes >= 1024 * mebibyte ? null : part(64, 2, 16),
+    readerScanBytes: nodeBytes > 1536 * mebibyte ? 52 * mebibyte : 0,
     shortCacheBytes: part(64, 4, 32),
     softHeapBytes: nodeBytes >= 1024 * mebibyte ? null : part(12, 10, 128),
     readerSoftHeapBytes: part(12, 10, 64),

@@ -37,7 +37,7 @@ const scratchDiskOf = (handle: FileHandle): ScratchDisk => ({
 export type WorkerPorts = Pick<RuntimePorts, "files" | "clock" | "entropy">;
 
 type ExtensionPorts = Pick<SqlitePorts, "functions" | "loadExtensions">;
-type OwnPorts = Pick<SqlitePorts, "graceMs" | "survivesAborts" | "softHeapBytes">;
+type OwnPorts = Pick<SqlitePorts, "graceMs" | "survivesAborts" | "softHeapBytes" | "scanCacheBytes">;
 
 const mebibyte = 1024 * 1024;
 
@@ -84,6 +84,7 @@ export function sqliteLoaders(
     reader: loader(sizes.readerFreeBytes, 1024 * mebibyte, {
       survivesAborts: true,
       softHeapBytes: sizes.readerSoftHeapBytes,
+      scanCacheBytes: sizes.readerScanBytes,
     }),
     /** For short statements only. */
     inline: loader(44 * mebibyte + sizes.shortCacheBytes, 4 * mebibyte, { graceMs: 10 }),
