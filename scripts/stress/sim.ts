@@ -8,6 +8,7 @@
  *   --voters V             number of voters in each cluster; --replicas R: number of read replicas
  *   --replace-often        replaces a member every few seconds, often with an empty disk
  *   --open-often           lets all clients keep most of their transactions open
+ *   --interactive          gives every seed the workloads for optimistic transactions
  *   --favor ACTION         lets clients choose this action much more often than others
  *   --http-threads N       number of serving threads of every node
  *   --jobs J               number of processes (1)
@@ -41,6 +42,7 @@ const { values, positionals } = parseArgs({
     "http-threads": { type: "string" },
     favor: { type: "string", multiple: true, default: [] },
     "open-often": { type: "boolean", default: false },
+    interactive: { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
     "trace-all": { type: "boolean", default: false },
     "check-determinism": { type: "boolean", default: false },
@@ -57,6 +59,7 @@ const wishes = {
   httpThreads: values["http-threads"] === undefined ? null : Number(values["http-threads"]),
   opensOften: values["open-often"],
   favors: values.favor,
+  uses: values.interactive ? (["interactive workloads"] as const) : [],
 };
 const shows = values["trace-all"] ? "all" : values.trace ? "lines" : "nothing";
 

@@ -26,6 +26,8 @@ export const setup: readonly string[] = [
   "CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER NOT NULL CHECK(balance >= 0))",
   `INSERT INTO account VALUES ${Array.from({ length: accounts }, (_, id) => `(${id}, ${initialBalance})`).join(", ")}`,
   "CREATE TABLE transfer(number INTEGER PRIMARY KEY, source INTEGER, target INTEGER, amount INTEGER)",
+  "CREATE TABLE ticket(period INTEGER, number INTEGER, pad TEXT)",
+  "CREATE TRIGGER ticket_mark AFTER INSERT ON ticket BEGIN INSERT INTO mark VALUES(new.period, new.number, new.pad); END",
   "CREATE TABLE list(k TEXT PRIMARY KEY, items TEXT NOT NULL)",
 ];
 
@@ -99,6 +101,17 @@ export function requestOf(op: Operation): Request {
         statements: op.lists.map((list) => ["SELECT items FROM list WHERE k = ?", list]),
       };
   }
+}
+
+/**
+ * Like `requestOf`, for the mode `parallel`. Scans take the IDs of marks for the order of commits, which reserved IDs do not follow,
+ * so a transfer inserts a ticket with a reserved ID, and a trigger adds the mark.
+ */
+export function parallelRequestOf(op: Operation): Request {
+  const request = requestOf(op);
+  if (op.kind !== "transfer") return request;
+  const ticket = ["INSERT INTO ticket VALUES(?, ?, ?)", op.period, op.number, pad(op.number)] as const;
+  return { ...request, statements: [...request.statements.slice(1), ticket] };
 }
 
 const insertMark = (period: number, number: number) =>

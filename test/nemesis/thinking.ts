@@ -1,13 +1,14 @@
 import type { Dice } from "../sim/world/dice.ts";
 import type { Operation, OperationOutcome } from "./history.ts";
 import type { Member } from "./member.ts";
-import { type Request, requestOf, resultOf, type StatementResult } from "./statements.ts";
+import { parallelRequestOf, type Request, requestOf, resultOf, type StatementResult } from "./statements.ts";
 
 /** Mean pause before each statement. */
 const thinkMs = 30;
 const waitMsMax = 7_000;
 const commitAttemptsMax = 20;
 const commitPauseMs = 300;
+const writingModes = ["immediate", "immediate", "deferred", "concurrent", "parallel", "parallel", "parallel"] as const;
 
 /** An HTTP response. Status 0: there was none. */
 interface Answer {
@@ -24,8 +25,8 @@ export const isTransaction = ({ kind }: Operation): boolean =>
  * without an answer leaves the transaction alone, and only repeats its COMMIT.
  */
 export async function sendThinking(op: Operation, dice: Dice, choose: () => Member): Promise<OperationOutcome> {
-  const { endpoint, statements } = requestOf(op);
-  const mode = op.kind === "lists" ? "readonly" : dice.chance(0.7) ? "immediate" : "deferred";
+  const mode = op.kind === "lists" ? "readonly" : dice.pick(writingModes);
+  const { endpoint, statements } = mode === "parallel" ? parallelRequestOf(op) : requestOf(op);
   const begun = await ask(choose(), `transaction?mode=${mode}`);
   if (begun.status !== 200) return refused(begun.text);
   const { tx } = JSON.parse(begun.text);

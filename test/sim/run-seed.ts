@@ -22,6 +22,7 @@ import { Bulk } from "./workload/bulk.ts";
 import { CaptureRequests } from "./workload/capture-requests.ts";
 import { Families } from "./workload/families.ts";
 import { Images } from "./workload/images.ts";
+import { interactiveWorkloads } from "./workload/interactive.ts";
 import { type Action, Client, Lab, type Workload } from "./workload/lab.ts";
 import { Lists } from "./workload/lists.ts";
 import { Marks } from "./workload/marks.ts";
@@ -210,6 +211,7 @@ class Run {
       new Families(lab, this.#marks),
       new Bulk(lab, this.#marks),
       new Queue(lab),
+      ...interactiveWorkloads(lab),
       ...(this.#options.nodes.every(({ flags }) => flags.includes("-http-threads=0")) ? [] : [new Serving(lab)]),
     ];
     this.#audits = content.flatMap(({ audits }) => audits);

@@ -47,6 +47,8 @@ export interface TransactionOptions {
   readonly oneClientOf: number;
   /** Probability that a transaction stays open between several requests. */
   readonly openChance: number;
+  /** Whether every database has the workloads of `interactive.ts`. */
+  readonly isInteractive: boolean;
 }
 
 /** All options of a run that its seed decides in advance. */
@@ -102,6 +104,7 @@ export interface Wishes {
     | "streams"
     | "live queries"
     | "named databases"
+    | "interactive workloads"
     | "overtaken reads"
   )[];
   /** Names of actions that clients choose much more often than others. */
@@ -202,6 +205,7 @@ export function drawOptions(
 ): SwarmOptions {
   const { flags: shippingFlags, ...shipping } = drawShipping(others.shipping, wishes);
   const opensOften = others.transactions.chance(0.25) || wishes.opensOften === true;
+  const isInteractive = others.transactions.chance(0.4) || wishes.uses?.includes("interactive workloads") === true;
   const topology = drawTopology(dice, wishes);
   const count = topology.voters + topology.replicas;
   const isCluster = count > 1;
@@ -294,7 +298,7 @@ export function drawOptions(
     },
     foreignKeys,
     clients,
-    transactions: opensOften ? { oneClientOf: 1, openChance: 0.95 } : { oneClientOf: 3, openChance: 0.6 },
+    transactions: { oneClientOf: opensOften ? 1 : 3, openChance: opensOften ? 0.95 : 0.6, isInteractive },
     thinkMs: dice.pick([0, 3, 30, 200]),
     // Clients work in bursts during the whole time of the faults.
     restChance: isCluster ? 0.2 : 0,

@@ -24,6 +24,12 @@ interface Scan extends Span {
 export class MarkHistory {
   readonly #marks = new Map<number, Mark>();
   readonly #scans: Scan[] = [];
+  readonly #isOrdered: boolean;
+
+  /** `isOrdered`: whether scans return the rows in the order of their commits. */
+  constructor({ isOrdered } = { isOrdered: true }) {
+    this.#isOrdered = isOrdered;
+  }
 
   /** Records a write. `epoch` is the database in the answer, if it had one. */
   wrote(number: number, span: Span, by: string, epoch: Epoch): void {
@@ -45,7 +51,7 @@ export class MarkHistory {
   judge(): void {
     const scans = this.#scans.toSorted((left, right) => left.calledAt - right.calledAt);
     for (const scan of scans) this.#judgeScan(scan);
-    this.#judgeOrder(scans);
+    if (this.#isOrdered) this.#judgeOrder(scans);
     // A later scan must contain everything that an earlier one contained.
     for (const [at, scan] of scans.entries()) {
       const found = new Set(scan.numbers);

@@ -27,9 +27,13 @@ interface PipelineBody {
 }
 
 /** Returns the body of one request of an open transaction. Without a baton it begins one. */
-export function requestBody(baton: string | null, statements: readonly Statement[]): Uint8Array<ArrayBuffer> {
+export function requestBody(
+  baton: string | null,
+  statements: readonly Statement[],
+  closesStream = false,
+): Uint8Array<ArrayBuffer> {
   const steps = statements.map(([sql, ...parameters]) => ({ stmt: { sql, args: parameters.map(argumentOf) } }));
-  const requests = [{ type: "batch", batch: { steps } }];
+  const requests = [{ type: "batch", batch: { steps } }, ...(closesStream ? [{ type: "close" }] : [])];
   return new TextEncoder().encode(JSON.stringify({ baton, requests }));
 }
 

@@ -6,7 +6,7 @@ import type { Dice } from "../world/dice.ts";
 import type { HttpReply, HttpRequest } from "../world/simulated-http.ts";
 import { Violation, type World } from "../world/world.ts";
 import { transactionBody, transactionResults } from "./hrana.ts";
-import { OpenTransaction } from "./open-transaction.ts";
+import { OpenTransaction, type Script, scriptOf } from "./open-transaction.ts";
 
 /** One statement: its SQL and its parameters. */
 export type Statement = readonly [sql: string, ...parameters: (string | number)[]];
@@ -287,10 +287,15 @@ export class Client {
     }
   }
 
+  /** Runs an open transaction whose statements depend on earlier results. */
+  interact(script: Script): Promise<Reply> {
+    return new OpenTransaction(this, this.#choose(), script).run();
+  }
+
   /** Sends a transaction as libSQL's clients do. */
   async #transaction(to: string, statements: readonly Statement[], how: Pick<HttpRequest, "pauseMs">): Promise<Reply> {
     if (this.dice.chance(this.lab.options.transactions.openChance))
-      return new OpenTransaction(this, to, statements).run();
+      return new OpenTransaction(this, to, scriptOf(this, statements)).run();
     const headers = { "content-type": "application/json" };
     const body = transactionBody(statements);
     const reply = await this.send({ method: "POST", target: this.pipeline, headers, body, ...how }, to);

@@ -1,4 +1,5 @@
 import type { Inspector } from "../checks/inspector.ts";
+import { interactiveWorkloads } from "./interactive.ts";
 import {
   type Action,
   type Client,
@@ -54,7 +55,7 @@ export class Tenants implements Workload {
     this.#inspector = inspector;
     this.#tenants = Array.from({ length }, (_, at) => ({
       name: `d${at}`,
-      workloads: [new Registers(lab), new Lists(lab), new Queue(lab)],
+      workloads: [new Registers(lab), new Lists(lab), new Queue(lab), ...interactiveWorkloads(lab)],
     }));
     this.actions =
       length === 0
@@ -105,6 +106,11 @@ export class Tenants implements Workload {
     for (const { name } of [...this.#tenants, ...this.#copies.filter(({ isBeingDropped }) => !isBeingDropped)])
       if (!(await this.#backup(client, name, "&noleader"))) return false;
     return this.#tenants.length === 0 || this.#sum(client);
+  }
+
+  async afterFaults(client: Client): Promise<void> {
+    for (const { name, workloads } of this.#tenants)
+      for (const workload of workloads) await client.within(name, async () => workload.afterFaults?.(client));
   }
 
   judge(): void {
