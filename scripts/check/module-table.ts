@@ -400,7 +400,7 @@ export const table: Readonly<Record<string, Module>> = {
   "client/protocol": { modules: [] },
   client: {
     modules: ["client/protocol", "base", "ports", "sql/words", "sql/results", "sql/request"],
-    types: ["sql/extensions"],
+    types: ["sql/extensions", "sql/executor"],
   },
   "client/adapters": {
     modules: ["sql/sqlite", "sql/words", "sql/results", "sql/request", "client"],

@@ -1,8 +1,9 @@
 import { plainMessage } from "../base/mod.ts";
+import type { DirectResult } from "../sql/executor/mod.ts";
 import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
 import { readTransactionVerb } from "../sql/words/mod.ts";
 import { type BatchResponse, encodeWithBegin, withoutBegin } from "./batch.ts";
-import { splitCall, untilAborted } from "./call-arguments.ts";
+import { type Call, splitCall, untilAborted } from "./call-arguments.ts";
 import type { CallOptions, CallParameters, Execution, Row, Sql, Transaction } from "./database.ts";
 import { closedFailure, failure, fromCall, hasCode } from "./failure.ts";
 import type { Link } from "./link.ts";
@@ -12,6 +13,7 @@ import {
   encodeExecution,
   encodeScript,
   executionOf,
+  executionWith,
   type HranaResult,
   type PipelineResponse,
   resultOf,
@@ -39,6 +41,8 @@ export class ClientTransaction implements Transaction {
   readonly #keepsStream: boolean;
   /** The most recent request, which the next one waits for. */
   #last: Promise<unknown> = Promise.resolve();
+  /** Number of statements that are running or waiting for `#last`. */
+  #pending = 0;
   #isOpen = false;
   /** True while the BEGIN of a parallel transaction waits for the first statement, which saves a round trip. */
   #owesBegin = false;
@@ -67,7 +71,11 @@ export class ClientTransaction implements Transaction {
 
   async execute(sql: string | Sql<object>, ...parameters: CallParameters): Promise<Execution> {
     try {
-      return executionOf(await this.#run(sql, parameters, false));
+      const call = splitCall(sql, parameters);
+      const direct = this.#runDirect(call, false);
+      if (direct === null) return executionOf(await this.#run(call, false));
+      await this.#link.direct?.yieldToEventLoop();
+      return executionWith(direct.changes, direct.lastInsertRowid);
     } catch (error) {
       throw fromCall(this.execute, error);
     }
@@ -75,7 +83,11 @@ export class ClientTransaction implements Transaction {
 
   async query<T extends object = Row>(sql: string | Sql<T>, ...parameters: CallParameters): Promise<T[]> {
     try {
-      return rowsOf(await this.#run(sql, parameters, true)) as T[];
+      const call = splitCall(sql, parameters);
+      const direct = this.#runDirect(call, true);
+      if (direct === null) return rowsOf(await this.#run(call, true)) as T[];
+      await this.#link.direct?.yieldToEventLoop();
+      return direct.rows as T[];
     } catch (error) {
       throw fromCall(this.query, error);
     }
@@ -131,8 +143,14 @@ export class ClientTransaction implements Transaction {
     await this.rollback();
   }
 
-  async #run(sql: string | Sql<object>, parameters: CallParameters, wantsRows: boolean): Promise<HranaResult> {
-    const { text, values, signal } = splitCall(sql, parameters);
+  /** Runs a statement at once and without JSON, if the node is in this process and no earlier statement is waiting. */
+  #runDirect({ text, values, signal }: Call, wantsRows: boolean): DirectResult | null {
+    const isReady = this.#isOpen && this.#pending === 0 && this.#lost === null && signal?.aborted !== true;
+    if (!isReady || typeof text !== "string" || Array.isArray(values[0])) return null;
+    return this.#link.direct?.inTransaction(this.#stream.baton ?? "", text, values, wantsRows) ?? null;
+  }
+
+  async #run({ text, values, signal }: Call, wantsRows: boolean): Promise<HranaResult> {
     return await this.#runUntil(signal, encodeExecution(text, values, wantsRows));
   }
 
@@ -150,6 +168,7 @@ export class ClientTransaction implements Transaction {
     const last = this.#last;
     const ended = Promise.withResolvers<void>();
     this.#last = ended.promise;
+    this.#pending++;
     // Every call is awaited so that an error's async stack trace reaches the application's function.
     try {
       await last;
@@ -160,6 +179,7 @@ export class ClientTransaction implements Transaction {
       if (!this.#isOpen && !this.#owesBegin) throw failure("TRANSACTION_CLOSED", "the transaction has ended");
       return await this.#send(request, signal);
     } finally {
+      this.#pending--;
       ended.resolve();
     }
   }

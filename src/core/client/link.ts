@@ -32,6 +32,10 @@ export class Link {
     return this.#track(call);
   }
 
+  get direct(): Transport["direct"] {
+    return this.isClosed ? null : this.#transport.direct;
+  }
+
   get isClosed(): boolean {
     return this.#isClosed || this.#root?.isClosed === true;
   }

@@ -1,4 +1,5 @@
 import type { Timers } from "../ports/mod.ts";
+import type { DirectResult } from "../sql/executor/mod.ts";
 import type { ClientOrder } from "../sql/request/mod.ts";
 import type { ChangeEvent, Execution, ImportData, ImportResult, Row, SqlParameters } from "./database.ts";
 import { linesOf } from "./protocol/mod.ts";
@@ -31,6 +32,7 @@ export interface Transport {
 export interface DirectCalls {
   query(sql: string, values: SqlParameters): Promise<Row[] | null>;
   write(sql: string, values: SqlParameters, signal: AbortSignal | null): Promise<Execution> | null;
+  inTransaction(baton: string, sql: string, values: SqlParameters, wantsRows: boolean): DirectResult | null;
   /** Yields to the event loop if reads have occupied the thread for too long. */
   yieldToEventLoop(): Promise<void>;
 }

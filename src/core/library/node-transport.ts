@@ -94,7 +94,7 @@ class DirectCall implements StatementCall {
 }
 
 /** The parts of the node that the database uses. */
-export type DatabaseNode = Pick<NodeServer, "directReads" | "ended" | "httpApp" | "stop"> & {
+export type DatabaseNode = Pick<NodeServer, "directReads" | "ended" | "httpApp" | "runDirect" | "stop"> & {
   readonly service: Pick<Service, "changes" | "submit" | "watch">;
 };
 
@@ -113,6 +113,7 @@ export class NodeTransport implements Transport {
   /** Direct reads and writes support only the default database. */
   readonly direct: DirectCalls = {
     query: (sql, values) => (this.#name === null ? this.#node.directReads.query(sql, values) : Promise.resolve(null)),
+    inTransaction: (baton, sql, values, wantsRows) => this.#node.runDirect(baton, { sql, values, wantsRows }),
     yieldToEventLoop: () => this.#node.directReads.turn(),
     write: (sql, values, signal) => {
       const write = this.#name === null ? directWrite(sql, values) : null;

@@ -56,8 +56,8 @@ function sharedFolder(flags: string, starting: Promise<Started>, forget: () => v
         isEnding = --users === 0;
         return isEnding ? node.stop() : done(null);
       };
-      const { service, ended, directReads } = node;
-      return databaseOf({ service, ended, directReads, httpApp: () => node.httpApp(), stop });
+      const { service, ended, directReads, runDirect } = node;
+      return databaseOf({ service, ended, directReads, runDirect, httpApp: () => node.httpApp(), stop });
     },
   };
 }

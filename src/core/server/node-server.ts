@@ -207,6 +207,10 @@ export class NodeServer {
     return this.#directReads;
   }
 
+  /** See `Transactions`. */
+  readonly runDirect: NodeServices["local"]["transactions"]["runDirect"] = (baton, statement) =>
+    this.#services?.local.transactions.runDirect(baton, statement) ?? null;
+
   /** Returns the HTTP API, for the node's own port or an application's server. Available after `start`. */
   httpApp(): Promise<App> {
     const api = present(this.#api, "the node has started");

@@ -8,13 +8,15 @@ const { hrtime } = process;
 /** The longest delay that timers accept. A longer one would fire at once. */
 const delayMsMax = 2 ** 31 - 1;
 
+function hrtimeMs(): number {
+  const [seconds, nanoseconds] = hrtime();
+  return seconds * 1000 + nanoseconds / 1e6;
+}
+
 export const clock: Clock = {
   nowMs: () => Date.now(),
-  // As fast as `performance.now`, for which Node would first load a dozen modules.
-  monotonicMs() {
-    const [seconds, nanoseconds] = hrtime();
-    return seconds * 1000 + nanoseconds / 1e6;
-  },
+  // Node would load a dozen modules for `performance`. On Bun, it is twice as fast as `hrtime`.
+  monotonicMs: "bun" in process.versions ? performance.now.bind(performance) : hrtimeMs,
 };
 
 export const timers: Timers = {

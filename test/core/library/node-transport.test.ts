@@ -33,6 +33,7 @@ function openNoting(committing: () => void = () => undefined, lost = "") {
     service: { submit, changes: unused, watch: unused },
     ended: new Promise<never>(() => undefined),
     httpApp: unused,
+    runDirect: () => null,
     get directReads() {
       return unused();
     },

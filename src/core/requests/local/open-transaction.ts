@@ -2,7 +2,7 @@ import type { LogIndex } from "../../base/mod.ts";
 import type { TransactionLimits } from "../../config/mod.ts";
 import type { ConnectionInfo, Timers } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import type { SessionOptions, SessionStep } from "../../sql/executor/mod.ts";
+import type { DirectResult, DirectStatement, SessionOptions, SessionStep } from "../../sql/executor/mod.ts";
 import { noSuchDatabase, type RequestSummary } from "../../sql/request/mod.ts";
 import { changedError, failedReply, type HranaError } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
@@ -91,7 +91,7 @@ export class OpenTransaction {
   #isClientNodeLost = false;
   /** Fails the pending wait for the lock. */
   #lockRefused: ((error: HranaError) => void) | null = null;
-  #cancelIdle: () => void = () => undefined;
+  #cancelIdle: (() => void) | null = null;
   #cancelLock: () => void = () => undefined;
   #cancelNodeCheck: () => void = () => undefined;
   #cancelAge: () => void;
@@ -120,7 +120,6 @@ export class OpenTransaction {
   wake(): void {
     this.isResting = false;
     this.#isWaking = true;
-    this.#cancelIdle();
     this.#cancelAge = this.#watchAge();
   }
 
@@ -131,7 +130,19 @@ export class OpenTransaction {
 
   #watchIdle(): void {
     this.#idleSinceMs = this.#parts.host.nowMs();
-    this.#cancelIdle = this.#parts.timers.after(this.#parts.limits.idleMsMax, () => this.abort(expired));
+    if (this.#cancelIdle === null) this.#checkIdleAfter(this.#parts.limits.idleMsMax);
+  }
+
+  /** One timer serves many requests, because setting it for each would cost as much as a small statement. */
+  #checkIdleAfter(ms: number): void {
+    const { host, timers, limits } = this.#parts;
+    const sinceMs = this.#idleSinceMs;
+    this.#cancelIdle = timers.after(ms, () => {
+      this.#cancelIdle = null;
+      if (this.isBusy) return;
+      if (this.#idleSinceMs === sinceMs) this.abort(expired);
+      else this.#checkIdleAfter(Math.max(0, this.#idleSinceMs + limits.idleMsMax - host.nowMs()));
+    });
   }
 
   /** The reason why the server aborted the transaction, or null. */
@@ -162,7 +173,7 @@ export class OpenTransaction {
       const granted = (): void => {
         if (this.#lockedMs === null) {
           this.#lockedMs = host.nowMs();
-          this.#watchLock(this.#lockMsLeft);
+          this.#watchLock(limits.lockMsMax);
           this.#watchNode();
         }
         settle(null);
@@ -224,7 +235,6 @@ export class OpenTransaction {
     this.#task = task;
     if (this.#hasLock) host.cancelTokens.discount();
     this.#isMigration ||= summary.changesSchema;
-    this.#cancelIdle();
     if (this.#isClientNodeLost) {
       this.#isClientNodeLost = false;
       this.#watchLock(this.#lockMsLeft);
@@ -269,6 +279,13 @@ export class OpenTransaction {
     // The request failed as a whole after a COMMIT, so the error must not suggest that nothing happened.
     if (step.reply.failed && (wasCommitted || unknown !== null)) return failedReply(unknown ?? answerLost);
     return step.reply;
+  }
+
+  /** See `SessionWorker`. */
+  runDirect(statement: DirectStatement): DirectResult | null {
+    if (this.isBusy) return null;
+    this.#watchIdle();
+    return this.#session?.runDirect?.(statement) ?? null;
   }
 
   /** Rolls back, and replies with the first error that caused the rollback. */
@@ -418,7 +435,7 @@ export class OpenTransaction {
   #close(error: HranaError | null): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#cancelIdle();
+    this.#cancelIdle?.();
     this.#cancelAge();
     this.#session?.order({ type: "end" }, false);
     this.#release();

@@ -3,7 +3,7 @@ import type { TransactionLimits } from "../../config/mod.ts";
 import { memberOf } from "../../consensus/raft/mod.ts";
 import { type ConnectionInfo, type RuntimePorts, randomHex } from "../../ports/mod.ts";
 import type { Caller } from "../../service/mod.ts";
-import { committedResponse } from "../../sql/executor/mod.ts";
+import { committedResponse, type DirectResult, type DirectStatement } from "../../sql/executor/mod.ts";
 import { isResting, lostStream, type RequestSummary } from "../../sql/request/mod.ts";
 import { failedReply, type HranaError, plainOptions } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
@@ -192,6 +192,12 @@ export class Transactions {
     return andThen(this.#operations.userOf(caller), (user) =>
       baton === null ? this.#begin(summary, work, caller, user) : this.#continue(baton, summary, work, caller, user),
     );
+  }
+
+  /** Runs a statement of the embedding application, whose baton stays valid. Returns null if it must be sent as a request. */
+  runDirect(baton: string, statement: DirectStatement): DirectResult | null {
+    const stream = this.#open.get(baton.slice(2, 2 + 2 * idBytes));
+    return stream !== undefined && leadsIn(this.#host, stream.term) ? stream.transaction.runDirect(statement) : null;
   }
 
   async #begin(summary: RequestSummary, work: StatementWork, caller: Caller, user: string | null): Promise<LocalReply> {

@@ -31,6 +31,17 @@ export interface DirectWrite {
   effect: DirectEffect | null;
 }
 
+/** A statement of the embedding application's open transaction. */
+export interface DirectStatement extends Pick<DirectWrite, "sql" | "values"> {
+  readonly wantsRows: boolean;
+}
+
+export interface DirectResult {
+  readonly rows: DirectRow[];
+  readonly changes: number;
+  readonly lastInsertRowid: bigint | null;
+}
+
 interface KnownSql {
   readonly utf8: Uint8Array;
   readonly isInsert: boolean;
@@ -105,6 +116,27 @@ export class DirectRunner {
     });
     connection.restoreCounters(before);
     return isDone;
+  }
+
+  /** Runs a statement in a session. Returns null if it fails or would have to wait, and may have had an effect then. */
+  runIn(scope: Scope, { sql, values, wantsRows }: DirectStatement): DirectResult | null {
+    const { utf8, isInsert } = this.#textOf(sql);
+    const prepared = scope.prepare(utf8, 0);
+    const statement = prepared.ok ? prepared.value.statement : null;
+    if (statement === null) return null;
+    if (scope.refusal(statement) !== null || scope.needsLock(statement, utf8) || !bindValues(statement, values)) {
+      statement.release();
+      return null;
+    }
+    const { rows } = this.#sink;
+    try {
+      if (runStatement(scope, statement, utf8, wantsRows ? this.#sink : ignoredRows).next(null).value !== null)
+        return null;
+    } finally {
+      this.#sink.rows = [];
+    }
+    const { changes, lastInsertRowid } = statement.countsChanges ? scope.connection.counters() : noCounters;
+    return { rows, changes, lastInsertRowid: isInsert ? lastInsertRowid : null };
   }
 
   #run(connection: SqlConnection, text: KnownSql, values: readonly unknown[], isRead: boolean): StatementError | null {

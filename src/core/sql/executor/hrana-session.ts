@@ -13,6 +13,7 @@ import {
 import type { BodyFormat, JsonReply, RunLimit, StatementEndpoint, StatementOptions } from "../results/mod.ts";
 import { failedReply, type HranaError } from "../results/mod.ts";
 import { readTransactionVerb } from "../words/mod.ts";
+import type { DirectResult, DirectRunner, DirectStatement } from "./direct-runner.ts";
 import { reasonOf } from "./halt.ts";
 import { HranaScript } from "./hrana-script.ts";
 import { RqliteScript } from "./rqlite-script.ts";
@@ -134,7 +135,9 @@ export class HranaSession {
 
   /** Whether the connection is as good as new, once its transaction is rolled back. */
   get leavesNoTrace(): boolean {
-    return this.#steps === null && !this.#scope.isAltered && !this.#context.connection.isAborted;
+    return (
+      this.#steps === null && !this.#scope.isAltered && !this.#scope.isSuspect && !this.#context.connection.isAborted
+    );
   }
 
   /** Memory used by the record, and by the SQL strings that the client has stored with `store_sql`. */
@@ -182,12 +185,32 @@ export class HranaSession {
     return this.resume(null);
   }
 
+  /** Runs a statement of an inline session without JSON. After a null result, the session must move. */
+  runDirect(runner: DirectRunner, statement: DirectStatement, limit: RunLimit): DirectResult | null {
+    const scope = this.#scope;
+    if (scope.record === null) return null;
+    this.#context.setLimit(limit);
+    // An exception, or a missed deadline, may leave the connection in any state.
+    scope.isSuspect = true;
+    const result = runner.runIn(scope, statement);
+    scope.isSuspect = result === null && limit.stopReason() !== null;
+    this.#context.setLimit(null);
+    return result !== null && this.#settle() ? result : null;
+  }
+
+  /** Notes the state to which an inline session returns if it moves. Returns false if it could not move from this state. */
+  #settle(): boolean {
+    const { record } = this.#scope;
+    if (record !== null) this.#settled = { record, length: record.statements.length };
+    return record !== null;
+  }
+
   /** Continues after a step that asked for a lock, commit or snapshot. `error` says why that failed, or is null. */
   resume(error: HranaError | null): SessionStep {
     const isPageCommit = this.#pause === "commit" && this.#scope.toReplay === null;
     if (this.#pause !== null) this.#scope.resumed(this.#pause, error === null);
     // A virtual table may have cached what SQLite has committed and the engine has refused.
-    this.#scope.isAltered ||= isPageCommit && error !== null;
+    this.#scope.isSuspect ||= isPageCommit && error !== null;
     try {
       const step = present(this.#steps, "a session continues what it has begun").next(error);
       // Unlike an interrupt, an abort ends the transaction even during a read. The stream must not silently continue in autocommit.
@@ -232,9 +255,7 @@ export class HranaSession {
     this.#context.setLimit(null);
     this.#context.output.shrink();
     const isOpen = this.isInTransaction;
-    const record = this.#isInline ? scope.record : null;
-    if (this.#isInline && isOpen && record === null) return stopped;
-    this.#settled = { record, length: record?.statements.length ?? 0 };
+    if (this.#isInline && isOpen && !this.#settle()) return stopped;
     this.#stream = { ...stateOf(scope.connection), texts: this.#texts };
     this.#steps = null;
     if (!isOpen) scope.connection.rowIds.release();

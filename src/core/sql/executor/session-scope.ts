@@ -83,6 +83,8 @@ export class SessionScope extends Scope {
   readonly #settings: SessionSettings;
   /** True once a statement may have left something on the connection, such as a temporary table or an uncommitted schema. */
   isAltered = false;
+  /** True if what SQLite has cached may be incomplete or wrong for another session. */
+  isSuspect = false;
   /** The open transaction's statements. Null if it needs no record, or can't be replayed. */
   #record: TransactionRecord | null = null;
   /** The tape of the record's last statement, the time at which that began, and the time that all statements took. */
@@ -157,7 +159,7 @@ export class SessionScope extends Scope {
   /** On the main thread, only a violated constraint is final. Other errors may be due to that connection's tighter limits. */
   override failed(error: StatementError): void {
     // After an interrupt, SQLite may have loaded only part of the schema.
-    this.isAltered ||= isInterrupt(error);
+    this.isSuspect ||= isInterrupt(error);
     if (!isSqlError(error) || !isConstraint(error.code)) this.#leaveMainThread();
     super.failed(error);
   }
@@ -253,7 +255,7 @@ export class SessionScope extends Scope {
   override needsLock(statement: SqlStatement, sql: Uint8Array): boolean {
     if (!isWrite(statement) || (this.#hasLock && this.#settings.hasAllLocks?.() !== false) || isOptimistic(this.mode))
       return false;
-    return !writesOnlyTemporary(this.connection, sql);
+    return !this.isAltered || !writesOnlyTemporary(this.connection, sql);
   }
 
   override needsLockToBegin(mode: TransactionMode): boolean {

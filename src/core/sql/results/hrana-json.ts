@@ -29,6 +29,8 @@ export const emptyResult = {
 } as const;
 
 const noColumns = new TextEncoder().encode("[]");
+/** A baton without settings or stored SQL, which needs no encoding. */
+const plainBaton = /^[\w.]*$/;
 const digitsMax = 20;
 
 const placesUpTo = (count: number): Iterable<number> => new Array(count).keys();
@@ -126,13 +128,20 @@ export class HranaJson {
   }
 
   end({ changes, lastInsertRowid, rowsRead, rowsWritten, durationMs }: ResultNumbers): void {
-    const rowid = lastInsertRowid === null ? "null" : `"${lastInsertRowid}"`;
-    const counts = `"affected_row_count":${changes},"last_insert_rowid":${rowid}`;
-    const ms = Math.round(durationMs * 1_000) / 1_000;
-    const statistics = `"rows_read":${rowsRead},"rows_written":${rowsWritten},"query_duration_ms":${ms}`;
-    this.output.ascii(
-      this.isCursor ? `{"type":"step_end",${counts}}\n` : `],${counts},"replication_index":null,${statistics}}`,
-    );
+    const { output } = this;
+    output.ascii(this.isCursor ? '{"type":"step_end","affected_row_count":' : '],"affected_row_count":');
+    output.integer(changes);
+    output.ascii(',"last_insert_rowid":');
+    output.ascii(lastInsertRowid === null ? "null" : `"${lastInsertRowid}"`);
+    if (!this.isCursor) {
+      output.ascii(',"replication_index":null,"rows_read":');
+      output.integer(rowsRead);
+      output.ascii(',"rows_written":');
+      output.integer(rowsWritten);
+      output.ascii(',"query_duration_ms":');
+      output.real(Math.round(durationMs * 1_000) / 1_000);
+    }
+    output.ascii(this.isCursor ? "}\n" : "}");
   }
 
   /** Ends a step of a batch. In a cursor the error follows the step's rows. */
@@ -186,7 +195,8 @@ export class HranaJson {
     if (this.isCursor) output.ascii('{"type":"replication_index","replication_index":null}\n');
     if (this.#form !== "pipeline") return;
     output.ascii('],"baton":');
-    output.text(baton);
+    if (baton !== null && plainBaton.test(baton)) output.ascii(`"${baton}"`);
+    else output.text(baton);
     output.ascii("}");
   }
 

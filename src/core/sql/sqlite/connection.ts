@@ -163,7 +163,7 @@ export class Connection implements NativeConnection {
 
   /** Replaces an INSERT by one that takes its row IDs from a sequence, where that is needed and possible. */
   #withReservedIds(plain: Prepared, sql: Uint8Array, tape: StatementTape | null): Outcome<Prepared, SqlError> {
-    const rewritten = this.rowIds.rewrite(sql, tape, this.#schemaChanges);
+    const rewritten = plain.statement && this.rowIds.rewrite(plain.statement, sql, tape, this.#schemaChanges);
     if (rewritten === null) return done(plain);
     const { insert } = this.rowIds;
     this.#reservedTable = insert?.table ?? null;

@@ -275,7 +275,8 @@ class Instance implements Sqlite {
         tableBytesMax === undefined ? "" : `; PRAGMA temp.page_size=4096; PRAGMA temp.max_page_count=${pagesMax}`;
       const cache =
         options.isShared === true || options.cacheBytes === undefined ? "" : `; ${cachePragma(options.cacheBytes)}`;
-      setPager(connection, `PRAGMA synchronous=OFF${cache}${limit}`, options);
+      const journal = options.isShort === true ? "; PRAGMA journal_mode=MEMORY" : "";
+      setPager(connection, `PRAGMA synchronous=OFF${journal}${cache}${limit}`, options);
     });
   }
 

@@ -1,6 +1,6 @@
 import { joinBytes } from "../../base/mod.ts";
 import { foldCase, type InsertColumns, insertedTable, quotedName, WordReader, withRowIds } from "../words/mod.ts";
-import type { RowIds, StatementTape } from "./api.ts";
+import type { RowIds, SqlStatement, StatementTape } from "./api.ts";
 import type { NativeConnection } from "./instance-state.ts";
 import type { ParsedSchema } from "./parsed-schema.ts";
 import type { RowIdSequence } from "./row-id-sequences.ts";
@@ -18,6 +18,13 @@ interface Table extends InsertColumns {
   /** Queries the ID after which SQLite would continue. */
   readonly largestSql: string;
   readonly existsSql: string;
+}
+
+/** What is known about a prepared INSERT. `sql` is its rewritten form for `table`. */
+interface KnownInsert {
+  readonly name: string;
+  table: Table | null;
+  sql: Uint8Array | null;
 }
 
 /** The rewritten INSERT that is about to run, or is running. */
@@ -49,6 +56,10 @@ export class ReservedRowIds implements RowIds {
   /** The sequences of the tables that the running statement inserts into, by the pointer to the table's name. */
   readonly #watched = new Map<number, RowIdSequence | null>();
   #isWatching = false;
+  /** Null stands for a statement that is no INSERT. */
+  readonly #known = new WeakMap<SqlStatement, KnownInsert | null>();
+  /** The result of the last `#keyOf`. */
+  #lastKey = { name: "", key: 0n };
 
   constructor(connection: NativeConnection, schema: ParsedSchema) {
     this.#connection = connection;
@@ -66,20 +77,29 @@ export class ReservedRowIds implements RowIds {
   }
 
   /** Returns the SQL to run instead of a statement and sets `insert`, or returns null. `schemaChanges` counts the connection's DDL. */
-  rewrite(sql: Uint8Array, tape: StatementTape | null, schemaChanges: number): Uint8Array | null {
+  rewrite(
+    statement: SqlStatement,
+    sql: Uint8Array,
+    tape: StatementTape | null,
+    schemaChanges: number,
+  ): Uint8Array | null {
     const { shared, tenant, settings } = this.#connection;
     const original = tape?.original;
     const mayReserve = original === undefined ? this.source !== "sqlite" : original.rowIds.length > 0;
-    const name = mayReserve && sql.length <= rewrittenBytesMax ? insertedTable(new WordReader(sql)) : null;
-    if (name === null) return null;
+    const known = mayReserve && sql.length <= rewrittenBytesMax ? this.#know(statement, sql) : null;
+    if (known === null) return null;
+    const { name } = known;
     const key = this.#keyOf(tenant?.name, name);
     let sequence = this.source === "reserved" ? null : shared.sequences.find(key);
     if (this.source === "shared" && original === undefined && sequence?.isHeld !== true) return null;
     const version = this.#integer("PRAGMA main.schema_version");
     const table = version === null ? null : this.#table(name, `${version} ${schemaChanges}`);
-    const pieces = table && withRowIds(sql, table, rowIdFunction);
-    const largest = table && pieces && this.#integer(table.largestSql);
-    if (version === null || table === null || pieces === null || largest === null) return null;
+    if (table !== known.table) {
+      const pieces = table && withRowIds(sql, table, rowIdFunction);
+      [known.table, known.sql] = [table, pieces && joinBytes(pieces)];
+    }
+    const largest = table && known.sql && this.#integer(table.largestSql);
+    if (version === null || table === null || largest === null) return null;
     if (this.source === "reserved")
       sequence = this.#hold(shared.sequences.use(key, (BigInt(settings.identity) << 10n) ^ version));
     // Only a connection that sees all writes knows the table's largest ID.
@@ -92,7 +112,15 @@ export class ReservedRowIds implements RowIds {
     const replayed = original?.rowIds.every(isFree) === true ? original.rowIds.toReversed() : [];
     if (tape !== null) tape.record.generation = sequence?.generation ?? 0n;
     this.insert = { table: name, sequence, tape, replayed, own: new Set(isOwn ? replayed : []), largest };
-    return joinBytes(pieces);
+    return known.sql;
+  }
+
+  #know(statement: SqlStatement, sql: Uint8Array): KnownInsert | null {
+    if (!this.#known.has(statement)) {
+      const name = insertedTable(new WordReader(sql));
+      this.#known.set(statement, name === null ? null : { name, table: null, sql: null });
+    }
+    return this.#known.get(statement) ?? null;
   }
 
   /** Implements `rowIdFunction`. `given` is the row's explicit ID, if it has one. A null result lets SQLite choose. */
@@ -134,7 +162,10 @@ export class ReservedRowIds implements RowIds {
   }
 
   #keyOf(database: string | undefined, table: string): bigint {
-    return BigInt.asIntN(64, this.#connection.shared.hasher.hash64(encoder.encode(`${database ?? ""}.${table}`)));
+    const name = `${database ?? ""}.${table}`;
+    if (name !== this.#lastKey.name)
+      this.#lastKey = { name, key: BigInt.asIntN(64, this.#connection.hasher.hash64(encoder.encode(name))) };
+    return this.#lastKey.key;
   }
 
   /** Returns a query's only value, or null if it fails. */

@@ -1,5 +1,13 @@
 import type { LogIndex, Reservation } from "../../base/mod.ts";
-import { failedStep, HranaSession, type MovedSession, type SessionStep } from "../../sql/executor/mod.ts";
+import {
+  type DirectResult,
+  DirectRunner,
+  type DirectStatement,
+  failedStep,
+  HranaSession,
+  type MovedSession,
+  type SessionStep,
+} from "../../sql/executor/mod.ts";
 import { NoMemoryError, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { orUnusable, timeoutMsOf } from "../databases/mod.ts";
 import { TransactionPages } from "../files/mod.ts";
@@ -45,6 +53,7 @@ export class SessionWorker {
   /** Inline sessions that have lost their connections, and move with their next request. */
   readonly #evicted = new Map<number, MovedSession>();
   readonly #connections: SessionConnections;
+  readonly #direct: DirectRunner;
   readonly #memory: SessionMemory;
   /** See `SessionOrder`. */
   #isCapturing = false;
@@ -53,6 +62,7 @@ export class SessionWorker {
     this.#view = view;
     this.#parts = parts;
     this.#place = place;
+    this.#direct = new DirectRunner(parts.clock);
     this.#memory = new SessionMemory(parts.memory, new MeasuredMemory(parts, parts.memory));
     const options =
       "deadline" in place ? { isShort: true, onPageRead: place.deadline.onPageRead, cacheBytes: 256 * 1024 } : {};
@@ -81,6 +91,27 @@ export class SessionWorker {
       if (error instanceof DeadlineExceeded) return { type: "stopped" };
       throw error;
     }
+  }
+
+  /** Runs a statement of an inline session without JSON. Null means that it has had no effect, and must be sent as a request. */
+  runDirect(id: number, statement: DirectStatement): DirectResult | null {
+    const open = this.#sessions.get(id);
+    if (open === undefined || !("deadline" in this.#place) || !this.#admitInline(open)) return null;
+    try {
+      const result = open.session.runDirect(this.#direct, statement, this.#place.deadline);
+      if (result !== null) return result;
+    } catch (error) {
+      if (!(error instanceof DeadlineExceeded)) throw error;
+    }
+    this.#evicted.set(id, this.takeOut(id));
+    return null;
+  }
+
+  /** Sets the deadline of an inline request. Returns false if the session has outgrown the main thread. */
+  #admitInline(open: OpenSession): boolean {
+    const { session, taken } = open;
+    this.#allow(taken.isNew && taken.rows.isOn ? openingMs : inlineMs);
+    return session.textBytes <= inlineRecordBytesMax && taken.pages.listBytes <= inlineListBytesMax;
   }
 
   /** Ends an inline session, and returns the state with which a reader thread can continue it. */
@@ -173,12 +204,8 @@ export class SessionWorker {
     const { pages } = taken;
     const place = this.#place;
     open.hasCommitted = false;
-    if ("deadline" in place) {
-      const isSmall = session.textBytes <= inlineRecordBytesMax && pages.listBytes <= inlineListBytesMax;
-      if (!isSmall || !this.#mayKeep(open)) return { type: "stopped" };
-      this.#allow(taken.isNew && hasLock && this.#isCapturing ? openingMs : inlineMs);
-      return session.begin(request, hasLock, place.deadline);
-    }
+    if ("deadline" in place)
+      return this.#admitInline(open) ? session.begin(request, hasLock, place.deadline) : { type: "stopped" };
     if (!beginCancelToken(place.cells, cancelToken)) return { type: "stopped" };
     // Apply the database's timeout, because sessions of other databases wait for this thread.
     const timeoutMs =
@@ -192,7 +219,7 @@ export class SessionWorker {
     open.limit?.pause();
     open.isCommitting = given.type === "commit";
     open.hasCommitted ||= given.type === "commit" && given.body !== null;
-    // An inline session is checked before its next request instead, when it can still move.
+    // Inline sessions are few and small.
     const continues = given.type === "done" && (given.isOpen || given.isResting === true) && "cells" in this.#place;
     const step = continues && !this.#mayKeep(open) ? failedStep(noSessionMemory) : given;
     const isNamed = pages instanceof NamedSession;

@@ -1,5 +1,6 @@
 import type { LogIndex } from "../../base/mod.ts";
-import type { RuntimePorts } from "../../ports/mod.ts";
+import type { Clock } from "../../ports/mod.ts";
+import type { DirectResult, DirectStatement } from "../../sql/executor/mod.ts";
 import type { SessionOrder } from "../work/mod.ts";
 import type { InlineBudget } from "./inline-budget.ts";
 import { type ReaderSession, type SessionEvents, snapshotTooOld } from "./reader-thread.ts";
@@ -7,7 +8,8 @@ import type { InlineReadWorker, ShortReads } from "./short-reads.ts";
 
 const bodyBytesMax = 8 * 1024;
 
-interface InlineSessionParts extends Pick<RuntimePorts, "clock" | "timers"> {
+interface InlineSessionParts {
+  readonly clock: Clock;
   readonly id: number;
   /** Its snapshot, which is pinned until `left` is called. */
   readonly at: LogIndex;
@@ -37,13 +39,18 @@ export class InlineSession implements ReaderSession {
   }
 
   order(order: SessionOrder, isNewest: boolean): void {
-    const { reads, timers, worker, id, at } = this.#parts;
+    const { reads, worker, id, at } = this.#parts;
     if (this.#state === "left") this.#moved?.order(order, isNewest);
     else if (order.type === "end") {
       reads.attempt(() => worker.receive(id, at, order));
       this.#leave();
-    } else if (order.type === "run" && !reads.hasTime) timers.soon(() => this.order(order, isNewest));
+    } else if (order.type === "run") reads.schedule(() => this.#state === "left" || this.#run(order));
     else this.#run(order);
+  }
+
+  runDirect(statement: DirectStatement): DirectResult | null {
+    const { reads, worker, id } = this.#parts;
+    return this.#state === "open" ? reads.attempt(() => worker.runDirect(id, statement)) : null;
   }
 
   /** See `ReaderThread`. */

@@ -213,7 +213,6 @@ export class ReaderPool {
     const id = ++this.#lastSession;
     const session = new InlineSession({
       clock,
-      timers: this.#timers,
       id,
       at,
       reads,

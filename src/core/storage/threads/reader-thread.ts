@@ -1,6 +1,6 @@
 import { assert, type LogIndex, present, type RequestId } from "../../base/mod.ts";
 import type { Clock, Workers } from "../../ports/mod.ts";
-import type { SessionStep } from "../../sql/executor/mod.ts";
+import type { DirectResult, DirectStatement, SessionStep } from "../../sql/executor/mod.ts";
 import type { BaseShape, EntryFrames, PageList, PageRequest } from "../pages/mod.ts";
 import {
   CallWatch,
@@ -87,10 +87,12 @@ interface ReadStream extends BoundWork {
   chunkBytes: number;
 }
 
-/** An open transaction in a reader thread. */
+/** The main thread's handle for a session. */
 export interface ReaderSession {
   /** Sends a command. With `isNewest`, statements outside of the transaction see the newest snapshot from now on. */
   order(order: SessionOrder, isNewest: boolean): void;
+  /** See `SessionWorker`. */
+  runDirect?(statement: DirectStatement): DirectResult | null;
 }
 
 /** Receiver of a session's steps. */

@@ -34,6 +34,8 @@ type Answered = (answer: JsonReply | null) => void;
 
 /** Time limit of one read. */
 const readMs = 1;
+/** Time for sessions in one event loop iteration. The more requests it has, the more responses share a write, and commits a group. */
+const sessionTurnMs = 5;
 /** The reader is loaded only after this many reads, because it costs about 40 ms and 5 to 10 MB, which a quiet node can save. */
 const readsBeforeLoad = 8;
 /** The number of reads needed grows by this factor after each crash. */
@@ -62,6 +64,9 @@ export class ShortReads {
   readonly #budget = new InlineBudget();
   /** Reads deferred to the end of this event loop iteration. */
   #waiting: { readonly work: InlineRequest; readonly answered: Answered }[] = [];
+  /** Requests of sessions that wait for the next iteration, and the time that sessions have taken in this one. */
+  readonly #requests: (() => void)[] = [];
+  #sessionMs = 0;
   /** Number of `add` calls in this event loop iteration, and in the last iteration that had any. */
   #iterationReads = 0;
   #lastIterationReads = 0;
@@ -126,22 +131,24 @@ export class ShortReads {
     return this.#reader?.sessions === worker;
   }
 
-  /** Whether this event loop iteration has time left for SQL. */
-  get hasTime(): boolean {
-    return this.#beginIteration() > 0;
+  /** Runs a session's request now, or in a later event loop iteration if sessions have used up this one's time. */
+  schedule(request: () => void): void {
+    this.#beginIteration();
+    if (this.#sessionMs < sessionTurnMs && this.#requests.length === 0) request();
+    else this.#requests.push(request);
   }
 
   /** Runs a session's work, and charges it to this event loop iteration. Returns null if the reader crashes. */
   attempt<T>(work: () => T): T | null {
     const { clock } = this.#ports;
-    const dueMs = clock.monotonicMs() + this.#beginIteration();
+    const startedMs = clock.monotonicMs();
     try {
       return work();
     } catch (error) {
       if (this.#reader !== null) this.#abandon(error);
       return null;
     } finally {
-      this.#leftMs = dueMs - clock.monotonicMs();
+      this.#sessionMs += clock.monotonicMs() - startedMs;
     }
   }
 
@@ -163,6 +170,8 @@ export class ShortReads {
     this.#lastIterationReads = this.#iterationReads;
     this.#iterationReads = 0;
     this.#leftMs = null;
+    this.#sessionMs = 0;
+    if (this.#requests.length > 0) for (const request of this.#requests.splice(0)) this.schedule(request);
   };
 
   /** Loads the reader for `query`. */

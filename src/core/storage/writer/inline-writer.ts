@@ -120,7 +120,7 @@ export class InlineWriter {
     return this.#state?.lease.isShared === true;
   }
 
-  /** Whether the last group of direct writes was rejected because it was not expected to fit into the current log segment. */
+  /** Whether the last commit or group of direct writes was rejected because it was not expected to fit into the current log segment. */
   get isFull(): boolean {
     return this.#isFull;
   }
@@ -182,6 +182,7 @@ export class InlineWriter {
     const state = this.#leased;
     const { log, appender, known } = state;
     const changes = decodeChanges(request.body);
+    this.#isFull = log.writer.roomBytes < 2 * request.body.length;
     if (log.writer.hasTakenReserve || changes.file !== null || changes.since < known.versions.index.newest)
       return false;
     // A new page 1 may mean a new schema, which a connection for short statements does not follow.
