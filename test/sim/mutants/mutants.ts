@@ -5,6 +5,7 @@ import { differenceMutants } from "./difference-mutants.ts";
 import { logMutants } from "./log-mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { raftMutants } from "./raft-mutants.ts";
+import { replayMutants } from "./replay-mutants.ts";
 import { servingMutants } from "./serving-mutants.ts";
 import { shippingMutants } from "./shipping-mutants.ts";
 import { storageMutants } from "./storage-mutants.ts";
@@ -23,6 +24,7 @@ export const mutants: readonly Mutant[] = [
   ...streamMutants,
   ...watchMutants,
   ...transactionMutants,
+  ...replayMutants,
   ...servingMutants,
   ...databaseMutants,
 ];

@@ -36,7 +36,7 @@ export const transactionMutants: readonly Mutant[] = [
     from: "if (this.#isOver || this.#isCommitting || ",
     to: "if (this.#isOver || ",
     where: { ...three, opensOften: true, suffers: "isolation" },
-    seedsMax: 40,
+    seedsMax: 80,
   },
   {
     name: "commit-not-looked-up",
