@@ -13,6 +13,20 @@ const marginMs = 1_000;
 const full = (): Error =>
   failure("TRANSACTION_BUSY", `${waitingMax} transactions are waiting already: begin fewer at a time`);
 
+interface QueueLimits {
+  readonly openMax: number;
+  /** The node's `-tx-max`, if this client uses only a part of it. */
+  readonly nodeOpenMax?: number;
+  readonly lockMsMax: number;
+}
+
+/** Each named database has its own write lock and its own quota of open transactions. */
+interface NamedQueues {
+  readonly writers: ConcurrencyLimiter;
+  readonly quota: ConcurrencyLimiter;
+  count: number;
+}
+
 /**
  * Queues transactions in the client, so that the application can start more than the node keeps open. If they were all
  * sent at once, most would time out at the node while waiting for the write lock.
@@ -21,43 +35,44 @@ export class TransactionQueue {
   readonly timers: Pick<Timers, "after">;
   readonly #writers: ConcurrencyLimiter;
   readonly #others: ConcurrencyLimiter;
-  readonly #newWriters: () => ConcurrencyLimiter;
-  /** A queue of writers for each named database, because each has its own write lock. */
-  readonly #named = new Map<string, { readonly queue: ConcurrencyLimiter; count: number }>();
+  readonly #allNamed: ConcurrencyLimiter;
+  readonly #newNamed: () => NamedQueues;
+  readonly #named = new Map<string, NamedQueues>();
 
-  constructor(
-    timers: Pick<Timers, "after">,
-    { openMax, lockMsMax }: { readonly openMax: number; readonly lockMsMax: number },
-  ) {
+  constructor(timers: Pick<Timers, "after">, { openMax, nodeOpenMax = openMax, lockMsMax }: QueueLimits) {
     this.timers = timers;
     const writers = Math.max(1, Math.min(writersMax, openMax - 1));
     const others = openMax - writers;
     const limits = { waitingMax, stallTimeoutMs: lockMsMax + marginMs, full };
-    this.#newWriters = () => new ConcurrencyLimiter(timers, { ...limits, runningMax: writers });
-    this.#writers = this.#newWriters();
-    this.#others = others > 0 ? new ConcurrencyLimiter(timers, { ...limits, runningMax: others }) : this.#writers;
+    const limiter = (runningMax: number) => new ConcurrencyLimiter(timers, { ...limits, runningMax });
+    this.#writers = limiter(writers);
+    this.#others = others > 0 ? limiter(others) : this.#writers;
+    // The node admits a named database's transaction only while twice as many slots are free as that database uses.
+    this.#allNamed = limiter(Math.ceil(nodeOpenMax / 2));
+    this.#newNamed = () => ({ writers: limiter(writers), quota: limiter(Math.ceil(nodeOpenMax / 4)), count: 0 });
   }
 
   /** Runs transactions in the order of the calls, as slots become free. */
   run<T>(mode: TransactionMode, transaction: () => Promise<T>, database: string | null = null): Promise<T> {
-    if (mode !== "immediate") return this.#others.run(transaction);
-    return database === null ? this.#writers.run(transaction) : this.#runNamed(database, transaction);
+    if (database !== null) return this.#runNamed(mode, transaction, database);
+    return (mode === "immediate" ? this.#writers : this.#others).run(transaction);
   }
 
-  async #runNamed<T>(database: string, transaction: () => Promise<T>): Promise<T> {
-    const writers = this.#named.get(database) ?? { queue: this.#newWriters(), count: 0 };
-    this.#named.set(database, writers);
-    writers.count++;
+  async #runNamed<T>(mode: TransactionMode, transaction: () => Promise<T>, database: string): Promise<T> {
+    const queues = this.#named.get(database) ?? this.#newNamed();
+    this.#named.set(database, queues);
+    queues.count++;
+    const run = (): Promise<T> => queues.quota.run(() => this.#allNamed.run(() => this.#others.run(transaction)));
     try {
-      return await writers.queue.run(() => this.#others.run(transaction));
+      return await (mode === "immediate" ? queues.writers.run(run) : run());
     } finally {
-      if (--writers.count === 0) this.#named.delete(database);
+      if (--queues.count === 0) this.#named.delete(database);
     }
   }
 
   /** Rejects all queued transactions. */
   close(): void {
-    for (const queue of [this.#writers, this.#others]) queue.close();
-    for (const { queue } of this.#named.values()) queue.close();
+    const named = [...this.#named.values()].flatMap(({ writers, quota }) => [writers, quota]);
+    for (const queue of [this.#writers, this.#others, this.#allNamed, ...named]) queue.close();
   }
 }

@@ -60,3 +60,22 @@ test("the queue has an end, and closes", async () => {
   end.resolve();
   await Promise.all(running);
 });
+
+test.each([1, 2, 9])("a burst in %i named databases stays within the node's quota for each", async (count) => {
+  const queue = new TransactionQueue(new VirtualTime(), { ...limits, openMax: 256 });
+  const open: string[] = [];
+  const begin = (name: string, mode: "immediate" | "parallel") =>
+    queue.run(
+      mode,
+      async () => {
+        expect(2 * open.filter((other) => other === name).length).toBeLessThan(256 - open.length);
+        open.push(name);
+        await new Promise(setImmediate);
+        open.splice(open.indexOf(name), 1);
+      },
+      name,
+    );
+  await Promise.all(
+    Array.from({ length: 600 }, (_, at) => begin(`db${at % count}`, at % 7 ? "parallel" : "immediate")),
+  );
+});

@@ -7,7 +7,7 @@ import type { WebPorts } from "./remote-node.ts";
 import { Sender } from "./sender.ts";
 
 /** A node keeps 256 transactions open by default, for all its clients together. */
-const transactionLimits = { openMax: 32, lockMsMax: 5_000 };
+const transactionLimits = { openMax: 32, nodeOpenMax: 256, lockMsMax: 5_000 };
 
 const refusal = (message: string): Error => failure("OPEN_FAILED", message);
 
