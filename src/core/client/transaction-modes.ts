@@ -18,8 +18,9 @@ const conflictsMax = 3;
 
 /** Validates a mode that the application has given, and applies the default. */
 export function checkedMode(mode: TransactionMode = "immediate"): TransactionMode {
-  if (Object.hasOwn(beginSql, mode)) return mode;
-  throw failure("ARGS_INVALID", `there is no transaction of the kind ${mode}`);
+  if (typeof mode === "string" && Object.hasOwn(beginSql, mode)) return mode;
+  const found = typeof mode === "string" ? `"${mode}"` : `a value of type ${typeof mode}`;
+  throw failure("ARGS_INVALID", `expected one of the modes ${Object.keys(beginSql).join(", ")}, found ${found}`);
 }
 
 /** One run of a transaction's function. */
