@@ -8,8 +8,8 @@ export interface InsertColumns {
 }
 
 const rowIdNames = ["rowid", "_rowid_", "oid"];
-/** Matches the parameter `$a(b)`, in whose brackets a quote does not begin a string. */
-const bracketedParameter = /[$@:#][^\s(),'"]+\([^\s)]*['"`[(/-]/;
+/** Matches the parameter `$a(b)`, in whose brackets a quote does not begin a string. Starting at the bracket keeps it linear. */
+const bracketedParameter = /\((?<=[$@:#][^\s(),'"]+\()[^\s)]*['"`[(/-]/;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 

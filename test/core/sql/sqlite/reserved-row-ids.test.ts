@@ -81,3 +81,11 @@ test.each(schemas)("an ID is not given twice, even after a rollback: %s", (schem
   expect(ids.flat().map(Number)).toEqual([1, 2, 3, 4, 5]);
   connection.close();
 });
+
+test("a text full of parameter signs is rewritten in linear time", () => {
+  const connection = reserving("CREATE TABLE t(a)");
+  const beganMs = performance.now();
+  rows(connection, `INSERT INTO t VALUES('${"#".repeat(120_000)}')`);
+  expect(performance.now() - beganMs).toBeLessThan(3_000);
+  connection.close();
+});
