@@ -39,3 +39,16 @@ test("direct statements in a transaction have the same results and effects as re
   );
   await fc.assert(property, { numRuns: 100 });
 });
+
+test("a PRAGMA that takes effect before its syntax error is not replayed beside other transactions", async () => {
+  const db = await open({ memory: true });
+  onTestFinished(() => db.close());
+  await db.exec("CREATE TABLE t(v)");
+  const insert = () =>
+    db.transaction(async (tx) => {
+      await tx.execute("INSERT INTO t VALUES('a' LIKE 'A')");
+      await expect(tx.execute("PRAGMA case_sensitive_like=1 x")).rejects.toThrow("syntax error");
+    }, "parallel");
+  await Promise.all(Array.from({ length: 16 }, insert));
+  expect(await db.query("SELECT sum(v) AS n FROM t")).toEqual([{ n: 16 }]);
+});

@@ -213,6 +213,7 @@ export class GroupScope extends SnapshotScope {
   /** Halts at a statement that can't run in a transaction. Checked here because some PRAGMAs take effect when prepared. */
   override prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError> {
     const prepared = super.prepare(sql, from);
+    if (!prepared.ok && !this.connection.settings.isUntouched) throw new Halt("alone");
     if (!prepared.ok || prepared.value.statement?.outsideTransaction !== true) return prepared;
     prepared.value.statement.release();
     throw new Halt("alone");

@@ -299,3 +299,7 @@ describe("what can't be judged in a group", () => {
     });
   });
 });
+
+test("a PRAGMA that takes effect before its syntax error does not share a group", () => {
+  expect(database().inGroup("execute", ["PRAGMA ignore_check_constraints=1 x"])).toBe("alone");
+});
