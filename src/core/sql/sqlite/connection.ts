@@ -180,7 +180,10 @@ export class Connection implements NativeConnection {
   /** Returns false if there is no memory for the function. */
   #define(name: keyof ReplayableFunctions): boolean {
     if (this.#replayable.has(name)) return true;
-    const isDefined = define(this.heap, this.database, this.shared.replayables()[name], this.number) === ResultCode.ok;
+    const definition = this.shared.replayables()[name];
+    const isDefined =
+      this.shared.isOverridden(name, definition.parameters) ||
+      define(this.heap, this.database, definition, this.number) === ResultCode.ok;
     if (isDefined) this.#replayable.add(name);
     return isDefined;
   }

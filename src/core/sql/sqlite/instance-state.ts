@@ -93,6 +93,8 @@ export interface InstanceState {
   insertHook(): number;
   /** Creates the functions on first use. */
   replayables(): ReplayableFunctions;
+  /** Whether an added function replaces this one of SQLite's. */
+  isOverridden(name: string, parameters: number): boolean;
   /** Null: no extensions were loaded. */
   readonly extensions: ExtensionLoader | null;
   createWatchdog(): Watchdog;

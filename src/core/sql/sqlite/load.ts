@@ -176,6 +176,10 @@ class Instance implements Sqlite {
       sequences: new RowIdSequences(ports.clock, ports.sequences),
       insertHook: () => (insertHook ??= heap.install("v(pippj)", updated)),
       replayables: () => (replayables ??= replayableFunctions(heap, valueBytesMax, { name: rowIdFunction, idOf })),
+      isOverridden: (name, count) =>
+        functions.some(
+          (added) => "call" in added && added.name.toLowerCase() === name && (added.parameters ?? count) === count,
+        ),
       memory: ports.memory ?? null,
       scanBytes: () => memory.scans?.extraBytes ?? 0,
       bindScratch: new ScratchBuffer(heap, bindScratchBytes),
