@@ -201,14 +201,14 @@ export class PendingRows {
     if (this.bytes > 1 || this.#fault !== null || this.#isCut) this.#restart();
   }
 
+  /** Frees the buffer too, because a pooled connection keeps this object. */
   close(): void {
-    this.#limits.reservation?.resize(0);
-    this.#file?.close();
-    this.#file = null;
+    this.#restart();
   }
 
   #restart(): void {
-    this.close();
+    this.#file?.close();
+    this.#file = null;
     this.#fileBytes = 0;
     this.#fault = null;
     this.#isCut = false;

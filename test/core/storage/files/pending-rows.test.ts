@@ -73,3 +73,12 @@ test("a full disk makes the changes incomplete until they are dropped", () => {
   rows.clear();
   expect([rows.fault, rows.bytes]).toEqual([null, 1]);
 });
+
+test("closing frees the buffer, because a pooled connection keeps the object", () => {
+  const rows = new PendingRows(new FaultyFiles(), "rows", 1 << 24);
+  rows.capture(true);
+  rows.encoder.copy(new Uint8Array(1 << 22));
+  rows.close();
+  expect(rows.encoder.bytes.buffer.byteLength).toBeLessThan(1 << 20);
+  expect(rows.bytes).toBe(1);
+});
