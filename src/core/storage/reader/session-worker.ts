@@ -204,8 +204,11 @@ export class SessionWorker {
     const { pages } = taken;
     const place = this.#place;
     open.hasCommitted = false;
-    if ("deadline" in place)
-      return this.#admitInline(open) ? session.begin(request, hasLock, place.deadline) : { type: "stopped" };
+    if ("deadline" in place) {
+      const step = this.#admitInline(open) ? session.begin(request, hasLock, place.deadline) : null;
+      // The deadline may have interrupted change capture without failing a statement. The replay in a thread captures all rows again.
+      return step === null || (step.type === "commit" && taken.rows.fault !== null) ? { type: "stopped" } : step;
+    }
     if (!beginCancelToken(place.cells, cancelToken)) return { type: "stopped" };
     // Apply the database's timeout, because sessions of other databases wait for this thread.
     const timeoutMs =

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { requestId } from "../../../../src/core/base/mod.ts";
 import type { InlineReader, InlineResult } from "../../../../src/core/storage/reader/inline-reader.ts";
 import { noResults, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
@@ -279,4 +279,32 @@ test("a full page cache takes nothing of the memory for all statements", async (
   await node.execute({ sql: ["CREATE TABLE wide(data)", `${rows} INSERT INTO wide SELECT zeroblob(3500) FROM c`] });
   expect(quickly("SELECT sum(length(data)) FROM wide")).toContain("[[35000000]]");
   expect(sqlMemory.takenBytes).toBe(0);
+});
+
+test("a session moves if its deadline passes while change capture reads the schema", async () => {
+  await node.execute({ sql: Array.from({ length: 700 }, (_, at) => `CREATE TABLE captured${at}(a)`) });
+  quickly("SELECT 1");
+  const send = (sql: string) => {
+    const { cancelToken, options } = node.request({ sql: [] });
+    const body = new TextEncoder().encode(JSON.stringify({ requests: [{ type: "execute", stmt: { sql } }] }));
+    const request = { endpoint: "request", format: "pipeline", body, options, baton: "a", nextBaton: "b" } as const;
+    return quick.sessions.receive(1, node.committed, {
+      type: "run",
+      request,
+      cancelToken,
+      hasLock: true,
+      isCapturing: true,
+    });
+  };
+  send("BEGIN IMMEDIATE");
+  // With these pages cached, no read ends the INSERT.
+  send("SELECT * FROM captured0");
+  send("SELECT max(sql) FROM sqlite_schema");
+  // The first readings set the deadline, which has passed at all later ones.
+  const time = vi.spyOn(clock, "monotonicMs");
+  time.mockImplementation(() => clock.passedMs + (time.mock.calls.length > 3 ? 25 : 0));
+  expect(send("INSERT INTO captured0 VALUES(1)")?.type).toBe("done");
+  time.mockRestore();
+  expect(send("COMMIT")?.type).toBe("stopped");
+  expect(quick.sessions.takeOut(1).record?.statements).toHaveLength(3);
 });
