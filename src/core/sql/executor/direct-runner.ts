@@ -36,6 +36,7 @@ export interface DirectStatement extends Pick<DirectWrite, "sql" | "values"> {
   readonly wantsRows: boolean;
 }
 
+/** `rows` is empty unless they were wanted, and `lastInsertRowid` is null unless the statement inserts. */
 export interface DirectResult {
   readonly rows: DirectRow[];
   readonly changes: number;
