@@ -84,6 +84,8 @@ class Visits implements Workload {
     const run = () => client.interact({ ...this.#script(client), isCalm: true });
     const replies = await Promise.all([run(), run(), run()]);
     lab.check(!replies.some(isConflict), "blind writes never conflict", JSON.stringify(replies));
+    const isStuck = replies.some((reply) => reply.outcome === "refused" && reply.reason.includes("no reader thread"));
+    lab.check(!isStuck, "a session can move to a reader thread", JSON.stringify(replies));
     if (replies.every(({ outcome }) => outcome === "done")) lab.world.coverage.hit("blind writes overlap");
   }
 
