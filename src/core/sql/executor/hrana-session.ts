@@ -268,6 +268,11 @@ export class HranaSession {
   beginAgain(between: () => void): boolean {
     return this.#scope.beginAgain(between);
   }
+
+  /** Frees the memory of an unfinished response. The connection's owner ends the transaction. */
+  close(): void {
+    this.#context.output.clear();
+  }
 }
 
 /** Returns the last step of a session whose request has failed as a whole. */

@@ -72,9 +72,8 @@ export class SessionConnections {
 
   /** Rolls back the connection's transaction, and keeps it for another session if that is safe and memory allows. */
   give(given: SessionConnection, isReusable: boolean): void {
-    const { connection, context, pages, catalog, generation } = given;
+    const { connection, pages, catalog, generation } = given;
     if (catalog.version !== -1) this.#tables = catalog.tables;
-    context.output.clear();
     const isKept = isReusable && generation === this.#generation && this.#sizes.idleSessionsMax > 0;
     if (isKept && (!connection.inTransaction || connection.run("ROLLBACK").ok) && connection.settings.isUntouched) {
       connection.rowIds.release();

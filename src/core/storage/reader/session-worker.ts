@@ -30,6 +30,8 @@ const [inlineMs, openingMs] = [2, 20];
 const checksMin = 40;
 /** An inline session moves once its record, or its lists of about 1,000 pages, are larger, so that moving and committing stay cheap. */
 const [inlineRecordBytesMax, inlineListBytesMax] = [128 * 1024, 32 * 1024];
+/** After a conflict, an older connection is closed. The cause may be an ANALYZE, after which the writer returns rows in another order. */
+const refusedAgeMsMax = 1_000;
 
 interface OpenSession {
   readonly session: HranaSession;
@@ -42,6 +44,8 @@ interface OpenSession {
   hasCommitted: boolean;
   /** True while it waits for the outcome of a commit. */
   isCommitting: boolean;
+  /** True if its last commit has failed. */
+  wasRefused: boolean;
 }
 
 /** Runs the sessions (clients' open transactions) of one thread. */
@@ -151,7 +155,9 @@ export class SessionWorker {
     // The rollback may have to read pages.
     this.#allow(Number.POSITIVE_INFINITY);
     this.#sessions.delete(id);
-    this.#connections.give(open.taken, open.session.leavesNoTrace);
+    open.session.close();
+    const mayHaveOldPlans = open.wasRefused && this.#parts.clock.monotonicMs() - open.taken.openedMs > refusedAgeMsMax;
+    this.#connections.give(open.taken, open.session.leavesNoTrace && !mayHaveOldPlans);
     open.kept.resize(0);
     this.#memory.check(this.#sessions.values().next().value?.taken.connection);
     return null;
@@ -167,6 +173,7 @@ export class SessionWorker {
     if (order.type === "resume") {
       // The session holds no lock, so change capture may be turned on at any time. Switching makes SQLite prepare everything again.
       if (open.session.hasMoreSql || !open.isCommitting) this.#recapture(open, true, !this.#isCapturing);
+      if (open.isCommitting) open.wasRefused = order.error !== null;
       return open.session.resume(order.error);
     }
     if (!open.taken.pages.advance(at) && !this.#passesGrowth(open, at)) return { type: "outdated" };
@@ -254,7 +261,7 @@ export class SessionWorker {
       const session = new HranaSession(context, settings, () => pages.takeChanges(), this.#parts.bounds);
       // Without the lock, the cluster may turn on change capture before the session commits. Inline, the writer then replays it.
       this.#capture(taken, hasLock ? isCapturing : !isInline, !isCapturing);
-      const opened = { session, taken, limit: null, kept, hasCommitted: false, isCommitting: false };
+      const opened = { session, taken, limit: null, kept, hasCommitted: false, isCommitting: false, wasRefused: false };
       this.#sessions.set(id, opened);
       return opened;
     } catch (error) {

@@ -234,6 +234,7 @@ test.each([
   expect(session.begin({ ...requestOptions, body: encode({ requests }) }, false, { stopReason: () => null }).type).toBe(
     type,
   );
+  session.close();
   connection.close();
   const left = takenBytes;
   takenBytes = 0;
