@@ -214,7 +214,7 @@ test("a bound user gets a binding, even where everybody is allowed", () => {
 test.each([
   [{ username: "ada", db: "Acme" }, "1 to 64 characters"],
   [{ username: "ada", db: "" }, "1 to 64 characters"],
-  [{ username: "ada", db: ["acme"] }, "no string"],
+  [{ username: "ada", db: ["acme"] }, "expected a string"],
   [{ username: "*", db: "acme" }, "stands for all users"],
 ])("a binding that can't hold is an error of the file: %j", (user, text) => {
   expect(parseCredentials(JSON.stringify([user]))).toEqual({ ok: false, error: expect.stringContaining(text) });

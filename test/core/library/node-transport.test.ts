@@ -53,7 +53,7 @@ test("open transactions are rolled back before the node stops, which would wait 
     await db.close();
   });
   await expect(transaction).rejects.toMatchObject({ code: "CLOSED" });
-  expect(seen).toEqual(["BEGIN immediate", "DELETE FROM foo", "close", "stop"]);
+  expect(seen).toEqual(["BEGIN IMMEDIATE TRANSACTION locked", "DELETE FROM foo", "close", "stop"]);
 });
 
 test("a COMMIT under way ends before the database closes", async () => {
@@ -61,7 +61,7 @@ test("a COMMIT under way ends before the database closes", async () => {
   const { seen, db } = openNoting(() => closed.resolve(db.close()));
   expect(await db.transaction(async () => "done")).toBe("done");
   await closed.promise;
-  expect(seen).toEqual(["BEGIN immediate", "COMMIT", "stop"]);
+  expect(seen).toEqual(["BEGIN IMMEDIATE TRANSACTION locked", "COMMIT", "stop"]);
 });
 
 test("a write without an answer may have happened", async () => {

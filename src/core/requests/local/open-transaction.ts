@@ -136,12 +136,12 @@ export class OpenTransaction {
   /** One timer serves many requests, because setting it for each would cost as much as a small statement. */
   #checkIdleAfter(ms: number): void {
     const { host, timers, limits } = this.#parts;
-    const sinceMs = this.#idleSinceMs;
     this.#cancelIdle = timers.after(ms, () => {
       this.#cancelIdle = null;
       if (this.isBusy) return;
-      if (this.#idleSinceMs === sinceMs) this.abort(expired);
-      else this.#checkIdleAfter(Math.max(0, this.#idleSinceMs + limits.idleMsMax - host.nowMs()));
+      const leftMs = this.#idleSinceMs + limits.idleMsMax - host.nowMs();
+      if (leftMs <= 0) this.abort(expired);
+      else this.#checkIdleAfter(Math.ceil(leftMs));
     });
   }
 

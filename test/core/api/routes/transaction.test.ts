@@ -13,7 +13,7 @@ test("a token stands for the batons of a transaction", async () => {
   const node = new FakeNode({ submit: () => ({ type: "json", body: begun, failed: false, statements: 1 }) });
   const response = await node.post("/db/transaction?mode=IMMEDIATE", "");
   expect([response.status, await response.json()]).toEqual([200, { tx: `${id}.7` }]);
-  const sent = { baton: null, requests: [{ type: "execute", stmt: { sql: "BEGIN IMMEDIATE" } }] };
+  const sent = { baton: null, requests: [{ type: "execute", stmt: { sql: "BEGIN IMMEDIATE TRANSACTION locked" } }] };
   expect(node.asked).toMatchObject({ endpoint: "execute", format: "pipeline", body: bytesOf(JSON.stringify(sent)) });
   const next = new FakeNode();
   await next.post(`/db/execute?${tx}&seq=2`, '["x"]', { "content-type": "application/json" });

@@ -76,6 +76,7 @@ export class Leader {
       },
       readIndex: async () => this.indexEnd,
     };
+    this.host.nowMs = () => this.#nowMs;
     const timers = {
       soon: () => undefined,
       after: (delayMs: number, run: () => void) => {
