@@ -82,7 +82,7 @@ test("a transaction goes through any node, and its COMMIT happens once", { tags:
   expect((await late.send("execute", paid)).text).toContain('"error":"database is locked');
 
   const together = [await Transaction.begin(nodes, "concurrent"), await Transaction.begin(nodes, "concurrent")];
-  for (const one of together) expect((await one.send("execute", paid)).text).toContain('"rows_affected":1');
+  for (const one of together) expect((await one.send("request", balance, paid)).text).toContain('"rows_affected":1');
   expect((await together[0]?.send("transaction/commit"))?.status).toBe(200);
   expect(await together[1]?.send("transaction/commit")).toMatchObject({
     status: 409,

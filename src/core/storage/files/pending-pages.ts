@@ -7,6 +7,9 @@ const chunkBytes = 64 * 1024;
 /** Number of chunks that stay allocated between transactions. This equals a small node's whole allowance. */
 const chunksKept = 64;
 
+/** A chunk that one session passes on to the next. Allocating one for each transaction makes V8 collect its whole heap every second. */
+let spareChunk: Uint8Array<ArrayBuffer> | undefined;
+
 /** Further limits for pending pages. */
 interface PendingLimits {
   /** Is charged for the pages in memory. Once it can't grow, further pages spill to the file. */
@@ -114,8 +117,11 @@ export class PendingPages {
 
   close(): void {
     const { reservation } = this.#limits;
-    if (reservation !== undefined) for (const chunk of this.#chunks.splice(0)) freeBytes(chunk);
-    reservation?.resize(0);
+    if (reservation !== undefined) {
+      spareChunk ??= this.#chunks.pop();
+      for (const chunk of this.#chunks.splice(0)) freeBytes(chunk);
+      reservation.resize(0);
+    }
     if (this.#file === null) return;
     this.#file.close();
     this.#file = null;
@@ -127,7 +133,8 @@ export class PendingPages {
     const number = Math.floor(slot / perChunk);
     let chunk = this.#chunks[number];
     if (chunk === undefined) {
-      chunk = new Uint8Array(chunkBytes);
+      chunk = spareChunk ?? new Uint8Array(chunkBytes);
+      spareChunk = undefined;
       this.#chunks[number] = chunk;
     }
     const at = (slot % perChunk) * this.#pageSize;
