@@ -138,7 +138,7 @@ test("a transaction fails if what it has read was changed, loaded or dropped", a
   await create("stock");
   const [late, optimist] = [await begin("stock", "deferred"), await begin("stock", "concurrent")];
   await late.run("SELECT v FROM t");
-  await optimist.run("UPDATE t SET v = v - 1");
+  await optimist.run("UPDATE t SET v = v - 1 RETURNING v");
   await run("stock", "UPDATE t SET v = 0");
   expect([await late.run("UPDATE t SET v = 1"), await late.rollBack()]).toEqual([
     expect.stringContaining("locked"),
