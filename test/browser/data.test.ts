@@ -353,6 +353,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     await tab.page.getByRole("grid").press("Control+End");
     await tab.shows(tab.cell(10_000_000, 1), "10000000");
     await tab.press("ArrowUp", ..."last", "Control+s");
+    await tab.button("Save as text").click();
     await tab.shows(".notice", "Saved 1 row");
     await sql("UPDATE huge SET note = 'live' WHERE id = 10000000");
     await tab.shows(tab.cell(10_000_000, 2), "live");
