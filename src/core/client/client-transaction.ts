@@ -146,7 +146,7 @@ export class ClientTransaction implements Transaction {
   /** Runs a statement at once and without JSON, if the node is in this process and no earlier statement is waiting. */
   #runDirect({ text, values, signal }: Call, wantsRows: boolean): DirectResult | null {
     const isReady = this.#isOpen && this.#pending === 0 && this.#lost === null && signal?.aborted !== true;
-    if (!isReady || typeof text !== "string" || Array.isArray(values[0])) return null;
+    if (!isReady || typeof text !== "string") return null;
     return this.#link.direct?.inTransaction(this.#stream.baton ?? "", text, values, wantsRows) ?? null;
   }
 

@@ -4,7 +4,7 @@ import type { DirectWrite } from "../service/mod.ts";
 import type { SqlInput } from "../sql/extensions/mod.ts";
 import { hranaSqlError } from "../sql/results/mod.ts";
 
-/** Larger writes are sent to the engine thread. */
+/** Larger statements are sent as requests. */
 const bytesMax = 4 * 1024;
 const write = /^\s*(?:insert|update|delete|replace)\b/i;
 
@@ -13,8 +13,14 @@ export function directWrite(
   sql: string,
   parameters: SqlParameters,
 ): (DirectWrite & { readonly values: SqlParameters }) | null {
+  const bytes = write.test(sql) ? directBytes(sql, parameters) : null;
+  return bytes === null ? null : { sql, values: ownParameters(parameters), bytes, effect: null };
+}
+
+/** Returns the approximate size of a statement, or null if it is too large for the main thread or SQLite may reject its values. */
+export function directBytes(sql: string, parameters: SqlParameters): number | null {
   const [first] = parameters;
-  if (Array.isArray(first) || !write.test(sql)) return null;
+  if (Array.isArray(first) || sql.length > bytesMax) return null;
   const isNamed = hasNames(first);
   if (isNamed && parameters.length > 1) return null;
   let bytes = sql.length;
@@ -22,7 +28,7 @@ export function directWrite(
     bytes += typeof value === "string" || value instanceof Uint8Array ? value.length : 8;
     if (bytes > bytesMax || !isPlain(value)) return null;
   }
-  return { sql, values: ownParameters(parameters), bytes, effect: null };
+  return bytes;
 }
 
 function isPlain(value: SqlInput): boolean {

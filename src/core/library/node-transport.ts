@@ -33,7 +33,7 @@ import type {
 } from "../service/mod.ts";
 import type { ClientOrder } from "../sql/request/mod.ts";
 import { choiceOf, plainOptions } from "../sql/results/mod.ts";
-import { directWrite, executionOfDirect } from "./direct-write.ts";
+import { directBytes, directWrite, executionOfDirect } from "./direct-write.ts";
 
 /**
  * Returns the request with a copy of its body. The HTTP API frees the buffers that it reads, but the application or a
@@ -113,7 +113,8 @@ export class NodeTransport implements Transport {
   /** Direct reads and writes support only the default database. */
   readonly direct: DirectCalls = {
     query: (sql, values) => (this.#name === null ? this.#node.directReads.query(sql, values) : Promise.resolve(null)),
-    inTransaction: (baton, sql, values, wantsRows) => this.#node.runDirect(baton, { sql, values, wantsRows }),
+    inTransaction: (baton, sql, values, wantsRows) =>
+      directBytes(sql, values) === null ? null : this.#node.runDirect(baton, { sql, values, wantsRows }),
     yieldToEventLoop: () => this.#node.directReads.turn(),
     write: (sql, values, signal) => {
       const write = this.#name === null ? directWrite(sql, values) : null;

@@ -1,5 +1,6 @@
 import fc from "fast-check";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { DirectRunner } from "../../../src/core/sql/executor/mod.ts";
 import { open } from "../this-runtime.ts";
 
 const statement = fc.constantFrom(
@@ -51,4 +52,23 @@ test("a PRAGMA that takes effect before its syntax error is not replayed beside 
     }, "parallel");
   await Promise.all(Array.from({ length: 16 }, insert));
   expect(await db.query("SELECT sum(v) AS n FROM t")).toEqual([{ n: 16 }]);
+});
+
+// The main thread would keep the text in its cache, and its WASM memory would never shrink again.
+test("a large statement or value is not run directly", async () => {
+  const db = await open({ memory: true });
+  const runIn = vi.spyOn(DirectRunner.prototype, "runIn");
+  onTestFinished(() => {
+    runIn.mockRestore();
+    return db.close();
+  });
+  await db.query("SELECT 1");
+  const text = "x".repeat(10_000);
+  const statements = [[`SELECT '${text}' AS v`], ["SELECT ? AS v", text], ["SELECT :text AS v", { text }]] as const;
+  for (const [sql, ...values] of statements)
+    await db.transaction(async (tx) => {
+      await tx.query("SELECT 1");
+      expect(await tx.query(sql, ...values)).toEqual([{ v: text }]);
+    });
+  expect(new Set(runIn.mock.calls.map(([, { sql }]) => sql))).toEqual(new Set(["SELECT 1"]));
 });
