@@ -91,6 +91,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "storage/writer": {
     modules: [
+      "storage/ltx",
       "storage/databases",
       "base",
       "ports",
@@ -168,8 +169,8 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["sql/executor", "storage/pages", "storage/ltx", "storage/files", "storage/writer", "storage/reader"],
   },
   "peers/wire": {
-    modules: ["base", "consensus/raft"],
-    types: ["sql/results", "storage/pages", "storage/rows", "storage/files"],
+    modules: ["base", "consensus/raft", "sql/results"],
+    types: ["storage/pages", "storage/rows", "storage/files"],
     packages: ["msgpackr"],
   },
   "peers/transport": {

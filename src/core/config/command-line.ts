@@ -339,6 +339,7 @@ function buildConfig(
       idleMsMax: Math.max(0, toMs(values["tx-idle-max"])),
       ageMsMax: Math.max(0, toMs(values["tx-age-max"])),
     }),
+    requestKeysKeepMs: toMs(values["request-keys-keep"]),
     slowQueryMs: toMs(values["slow-query"]),
     httpLog: values["http-log"],
     otlp: otlp(values),

@@ -209,6 +209,8 @@ export interface Config {
   readonly writeQueueTimeoutMs: number;
   readonly writeQueueTransaction: boolean;
   readonly transactions: TransactionLimits;
+  /** How long an idempotency key is remembered at least. */
+  readonly requestKeysKeepMs: number;
 
   /** Requests that take the database at least this long are logged; 0: off. */
   readonly slowQueryMs: number;

@@ -225,6 +225,9 @@ const transactions = {
   "tx-age-max": duration(300n * second, "Maximum lifetime of a transaction, which delays checkpoints while open.", {
     ours: true,
   }),
+  "request-keys-keep": duration(86_400n * second, "Minimum time for which an Idempotency-Key is remembered.", {
+    ours: true,
+  }),
 };
 
 const backup = {

@@ -24,13 +24,16 @@ export function validate(
   if (early !== null) return { error: early };
   const identity = identify(values);
   if ("error" in identity) return identity;
-  const late = clusterError(values, identity) ?? otlpError(values) ?? discoveryError(values);
+  const late = clusterError(values, identity) ?? otlpError(values) ?? discoveryError(values) ?? keysError(values);
   return late === null ? identity : { error: late };
 }
 
 const isEmpty = (text: string): boolean => text === "";
 const elements = (list: string): readonly string[] => (list === "" ? [] : list.split(","));
 const isAddress = (text: string): boolean => splitHostPort(text).ok;
+
+const keysError = (values: OptionValues): string | null =>
+  values["request-keys-keep"] < 1_000_000_000n ? "-request-keys-keep must be at least 1s" : null;
 
 function extensionError(values: OptionValues, exists: (path: string) => boolean): string | null {
   const missing = elements(values["extensions-path"]).find((path) => path !== "" && !exists(path));

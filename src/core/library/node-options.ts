@@ -152,6 +152,8 @@ export interface NodeOptions {
   readonly txIdleMax?: string | undefined;
   /** `-tx-age-max`: Maximum lifetime of a transaction, which delays checkpoints while open. */
   readonly txAgeMax?: string | undefined;
+  /** `-request-keys-keep`: Minimum time for which an Idempotency-Key is remembered. */
+  readonly requestKeysKeep?: string | undefined;
   /** `-auto-backup`: JSON file with the destination and interval of automatic backups. */
   readonly autoBackup?: string | undefined;
   /** `-auto-restore`: JSON file that names the backup to restore into a new node or cluster. */

@@ -150,7 +150,7 @@ describe("help", () => {
   test("lists every flag once, in alphabetical order", () => {
     const listed = [...exitOf("-h", "quolite").error.matchAll(/^ {2}-([a-z-]+)/gm)].map(([, name]) => name);
     expect(listed).toEqual(Object.keys(optionTable).sort());
-    expect(listed).toHaveLength(100);
+    expect(listed).toHaveLength(101);
   });
   test("shows values, defaults and what is missing", () => {
     const { error } = exitOf("-h", "quolite");
@@ -393,6 +393,7 @@ describe("the settings", () => {
         idleMsMax: 10_000,
         ageMsMax: 300_000,
       },
+      requestKeysKeepMs: 86_400_000,
       slowQueryMs: 0,
       httpLog: false,
       otlp: null,

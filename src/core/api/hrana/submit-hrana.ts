@@ -1,16 +1,18 @@
 import { andThen, done, failed, isUnchecked, type Outcome, uncheckedTexts } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import type { HranaError, HranaFormat } from "../../sql/results/mod.ts";
+import { type HranaError, type HranaFormat, type Once, withKey } from "../../sql/results/mod.ts";
 import {
   type ApiResponse,
   admit,
   type Bytes,
   boundText,
+  markReplay,
   type Parameters,
   type RouteContext,
   tokenErrors,
   useBody,
+  withOnce,
 } from "../http/mod.ts";
 
 /** libSQL clients ignore the body of an error if its content type has a charset. */
@@ -24,6 +26,8 @@ const codes = {
   401: "AUTH_BASIC_REJECTED",
   404: "NO_SUCH_DATABASE",
   409: "INVALID_REQUEST",
+  422: "INVALID_REQUEST",
+  501: "FAILED",
   503: "UNAVAILABLE",
   500: "FAILED",
 } as const;
@@ -52,7 +56,11 @@ export async function submitHrana(
   const access = await accessOf(context);
   if (!access.ok) return access.error;
   return useBody(request, config.bodyBytesMax, bodyMemory, access.value.parameters.database, (body) => {
-    if (body.ok) return submit(format, body.value, access.value, context);
+    if (body.ok) {
+      const respond = (once?: Once) =>
+        submit(format, body.value, once ? { once, ...access.value } : access.value, context);
+      return withOnce(request, body.value, context, respond, errorResponse);
+    }
     if (body.error === "no-memory") return errorResponse(503, "too many requests under way");
     if (body.error === "too-large") return errorResponse(400, `the body is larger than ${config.bodyBytesMax} bytes`);
     return errorResponse(400, "the body is incomplete");
@@ -63,6 +71,7 @@ export async function submitHrana(
 interface Access {
   readonly endpoint: "query" | "request";
   readonly parameters: Parameters;
+  readonly once?: Once;
 }
 
 type Admission = Outcome<Access, ApiResponse>;
@@ -94,16 +103,17 @@ function admissionOf(
 export async function submitBody(
   format: HranaFormat,
   body: Bytes,
-  { endpoint, parameters }: Access,
+  { endpoint, parameters, once }: Access,
   { service, config, caller }: HranaContext,
   protobufRows = false,
 ): Promise<ApiResponse> {
   const { query } = parameters.requestOptions;
-  const options = protobufRows ? { ...query.options, protobufRows } : query.options;
-  const requestOptions = { ...query, options, level: "linearizable", redirect: false } as const;
+  // A stored answer must suit a retry through any node, and only the leader's own clients can get rows in protobuf.
+  const options = protobufRows && once === undefined ? { ...query.options, protobufRows } : query.options;
+  const requestOptions = withKey({ ...query, options, level: "linearizable", redirect: false } as const, once);
   const reply = await service.submit({ endpoint, format, body, requestOptions }, caller);
   if (reply.type === "json" || reply.type === "stream") config.metrics.http.request_stmts_rx += reply.statements ?? 0;
-  return responseOf(reply, format);
+  return markReplay(reply, responseOf(reply, format));
 }
 
 function responseOf(reply: Reply, format: HranaFormat): ApiResponse {
@@ -113,7 +123,7 @@ function responseOf(reply: Reply, format: HranaFormat): ApiResponse {
       if (reply.type === "json" && reply.failed) return failedResponse(reply.body, format);
       return { status: 200, headers: format === "cursor" ? linesHeaders : jsonHeaders, body: reply.body };
     case "text":
-      return errorResponse(reply.status === 408 ? 503 : reply.status, reply.message);
+      return errorResponse(reply.status === 408 ? 503 : reply.status, reply.message, reply.code);
     case "error":
       return errorResponse(500, reply.message, reply.code);
     case "no-leader":

@@ -1,10 +1,11 @@
 import { andThen, done, encodeContinuation, failed, type Outcome, plainMessage } from "../../base/mod.ts";
 import { endOfTurn, type HttpRequest } from "../../ports/mod.ts";
 import type { PlainValue, Reply, StatementCall } from "../../service/mod.ts";
-import { choiceOf, type HranaError, type StatementEndpoint } from "../../sql/results/mod.ts";
+import { choiceOf, type HranaError, type Once, type StatementEndpoint, withKey } from "../../sql/results/mod.ts";
 import { type Bytes, type InvalidBodyError, useBody } from "./body.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
+import { markReplay, refusalOfKey, withOnce } from "./idempotency.ts";
 import { writeJson } from "./json-text.ts";
 import { type ApiResponse, refusalResponse, requestTimeout, servedBy, textError } from "./responses.ts";
 
@@ -33,13 +34,12 @@ export function submitBody(
   context: RouteContext,
 ): ApiResponse | Promise<ApiResponse> {
   const { config, bodyMemory } = context;
-  return useBody(request, config.bodyBytesMax, bodyMemory, context.parameters.database, (body) =>
-    !body.ok
-      ? invalidBodyResponse(body.error, config)
-      : format === "text" && beginsAsJson(body.value)
-        ? jsonAsText
-        : submit(endpoint, format, body.value, context),
-  );
+  return useBody(request, config.bodyBytesMax, bodyMemory, context.parameters.database, (body) => {
+    if (!body.ok) return invalidBodyResponse(body.error, config);
+    if (format === "text" && beginsAsJson(body.value)) return jsonAsText;
+    const respond = (once?: Once) => submit(endpoint, format, body.value, context, once);
+    return endpoint === "query" ? respond() : withOnce(request, body.value, context, respond);
+  });
 }
 
 /** `fetch` sends every string as text/plain unless it is told otherwise. */
@@ -60,9 +60,10 @@ export function submit(
   format: "json" | "text",
   body: Bytes,
   context: RouteContext,
+  once?: Once,
 ): ApiResponse | Promise<ApiResponse> {
   const { service, config, parameters, caller } = context;
-  const requestOptions = parameters.requestOptions[endpoint];
+  const requestOptions = withKey(parameters.requestOptions[endpoint], once);
   const startedMs = requestOptions.options.timings ? config.clock.monotonicMs() : 0;
   const { baton } = parameters;
   const call: StatementCall =
@@ -73,7 +74,11 @@ export function submit(
     if (endpoint !== "load" && (reply.type === "json" || reply.type === "stream"))
       config.metrics.http[`${endpoint}_stmts_rx`] += reply.statements ?? 0;
     if (baton !== null && reply.type === "json" && reply.failed) return failedRequest(reply.body);
-    return statementResponse(reply, startedMs, context);
+    if (once === undefined) return statementResponse(reply, startedMs, context);
+    // rqlite's status for these errors is 200, which no proxy or HTTP client retries.
+    if (reply.type === "not-open") return textError(503, "store not open");
+    if (reply.type === "error") return textError(500, reply.message);
+    return markReplay(reply, statementResponse(reply, startedMs, context));
   });
 }
 
@@ -124,6 +129,8 @@ export function bodyFormat(request: HttpRequest): "json" | "text" {
 /** Queues the statements of a body (`/db/execute?queue`). They run later, batched with other queued writes. */
 export function enqueueBody(request: HttpRequest, context: RouteContext): ApiResponse | Promise<ApiResponse> {
   const { config, bodyMemory } = context;
+  const refusal = refusalOfKey(request, "queue");
+  if (refusal !== null) return refusal;
   const startedMs = context.parameters.timings ? config.clock.monotonicMs() : 0;
   return useBody(request, config.bodyBytesMax, bodyMemory, context.parameters.database, (body) =>
     body.ok ? enqueue(body.value, startedMs, context) : invalidBodyResponse(body.error, config),

@@ -38,6 +38,9 @@ export function createApp(service: Service, config: HttpConfig): App {
   });
   app.options("*", (c) => {
     const refusal = exchangeOf(api, unknown, c).checkPage();
+    // Only a preflight that asks for these headers gets them, which keeps all other responses short.
+    if (/idempotency-/i.test(c.req.header("Access-Control-Request-Headers") ?? ""))
+      c.header("Access-Control-Allow-Headers", "Idempotency-Key, Idempotency-Seq", { append: true });
     return refusal === null ? c.body(null) : send(c, refusal);
   });
   for (const [path, methods] of Object.entries(table)) app.all(path, handlerOf(api, path, methods));

@@ -14,6 +14,7 @@ import {
   type Parameters,
   RequestCaller,
   type RouteContext,
+  refusalOfKey,
   standardHeadersOf,
   strayDatabaseWord,
   type Target,
@@ -118,7 +119,8 @@ export class Exchange {
     const stray = strayDatabaseWord(parameters.value, this.#request.headers);
     if (stray !== null && /^\/(?:db|v\d[^/]*)\//.test(route) && this.#api.service.usesDatabases())
       return failed(textError(400, `"${stray}" names no database: use db=NAME, or the path /dev/NAME/ for libSQL`));
-    return parameters;
+    const keyRefusal = this.#endpoint.rules.refusesKeys ? refusalOfKey(this.#request, route) : null;
+    return keyRefusal === null ? parameters : failed(keyRefusal);
   }
 
   #apply(decision: Decision, parameters: Parameters): Admission {

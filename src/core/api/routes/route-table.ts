@@ -19,6 +19,7 @@ import { changes, watch } from "./subscriptions.ts";
 
 const { json, text } = contentTypes;
 const isInDatabase = true;
+const refusesKeys = true;
 
 const readable = (route: Route): RouteTable[string] => ({ GET: route, HEAD: route });
 const getOrPost = (route: Route): RouteTable[string] => ({ GET: route, POST: route });
@@ -46,7 +47,7 @@ export const routeTable = (api: Api): RouteTable => ({
   "/db/transaction/commit": { POST: { type: json, ...commit } },
   "/db/transaction/rollback": { POST: { type: json, ...rollback } },
   "/db/sql": getOrPost({ type: json, counter: "sql_analyze", permissions: ["query"], isInDatabase, handler: sql }),
-  "/db/import": { POST: { type: json, permissions: ["execute"], isInDatabase, handler: importFile } },
+  "/db/import": { POST: { type: json, permissions: ["execute"], isInDatabase, refusesKeys, handler: importFile } },
   "/db/tables": { GET: { type: json, permissions: ["query"], isInDatabase, handler: tables } },
   "/db/watch": { GET: { permissions: ["query"], isInDatabase, handler: watch } },
   "/db/changes": { GET: { permissions: ["query"], isInDatabase, handler: changes } },
@@ -84,8 +85,8 @@ export const routeTable = (api: Api): RouteTable => ({
 
   // The database as a whole
   "/db/backup": { GET: { counter: "backups", permissions: ["backup"], isInDatabase, handler: backup } },
-  "/db/load": { POST: { counter: "loads", permissions: ["load"], isInDatabase, handler: load } },
-  "/boot": { POST: { counter: "boot", permissions: ["load"], handler: boot } },
+  "/db/load": { POST: { counter: "loads", permissions: ["load"], isInDatabase, refusesKeys, handler: load } },
+  "/boot": { POST: { counter: "boot", permissions: ["load"], refusesKeys, handler: boot } },
   "/snapshot": { POST: { counter: "user_snapshots", permissions: ["snapshot"], handler: snapshot } },
   "/reap": { POST: { counter: "user_reaps", permissions: ["snapshot"], handler: reap } },
 

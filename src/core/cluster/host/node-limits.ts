@@ -140,8 +140,9 @@ export function poolLimits({ readers, readOnlyConnectionsMax, memoryBytesMax }: 
 }
 
 /** Returns the settings that every thread with SQL needs. */
-export function threadSettings({ dataFolder, foreignKeys, slowQueryMs, statementBounds }: Config) {
+export function threadSettings({ dataFolder, foreignKeys, slowQueryMs, statementBounds, requestKeysKeepMs }: Config) {
   return {
+    keysKeepMs: requestKeysKeepMs,
     folder: dataFolder,
     foreignKeys,
     slowMs: slowQueryMs > 0 ? slowQueryMs : Number.POSITIVE_INFINITY,

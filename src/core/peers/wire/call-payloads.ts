@@ -1,5 +1,5 @@
-import { databaseIdentity, databaseNameError, type Outcome, resultLimitMax } from "../../base/mod.ts";
-import type { BodyFormat, DatabaseChoice, StatementOptions } from "../../sql/results/mod.ts";
+import { databaseIdentity, databaseNameError, type Outcome, present, resultLimitMax } from "../../base/mod.ts";
+import { type BodyFormat, type DatabaseChoice, type StatementOptions, withKey } from "../../sql/results/mod.ts";
 import type { PageRequest } from "../../storage/pages/mod.ts";
 import type { RowPosition } from "../../storage/rows/mod.ts";
 import type {
@@ -48,6 +48,20 @@ function statementsCodec(formats: readonly [BodyFormat, ...BodyFormat[]]): Codec
     },
   };
 }
+
+const keyedCodec = statementsCodec(["json", "text", "pipeline", "cursor", "single"]);
+
+const onceCodec: Codec<CallArguments["once"]> = {
+  write(args) {
+    const { key, seq } = present(args.requestOptions.options.once, "the call has a key");
+    return [key, seq, ...keyedCodec.write(args)];
+  },
+  read(reader) {
+    const once = { key: reader.text(), seq: reader.orNull(() => reader.natural()) };
+    const args = keyedCodec.read(reader);
+    return { ...args, requestOptions: withKey(args.requestOptions, once) };
+  },
+};
 
 function readDatabase(reader: HeadReader): string {
   const database = reader.text();
@@ -99,6 +113,7 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
   statements: statementsCodec(["json", "text", "batch"]),
   pipeline: statementsCodec(["pipeline", "cursor", "single", "transaction"]),
   databases: statementsCodec(["json", "text", "batch", "pipeline", "cursor", "single", "transaction", "databases"]),
+  once: onceCodec,
   backup: {
     write: (args) => [args.format, args.vacuum, args.tables, args.noleader, ...nameCodec.write(args)],
     read: (reader) => ({
@@ -151,16 +166,26 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
   },
 };
 
+/** Only answers to `once` have `code` or `isReplayed`, which older nodes would reject. */
 const statementsValueCodec: Codec<StatementsValue> = {
   write(value) {
-    if (value.type === "text") return [value.type, value.status, value.message, value.served];
-    return value.type === "error" ? [value.type, value.message] : [value.type, value.served, value.statements];
+    if (value.type === "text")
+      return [value.type, value.status, value.message, value.served, ...(value.code ? [value.code] : [])];
+    if (value.type === "error") return [value.type, value.message];
+    return [value.type, value.served, value.statements, ...(value.isReplayed ? [true] : [])];
   },
   read(reader) {
     const type = reader.oneOf(["json", "text", "error"]);
-    if (type === "json") return { type, served: reader.flag(), statements: reader.natural() };
+    if (type === "json")
+      return {
+        type,
+        served: reader.flag(),
+        statements: reader.natural(),
+        ...(!reader.isAtEnd && { isReplayed: reader.flag() }),
+      };
     if (type === "error") return { type, message: reader.text() };
-    return { type, status: readStatus(reader), message: reader.text(), served: reader.flag() };
+    const text = { type, status: readStatus(reader), message: reader.text(), served: reader.flag() };
+    return reader.isAtEnd ? text : { ...text, code: reader.text() };
   },
 };
 
@@ -209,6 +234,7 @@ const valueCodecs: { readonly [N in CallName]: Codec<CallValues[N]> } = {
   statements: statementsValueCodec,
   pipeline: statementsValueCodec,
   databases: statementsValueCodec,
+  once: statementsValueCodec,
   backup: nothing,
   load: nothing,
   remove: nothing,
@@ -290,7 +316,7 @@ export function readError(reader: HeadReader): CallError {
   return error;
 }
 
-const statuses = [400, 401, 404, 408, 409, 500, 503] as const;
+const statuses = [400, 401, 404, 408, 409, 422, 500, 501, 503] as const;
 
 function readStatus(reader: HeadReader): (typeof statuses)[number] {
   const value = reader.natural();

@@ -1,6 +1,6 @@
 import type { DatabaseIdentity, LogIndex, NodeId, Term } from "../../base/mod.ts";
 import type { AppendEntries, Member } from "../../consensus/raft/mod.ts";
-import type { BodyFormat, StatementEndpoint, StatementOptions } from "../../sql/results/mod.ts";
+import type { BodyFormat, StatementEndpoint, StatementOptions, TextReply } from "../../sql/results/mod.ts";
 import type { SnapshotShape } from "../../storage/files/mod.ts";
 import type { PageRequest } from "../../storage/pages/mod.ts";
 import type { RowPosition } from "../../storage/rows/mod.ts";
@@ -69,10 +69,11 @@ export interface IdempotencyToken {
  * whole. `served` tells whether the response names the node that served it, and `statements` counts the request's statements.
  */
 export type StatementsValue =
-  | { readonly type: "json"; readonly served: boolean; readonly statements: number }
+  | { readonly type: "json"; readonly served: boolean; readonly statements: number; readonly isReplayed?: boolean }
   | {
       readonly type: "text";
-      readonly status: 400 | 401 | 404 | 408 | 409 | 500 | 503;
+      readonly status: TextReply["status"];
+      readonly code?: string;
       readonly message: string;
       readonly served: boolean;
     }
@@ -129,6 +130,8 @@ export interface CallArguments {
   readonly pipeline: CallArguments["statements"];
   /** The same for a named database, or for a catalog operation. Needs the ability of this name. */
   readonly databases: CallArguments["statements"];
+  /** The same with a client's idempotency key. Nodes up to commit 4db68345 do not know this call. */
+  readonly once: CallArguments["statements"];
   /** The reply's body is the backup. */
   readonly backup: {
     readonly format: "binary" | "delete" | "sql";
@@ -180,6 +183,7 @@ export interface CallValues {
   readonly statements: StatementsValue;
   readonly pipeline: StatementsValue;
   readonly databases: StatementsValue;
+  readonly once: StatementsValue;
   readonly backup: Nothing;
   readonly load: Nothing;
   readonly remove: Nothing;

@@ -6,7 +6,7 @@ import { isHrana } from "../../sql/results/mod.ts";
 import type { IdempotentWrites, LocalOperations } from "../local/mod.ts";
 import type { ForwardedWrite } from "./forwarded-write.ts";
 import { type ForwardingHost, type LeaderClient, localAttempt } from "./leader-client.ts";
-import { afterLostAnswer, attemptOf, statementMappings, transactionMapping } from "./leader-replies.ts";
+import { afterLostAnswer, attemptOf, keyedAttempt, statementMappings, transactionMapping } from "./leader-replies.ts";
 import type { Attempt, LeaderOperation } from "./leader-retry.ts";
 
 /** The parts of the node that run forwarded statements, here or on another node. */
@@ -17,10 +17,11 @@ export interface StatementRunners {
 }
 
 /**
- * How the leader recognizes a retry: a write by its idempotency key, and a request in an open transaction by its baton, so that it can be
- * retried until a reply arrives. Null for reads, and for requests that are not retried after a lost reply.
+ * How the leader recognizes a retry: a write by this node's token or by its client's key, and a request in an open transaction by its baton,
+ * so that it can be retried until a reply arrives.
+ * Null for reads, and for requests that are not retried after a lost reply.
  */
-type Recognition = ForwardedWrite | "baton" | null;
+type Recognition = ForwardedWrite | "key" | "baton" | null;
 
 /** Counters for each endpoint: forwarded requests, failed ones, and attempts after the first. */
 const counters = {
@@ -65,7 +66,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
   async here(): Promise<Attempt<Reply>> {
     const { client, local, idempotentWrites } = this.#runners;
     const write = this.#recognition;
-    if (write === null || write === "baton")
+    if (write === null || typeof write === "string")
       return this.#judged(localAttempt(await local.statements(this.#call, this.#caller)));
     // Copy the body, because the engine thread takes ownership of it and a retry may need it.
     const work = await local.standalonePragmas.follow({ ...this.#call, body: this.#call.body.slice() }, this.#caller);
@@ -81,20 +82,22 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     const { client } = this.#runners;
     const { endpoint, format, requestOptions, body } = this.#call;
     const hasBaton = this.#recognition === "baton";
-    const write = this.#recognition === "baton" ? null : this.#recognition;
+    const hasKey = this.#recognition === "key";
+    const write = typeof this.#recognition === "string" ? null : this.#recognition;
     const mapping = hasBaton ? transactionMapping : statementMappings[endpoint];
     const call = {
-      name: callNameOf(this.#call, client.host),
+      name: hasKey ? ("once" as const) : callNameOf(this.#call, client.host),
       args: { endpoint, format, requestOptions, write: write?.token(client.host.cluster.term) ?? null },
       authorization: this.#caller.authorization,
       // The transport copies small bodies itself.
       body: isShort(body) ? body : body.slice(),
       // The next leader deduplicates a write by its key.
-      isRetryable: write !== null || mapping.isRetryable,
+      isRetryable: write !== null || hasKey || mapping.isRetryable,
     };
     this.#countAttempt();
     client.send(leader, call, timeoutMs, signal, (result) => {
       if (write !== null) settle(write.remoteAttempt(result, mapping, leader));
+      else if (hasKey) settle(this.#judged(keyedAttempt(result, mapping, leader)));
       // The request may have been a COMMIT. The retry finds out its outcome.
       else settle(this.#judged(hasBaton && result.type === "unanswered" ? result : attemptOf(result, mapping, leader)));
     });

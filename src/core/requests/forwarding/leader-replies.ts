@@ -8,7 +8,7 @@ import {
   type ReasonCode,
 } from "../../peers/wire/mod.ts";
 import type { ActionReply, BackupReply, LoadFileReply, Reply } from "../../service/mod.ts";
-import type { TextReply } from "../../sql/results/mod.ts";
+import { keyRefusal, type TextReply } from "../../sql/results/mod.ts";
 import { declinedReply, errorReply, textError, unknownOutcome, unknownReply, unsoundReply } from "../local/mod.ts";
 import { type Attempt, refusedAttempt } from "./leader-retry.ts";
 
@@ -70,12 +70,13 @@ const statementMapping = (operation: string): ReplyMapping<Reply, "statements"> 
   answered: (value, body, { address: servedBy }) => {
     if (value.type === "error") return errorReply(value.message);
     if (value.type === "text") {
-      const { type, status, message } = value;
-      return value.served ? { type, status, message, servedBy } : { type, status, message };
+      const { served, ...text } = value;
+      return served ? { ...text, servedBy } : text;
     }
     const { served, statements } = value;
     if (body instanceof ReadableStream) return { type: "stream", body, failed: !served, statements, servedBy };
-    return { type: "json", body: body ?? new Uint8Array(0), failed: !served, statements, servedBy };
+    const reply = { type: "json", body: body ?? new Uint8Array(0), failed: !served, statements, servedBy } as const;
+    return value.isReplayed === true ? { ...reply, isReplayed: true } : reply;
   },
   refused: errorReply,
   unauthorized: notAuthorized(operation),
@@ -104,6 +105,21 @@ export const transactionMapping: ReplyMapping<Reply, "statements"> = {
   refused: unknownReply,
   isRetryable: true,
 };
+
+/** Returns the outcome of a write with a client's idempotency key, which is safe to retry after a lost reply. */
+export function keyedAttempt(
+  result: CallResult<"statements">,
+  mapping: ReplyMapping<Reply, "statements">,
+  leader: NodeAddress,
+): Attempt<Reply> {
+  if (result.type === "unanswered") return result;
+  if (result.type === "failed" && result.error.type === "unsupported")
+    return {
+      type: "done",
+      value: keyRefusal("IDEMPOTENCY_UNSUPPORTED", `no idempotency keys yet: ${lacksAbility(leader)}`),
+    };
+  return attemptOf(result, mapping, leader);
+}
 
 /** Maps a refusal that follows a lost reply to an unknown outcome, because the earlier attempt may have succeeded. */
 export function afterLostAnswer(attempt: Attempt<Reply>): Attempt<Reply> {

@@ -6,9 +6,11 @@ import type { Caller, Reply, StatementCall } from "../../service/mod.ts";
 import {
   errorReply,
   forSession,
+  hasKey,
   impatient,
   isOfStream,
   isRetryable,
+  keyInSession,
   mustMove,
   needsSession,
   summaryOfWork,
@@ -46,6 +48,7 @@ export class StatementForwarder {
     const isLinearizable = isRead && call.requestOptions.level === "linearizable";
     const first = isLinearizable ? this.#readHere(call, client) : this.#forward(call, client);
     if (!isOfStream(call)) return first;
+    if (hasKey(call)) return first.then((reply) => (mustMove(reply) ? keyInSession : reply));
     // The leader never moves a keyed write to a session itself, because a retry would open a second session.
     return first.then((reply) => (mustMove(reply) ? this.#forward(forSession(call), client) : reply));
   }
@@ -81,7 +84,7 @@ export class StatementForwarder {
     const hasBaton = isOpen && isRetryable(asked, summary);
     const call = isOpen && !hasBaton ? forSession(asked) : asked;
     const caller = isOpen && !isQuery ? { ...impatient(asker), authorization: asker.authorization } : asker;
-    const write = isQuery || isOpen ? null : this.newWrite();
+    const write = isQuery || isOpen ? null : hasKey(asked) ? "key" : this.newWrite();
     const statements = new ForwardedStatements(this.#runners, call, caller, hasBaton ? "baton" : write);
     const leader = host.cluster.leaderMember;
     const mayCall = leader !== null && leader.id !== host.cluster.id;

@@ -3,7 +3,7 @@ import { type IdempotencyToken, reasonTexts } from "../../peers/wire/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import { lostErrors, noSuchDatabase, shortenErrors } from "../../sql/request/mod.ts";
-import { failedReply, isHrana, withRaftIndex } from "../../sql/results/mod.ts";
+import { answerTooLong, failedReply, isHrana, withRaftIndex } from "../../sql/results/mod.ts";
 import { notKept } from "./open-transaction.ts";
 import type { RecentWrite } from "./recent-writes.ts";
 import type { LocalReply } from "./refusal-reply.ts";
@@ -30,10 +30,7 @@ interface RunningWrite {
 
 type WriteEnd = readonly [LocalReply, Fate];
 
-const tooLong: Reply = {
-  type: "error",
-  message: "this request was carried out, but its answer is lost: it was too long to be kept",
-};
+const tooLong: Reply = { type: "error", message: answerTooLong };
 /** The write predates the remembered ones, so its outcome can't be looked up. */
 const forgotten: UnknownOutcome = { type: "unknown", reason: reasonTexts.forgotten, code: "forgotten" };
 

@@ -15,8 +15,11 @@ import { NamedLoads } from "./named-loads.ts";
 import { type LocalReply, type NotLeader, refusalReply } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 import {
+  hasKey,
   isOfStream,
   isPlainRead,
+  isRetryable,
+  keyInSession,
   mustMove,
   needsSession,
   type StatementWork,
@@ -71,6 +74,7 @@ export class LocalOperations {
 
   statements(asked: StatementWork, caller: Caller): LocalReply | Promise<LocalReply> {
     const summary = summaryOfWork(asked);
+    if (hasKey(asked) && needsSession(asked, summary) && !isRetryable(asked, summary)) return keyInSession;
     const refusal =
       this.standalonePragmas.check(asked, summary) ??
       (this.#host.cluster.role === "leader" ? null : leaderOnly(asked, summary));
@@ -83,9 +87,10 @@ export class LocalOperations {
   #route(work: StatementWork, summary: RequestSummary, caller: Caller): LocalReply | Promise<LocalReply> {
     if (needsSession(work, summary)) return this.transactions.run(work, summary, caller);
     if (!isOfStream(work)) return this.#run(work, summary, caller);
-    return andThen(this.#run(work, summary, caller), (reply) =>
-      mustMove(reply) ? this.transactions.run(work, summary, caller) : reply,
-    );
+    return andThen(this.#run(work, summary, caller), (reply) => {
+      if (!mustMove(reply)) return reply;
+      return hasKey(work) ? keyInSession : this.transactions.run(work, summary, caller);
+    });
   }
 
   /** Runs a read on the fast path if possible: inline on the latest snapshot, with no task and no node event. Otherwise starts a task. */

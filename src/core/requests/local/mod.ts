@@ -24,12 +24,14 @@ export type { RequestContext } from "./request-context.ts";
 export type { StatementWork } from "./request-routing.ts";
 export {
   forSession,
+  hasKey,
   impatient,
   internalOptions,
   isOfStream,
   isPlainRead,
   isRetryable,
   isTransactional,
+  keyInSession,
   mustMove,
   needsSession,
   ownCaller,

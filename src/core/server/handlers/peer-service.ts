@@ -53,6 +53,7 @@ const needs: Needs = {
   statements: ({ endpoint }) => forStatements(endpoint),
   pipeline: ({ endpoint }) => forStatements(endpoint),
   databases: ({ endpoint, format }) => (format === "databases" ? ["all"] : forStatements(endpoint)),
+  once: ({ endpoint }) => forStatements(endpoint),
   backup: () => ["backup"],
   load: () => ["load"],
   remove: () => ["remove"],
@@ -169,6 +170,7 @@ export class PeerService {
       statements: (call) => this.#statements(call),
       pipeline: (call) => this.#statements(call),
       databases: (call) => this.#statements(call),
+      once: (call) => this.#statements(call),
       backup: (call) => this.#backup(call),
       load: (call) => this.#load(call),
       remove: (call) => this.#remove(call),
@@ -189,7 +191,7 @@ export class PeerService {
   #judged<N extends CallName>(decision: Decision, name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>> {
     if (isUnchecked(decision)) return Promise.resolve(failed({ type: "refused", message: uncheckedTexts[decision] }));
     if (!isAllowed(decision, name, call.args)) return Promise.resolve(failed({ type: "unauthorized" }));
-    const isWrite = name === "statements" || name === "pipeline" || name === "databases" || name === "load";
+    const isWrite = "requestOptions" in call.args || name === "load";
     if ((!needsNoStore.has(name) && !this.#options.host.isOpen) || (isWrite && this.#options.isRestoring()))
       return Promise.resolve(failed({ type: "not-open" }));
     const answer: Answers[N] = this.#answers[name];
@@ -243,7 +245,9 @@ export class PeerService {
     }
   }
 
-  async #statements(call: IncomingCall<"statements" | "pipeline" | "databases">): Promise<OutgoingReply<"statements">> {
+  async #statements(
+    call: IncomingCall<"statements" | "pipeline" | "databases" | "once">,
+  ): Promise<OutgoingReply<"statements">> {
     const { endpoint, format, requestOptions, write } = call.args;
     const { cluster } = this.#options.host.metrics;
     if (endpoint === "query") cluster.num_query_req++;
@@ -272,12 +276,17 @@ export class PeerService {
       case "stream":
         return {
           type: "answered",
-          value: { type: "json", served: !reply.failed, statements: reply.statements ?? 0 },
+          value: {
+            type: "json",
+            served: !reply.failed,
+            statements: reply.statements ?? 0,
+            ...(reply.isReplayed && { isReplayed: true }),
+          },
           body: reply.body,
         };
       case "text": {
-        const { type, status, message, servedBy } = reply;
-        return answered({ type, status, message, served: servedBy !== undefined });
+        const { servedBy, ...text } = reply;
+        return answered({ ...text, served: servedBy !== undefined });
       }
       case "error":
         return answered(reply);

@@ -51,6 +51,11 @@ export class StatementRunner {
     return this.#last.mayHaveChanged;
   }
 
+  /** True if all statements of the last `runWrite` were successful reads. */
+  get hasOnlyRead(): boolean {
+    return !this.#last.wrote && this.#last.tally.faults === 0;
+  }
+
   /** Counts of the last `runWrite`. */
   get tally(): RunTally {
     return this.#last.tally;

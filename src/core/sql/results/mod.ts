@@ -20,6 +20,7 @@ export { HranaProtobuf } from "./hrana-protobuf.ts";
 export { JsonOutput } from "./json-output.ts";
 export { jsonString } from "./json-string.ts";
 export { type DirectRow, ObjectSink } from "./object-sink.ts";
+export { answerTooLong, keyLengthMax, keyRefusal, onceOf } from "./once.ts";
 export {
   type BodyFormat,
   choiceOf,
@@ -27,10 +28,12 @@ export {
   type EarlierKeys,
   type HranaFormat,
   isHrana,
+  type Once,
   plainOptions,
   type StatementEndpoint,
   type StatementLimits,
   type StatementOptions,
+  withKey,
 } from "./options.ts";
 export { ProtobufOutput } from "./protobuf-output.ts";
 export type { ReadRun, ReadStep } from "./read-step.ts";

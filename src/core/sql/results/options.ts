@@ -28,6 +28,16 @@ export interface StatementOptions {
   readonly isConfined?: boolean;
   /** If present, the database must have this identity. Another database of the same name counts as missing. */
   readonly identity?: DatabaseIdentity;
+  /** The client's idempotency key, which only the writer heeds. */
+  readonly once?: Once;
+}
+
+/** Makes a write happen at most once, however often a client sends it. */
+export interface Once {
+  /** The client's key, qualified by its user. */
+  readonly key: string;
+  /** With a higher number the client can use the key again. Null if the key is for a single request. */
+  readonly seq: number | null;
 }
 
 /**
@@ -42,6 +52,10 @@ export type DatabaseChoice = Pick<StatementOptions, "database" | "isConfined" | 
 /** Returns only a request's choice of database, to be spread into other options. */
 export const choiceOf = ({ database, isConfined = false, identity }: DatabaseChoice): DatabaseChoice =>
   database === undefined ? {} : { database, isConfined, ...(identity !== undefined && { identity }) };
+
+/** Adds an idempotency key, if there is one, to a request's options. */
+export const withKey = <T extends { readonly options: StatementOptions }>(request: T, once: Once | undefined): T =>
+  once === undefined ? request : { ...request, options: { once, ...request.options } };
 
 /** Options of a request without a query string. */
 export const plainOptions: StatementOptions = Object.freeze({

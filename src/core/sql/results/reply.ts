@@ -11,13 +11,17 @@ export interface JsonReply {
   readonly statements?: number;
   /** Address of the node that has run the request. Absent: this node. */
   readonly servedBy?: string;
+  /** True if this is the stored answer to an earlier request with the same idempotency key. */
+  readonly isReplayed?: boolean;
 }
 
 /** An error with a status other than 200, whose body is plain text. The message is without the final newline. */
 export interface TextReply {
   readonly type: "text";
-  readonly status: 400 | 401 | 404 | 408 | 409 | 500 | 503;
+  readonly status: 400 | 401 | 404 | 408 | 409 | 422 | 500 | 501 | 503;
   readonly message: string;
+  /** The error code for clients, where the status alone does not tell it. */
+  readonly code?: string;
   /** Address of the node whose thread produced a 500. If absent, no header names a node. */
   readonly servedBy?: string;
 }

@@ -14,14 +14,30 @@ export interface AuthorizerContext {
 const temporaryRefused =
   "temporary objects are not supported: all writes share one connection, and it keeps nothing between requests";
 const inFirstDatabase = "in the first database: only named databases can attach each other";
-const namedDatabaseTables: ReadonlySet<string> = new Set(["sqlite_databases", "sqlite_pages", "sqlite_sweeps"]);
+const namedDatabases = "the named databases";
+/** The tables that only quolite may write, with their contents. */
+const ownTables: ReadonlyMap<string, string> = new Map([
+  ["sqlite_databases", namedDatabases],
+  ["sqlite_pages", namedDatabases],
+  ["sqlite_sweeps", namedDatabases],
+  ["sqlite_requests", "the idempotency keys"],
+]);
 const underscoreAt = "sqlite".length;
 
-/** Returns whether an action writes to the tables that hold the named databases. `table` points to a name. */
-export function changesNamedDatabases(heap: Heap, action: number, table: number): boolean {
-  if (action !== Action.insert && action !== Action.update && action !== Action.delete) return false;
-  return heap.bytes[table + underscoreAt] === 0x5f && namedDatabaseTables.has(heap.string(table));
+const isChange = (action: number): boolean =>
+  action === Action.insert || action === Action.update || action === Action.delete;
+
+/** Returns the refusal of a client's write to one of quolite's tables, or null. `table` points to a name. */
+export function ownTableRefusal(heap: Heap, context: AuthorizerContext, action: number, table: number): string | null {
+  if (context.vacuuming || !isChange(action) || heap.bytes[table + underscoreAt] !== 0x5f) return null;
+  const contents = ownTables.get(heap.string(table));
+  if (contents === undefined || (context.isNamed && contents === namedDatabases)) return null;
+  return `table ${heap.string(table)} may not be modified: it holds ${contents}`;
 }
+
+/** Returns whether an action writes to a user's table, as a foreign key that refers to one of quolite's tables would. */
+export const changesUserTable = (heap: Heap, action: number, table: number): boolean =>
+  isChange(action) && !heap.string(table).startsWith("sqlite_");
 
 /** Returns why SQL may not attach a database, or null. `name` is null unless the SQL gives it as a literal. */
 function attachRefusal({ vacuuming, isNamed }: AuthorizerContext, name: string | null): string | null {

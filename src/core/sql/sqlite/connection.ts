@@ -15,7 +15,7 @@ import {
   type TransactionStore,
 } from "./api.ts";
 import { Attachments } from "./attachments.ts";
-import { type AuthorizerContext, actionRefusal, changesNamedDatabases } from "./authorizer.ts";
+import { type AuthorizerContext, actionRefusal, changesUserTable, ownTableRefusal } from "./authorizer.ts";
 import { Action, LimitId, outOfMemory, preparePersistent, ResultCode, Verdict } from "./codes.ts";
 import { Settings } from "./connection-settings.ts";
 import type { Heap } from "./heap.ts";
@@ -98,6 +98,8 @@ export class Connection implements NativeConnection {
   readonly #attachments: Attachments;
   /** True while internal SQL is running, for which the authorizer allows everything. */
   #trusted = false;
+  /** True during `runNested`, which has neither a time limit nor an observer, and so must not fire users' triggers. */
+  #isNested = false;
   /** The authorizer's reason for a refusal. SQLite's own message is only "not authorized". */
   #refusal: string | null = null;
   /** True if the statement being prepared sets a PRAGMA of the connection. */
@@ -231,7 +233,7 @@ export class Connection implements NativeConnection {
     const { running } = this.heap;
     // The outer statement's time limit must not abort this connection's work.
     this.heap.running = this;
-    this.#trusted = true;
+    this.#trusted = this.#isNested = true;
     if (this.observed !== null) this.observed.isPaused = true;
     try {
       let statement = this.#nested.get(sql);
@@ -251,7 +253,7 @@ export class Connection implements NativeConnection {
       statement.reset();
       return typeof step === "object" ? failed(step) : done(value);
     } finally {
-      this.#trusted = false;
+      this.#trusted = this.#isNested = false;
       if (this.observed !== null) this.observed.isPaused = false;
       this.heap.running = running;
     }
@@ -451,12 +453,14 @@ export class Connection implements NativeConnection {
 
   /** SQLite's authorizer callback. */
   authorize(action: number, first: number, second: number, database: number, trigger: number): Verdict {
-    if (this.#trusted) return Verdict.ok;
     const { heap } = this;
+    if (this.#isNested && changesUserTable(heap, action, first))
+      return this.#refuse(`table ${heap.string(first)} has a foreign key to an internal table`);
+    if (this.#trusted) return Verdict.ok;
     const rights = this.#rights;
     if (this.observed?.hides(first) === true) return this.#refuse(`no such table: ${savepointTable}`);
-    if (!rights.isNamed && !rights.vacuuming && changesNamedDatabases(heap, action, first))
-      return this.#refuse(`table ${heap.string(first)} may not be modified: it holds the named databases`);
+    const ownTable = ownTableRefusal(heap, rights, action, first);
+    if (ownTable !== null) return this.#refuse(ownTable);
     if (this.#reservedTable !== null && action === Action.insert) {
       // The sequence belongs to the table in `main`, and a trigger that inserts into that table could take the statement's own IDs.
       const isSameName = foldCase(heap.string(first)) === this.#reservedTable;

@@ -13,5 +13,6 @@ export {
 } from "./header.ts";
 export { type LtxPage, LtxReader } from "./ltx-reader.ts";
 export { LtxWriter } from "./ltx-writer.ts";
+export { packBlock, packedBytesMax, unpackBlock } from "./lz4-block.ts";
 export { readPageIndex, trailerBytes as ltxTrailerBytes } from "./page-index.ts";
 export { lockPage } from "./page-order.ts";

@@ -8,7 +8,7 @@ export interface PackedResults {
   readonly heads: Float64Array<ArrayBuffer>;
   /** All bodies, concatenated. The buffer is transferred. */
   readonly bytes: Uint8Array<ArrayBuffer>;
-  /** The rare results without a body, in order. */
+  /** The rare results that are replayed or have no body, in order. */
   readonly others: readonly ThreadResult[];
   /** Counters of the thread since its last message. */
   readonly counts: RunCounts;
@@ -48,7 +48,7 @@ export class ResultPacker {
 
   /** Adds a result. `statements`: number of the request's statements, used if the result lacks it. */
   add(id: RequestId, result: ThreadResult, statements = 0): void {
-    if (result.type !== "json" && result.type !== "stream") {
+    if (result.type !== "stream" && (result.type !== "json" || result.isReplayed === true)) {
       this.#heads.push(id, kinds.other, this.#others.push(result) - 1, 0, 0);
       return;
     }

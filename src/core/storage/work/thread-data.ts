@@ -21,6 +21,8 @@ export interface StatementSettings {
   /** Threshold of the slow query log (`SlowRequest`), which only worker threads write to. Infinity turns it off. */
   readonly slowMs: number;
   readonly bounds: StatementLimits;
+  /** How long idempotency keys are kept. They never expire without it. */
+  readonly keysKeepMs?: number;
 }
 
 /** Start data of a thread that runs the statements of clients. */

@@ -6,6 +6,7 @@ import {
   commitResult,
   type GroupRunResult,
   namingLimit,
+  type RunResult,
   type TransactionScope,
 } from "../../sql/results/mod.ts";
 import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, StatementAborted } from "../../sql/sqlite/mod.ts";
@@ -14,9 +15,20 @@ import type { EntryReplies } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
 import type { LimitParts, PackedResults, SlowParts, StatementRequest, StatementSettings } from "../work/mod.ts";
 import { beginCancelToken, failedRequest, longBodyBytes, RequestLimit, ResultPacker } from "../work/mod.ts";
-import { createJob, foreignKeysIn, type Job, packJob, repliesOf, settle, stoppedResult, withIndex } from "./job.ts";
+import {
+  createJob,
+  foreignKeysIn,
+  type Job,
+  packJob,
+  repliesOf,
+  settle,
+  settleFailure,
+  stoppedResult,
+  withIndex,
+} from "./job.ts";
 import { JobRunner } from "./job-runner.ts";
 import { fullError } from "./named-commits.ts";
+import type { KeyParts } from "./request-keys.ts";
 import type { Writer } from "./writer.ts";
 
 /** The result of a write group: entries that are in the log but not yet synced, and one result per request. */
@@ -32,7 +44,7 @@ export type GroupStorage = Pick<Storage, "lastIndex" | "takeTransaction" | "appe
   readonly writerStore: Pick<Storage["writerStore"], "isTouched">;
 };
 
-type GroupParts = LimitParts & SlowParts & Pick<StatementSettings, "bounds">;
+type GroupParts = LimitParts & SlowParts & KeyParts & Pick<StatementSettings, "bounds">;
 
 /** A group in progress. */
 interface Group {
@@ -92,6 +104,7 @@ export class GroupRunner {
    */
   run(requests: readonly StatementRequest[], term: Term): GroupResult | null {
     const jobs = requests.map((request) => this.#admit(request, requests.length));
+    this.#jobs.keys.enter(term);
     this.#group = { jobs, term, frames: [], answers: [], from: 0, before: noCounters, running: null, resultBytes: 0 };
     return this.#finish(this.#group);
   }
@@ -149,7 +162,8 @@ export class GroupRunner {
       ? namingLimit("execute timeout, and nothing of this request was written", job.request.options)
       : `${crash.message}; nothing of this request was written`;
     if (isAborted && job.limit?.stopReason() === "stopped") settle(job, stoppedResult);
-    else if (parts === undefined) fail(job, isAborted ? "SQLITE_INTERRUPT" : "SQLITE_ERROR", message);
+    else if (parts === undefined)
+      settleFailure(job, failureOf(job, isAborted ? "SQLITE_INTERRUPT" : "SQLITE_ERROR", message));
     // Queued writes get their full time limit only when their batch runs alone (`BatchLimit`).
     else if (isAborted && !job.alone) job.alone = true;
     // A batch holds the queued writes of many clients. Fail only the write that was running, and rerun the others.
@@ -207,7 +221,7 @@ export class GroupRunner {
     if (isOpen) return this.#commit(group, next) ? next : from;
     const job = jobs[next];
     if (job !== undefined && isDefaultCommit(job)) return next;
-    if (job !== undefined) this.#runAlone(job, group);
+    while (job?.final === false) this.#runAlone(job, group);
     return next + 1;
   }
 
@@ -220,12 +234,13 @@ export class GroupRunner {
     if (isNested(job)) this.#beginTransaction();
     const outcome = this.#runJob(job, group, "alone", limit);
     assert(outcome.type !== "move", "a request by itself is judged");
-    if (job.result.type === "stopped" || outcome.type === "undone") job.final = true;
+    const isUndone = job.result.type === "stopped" || outcome.type === "undone";
+    if (isUndone) settleFailure(job, job.result);
     else if (isNested(job)) {
       const committed = this.#writer.connection.run("COMMIT");
       if (!committed.ok) fail(job, "SQLITE_FULL", `${committed.error.message}; nothing of this request was written`);
     }
-    if (job.final) this.#undo(group.before);
+    if (isUndone || job.final) this.#undo(group.before);
     else this.#append([job], group);
   }
 
@@ -288,14 +303,14 @@ export class GroupRunner {
 
   /**
    * Appends the committed changes as a log entry. If the disk is full, the whole stretch is rolled back. Returns false
-   * if its requests must then run alone, so that one database can't fail the writes of another.
+   * if its requests must then run alone, so that one database can't fail the writes of another, and a retry still gets its first answer.
    */
   #append(ran: readonly Job[], group: Group): boolean {
     const answers = repliesOf(ran);
     const appended = this.#storage.appendPending(group.term, answers);
     if (!appended.ok) {
       this.#undo(group.before);
-      if (ran.length > 1 && ran.some(isNested)) return false;
+      if (ran.length > 1 && ran.some((job) => isNested(job) || job.request.options.once !== undefined)) return false;
       for (const job of ran) fail(job, "SQLITE_FULL", appended.error);
       return true;
     }
@@ -342,6 +357,10 @@ function withFailedPart(batch: ParsedBody, place: number, fault: string): Parsed
 
 /** Fails a request that has written nothing. */
 function fail(job: Job, code: string, message: string): void {
+  settle(job, failureOf(job, code, message));
+}
+
+function failureOf(job: Job, code: string, message: string): RunResult {
   const elapsedMs = job.request.options.timings ? (job.limit?.elapsedMs ?? null) : null;
-  settle(job, failedRequest(job.request, code, message, elapsedMs));
+  return failedRequest(job.request, code, message, elapsedMs);
 }

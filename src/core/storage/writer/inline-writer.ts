@@ -26,6 +26,7 @@ import {
 } from "../work/mod.ts";
 import { createJob, type Job, packJob, repliesOf, settle, withIndex } from "./job.ts";
 import { LogReports } from "./log-reports.ts";
+import { RequestKeys } from "./request-keys.ts";
 import { RowCapture } from "./row-capture.ts";
 import { TableCatalog } from "./table-catalog.ts";
 import { Writer } from "./writer.ts";
@@ -97,6 +98,7 @@ export class InlineWriter {
   readonly #refused = new KnownSlowStatements();
   readonly #packer = new ResultPacker();
   readonly #direct: DirectRunner;
+  readonly #keys: RequestKeys;
   /** Kept across leases, so that the schema need not be read again for each. */
   readonly #catalog = new TableCatalog();
   /** Moving average of the bytes that one direct write changes. */
@@ -112,6 +114,7 @@ export class InlineWriter {
     this.#parts = parts;
     this.#reports = new LogReports(parts);
     this.#limit = new StatementDeadline(parts.clock);
+    this.#keys = new RequestKeys(parts, false);
     this.#direct = new DirectRunner(parts.clock);
   }
 
@@ -163,6 +166,7 @@ export class InlineWriter {
     if (commit !== undefined) return requests.length === 1 && this.#takeTransaction(ticket, term, commit);
     const jobs = this.#admit(requests);
     if (jobs === null) return false;
+    this.#keys.enter(term);
     const refuse = (nowMs: number): void => {
       for (const { body } of jobs) this.#refused.add(body, nowMs);
     };
@@ -351,26 +355,25 @@ export class InlineWriter {
     if (foreignKeys.some((isOn) => isOn !== foreignKeys[0])) return false;
     connection.setForeignKeys(foreignKeys[0] ?? null);
     if (!connection.run("BEGIN").ok) return false;
+    const database = { connection, runner };
     let beganMs = clock.monotonicMs();
     for (const job of jobs) {
-      const { endpoint, body, request } = job;
-      const outcome = runner.runWrite(endpoint, body, request.options, "group", this.#limit);
-      const { mayHaveChanged, tally } = runner;
+      const outcome = this.#keys.run(job, database, "group", this.#limit);
+      const { body, tally } = job;
       const endedMs = clock.monotonicMs();
-      // Only constraint errors are final. Other errors may be caused by this connection's tighter limits.
+      // Only constraint errors, and answers to known keys, are final. Other errors may be caused by this connection's tighter limits.
       const isPlain =
         outcome.type === "done" &&
-        outcome.result.type === "json" &&
-        tally.faults === tally.constraints &&
-        (!outcome.result.failed || tally.constraints > 0);
+        (tally === null ||
+          (outcome.result.type === "json" &&
+            tally.faults === tally.constraints &&
+            (!outcome.result.failed || tally.constraints > 0)));
       if (!isPlain || endedMs - beganMs >= slowMs) {
         if (!this.#limit.hasStopped && !canBePrepared(connection, body)) this.#refused.add(body, endedMs);
         return false;
       }
       beganMs = endedMs;
       job.result = outcome.result;
-      job.mayHaveChanged = mayHaveChanged;
-      job.tally = tally;
     }
     return connection.run("COMMIT").ok;
   }

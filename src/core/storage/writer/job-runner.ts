@@ -1,10 +1,10 @@
-import type { StatementRunner } from "../../sql/executor/mod.ts";
 import { type DatabaseOrder, noSuchDatabase } from "../../sql/request/mod.ts";
 import { changedError, commitResult, type GroupRunResult, move, type TransactionScope } from "../../sql/results/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
 import type { LimitParts, PackedResults, SlowParts, WriterUse } from "../work/mod.ts";
 import { RequestLimit, SlowRequests } from "../work/mod.ts";
 import { foreignKeysIn, type Job } from "./job.ts";
+import { type KeyParts, type OpenDatabase, RequestKeys } from "./request-keys.ts";
 import type { Writer } from "./writer.ts";
 
 /** Once a named database has used this much time in a group, its remaining requests are postponed. */
@@ -14,6 +14,7 @@ const groupResultBytes = 2 * 1024 * 1024;
 
 /** Runs one request of a group in its database, and accounts for the writer time that each named database uses. */
 export class JobRunner {
+  readonly keys: RequestKeys;
   readonly #writer: Writer;
   readonly #parts: LimitParts;
   readonly #slow: SlowRequests;
@@ -23,7 +24,8 @@ export class JobRunner {
   /** Timeout of the last request in a named database, or 0 for none. The COMMIT that follows gets the same timeout. */
   #timeoutMs = 0;
 
-  constructor(writer: Writer, parts: LimitParts & SlowParts) {
+  constructor(writer: Writer, parts: LimitParts & SlowParts & KeyParts) {
+    this.keys = new RequestKeys(parts, true);
     this.#writer = writer;
     this.#parts = parts;
     this.#slow = new SlowRequests(parts);
@@ -46,7 +48,7 @@ export class JobRunner {
       return outcome;
     }
     if (options.database !== undefined) return this.#runNamed(job, options.database, scope, limit);
-    return this.#runStatements(job, this.#writer.runner, scope, limit);
+    return this.#runStatements(job, this.#writer, scope, limit);
   }
 
   /**
@@ -105,7 +107,7 @@ export class JobRunner {
     const usedBeforeMs = use.ms;
     let outcome: GroupRunResult | null = null;
     try {
-      outcome = this.#runStatements(job, shown.runner, scope, own);
+      outcome = this.#runStatements(job, shown, scope, own);
     } finally {
       // An aborted request has used writer time too.
       const tookMs = this.#parts.clock.monotonicMs() - beganMs;
@@ -118,16 +120,9 @@ export class JobRunner {
     return outcome;
   }
 
-  #runStatements(job: Job, runner: StatementRunner, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
-    const outcome =
-      job.record === null
-        ? runner.runWrite(job.endpoint, job.body, job.request.options, scope, limit)
-        : runner.runRecord(job.record, scope, limit);
+  #runStatements(job: Job, database: OpenDatabase, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
+    const outcome = this.keys.run(job, database, scope, limit);
     this.#slow.ran(job.body, limit);
-    if (outcome.type === "done") {
-      job.mayHaveChanged = runner.mayHaveChanged;
-      job.tally = runner.tally;
-    }
     return outcome;
   }
 }

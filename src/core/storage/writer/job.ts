@@ -1,7 +1,14 @@
 import { assert, type LogIndex } from "../../base/mod.ts";
-import { decodeRecord, type TransactionRecord } from "../../sql/executor/mod.ts";
+import { decodeRecord, isLeftOpen, type TransactionRecord } from "../../sql/executor/mod.ts";
 import { foreignKeysOf, type ParsedBody, shortenErrors } from "../../sql/request/mod.ts";
-import { move, type RunResult, type RunTally, type StatementEndpoint, withRaftIndex } from "../../sql/results/mod.ts";
+import {
+  type JsonReply,
+  move,
+  type RunResult,
+  type RunTally,
+  type StatementEndpoint,
+  withRaftIndex,
+} from "../../sql/results/mod.ts";
 import { encodeReplies, type LoggedReply, noReplies } from "../log/mod.ts";
 import type { RequestLimit, ResultPacker, StatementRequest } from "../work/mod.ts";
 
@@ -14,6 +21,8 @@ export interface Job {
   readonly record: TransactionRecord | null;
   result: RunResult;
   final: boolean;
+  /** The result of a run that was rolled back. The next run only stores it under the request's idempotency key. */
+  failure: JsonReply | null;
   /** Whether the log entry may contain its changes. Even a failed statement can leave some. */
   mayHaveChanged: boolean;
   /** Null if it has not run. */
@@ -47,6 +56,7 @@ export function createJob(request: StatementRequest, body = noStatements): Job {
     record: format === "record" ? decodeRecord(request.body) : null,
     result: stoppedResult,
     final: false,
+    failure: null,
     mayHaveChanged: false,
     tally: null,
     limit: null,
@@ -60,6 +70,16 @@ export function createJob(request: StatementRequest, body = noStatements): Job {
 export function settle(job: Job, result: RunResult): void {
   job.result = result;
   job.final = true;
+}
+
+/**
+ * Settles a job that has failed as a whole and is rolled back. One with an idempotency key stays open instead, and has to run once more
+ * to store its failure.
+ */
+export function settleFailure(job: Job, result: RunResult): void {
+  const isStored = job.request.options.once !== undefined && job.failure === null;
+  if (isStored && result.type === "json" && !isLeftOpen(result.body)) job.failure = result;
+  else settle(job, result);
 }
 
 /** Adds the request's result to the packer and counts its statements. */

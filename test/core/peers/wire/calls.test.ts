@@ -69,6 +69,15 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     requestOptions: { ...requestOptions, options: { ...requestOptions.options, database: "acme", isConfined: true } },
     write: null,
   },
+  once: {
+    endpoint: "request",
+    format: "single",
+    requestOptions: {
+      ...requestOptions,
+      options: { ...requestOptions.options, once: { key: "0:é", seq: 2 ** 53 - 1 } },
+    },
+    write: null,
+  },
   backup: { format: "sql", vacuum: true, tables: ["a", "ü"], noleader: false },
   load: {},
   abilities: {},
@@ -135,6 +144,10 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
     { type: "text", status: 404, message: "no", served: false },
     { type: "text", status: 409, message: "no", served: false },
   ],
+  once: [
+    { type: "json", served: true, statements: 1, isReplayed: true },
+    { type: "text", status: 422, message: "no", served: false, code: "IDEMPOTENCY_KEY_REUSED" },
+  ],
   backup: [{}],
   load: [{}],
   remove: [{}],
@@ -178,7 +191,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("every call's arguments and values come out as they went in", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(24);
+  expect(names.length).toBe(25);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });

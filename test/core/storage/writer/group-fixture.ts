@@ -40,6 +40,7 @@ export const writerParts = {
   entropy,
   foreignKeys: false,
   bounds: { sqlBytesMax: 1e9, resultBytesMax: 1 << 29 },
+  keysKeepMs: 86_400_000,
   slowMs: Number.POSITIVE_INFINITY,
   post: () => undefined,
 };
@@ -71,6 +72,7 @@ export class GroupEngine {
   readonly cells = createCancelTokens();
   /** Instances that take the place of crashed ones. */
   readonly spares: Sqlite[] = [];
+  term = term(1);
   #requests = 0;
 
   constructor(sqlite: Sqlite, foreignKeys = false, pageSize = 4096, time = clock) {
@@ -102,7 +104,7 @@ export class GroupEngine {
   }
 
   runGroup(requests: readonly StatementRequest[]): GroupResult {
-    let outcome = this.runner.run(requests, term(1));
+    let outcome = this.runner.run(requests, this.term);
     while (outcome === null) outcome = this.runner.resume(present(this.spares.pop(), "SQLite has crashed too often"));
     return outcome;
   }

@@ -1,0 +1,229 @@
+import type { Outcome, Term } from "../../base/mod.ts";
+import type { StatementRunner } from "../../sql/executor/mod.ts";
+import {
+  answerTooLong,
+  type GroupRunResult,
+  isHrana,
+  type JsonReply,
+  keyRefusal,
+  move,
+  type Once,
+  type RunLimit,
+  type RunResult,
+  type TransactionScope,
+} from "../../sql/results/mod.ts";
+import { type SqlConnection, type SqlError, type SqlStatement, StorageClass } from "../../sql/sqlite/mod.ts";
+import { packBlock, packedBytesMax, unpackBlock } from "../ltx/mod.ts";
+import { type FolderPorts, failedRequest, type StatementRequest, type StatementSettings } from "../work/mod.ts";
+import type { Job } from "./job.ts";
+
+/** `time` is in Unix seconds. `answer` is NULL if it was too long, and an LZ4 block if it is shorter than `size`. */
+const createSql = `CREATE TABLE main.sqlite_requests(key BLOB PRIMARY KEY, seq INTEGER, digest INTEGER, time INTEGER,
+  failed INTEGER, size INTEGER, answer BLOB) WITHOUT ROWID`;
+const noTable = "no such table: main.sqlite_requests";
+const findSql = "SELECT seq, digest, failed, size, answer FROM main.sqlite_requests WHERE key = ?1";
+const insertSql = "INSERT INTO main.sqlite_requests VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)";
+const updateSql =
+  "UPDATE main.sqlite_requests SET seq = ?2, digest = ?3, time = ?4, failed = ?5, size = ?6, answer = ?7 WHERE key = ?1";
+/** Deletes the expired rows among a new key's successors, which are mostly on the page that the insert changes anyway. */
+const expireSql = `DELETE FROM main.sqlite_requests WHERE key IN (SELECT key FROM
+  (SELECT key, seq, time FROM main.sqlite_requests WHERE key > ?1 ORDER BY key LIMIT 8) WHERE time < iif(seq IS NULL, ?2, ?3))`;
+
+const storedBytesMax = 4096;
+/** The range of answers that are compressed. The results of a batch are nearly identical, and shrink to a tenth. */
+const packedFromBytes = 512;
+const packedToBytes = 0xffff;
+/** Keys with a sequence number belong to running clients, which retry for seconds. A short-lived client leaves its rows behind. */
+const sequenceKeepMs = 3_600_000;
+/** How long the time of day must have run steadily before keys expire by it. */
+const steadyMsMin = 600_000;
+const jumpMsMin = 1_000;
+/** The hasher copies its input into a memory that never shrinks. */
+const hashedBytesMax = 64 * 1024;
+
+const encoder = new TextEncoder();
+const ignoreRow = (): null => null;
+
+/** The ports and the setting that keys need. */
+export type KeyParts = Pick<FolderPorts & StatementSettings, "clock" | "hasher" | "keysKeepMs">;
+
+/** The database in which a request runs. */
+export interface OpenDatabase {
+  readonly connection: SqlConnection;
+  readonly runner: StatementRunner;
+}
+
+/** What identifies a request in `sqlite_requests`. */
+interface Fingerprint {
+  readonly key: Uint8Array;
+  readonly seq: Once["seq"];
+  readonly digest: bigint;
+}
+
+/**
+ * Runs writes, and deduplicates those with a client's idempotency key. A key and its answer are a row of the database that the request
+ * writes, stored in the same log entry. So they are replicated, rolled back, backed up and dropped together with the request's effects.
+ */
+export class RequestKeys {
+  readonly #parts: KeyParts;
+  readonly #mayCreate: boolean;
+  readonly #text = new Uint8Array(512);
+  readonly #key = new DataView(new ArrayBuffer(16));
+  readonly #keyBytes = new Uint8Array(this.#key.buffer);
+  #term: Term | null = null;
+  /** The time of day minus the monotonic time, and the monotonic time since which that difference has held. */
+  #steady: { readonly offsetMs: number; readonly sinceMs: number } | null = null;
+
+  /** `mayCreate` is false for a connection that can't change the schema. */
+  constructor(parts: KeyParts, mayCreate: boolean) {
+    this.#parts = parts;
+    this.#mayCreate = mayCreate;
+  }
+
+  /** Call before each group. A new term counts as a jump of the clock, because another leader's clock has dated the keys. */
+  enter(term: Term): void {
+    if (term !== this.#term) this.#steady = null;
+    this.#term = term;
+  }
+
+  /** Runs a request, unless its key is known. */
+  run(job: Job, { connection, runner }: OpenDatabase, scope: TransactionScope, limit: RunLimit): GroupRunResult {
+    const { request } = job;
+    const { once } = request.options;
+    if (once === undefined || job.endpoint === "query") return runStatements(job, runner, scope, limit);
+    const print = this.#fingerprint(request, once);
+    const found = connection.runNested(
+      findSql,
+      (statement) => statement.bindBlob(1, print.key),
+      (row) => judge(row, print, request),
+    );
+    if (!found.ok && !(found.error.message === noTable && this.#mayCreate)) return refuse(found.error, scope);
+    const known = found.ok ? found.value : "no-table";
+    if (typeof known === "object" && known !== null) return { type: "done", result: known };
+    const outcome: GroupRunResult =
+      job.failure === null ? runStatements(job, runner, scope, limit) : { type: "done", result: job.failure };
+    if (outcome.type !== "done" || outcome.result.type !== "json") return outcome;
+    // A write that has failed or changed nothing keeps its key too, because a delayed copy of it could succeed.
+    const isRead = job.failure === null && !isHrana(request.format) && runner.hasOnlyRead;
+    if (isRead) return outcome;
+    const [counters, { totalChanges }] = [connection.counters(), connection];
+    const created = known === "no-table" ? connection.runOnSchema(createSql) : null;
+    const stored = created?.ok === false ? created : this.#store(connection, print, outcome.result, known !== "older");
+    connection.restoreCounters(counters);
+    connection.totalChanges = totalChanges;
+    return stored.ok ? outcome : refuse(stored.error, scope);
+  }
+
+  #store(connection: SqlConnection, print: Fingerprint, reply: JsonReply, isNew: boolean): Outcome<null, SqlError> {
+    const nowMs = this.#parts.clock.nowMs();
+    const keepMs = this.#keepMsAt(nowMs);
+    if (isNew && keepMs !== null) {
+      const bindLimits = (statement: SqlStatement): void => {
+        statement.bindBlob(1, print.key);
+        statement.bindInteger(2, secondsOf(nowMs - keepMs));
+        statement.bindInteger(3, secondsOf(nowMs - sequenceKeepMs));
+      };
+      const expired = connection.runNested(expireSql, bindLimits, ignoreRow);
+      if (!expired.ok) return expired;
+    }
+    const answer = packed(reply.body);
+    const bindRow = (statement: SqlStatement): void => {
+      statement.bindBlob(1, print.key);
+      if (print.seq === null) statement.bindNull(2);
+      else statement.bindInteger(2, print.seq);
+      statement.bindInteger(3, print.digest);
+      statement.bindInteger(4, secondsOf(nowMs));
+      statement.bindInteger(5, reply.failed ? 1 : 0);
+      statement.bindInteger(6, reply.body.length);
+      if (answer.length > storedBytesMax) statement.bindNull(7);
+      else statement.bindBlob(7, answer);
+    };
+    return connection.runNested(isNew ? insertSql : updateSql, bindRow, ignoreRow);
+  }
+
+  /** Returns how long keys are kept, or null while the time of day can't be trusted to expire any. */
+  #keepMsAt(nowMs: number): number | null {
+    const { clock, keysKeepMs = null } = this.#parts;
+    const monotonicMs = clock.monotonicMs();
+    const offsetMs = nowMs - monotonicMs;
+    if (this.#steady === null || Math.abs(offsetMs - this.#steady.offsetMs) > jumpMsMin)
+      this.#steady = { offsetMs, sinceMs: monotonicMs };
+    return monotonicMs - this.#steady.sinceMs >= Math.min(steadyMsMin, keysKeepMs ?? 0) ? keysKeepMs : null;
+  }
+
+  /** The result is valid until the next call. Its calculation is part of the data format. */
+  #fingerprint({ endpoint, format, body, options }: StatementRequest, { key, seq }: Once): Fingerprint {
+    const { hasher } = this.#parts;
+    const text = this.#encode(key);
+    this.#key.setBigUint64(0, hasher.hash64(text, 1n));
+    this.#key.setBigUint64(8, hasher.hash64(text, 2n));
+    const { transaction, associative, blobArray, qualifyColumns, exact, pretty, timings, raftIndex } = options;
+    const flags = [transaction, associative, blobArray, qualifyColumns, exact, pretty, timings, raftIndex];
+    const bits = flags.reduce((sum, flag) => sum * 2 + Number(flag), 0);
+    let digest = hasher.hash64(
+      this.#encode(`${endpoint} ${format} ${bits} ${options.rowsMax} ${options.valueBytesMax}`),
+    );
+    for (let at = 0; at < body.length; at += hashedBytesMax)
+      digest = hasher.hash64(body.subarray(at, at + hashedBytesMax), digest);
+    return { key: this.#keyBytes, seq, digest: BigInt.asIntN(64, digest) };
+  }
+
+  #encode(text: string): Uint8Array {
+    const { read, written } = encoder.encodeInto(text, this.#text);
+    return read === text.length ? this.#text.subarray(0, written) : encoder.encode(text);
+  }
+}
+
+const secondsOf = (ms: number): number => Math.floor(ms / 1000);
+
+function runStatements(job: Job, runner: StatementRunner, scope: TransactionScope, limit: RunLimit): GroupRunResult {
+  const outcome =
+    job.record === null
+      ? runner.runWrite(job.endpoint, job.body, job.request.options, scope, limit)
+      : runner.runRecord(job.record, scope, limit);
+  if (outcome.type === "done") {
+    job.mayHaveChanged = runner.mayHaveChanged;
+    job.tally = runner.tally;
+  }
+  return outcome;
+}
+
+/** Returns the answer to a request whose key has this row, or `older` if the request replaces the row. */
+function judge(row: SqlStatement, { seq, digest }: Fingerprint, request: StatementRequest): RunResult | "older" {
+  const storedSeq = row.columnType(0) === StorageClass.null ? null : row.columnNumber(0);
+  if (seq !== null && storedSeq !== null && seq !== storedSeq) {
+    if (seq > storedSeq) return "older";
+    const message = `expected a sequence number of at least ${storedSeq} for this idempotency key, found ${seq}`;
+    return keyRefusal("IDEMPOTENCY_SEQ_STALE", message);
+  }
+  if (seq !== storedSeq || row.columnBigInt(1) !== digest) {
+    const message = "this idempotency key was used for other statements or options: give each request its own key";
+    return keyRefusal("IDEMPOTENCY_KEY_REUSED", message);
+  }
+  const body = unpacked(row.columnNumber(3), row.columnBytes(4));
+  if (body !== null) return { type: "json", body, failed: row.columnNumber(2) === 1, isReplayed: true };
+  const lost = failedRequest(request, "ANSWER_TOO_LONG", answerTooLong, null);
+  return lost.type === "json" ? { ...lost, isReplayed: true } : lost;
+}
+
+/** Undoes a request whose key can't be looked up or stored. */
+function refuse({ message }: SqlError, scope: TransactionScope): GroupRunResult {
+  if (scope === "group") return move("alone", true);
+  const reason = `the idempotency key can't be stored, so nothing was written: ${message}`;
+  return { type: "undone", result: keyRefusal("IDEMPOTENCY_UNSUPPORTED", reason) };
+}
+
+function packed(answer: Uint8Array): Uint8Array {
+  if (answer.length < packedFromBytes || answer.length > packedToBytes) return answer;
+  const block = new Uint8Array(packedBytesMax(answer.length));
+  const length = packBlock(answer, block);
+  return length < answer.length ? block.subarray(0, length) : answer;
+}
+
+/** Returns null if the answer was not kept. A loaded file may have anything in the row. */
+function unpacked(size: number, stored: Uint8Array): Uint8Array<ArrayBuffer> | null {
+  if (stored.length === 0 || !(size >= stored.length && size <= packedToBytes)) return null;
+  if (size === stored.length) return new Uint8Array(stored);
+  const answer = new Uint8Array(size);
+  return unpackBlock(stored, answer) ? answer : null;
+}

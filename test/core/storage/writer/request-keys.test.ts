@@ -1,0 +1,120 @@
+import { describe, expect, onTestFinished, test } from "vitest";
+import { term } from "../../../../src/core/base/mod.ts";
+import { onceOf } from "../../../../src/core/sql/results/mod.ts";
+import { type Ask, GroupEngine, sqlite } from "./group-fixture.ts";
+
+const [minuteMs, hourMs] = [60_000, 3_600_000];
+const insert = "INSERT INTO t(x) VALUES(random()) RETURNING id, x";
+const keyed = (key: string, sql: Ask["sql"], seq: number | null = null, user = ""): Ask => ({
+  sql,
+  options: { once: onceOf(user, key, seq) },
+});
+
+async function start() {
+  const time = { passedMs: 0, offsetMs: 1.7e12 };
+  const clock = { monotonicMs: () => time.passedMs, nowMs: () => time.passedMs + time.offsetMs };
+  const engine = new GroupEngine(await sqlite(), true, 4096, clock);
+  onTestFinished(() => engine.close());
+  engine.run({ sql: ["CREATE TABLE t(id INTEGER PRIMARY KEY, x UNIQUE)"] });
+  const count = (from = "t"): number => JSON.parse(engine.rows(`SELECT count(*) FROM ${from}`)).results[0].values[0][0];
+  return { engine, time, count };
+}
+
+describe("a key", () => {
+  test("is stored in the entry of its write, and belongs to one user", async () => {
+    const { engine, count } = await start();
+    const { entries } = engine.storage;
+    const ask = keyed("bc", [insert], null, "a");
+    const [first, copy, other] = engine.run(ask, ask, keyed("c", [insert], null, "ab"));
+    expect([copy, count(), engine.storage.entries]).toEqual([first, 2, entries + 1]);
+    expect(other).not.toBe(first);
+    engine.run(keyed("alone", ["BEGIN", insert, "COMMIT", insert]));
+    expect(engine.storage.entries).toBe(entries + 2);
+  });
+
+  test.each([
+    ["changed nothing", "UPDATE t SET x = 3 WHERE x = 2"],
+    ["failed", "INSERT INTO t(x) VALUES(1)"],
+    ["rolled back its group", "INSERT OR ROLLBACK INTO t(x) VALUES(1)"],
+    ["could not be prepared", "INSERT INTO later VALUES(1)"],
+  ])("keeps a late copy of a write that %s from succeeding", async (_, sql) => {
+    const { engine, count } = await start();
+    const [, first] = engine.run(keyed("before", ["INSERT INTO t(x) VALUES(1)"]), keyed("k", [sql]));
+    engine.run({ sql: ["UPDATE t SET x = 2", "CREATE TABLE later(x)"] });
+    expect(engine.run(keyed("k", [sql]))).toEqual([first]);
+    expect([count(), count("t WHERE x = 2"), count("later")]).toEqual([1, 1, 0]);
+  });
+
+  test("vanishes with a cancelled write", async () => {
+    const { engine, count } = await start();
+    const request = engine.request(keyed("k", [insert, insert, insert, insert]));
+    const end = engine.stopWhenAsked(request, 3);
+    expect(engine.runRequests([request])).toMatchObject([{ type: "stopped" }]);
+    end();
+    engine.run(keyed("k", [insert]));
+    expect(count()).toBe(1);
+  });
+
+  test("leaves the counters alone", async () => {
+    const counters = { endpoint: "request", sql: ["SELECT last_insert_rowid(), changes(), total_changes()"] } as const;
+    const sql = ["INSERT INTO t(id) VALUES(5), (6), (7)"];
+    expect((await start()).engine.run(keyed("k", sql), counters)).toEqual(
+      (await start()).engine.run({ sql }, counters),
+    );
+  });
+
+  test("needs one row for all its sequence numbers", async () => {
+    const { engine, count } = await start();
+    const answers = engine.run(...[0, 7, 7, 0].map((seq) => keyed("k", [insert], seq)));
+    expect(answers.slice(2)).toEqual([answers[1], expect.stringMatching(/^409 /)]);
+    expect([count(), count("sqlite_requests")]).toEqual([2, 1]);
+  });
+
+  test("keeps a long answer only if it compresses well", async () => {
+    const { engine, count } = await start();
+    const batch = keyed("batch", Array(300).fill("INSERT INTO t DEFAULT VALUES"));
+    const random = keyed("random", [`${insert}, randomblob(5000)`]);
+    const [first, again, , lost] = engine.run(batch, batch, random, random);
+    expect([again, count()]).toEqual([first, 301]);
+    expect(lost).toContain("carried out, but its answer is lost");
+  });
+});
+
+describe("expiry", () => {
+  async function withOldKeys() {
+    const { engine, time, count } = await start();
+    let keys = 0;
+    const add = (length: number, seq: number | null = null) =>
+      engine.run(...Array.from({ length }, () => keyed(`${keys++}`, [insert], seq)));
+    add(5);
+    add(3, 1);
+    const left = () => add(200) && count("sqlite_requests WHERE time = 1.7e9");
+    return { engine, time, add, left };
+  }
+
+  test("comes after a day, and after an hour for keys with a sequence number", async () => {
+    const { time, left } = await withOldKeys();
+    const seen = [0.9, 1.1, 23.9, 24.1].map((hours) => {
+      time.passedMs = hours * hourMs;
+      return left();
+    });
+    expect(seen).toEqual([8, 5, 5, 0]);
+  });
+
+  test.each(["a jump of the clock", "an election"])("waits ten minutes after %s", async (event) => {
+    const { engine, time, left } = await withOldKeys();
+    time.passedMs = 20 * minuteMs;
+    if (event === "an election") [engine.term, time.passedMs] = [term(2), 48 * hourMs];
+    else time.offsetMs += 48 * hourMs;
+    expect(left()).toBe(8);
+    time.passedMs += 11 * minuteMs;
+    expect(left()).toBe(0);
+  });
+
+  test("runs no foreign key action of a user, which would have no time limit", async () => {
+    const { engine, time, add } = await withOldKeys();
+    engine.run({ sql: ["CREATE TABLE child(key REFERENCES sqlite_requests ON DELETE CASCADE)"] });
+    time.passedMs = 48 * hourMs;
+    expect(add(1)).toEqual([expect.stringMatching(/^501 .*child has a foreign key to an internal table/)]);
+  });
+});
