@@ -179,7 +179,16 @@ export const table: Readonly<Record<string, Module>> = {
   },
   service: {
     modules: [],
-    types: ["base", "ports", "sql/results", "storage/log", "storage/rows", "storage/work", "storage/writer"],
+    types: [
+      "base",
+      "ports",
+      "sql/results",
+      "sql/request",
+      "storage/log",
+      "storage/rows",
+      "storage/work",
+      "storage/writer",
+    ],
   },
   "requests/local": {
     modules: [
@@ -323,6 +332,10 @@ export const table: Readonly<Record<string, Module>> = {
     modules: ["base", "ports", "config", "metrics", "metrics/otlp", "cluster/host"],
     types: ["consensus/raft", "peers/wire", "service"],
   },
+  "server/leases": {
+    modules: ["base", "sql/results", "sql/request", "peers/wire", "requests/local"],
+    types: ["ports", "metrics", "service", "requests/forwarding", "cluster/host"],
+  },
   "server/handlers": {
     modules: [
       "base",
@@ -347,6 +360,7 @@ export const table: Readonly<Record<string, Module>> = {
       "cluster/membership",
       "cluster/settings",
       "server/monitoring",
+      "server/leases",
     ],
   },
   "server/guard": { modules: ["base"], types: ["ports"] },
@@ -390,6 +404,7 @@ export const table: Readonly<Record<string, Module>> = {
       "api/routes",
       "server/monitoring",
       "server/handlers",
+      "server/leases",
       "server/serving",
     ],
     types: ["metrics", "sql/extensions", "consensus/node", "service", "api/http"],

@@ -174,6 +174,13 @@ async function runDatabases(api: DescribedClient): Promise<void> {
   await api.call("getDatabase", "", { path: "acme-2", status: 404 });
 }
 
+async function runLeases(api: DescribedClient): Promise<void> {
+  const path = String(JSON.parse(String(await api.call("grantLease"))).id);
+  await api.call("grantLease", "wait=1ms", { status: 409 });
+  for (const id of ["renewLease", "releaseLease"]) await api.call(id, "", { path });
+  await api.call("renewLease", "", { path, status: 404 });
+}
+
 async function runOthers(api: DescribedClient): Promise<void> {
   const stmt = { sql: "SELECT 1" };
   await api.call("hranaProtobufPipeline", "", {
@@ -206,7 +213,7 @@ test.for(runtimesFor("bun"))("every response on %s is as described", { tags: "ga
   await (await first.launch()).ready("/openapi.json");
   const api = new DescribedClient(first.url, await (await fetch(`${first.url}/openapi.json`)).text());
   await eventually(() => api.call("getReadiness"));
-  for (const run of [runStatements, runStreams, runFiles, runDatabases, runOthers]) await run(api);
+  for (const run of [runStatements, runStreams, runFiles, runDatabases, runLeases, runOthers]) await run(api);
   const ofCluster = ["stepDown", "removeNode"];
   for (const { operationId: id } of api.operations)
     if (!api.used.has(id) && !ofCluster.includes(id)) await api.call(id);

@@ -12,6 +12,8 @@ export type NodeId = Brand<string, "NodeId">;
 export type RequestId = Brand<number, "RequestId">;
 /** Number of a log segment, from 1 and below 2^32. Never reused, even if the file is. */
 export type SegmentId = Brand<number, "SegmentId">;
+/** Row ID of a lease, which is also its fencing number. Safe integer. */
+export type LeaseId = Brand<number, "LeaseId">;
 
 function natural(value: number, what: string): number {
   if (!Number.isSafeInteger(value) || value < 0)
@@ -24,3 +26,4 @@ export const term = (value: number): Term => natural(value, "term") as Term;
 export const nodeId = (value: string): NodeId => value as NodeId;
 export const requestId = (value: number): RequestId => natural(value, "request id") as RequestId;
 export const segmentId = (value: number): SegmentId => natural(value, "segment id") as SegmentId;
+export const leaseId = (value: number): LeaseId => natural(value, "lease id") as LeaseId;

@@ -3,7 +3,9 @@ export { andThen } from "./and-then.ts";
 export { partitionPoint, takeOut, widen } from "./arrays.ts";
 export {
   type Brand,
+  type LeaseId,
   type LogIndex,
+  leaseId,
   logIndex,
   type NodeId,
   nodeId,

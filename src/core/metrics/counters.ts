@@ -118,6 +118,7 @@ export const counterNames = {
     "user_reaps",
     "user_snapshots",
   ],
+  leases: ["active", "expired", "expiries_failed", "released"],
   mux: ["num_connections_handled", "num_tls_cert_fetched", "num_unregistered_handlers"],
   proto: [
     "num_compressed_bytes",

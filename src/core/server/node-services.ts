@@ -28,6 +28,7 @@ import {
   PeerService,
   Subscriptions,
 } from "./handlers/mod.ts";
+import { Leases } from "./leases/mod.ts";
 import { type MaintainedNode, Maintenance } from "./maintenance.ts";
 import { ClusterWatch } from "./monitoring/mod.ts";
 
@@ -72,6 +73,7 @@ export class NodeServices {
   readonly statementForwarder: StatementForwarder;
   readonly settings: SharedSettings;
   readonly erasure: NodeErasure;
+  readonly leases: Leases;
   readonly identities: DatabaseIdentities;
   readonly databases: NamedDatabases;
   /** Interval at which consumers of row changes renew their interest. */
@@ -109,8 +111,13 @@ export class NodeServices {
     this.settings = new SharedSettings(this, { clock, timers, log, closing }, options.sizes);
     this.erasure = new NodeErasure(host, { timers, files: ports.files, log, folder: config.dataFolder, stopping });
     this.identities = new DatabaseIdentities(host, this.local);
+    this.leases = new Leases(this, options.service, { clock, timers }, stopping);
     this.databases = new NamedDatabases(this, options.service, { clock, timers });
-    this.local.databases = { use: () => this.settings.useDatabases(), sweep: () => this.databases.sweep() };
+    this.local.databases = {
+      use: () => this.settings.useDatabases(),
+      sweep: () => this.databases.sweep(),
+      replaced: (database) => this.leases.keeper?.replaced(database),
+    };
     this.local.standalonePragmas.settings = this.settings;
     this.renewMs = options.sizes.captureIdleMsMax / renewalsMin;
     this.webhookIdleMsMax = options.sizes.webhookIdleMsMax;
@@ -145,6 +152,7 @@ export class NodeServices {
       membership: this.membership,
       settings: this.settings,
       databases: this.databases,
+      leases: this.leases,
       erasure: this.erasure,
       identities: this.identities,
       clusterWatch: this.clusterWatch,

@@ -36,6 +36,8 @@ export type {
   EventsReply,
   ForwardCall,
   LeaderReply,
+  LeaseCall,
+  LeaseReply,
   LoadCall,
   LoadFileReply,
   NodeReport,

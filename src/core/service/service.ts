@@ -1,5 +1,6 @@
-import type { LogIndex } from "../base/mod.ts";
+import type { LeaseId, LogIndex } from "../base/mod.ts";
 import type { ConnectionInfo } from "../ports/mod.ts";
+import type { LeaseRequest } from "../sql/request/mod.ts";
 import type {
   BodyFormat,
   DatabaseChoice,
@@ -26,6 +27,8 @@ export interface Service {
   watch(call: WatchCall, caller: Caller): Promise<EventsReply>;
   /** Streams every committed row change, from now or from an earlier position. */
   changes(call: ChangesCall, caller: Caller): Promise<EventsReply>;
+  /** Grants, renews or releases a lease. */
+  lease(call: LeaseCall, caller: Caller): Promise<LeaseReply>;
   /** Resolves when the first bytes of a backup are ready. Cancelling the stream stops the backup. */
   backup(call: BackupCall, caller: Caller): Promise<BackupReply>;
   /** Replaces the database through the log. The body begins with `SQLite format`, and errors if the client disconnects. */
@@ -144,6 +147,17 @@ export interface ChangesCall extends EventsCall, DatabaseChoice {
   /** Encodes values so that their SQLite types are preserved. */
   readonly exact: boolean;
 }
+
+/** Request to `/db/leases`. */
+export interface LeaseCall extends DatabaseChoice, Pick<ForwardCall, "timeoutMs"> {
+  readonly request: LeaseRequest;
+}
+
+export type LeaseReply =
+  | { readonly type: "done"; readonly id: LeaseId; readonly ttlMs: number }
+  /** This other lease has the name. */
+  | { readonly type: "taken"; readonly id: LeaseId; readonly holder: string | null }
+  | Refusal;
 
 export type BackupFormat = "binary" | "delete" | "sql";
 

@@ -260,6 +260,9 @@ const databases: readonly HttpCase[] = [
   call("DELETE", "/databases/template"),
   read("SELECT * FROM orders", "&db=acme&level=strong"),
   post("/erase"),
+  post("/db/leases"),
+  post("/db/leases/1"),
+  call("DELETE", "/db/leases/1"),
 ];
 
 const operations: readonly HttpCase[] = [

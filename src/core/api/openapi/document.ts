@@ -24,7 +24,7 @@ const securitySchemes = {
 
 const meanings: Readonly<Record<string, string>> = {
   200: "The request was handled.",
-  201: "The database was created.",
+  201: "The database or lease was created.",
   204: "There was nothing new to write.",
   301: "Repeat the request at `Location`.",
   302: "Go to `Location`.",
@@ -32,7 +32,7 @@ const meanings: Readonly<Record<string, string>> = {
   400: "The request is invalid.",
   401: "The credentials are missing or wrong, or lack a permission.",
   403: "The request came from a foreign web page.",
-  404: "The database, file or feature does not exist.",
+  404: "The database, lease, file or feature does not exist.",
   408: "The request timed out.",
   409: "A conflict: the transaction has ended, `seq` is wrong, the name is taken, or the database is full.",
   500: "The request failed. The text says why, and whether it may have been carried out.",

@@ -2,7 +2,7 @@
 import type { Permission } from "../../auth/mod.ts";
 import type { JsonObject } from "../../base/mod.ts";
 import type { ParameterKey } from "./parameters.ts";
-import { listOf, mapOf, nullable, object, ref, type Schema, string } from "./schemas.ts";
+import { integer, listOf, mapOf, nullable, object, ref, type Schema, string } from "./schemas.ts";
 
 /** OpenAPI's media type objects by their content type. */
 export type Content = JsonObject;
@@ -55,6 +55,8 @@ const backup = { ...binary, ...file("application/sql") };
 const clusterReport = { ...json("Cluster"), ...events(ref("ClusterEvent")) };
 const consoleFile = { ...html, ...file("*/*") };
 const named = json("DatabaseName", { name: "acme" });
+const lease = jsonOf(object({ id: integer, ttl_ms: integer }));
+const ofLease: Details = { takes: ["id", "db", "timeout"], also: { 409: text } };
 
 const toLeader = ["timeout", "redirect"] as const;
 const reading = ["level", "freshness", "freshness_strict", ...toLeader, "pretty"] as const;
@@ -144,6 +146,15 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
       note: streamNote,
       takes: ["tables", "since", "row_ids_only", "q.changes", ...watching],
     }),
+  },
+  leases: {
+    "POST /db/leases": op("grantLease", "Grant a lease, which is a lock if it has a name", null, {
+      takes: ["db", "wait.lease", "timeout"],
+      body: jsonOf(object({ ttl: string }, { name: string, holder: string }), { ttl: "10s", name: "scheduler" }),
+      also: { 201: lease, 409: { ...jsonOf(object({ error: string, holder: nullable(string) })), ...text } },
+    }),
+    "POST /db/leases/*": op("renewLease", "Renew a lease", lease, ofLease),
+    "DELETE /db/leases/*": op("releaseLease", "End a lease now", lease, ofLease),
   },
   files: {
     "POST /db/import": op("importFile", "Store a CSV, TSV, NDJSON or Excel file in a table", json("Import"), {

@@ -89,6 +89,9 @@ export const parameters = {
   row_ids_only: flag("Leaves out `before` and `after`."),
   "Last-Event-ID": { in: "header", description: "Resumes after the event with this ID, on any node.", schema: string },
 
+  id: inPath(upTo(Number.MAX_SAFE_INTEGER), "The lease's ID."),
+  "wait.lease": duration("Waits this long for the name to become free; at most 1 min."),
+
   name: inPath({ ...databaseName, examples: ["acme"] }, "The database's name."),
   from: query(databaseName, "Copies this named database."),
   prefix: query(prefix, "Only names that begin with this text."),

@@ -12,6 +12,7 @@ import {
   refuseNameless,
 } from "./databases.ts";
 import { cursor, pipeline, protobufCursor, protobufPipeline, refuseCall, refuseSync, single } from "./hrana.ts";
+import { changeLease, grantLease } from "./leases.ts";
 import { debugVars, heap, licenses, metrics, openApi, pprof, readyz, status } from "./node.ts";
 import type { HonoRoute, Route, RouteTable } from "./route.ts";
 import { begin, commit, execute, importFile, query, request, rollback, sql, tables } from "./statements.ts";
@@ -51,6 +52,13 @@ export const routeTable = (api: Api): RouteTable => ({
   "/db/tables": { GET: { type: json, permissions: ["query"], isInDatabase, handler: tables } },
   "/db/watch": { GET: { permissions: ["query"], isInDatabase, handler: watch } },
   "/db/changes": { GET: { permissions: ["query"], isInDatabase, handler: changes } },
+
+  // Leases
+  "/db/leases": { POST: { type: json, permissions: ["execute"], isInDatabase, handler: grantLease } },
+  "/db/leases/*": {
+    POST: { type: json, permissions: ["execute"], isInDatabase, handler: changeLease("renew") },
+    DELETE: { type: json, permissions: ["execute"], isInDatabase, handler: changeLease("release") },
+  },
 
   // Statements of libSQL's clients
   "/v1/execute": { POST: { type: json, ...single } },

@@ -6,8 +6,9 @@ import type { NodeAddress } from "./calls.ts";
  * - `disk-room`, `database-room`: serves the call of that name.
  * - `databases`: supports named databases, and the settings entry that enables them.
  * - `log-differences`: can start on a log that contains page deltas.
+ * - `leases`: serves the call `lease`, and expires leases while it leads.
  */
-const known = ["row-changes", "disk-room", "databases", "log-differences", "database-room"] as const;
+const known = ["row-changes", "disk-room", "databases", "log-differences", "database-room", "leases"] as const;
 export type Ability = (typeof known)[number];
 
 /** The abilities of this node. */

@@ -1,4 +1,4 @@
-import { databaseIdentity, databaseNameError, type Outcome, present, resultLimitMax } from "../../base/mod.ts";
+import { databaseIdentity, databaseNameError, leaseId, type Outcome, present, resultLimitMax } from "../../base/mod.ts";
 import { type BodyFormat, type DatabaseChoice, type StatementOptions, withKey } from "../../sql/results/mod.ts";
 import type { PageRequest } from "../../storage/pages/mod.ts";
 import type { RowPosition } from "../../storage/rows/mod.ts";
@@ -109,6 +109,15 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
   "use-databases": nothing,
   erased: nothing,
   identity: { write: ({ name }) => [name], read: (reader) => ({ name: readDatabase(reader) }) },
+  lease: {
+    write: (args) => [args.step, args.id, args.waitMs, ...nameCodec.write(args)],
+    read: (reader) => ({
+      step: reader.oneOf(["prepare", "renew", "release", "await"]),
+      id: leaseId(reader.natural()),
+      waitMs: reader.natural(),
+      ...nameCodec.read(reader),
+    }),
+  },
   "read-index": { write: ({ term }) => [term], read: (reader) => ({ term: reader.term() }) },
   statements: statementsCodec(["json", "text", "batch"]),
   pipeline: statementsCodec(["pipeline", "cursor", "single", "transaction"]),
@@ -230,6 +239,7 @@ const valueCodecs: { readonly [N in CallName]: Codec<CallValues[N]> } = {
     read: (reader) => ({ identity: reader.orNull(() => databaseIdentity(reader.number())) }),
   },
   erased: { write: ({ through }) => [through], read: (reader) => ({ through: reader.index() }) },
+  lease: { write: ({ ttlMs }) => [ttlMs], read: (reader) => ({ ttlMs: reader.natural() }) },
   "read-index": { write: ({ index }) => [index], read: (reader) => ({ index: reader.orNull(() => reader.index()) }) },
   statements: statementsValueCodec,
   pipeline: statementsValueCodec,

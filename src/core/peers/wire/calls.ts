@@ -1,4 +1,4 @@
-import type { DatabaseIdentity, LogIndex, NodeId, Term } from "../../base/mod.ts";
+import type { DatabaseIdentity, LeaseId, LogIndex, NodeId, Term } from "../../base/mod.ts";
 import type { AppendEntries, Member } from "../../consensus/raft/mod.ts";
 import type { BodyFormat, StatementEndpoint, StatementOptions, TextReply } from "../../sql/results/mod.ts";
 import type { SnapshotShape } from "../../storage/files/mod.ts";
@@ -114,6 +114,16 @@ export interface CallArguments {
   /** Asks the leader which database has a name. Nodes up to commit 4db68345 do not know this call. */
   readonly identity: { readonly name: string };
   /**
+   * The leader's part of a request for a lease. `prepare` precedes a grant, and ignores `id`. `await` delays its reply by up to `waitMs`
+   * while the lease exists. Needs the ability `leases`.
+   */
+  readonly lease: {
+    readonly step: "prepare" | "renew" | "release" | "await";
+    readonly id: LeaseId;
+    readonly waitMs: number;
+    readonly database?: string;
+  };
+  /**
    * Asks the leader for an index to read at (Raft thesis §6.4). The index is valid for reads that started in this term
    * of the caller.
    */
@@ -178,6 +188,8 @@ export interface CallValues {
   readonly erased: { readonly through: LogIndex };
   /** Null: no database has the name. */
   readonly identity: { readonly identity: DatabaseIdentity | null };
+  /** 0 if the lease did not exist when the call arrived. */
+  readonly lease: { readonly ttlMs: number };
   /** Null if the caller is not a member, since it would never reach the index. */
   readonly "read-index": { readonly index: LogIndex | null };
   readonly statements: StatementsValue;

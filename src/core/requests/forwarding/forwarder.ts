@@ -1,6 +1,6 @@
 import { nodeId } from "../../base/mod.ts";
 import { RetryableBody, type StopSignal, StopSwitch } from "../../base/streams/mod.ts";
-import type { CallName } from "../../peers/wire/mod.ts";
+import type { CallArguments, CallName, CallValues } from "../../peers/wire/mod.ts";
 import type {
   ActionReply,
   BackupCall,
@@ -31,6 +31,7 @@ import {
   type CaptureReply,
   captureMapping,
   databasesMapping,
+  leaseMapping,
   loadMapping,
   type ReplyMapping,
 } from "./leader-replies.ts";
@@ -115,6 +116,24 @@ export class Forwarder {
   useDatabases(timeoutMs: number, here: () => Promise<string | null | NotLeader>): Promise<string | null | Refusal> {
     const there = this.#there({ name: "use-databases", args: {}, authorization: null }, databasesMapping);
     return this.#run({ here: async () => localAttempt(await here()), there }, timeoutMs, null, (message) => message);
+  }
+
+  /** Asks the leader about a lease. `here` is used if this node leads. */
+  async lease(
+    args: CallArguments["lease"],
+    timeoutMs: number,
+    caller: Caller,
+    here: () => Promise<CallValues["lease"] | Refusal | NotLeader>,
+  ): Promise<CallValues["lease"] | Refusal> {
+    const task = this.#client.admit(caller, args.database);
+    if (task === null) return fullReply;
+    const there = this.#there({ name: "lease", args, authorization: caller.authorization }, leaseMapping);
+    return this.#client.run(
+      { here: async () => localAttempt(await here()), there },
+      task,
+      timeoutMs,
+      leaseMapping.refused,
+    );
   }
 
   /** Returns the URL of the leader's API for a request with `redirect`, as the leader reports it. */

@@ -157,6 +157,13 @@ export const backupMapping: ReplyMapping<BackupReply, "backup"> = {
   isRetryable: true,
 };
 
+export const leaseMapping: ReplyMapping<CallValues["lease"] | TextReply, "lease"> = {
+  answered: (value) => value,
+  refused: (message, code) => declinedReply(message, code) ?? { type: "text", status: 503, message },
+  unauthorized: notAuthorized("lease"),
+  isRetryable: true,
+};
+
 /** Returns the mapping for a call that a member makes on its own behalf. Errors are plain strings. */
 const memberMapping = <T, N extends CallName>(answered: (value: CallValues[N]) => T): ReplyMapping<T | string, N> => ({
   answered,

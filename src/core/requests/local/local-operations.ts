@@ -40,6 +40,8 @@ interface DatabaseDuties {
   use(): Promise<Refusal | null>;
   /** Starts to free unreferenced pages. */
   sweep(): void;
+  /** Called after a file has replaced a named database, or all databases. */
+  replaced(database?: string): void;
 }
 
 /** Runs operations on this node for clients and for other nodes. Never forwards. */
@@ -157,7 +159,7 @@ export class LocalOperations {
 
   /** Replaces all databases with a verified file. If it contains named databases, all members must support them first. */
   async install(held: HeldUpload): Promise<UploadEnd> {
-    if (!held.hasDatabases) return held.install();
+    if (!held.hasDatabases) return held.install().finally(() => this.databases?.replaced());
     const databases = present(this.databases, "the node has all its parts");
     const refusal = await databases.use();
     if (refusal !== null) {
@@ -166,6 +168,7 @@ export class LocalOperations {
     }
     const end = await held.install();
     databases.sweep();
+    databases.replaced();
     return end;
   }
 
@@ -192,6 +195,7 @@ export class LocalOperations {
       ? this.upload(body, caller)
       : this.namedLoads.load(database, body, caller));
     if (end.type === "installed") metrics.store.num_loads++;
+    if (end.type === "installed" && database !== undefined) this.databases?.replaced(database);
     return end;
   }
 

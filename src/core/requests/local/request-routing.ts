@@ -21,9 +21,9 @@ export interface StatementWork {
   watched?(results: WatchedResults): void;
   /** True if another node has sent it. */
   readonly isForwarded?: boolean;
-  /** For writes that must run only once (`IdempotentWrites`). */
+  /** For writes that must run only once (`IdempotentWrites`), or only in one term. */
   readonly write?: {
-    readonly key: bigint;
+    readonly key: bigint | null;
     /** Checked just before the write is dispatched. Returning false refuses it with `not-leader`. */
     isAllowed(): boolean;
   };

@@ -30,6 +30,8 @@ import type {
   EventsReply,
   ForwardCall,
   LeaderReply,
+  LeaseCall,
+  LeaseReply,
   LoadCall,
   LoadFileReply,
   NodesCall,
@@ -53,6 +55,7 @@ import type {
 } from "../../service/mod.ts";
 import { disallowedPragma, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
+import type { Leases } from "../leases/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
 import type { DatabaseIdentities } from "./database-identities.ts";
 import type { NamedDatabases } from "./named-databases.ts";
@@ -67,6 +70,7 @@ interface NodeServices {
   readonly forwarder: Forwarder;
   readonly statementForwarder: StatementForwarder;
   readonly databases: NamedDatabases;
+  readonly leases: Leases;
   readonly identities: DatabaseIdentities;
   readonly settings: SharedSettings;
   readonly leaderWatch: LeaderWatch;
@@ -158,6 +162,11 @@ export class ClientService implements Service {
 
   async changes(call: ChangesCall, caller: Caller): Promise<EventsReply> {
     return this.#open?.subscriptions.changes(call, caller) ?? notOpen;
+  }
+
+  async lease(call: LeaseCall, caller: Caller): Promise<LeaseReply> {
+    const services = this.#open;
+    return services === null ? notOpen : untilClosed(services.leases.serve(call, caller), services.closing);
   }
 
   async backup(call: BackupCall, caller: Caller): Promise<BackupReply> {
@@ -324,6 +333,7 @@ export class ClientService implements Service {
 /** Runs statements here, or on the leader. */
 function run(services: NodeServices, call: StatementCall, caller: Caller): Reply | Promise<Reply> {
   return andThen(services.local.statements(call, caller), (reply) => {
+    if (call.endpoint === "load") services.leases.keeper?.replaced(call.requestOptions.options.database);
     if (reply.type !== "not-leader") return reply;
     if (call.requestOptions.redirect) return services.forwarder.leaderUrl(call.requestOptions);
     return services.statementForwarder.statements(call, caller, reply.isRead);

@@ -6,6 +6,7 @@ import { internalOptions, type LocalOperations, type LocalReply, ownCaller } fro
 import type { Caller, Refusal, Reply, Service, StatementCall } from "../../service/mod.ts";
 import { type DatabaseOrder, type DatabaseOrderReply, isListMissing, parseOrder } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions, type StatementEndpoint } from "../../sql/results/mod.ts";
+import type { Leases } from "../leases/mod.ts";
 import type { NodeErasure } from "./node-erasure.ts";
 
 /** A sweep pauses for this multiple of its running time, so that clients keep most of the writer's time. */
@@ -44,6 +45,7 @@ interface NamedContext {
   };
   readonly settings: Pick<SharedSettings, "current" | "useDatabases" | "announceErasure">;
   readonly erasure: Pick<NodeErasure, "isDone" | "unfinished">;
+  readonly leases: Pick<Leases, "keeper">;
   readonly closing: AbortSignal;
 }
 
@@ -131,13 +133,15 @@ export class NamedDatabases {
 
   /** Follows up on a catalog operation: clears the state of a freed name, and starts a sweep if needed. */
   ordered(reply: LocalReply): void {
-    const { needsSweep, needsErasure, isUrgent, vacated } = answerIn(reply) ?? {};
-    const { host, local } = this.#context;
+    const { needsSweep, needsErasure, isUrgent, vacated, marked } = answerIn(reply) ?? {};
+    const { host, local, leases } = this.#context;
+    if (marked !== undefined) leases.keeper?.replaced(marked);
     if (vacated !== undefined) {
       this.#known.delete(vacated);
       host.writerShares.forget(vacated);
       local.transactions.vacated(vacated);
       local.standalonePragmas.vacated(vacated);
+      leases.keeper?.vacated(vacated);
     }
     if (isUrgent && host.cluster.role === "leader") this.#erasure = "due";
     if (needsSweep || needsErasure) this.sweep();

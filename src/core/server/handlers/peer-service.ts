@@ -29,6 +29,7 @@ import {
   refusalReply,
 } from "../../requests/local/mod.ts";
 import type { BackupReply, Caller } from "../../service/mod.ts";
+import type { Leases } from "../leases/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
 import type { DatabaseIdentities } from "./database-identities.ts";
 import type { NamedDatabases } from "./named-databases.ts";
@@ -49,6 +50,7 @@ const needs: Needs = {
   "use-databases": () => [],
   erased: () => [],
   identity: () => [],
+  lease: () => ["execute"],
   "read-index": () => ["query"],
   statements: ({ endpoint }) => forStatements(endpoint),
   pipeline: ({ endpoint }) => forStatements(endpoint),
@@ -130,6 +132,7 @@ interface PeerServiceOptions {
   readonly membership: Membership;
   readonly settings: SharedSettings;
   readonly databases: NamedDatabases;
+  readonly leases: Leases;
   readonly identities: Pick<DatabaseIdentities, "findHere">;
   readonly erasure: Pick<NodeErasure, "through">;
   /** True until the backup from which the cluster starts has been loaded. */
@@ -165,6 +168,10 @@ export class PeerService {
       identity: async ({ args }) => {
         const found = await options.identities.findHere(args.name, "weak");
         return found === undefined ? this.#notLeader() : answered({ identity: found });
+      },
+      lease: async ({ args }) => {
+        const reply = options.isRestoring() ? ({ type: "not-open" } as const) : await options.leases.answer(args);
+        return "type" in reply ? this.#refused(reply) : answered(reply);
       },
       "read-index": (call) => this.#readIndex(call),
       statements: (call) => this.#statements(call),
@@ -269,6 +276,7 @@ export class PeerService {
           );
     const reply = refusal ?? (await run());
     if (isOrder && reply.type === "json") databases.ordered(reply);
+    if (endpoint === "load") this.#options.leases.keeper?.replaced(requestOptions.options.database);
     switch (reply.type) {
       case "unknown":
         return { ...reply, type: "unanswered" };

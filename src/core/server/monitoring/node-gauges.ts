@@ -22,6 +22,7 @@ export function addNodeGauges(
   registry.gauge("quolite_store_open", "1 once the node accepts requests", () => (host() === null ? 0 : 1));
   addRequests();
   addTransactions();
+  addLeases();
   addRaft();
   addStorage();
   addNetwork();
@@ -84,6 +85,19 @@ export function addNodeGauges(
       "quolite_writes_delayed_total",
       "Writes that had to wait for an open transaction",
       () => transactions.writes_delayed,
+    );
+  }
+
+  function addLeases(): void {
+    const { leases } = metrics;
+    registry.gauge("quolite_leases", "On the leader: leases that have a deadline", () => leases.active);
+    registry.counter("quolite_leases_ended_total", "Leases that this node has ended as the leader, by cause", () =>
+      byLabel("end", { expired: leases.expired, released: leases.released }),
+    );
+    registry.counter(
+      "quolite_lease_expiry_failures_total",
+      "Failed attempts to delete an expired lease",
+      () => leases.expiries_failed,
     );
   }
 

@@ -33,13 +33,16 @@ export function listQuery(range: ListRange): string {
   return `${all} WHERE name ${start} AND name < '${prefix}~' ORDER BY name LIMIT ${limit}`;
 }
 
+/** Selects the names of the databases that may have leases. Searching the text is faster than parsing a million settings. */
+export const markedQuery = `SELECT name FROM sqlite_databases WHERE instr(settings, '"leases":true') AND +name NOT NULL`;
+
 /** Whether the query's error just means that there are no named databases. The tables are created with the first one. */
 export const isListMissing = (error: string): boolean => error.startsWith("no such table: sqlite_");
 
 /** Decodes a row of `listQuery`. */
 export function listedDatabase([name, settings, pageSize, pageCount]: readonly unknown[]): ListedDatabase {
   const [size = 0, count = 0] = [pageSize, pageCount].map((hex) => Number.parseInt(`0${hex}`, 16));
-  const { identity: _, ...limits } = JSON.parse(String(settings)) ?? {};
+  const { identity: _, leases: _mark, ...limits } = JSON.parse(String(settings)) ?? {};
   return { name: String(name), bytes: (size === 1 ? 65_536 : size) * count, limits };
 }
 

@@ -22,6 +22,8 @@ export type DatabaseOrder =
   | { readonly type: "drop"; readonly name: string }
   /** Requests an erasure that also covers data left behind by earlier releases and by later writes to copies. */
   | { readonly type: "erase" }
+  /** Notes whether a database may have leases, so that a new leader need not open the others. Copies inherit the mark. */
+  | { readonly type: "mark"; readonly database: string; readonly hasLeases: boolean }
   /** One step of garbage collection: frees or merges some of the pages that drops and copies have left. */
   | {
       readonly type: "sweep";
@@ -42,6 +44,8 @@ export interface DatabaseOrderReply {
   readonly isUrgent?: true;
   /** The name that this command has freed, by a drop or a rename. */
   readonly vacated?: string;
+  /** The name of the copied or changed database, if it may have leases. */
+  readonly marked?: string;
 }
 
 /** Returns the error reply for an unknown database. */

@@ -20,6 +20,7 @@ export {
   listedDatabase,
   listedIdentity,
   listQuery,
+  markedQuery,
   pgnoBits,
 } from "./database-list.ts";
 export {
@@ -49,6 +50,15 @@ export {
 export { isString, scalar } from "./json-members.ts";
 export { closeList, closeObject, JsonScanner, NotJson } from "./json-scanner.ts";
 export { textOf, utf8Of } from "./json-text.ts";
+export {
+  durationWithin,
+  type LeaseRequest,
+  type LeaseTerms,
+  leaseTextLengthMax,
+  leaseTtlMs,
+  leaseWaitMs,
+  parseLeaseTerms,
+} from "./lease-request.ts";
 export { type ClientOrder, limitRules, limitsOverHttp, parseOrder } from "./parse-order.ts";
 export {
   type BatchPart,

@@ -43,8 +43,8 @@ const membersByType = new Map<unknown, readonly string[]>([
 
 /** A client's command for one database. */
 export type ClientOrder = Extract<DatabaseOrder, { name: string }>;
-/** Only the leader itself issues a `sweep`. */
-type ParsedOrder = Exclude<DatabaseOrder, { type: "sweep" }>;
+/** Only the leader itself issues a `sweep` or a `mark`. */
+type ParsedOrder = Exclude<DatabaseOrder, { type: "sweep" | "mark" }>;
 
 /** Parses and validates a command. The error is the body of a 400 response. */
 export function parseOrder(body: Uint8Array): Outcome<ParsedOrder> {

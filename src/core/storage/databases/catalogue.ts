@@ -4,6 +4,7 @@ import {
   type ClientOrder,
   type DatabaseOrder,
   type DatabaseOrderReply,
+  markedQuery,
   noSuchDatabase,
 } from "../../sql/request/mod.ts";
 import type { RunResult } from "../../sql/results/mod.ts";
@@ -62,9 +63,18 @@ export function vacatedBy(order: DatabaseOrder): string | undefined {
 export function carryOut(rows: DatabaseRows, order: DatabaseOrder, first: DefaultDatabasePages): RunResult {
   if ("name" in order) {
     const vacated = vacatedBy(order);
-    return change(rows, order) ?? answered({ ...workLeft(rows, false), ...(vacated !== undefined && { vacated }) });
+    const refusal = change(rows, order);
+    if (refusal !== null) return refusal;
+    const name = order.type === "change" ? (order.newName ?? order.name) : order.name;
+    const marked = rows.first(`${markedQuery} AND name = ?1`, [name], () => ({ marked: name }));
+    return answered({ ...workLeft(rows, false), ...(vacated !== undefined && { vacated }), ...marked });
   }
   if (rows.number(hasTablesSql) === 0) return answered({ needsSweep: false });
+  if (order.type === "mark") {
+    const sql = `UPDATE sqlite_databases SET settings = ${patched("settings", "?2")} WHERE name = ?1`;
+    rows.run(sql, order.database, JSON.stringify({ leases: order.hasLeases || null }));
+    return answered({ needsSweep: false });
+  }
   if (order.type === "erase") {
     rows.run("INSERT OR IGNORE INTO sqlite_sweeps SELECT DISTINCT base, 0 FROM sqlite_databases WHERE base > 0");
     // A client that retries its request must not make the nodes start over.

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { databaseIdentity, logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
+import { databaseIdentity, leaseId, logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
 import { packHead } from "../../../../src/core/peers/wire/head.ts";
 import { wireVersion } from "../../../../src/core/peers/wire/hello.ts";
 import {
@@ -94,6 +94,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   "keep-capturing": {},
   "use-databases": {},
   erased: {},
+  lease: { step: "await", id: leaseId(2 ** 52), waitMs: 500, database: "acme" },
   identity: { name: "acme" },
   "node-state": { apiUrl: "http://h:1" },
   remove: { id: "" },
@@ -126,6 +127,7 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
   "database-room": [{ bytesMax: 0 }, { bytesMax: Number.MAX_SAFE_INTEGER }],
   "disk-room": [{ roomBytes: 0 }, { roomBytes: Number.MAX_SAFE_INTEGER }],
   "use-databases": [{}],
+  lease: [{ ttlMs: 0 }, { ttlMs: 10_000 }],
   identity: [{ identity: null }, { identity: databaseIdentity(-(2 ** 47)) }],
   erased: [{ through: logIndex(9) }],
   "keep-capturing": [{ since: logIndex(0) }],
@@ -191,7 +193,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("every call's arguments and values come out as they went in", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(25);
+  expect(names.length).toBe(26);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });

@@ -1,0 +1,296 @@
+import { done, failed, type LeaseId, leaseId, type Outcome, type Term, unreachable } from "../../base/mod.ts";
+import type { NodeHost } from "../../cluster/host/mod.ts";
+import { type CallArguments, type CallValues, lacksAbility } from "../../peers/wire/mod.ts";
+import {
+  internalOptions,
+  type LocalOperations,
+  type LocalReply,
+  ownCaller,
+  type StatementWork,
+} from "../../requests/local/mod.ts";
+import { type DatabaseOrder, markedQuery } from "../../sql/request/mod.ts";
+import { plainOptions } from "../../sql/results/mod.ts";
+import {
+  bodyOf,
+  createSql,
+  deleteSql,
+  type Failure,
+  findSql,
+  isMissing,
+  lacksTable,
+  listSql,
+  type Rows,
+  resultsOf,
+  type Statement,
+  tablesSql,
+  unavailable,
+} from "./lease-sql.ts";
+import { LeaseTimers, type TimePorts } from "./lease-timers.ts";
+
+/** A database may have as many leases as are still free, which is half of these if it is alone. */
+const leasesMax = 50_000;
+/** Concurrent grants and SQL can exceed that limit. Rows beyond these wait for a timer until others have ended. */
+const timersMax = { database: 30_000, all: 100_000 } as const;
+/** Interval of the scans that find the rows which no call has mentioned. It grows with the number of databases. */
+const scanMs = { min: 5_000, perDatabase: 10 } as const;
+/** A database that has had no lease for this long loses its mark, and is no longer scanned. */
+const idleMs = 60_000;
+/** Lets a new leader serve the waiting requests before it searches for leases. */
+const searchDelayMs = 250;
+const askMsMax = 1_000;
+/** Limits the SQL, because users can put triggers on the table, or a view in its place. */
+const dbTimeoutMs = 60_000;
+
+/** Undefined is the default database. */
+type DatabaseName = string | undefined;
+export type KeeperReply = CallValues["lease"] | Failure;
+const noLease: KeeperReply = { ttlMs: 0 };
+export const notLeader: Failure = { type: "not-leader", isRead: false };
+
+/** A database whose table of leases the leader follows. */
+interface Followed {
+  readonly timers: LeaseTimers;
+  /** Whether the catalog is known to tell the next leader about it. */
+  isMarked: boolean;
+  usedMs: number;
+}
+
+export interface KeeperContext {
+  readonly host: Pick<NodeHost, "cluster" | "network" | "metrics" | "isOpen">;
+  readonly local: Pick<LocalOperations, "statements">;
+}
+
+/** The leader's part of leases during one term. Nothing that it reads or writes is forwarded, or counts in another term. */
+export class LeaseKeeper {
+  readonly term: Term;
+  readonly #context: KeeperContext;
+  readonly #ports: TimePorts;
+  readonly #followed = new Map<DatabaseName, Followed>();
+  #isOver = false;
+  #isUpgraded = false;
+
+  constructor(context: KeeperContext, ports: TimePorts) {
+    this.term = context.host.cluster.term;
+    this.#context = context;
+    this.#ports = ports;
+    this.#after(searchDelayMs, () => this.#search());
+  }
+
+  end(): void {
+    this.#isOver = true;
+    for (const { timers } of this.#followed.values()) timers.clear();
+  }
+
+  answer({ step, id, waitMs, database }: CallArguments["lease"]): Promise<KeeperReply> {
+    switch (step) {
+      case "prepare":
+        return this.#prepare(database);
+      case "renew":
+        return this.#renew(database, id);
+      case "release":
+        return this.#release(database, id);
+      case "await":
+        return this.#await(database, id, waitMs);
+      default:
+        return unreachable(step);
+    }
+  }
+
+  /** Searches for leases after a load, a copy or a rename. The default database contains all others. */
+  replaced(database: DatabaseName): void {
+    for (const name of database === undefined ? this.#followed.keys() : [database]) this.vacated(name);
+    void (database === undefined ? this.#search() : this.#scan(database));
+  }
+
+  /** The next database of this name may lack the mark. */
+  vacated(database: DatabaseName): void {
+    const followed = this.#followed.get(database);
+    if (followed !== undefined) followed.isMarked = false;
+  }
+
+  /** Checks that a lease may be granted, and ensures that its row will be found even if the granting node dies. */
+  async #prepare(database: DatabaseName): Promise<KeeperReply> {
+    const tooOld = this.#isUpgraded ? null : await this.#oldMember();
+    if (tooOld !== null) return unavailable(`no leases yet: ${tooOld}`);
+    this.#isUpgraded = true;
+    const size = this.#followed.get(database)?.timers.size ?? 0;
+    if (size >= leasesMax - this.#context.host.metrics.leases.active)
+      return unavailable(
+        `too many leases: this database has ${size}, which is its share of the cluster's ${leasesMax}`,
+      );
+    let table = await this.#sql("query", database, [listSql, 0]);
+    if (!table.ok && lacksTable(table.error)) table = await this.#sql("execute", database, [createSql]);
+    if (!table.ok) return table.error;
+    return (await this.#ensureMark(database)) ? noLease : unavailable("the list of databases can't be written now");
+  }
+
+  /** A member that is down does not count, because locks are needed most after a failure, and an old leader ends no lease early. */
+  async #oldMember(): Promise<string | null> {
+    const { cluster, network } = this.#context.host;
+    const faults = cluster.others.map(async (member) => {
+      const result = await network.call(member.address, "abilities", {}, { timeoutMs: askMsMax });
+      const isOld =
+        result.type === "answered"
+          ? !result.value.names.includes("leases")
+          : result.type === "failed" && result.error.type === "unsupported";
+      return isOld ? lacksAbility(member) : null;
+    });
+    return (await Promise.all(faults)).find((fault) => fault !== null) ?? null;
+  }
+
+  /** Moves the deadline first. The read then proves both that the row exists and that no later leader has started its own timer. */
+  async #renew(database: DatabaseName, id: LeaseId): Promise<KeeperReply> {
+    const isRenewed = this.#followed.get(database)?.timers.renew(id) ?? true;
+    const found = await this.#find(database, id);
+    if ("type" in found || found.ttlMs === 0) return found;
+    // It is not gone for good until the delete has committed.
+    return isRenewed ? found : unavailable(`lease ${id} has expired, and is being deleted`);
+  }
+
+  async #release(database: DatabaseName, id: LeaseId): Promise<KeeperReply> {
+    const found = await this.#find(database, id);
+    if ("type" in found || found.ttlMs === 0) return found;
+    const deleted = await this.#sql("execute", database, [deleteSql, id]);
+    if (!deleted.ok) return deleted.error;
+    this.#followed.get(database)?.timers.remove(id);
+    this.#context.host.metrics.leases.released += deleted.value.length;
+    return found;
+  }
+
+  /** Returns whether the row is gone. */
+  async #expire(database: DatabaseName, id: LeaseId): Promise<boolean> {
+    const { leases } = this.#context.host.metrics;
+    const deleted = await this.#sql("execute", database, [deleteSql, id]);
+    if (deleted.ok) leases.expired += deleted.value.length;
+    if (deleted.ok || isMissing(deleted.error)) return true;
+    if (deleted.error.type !== "not-leader") leases.expiries_failed++;
+    return false;
+  }
+
+  async #await(database: DatabaseName, id: LeaseId, waitMs: number): Promise<KeeperReply> {
+    // Listen before the read, or a release in between would be missed.
+    const removal = this.#followed.get(database)?.timers.removal(id, Math.min(waitMs, askMsMax));
+    const found = await this.#find(database, id);
+    if (!("type" in found) && found.ttlMs > 0) await removal;
+    return found;
+  }
+
+  async #find(database: DatabaseName, id: LeaseId): Promise<KeeperReply> {
+    const rows = await this.#sql("query", database, [findSql, id]);
+    if (!rows.ok) return lacksTable(rows.error) ? noLease : rows.error;
+    const ttlMs = Number(rows.value[0]?.[1] ?? 0);
+    if (ttlMs > 0) this.#time(database, id, ttlMs);
+    return { ttlMs };
+  }
+
+  #time(database: DatabaseName, id: LeaseId, ttlMs: number): void {
+    const { timers } = this.#follow(database);
+    const hasRoom = timers.size < timersMax.database && this.#context.host.metrics.leases.active < timersMax.all;
+    if (hasRoom && !this.#isOver) timers.add(id, ttlMs);
+  }
+
+  #follow(database: DatabaseName): Followed {
+    let followed = this.#followed.get(database);
+    if (followed === undefined) {
+      const timers = new LeaseTimers(this.#ports, this.#context.host.metrics.leases, (id) =>
+        this.#expire(database, id),
+      );
+      followed = { timers, isMarked: false, usedMs: 0 };
+      this.#followed.set(database, followed);
+      this.#keepScanning(database, followed);
+    }
+    followed.usedMs = this.#ports.clock.monotonicMs();
+    return followed;
+  }
+
+  #keepScanning(database: DatabaseName, followed: Followed): void {
+    this.#after(scanMs.min + scanMs.perDatabase * this.#followed.size, async () => {
+      await this.#scan(database);
+      const isIdle = followed.timers.size === 0 && this.#ports.clock.monotonicMs() - followed.usedMs > idleMs;
+      if (!isIdle) return this.#keepScanning(database, followed);
+      this.#followed.delete(database);
+      await this.#mark(database, false);
+    });
+  }
+
+  /** Scans the default database and the marked ones. */
+  async #search(): Promise<void> {
+    if (await this.#hasNoTables()) return;
+    await this.#scan(undefined);
+    const marked = await this.#sql("query", undefined, [markedQuery]);
+    if (!marked.ok && !isMissing(marked.error)) this.#after(askMsMax, () => this.#search());
+    const names = marked.ok ? marked.value.map(([name]) => String(name)) : [];
+    for (const name of names) this.#follow(name).isMarked = true;
+    for (const name of names) await this.#scan(name);
+  }
+
+  /** Asks as a live query does, because that leaves the statement counters of a cluster without leases alone. */
+  async #hasNoTables(): Promise<boolean> {
+    let answer = "";
+    await this.#run({
+      endpoint: "watch",
+      format: "json",
+      body: new TextEncoder().encode(JSON.stringify([tablesSql])),
+      requestOptions: internalOptions("linearizable"),
+      watched: ({ results }) => {
+        answer = new TextDecoder().decode(results[0]?.entry);
+      },
+    });
+    return answer.includes('"values":[[0]]');
+  }
+
+  /** Makes the timers match the table. */
+  async #scan(database: DatabaseName): Promise<void> {
+    const readMs = this.#ports.clock.monotonicMs();
+    const rows = await this.#sql("query", database, [listSql, timersMax.database]);
+    if (!rows.ok && !isMissing(rows.error)) return void this.#follow(database);
+    const ttls = new Map(rows.ok ? rows.value.map(([id, ttlMs]) => [leaseId(Number(id)), Number(ttlMs)]) : []);
+    this.#followed.get(database)?.timers.retain(new Set(ttls.keys()), readMs);
+    for (const [id, ttlMs] of ttls) this.#time(database, id, ttlMs);
+    if (ttls.size > 0) await this.#ensureMark(database);
+  }
+
+  async #ensureMark(database: DatabaseName): Promise<boolean> {
+    const followed = this.#follow(database);
+    followed.isMarked ||= await this.#mark(database, true);
+    return followed.isMarked;
+  }
+
+  async #mark(database: DatabaseName, hasLeases: boolean): Promise<boolean> {
+    if (database === undefined) return true;
+    const body = new TextEncoder().encode(
+      JSON.stringify({ type: "mark", database, hasLeases } satisfies DatabaseOrder),
+    );
+    const reply = await this.#run({
+      endpoint: "execute",
+      format: "databases",
+      body,
+      requestOptions: internalOptions("weak"),
+    });
+    return reply.type === "json" && !reply.failed;
+  }
+
+  async #sql(
+    endpoint: "query" | "execute",
+    database: DatabaseName,
+    statement: Statement,
+  ): Promise<Outcome<Rows, Failure>> {
+    const options = { ...plainOptions, dbTimeoutMs, ...(database !== undefined && { database }) };
+    const requestOptions = internalOptions("linearizable", options);
+    const results = await resultsOf(
+      await this.#run({ endpoint, format: "single", body: bodyOf([statement]), requestOptions }),
+    );
+    if (this.#isOver) return failed(notLeader);
+    return results.ok ? done(results.value[0] ?? []) : results;
+  }
+
+  #run(work: StatementWork): LocalReply | Promise<LocalReply> {
+    const { host, local } = this.#context;
+    if (this.#isOver || !host.isOpen) return notLeader;
+    return local.statements({ ...work, write: { key: null, isAllowed: () => !this.#isOver } }, ownCaller);
+  }
+
+  #after(delayMs: number, run: () => Promise<void>): void {
+    this.#ports.timers.after(delayMs, () => void (this.#isOver || run()), "background");
+  }
+}

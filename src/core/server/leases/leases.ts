@@ -1,0 +1,106 @@
+import { type LeaseId, leaseId } from "../../base/mod.ts";
+import type { CallArguments, CallValues } from "../../peers/wire/mod.ts";
+import type { Forwarder } from "../../requests/forwarding/mod.ts";
+import { internalOptions } from "../../requests/local/mod.ts";
+import type { Caller, LeaseCall, LeaseReply, Refusal, Service } from "../../service/mod.ts";
+import type { LeaseTerms } from "../../sql/request/mod.ts";
+import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
+import { type KeeperContext, type KeeperReply, LeaseKeeper, notLeader } from "./lease-keeper.ts";
+import { bodyOf, grantStatements, resultsOf, unavailable } from "./lease-sql.ts";
+import type { TimePorts } from "./lease-timers.ts";
+
+interface LeasesContext extends KeeperContext {
+  readonly forwarder: Pick<Forwarder, "lease">;
+  readonly closing: AbortSignal;
+}
+
+type Step = CallArguments["lease"]["step"];
+
+/** Serves clients' requests for leases on any node, and has a `LeaseKeeper` while the node leads. */
+export class Leases {
+  readonly #context: LeasesContext;
+  readonly #service: Pick<Service, "submit">;
+  readonly #ports: TimePorts;
+  readonly #stopping: AbortSignal;
+  keeper: LeaseKeeper | null = null;
+
+  constructor(context: LeasesContext, service: Pick<Service, "submit">, ports: TimePorts, stopping: AbortSignal) {
+    this.#context = context;
+    this.#service = service;
+    this.#ports = ports;
+    this.#stopping = stopping;
+    const { cluster } = context.host;
+    const changed = (): void => {
+      const leads = cluster.role === "leader" && !context.closing.aborted;
+      if (leads && this.keeper?.term === cluster.term) return;
+      this.keeper?.end();
+      this.keeper = leads ? new LeaseKeeper(context, ports) : null;
+    };
+    cluster.watch(changed);
+    context.closing.addEventListener("abort", changed);
+  }
+
+  /** See `Service.lease`. */
+  async serve(call: LeaseCall, caller: Caller): Promise<LeaseReply> {
+    const { request } = call;
+    if (request.type !== "grant") return this.#change(request.type, request.id, call, caller);
+    const { clock } = this.#ports;
+    const deadlineMs = clock.monotonicMs() + request.waitMs;
+    let reply = await this.#grant(request.terms, call, caller);
+    while (reply.type === "taken") {
+      const leftMs = Math.ceil(deadlineMs - clock.monotonicMs());
+      if (leftMs <= 0 || caller.isClosed(true)) break;
+      if (this.#stopping.aborted) return unavailable("this node is stopping");
+      const other = await this.#ask("await", reply.id, call, caller, leftMs);
+      if ("type" in other) return other;
+      if (other.ttlMs === 0 && !caller.isClosed(true)) reply = await this.#grant(request.terms, call, caller);
+    }
+    return reply;
+  }
+
+  /** Does the leader's part of a request. */
+  async answer(args: CallArguments["lease"]): Promise<KeeperReply> {
+    return this.keeper?.answer(args) ?? notLeader;
+  }
+
+  /** Inserts the row by an ordinary write. A first renewal then starts its timer, and proves that a replayed grant still holds. */
+  async #grant(terms: LeaseTerms, call: LeaseCall, caller: Caller): Promise<LeaseReply> {
+    const prepared = await this.#ask("prepare", leaseId(0), call, caller);
+    if ("type" in prepared) return prepared;
+    const options = { ...plainOptions, ...choiceOf(call) };
+    const limits = { linearizableTimeoutMs: 0, timeoutMs: call.timeoutMs, redirect: false };
+    const requestOptions = { ...internalOptions("weak", options), ...limits };
+    const write = {
+      endpoint: "execute",
+      format: "single",
+      body: bodyOf(grantStatements(terms)),
+      requestOptions,
+    } as const;
+    const results = await resultsOf(await this.#service.submit(write, caller));
+    if (!results.ok) return results.error.type === "not-leader" ? { type: "no-leader" } : results.error;
+    const [inserted, other] = results.value.map((rows) => rows[0]);
+    const id = Number((inserted ?? other)?.[0]);
+    if (!Number.isSafeInteger(id) || id < 1)
+      return { type: "text", status: 409, message: "the IDs in quolite_leases must stay between 1 and 2^53 - 1" };
+    if (inserted === undefined) return { type: "taken", id: leaseId(id), holder: other?.[1] ?? null };
+    return this.#change("renew", leaseId(id), call, caller);
+  }
+
+  async #change(step: "renew" | "release", id: LeaseId, call: LeaseCall, caller: Caller): Promise<LeaseReply> {
+    const reply = await this.#ask(step, id, call, caller);
+    if ("type" in reply) return reply;
+    if (reply.ttlMs > 0) return { type: "done", id, ttlMs: reply.ttlMs };
+    return { type: "text", status: 404, message: `no such lease: ${id} has expired, was released, or never existed` };
+  }
+
+  #ask(
+    step: Step,
+    id: LeaseId,
+    { database, timeoutMs }: LeaseCall,
+    caller: Caller,
+    waitMs = 0,
+  ): Promise<CallValues["lease"] | Refusal> {
+    const args = { step, id, waitMs, ...(database !== undefined && { database }) };
+    return this.#context.forwarder.lease(args, timeoutMs + waitMs, caller, () => this.answer(args));
+  }
+}
