@@ -39,13 +39,17 @@ test("leases work through a follower, and the next leader finds them", { tags: "
   expect(await writer("POST /db/leases", terms)).toBe('409 {"error":"another lease has this name","holder":"a"}');
   expect(await writer(`POST /db/leases/${first}`)).toBe(`200 {"id":${first},"ttl_ms":60000}`);
   expect(await root(`POST /db/leases/${first}`)).toMatch(/^404 no such lease/);
-  const waiting = writer("POST /db/leases?wait=30s", terms);
+  const key = { "idempotency-key": "second" };
+  expect(await writer("POST /db/leases", terms, key)).toMatch(/^409 /);
+  const waiting = writer("POST /db/leases?wait=30s", terms, key);
   await writer("POST /db/execute", [
     "CREATE TABLE workers(lease REFERENCES quolite_leases ON DELETE CASCADE)",
     ["INSERT INTO workers VALUES(?)", first],
   ]);
   expect(await writer(`DELETE /db/leases/${first}`)).toMatch(/^200 /);
   expect(idOf(await waiting)).toBeGreaterThan(first);
+  expect(await writer("POST /db/leases?wait=30s", terms, key)).toBe(await waiting);
+  expect(await writer("POST /db/leases", { ttl: "1m" }, key)).toMatch(/^422 /);
   for (const method of ["POST", "DELETE"])
     expect(await writer(`${method} /db/leases/${first}`)).toMatch(/^404 no such lease/);
   expect(await root("GET /db/query?db=acme&fmt=csv&q=SELECT+count(*)+n+FROM+workers")).toBe("200 n\r\n0");

@@ -399,6 +399,7 @@ export class NodeServer {
       log,
       isRestoring: () => this.#backups.isRestoring,
       backedUp: () => this.#clientService.backedUp(),
+      readDirectly: async (sql) => (this.#threads === "onDemand" ? this.directReads.query(sql, []) : null),
       memberUrlsChanged: () => this.#listener?.threads?.sendMemberUrls(),
       stopping: this.#stopping.signal,
       closing: this.#closing.signal,

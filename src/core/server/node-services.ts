@@ -43,6 +43,8 @@ interface NodeServicesOptions {
   readonly ports: Pick<RuntimePorts, "clock" | "timers" | "entropy" | "peers" | "files" | "process">;
   readonly hasher: Hasher;
   readonly log: Logger;
+  /** See `KeeperContext`. */
+  readDirectly(sql: string): Promise<readonly object[] | null>;
   /** True until the initial restore has finished. */
   isRestoring(): boolean;
   /** Called when the last byte of a backup is ready. */
@@ -111,7 +113,8 @@ export class NodeServices {
     this.settings = new SharedSettings(this, { clock, timers, log, closing }, options.sizes);
     this.erasure = new NodeErasure(host, { timers, files: ports.files, log, folder: config.dataFolder, stopping });
     this.identities = new DatabaseIdentities(host, this.local);
-    this.leases = new Leases(this, options.service, { clock, timers }, stopping);
+    const leasing = { host, local: this.local, forwarder: this.forwarder, closing, readDirectly: options.readDirectly };
+    this.leases = new Leases(leasing, options.service, { clock, timers }, stopping);
     this.databases = new NamedDatabases(this, options.service, { clock, timers });
     this.local.databases = {
       use: () => this.settings.useDatabases(),

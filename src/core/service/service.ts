@@ -5,6 +5,7 @@ import type {
   BodyFormat,
   DatabaseChoice,
   JsonReply,
+  Once,
   StatementEndpoint,
   StatementOptions,
   TextReply,
@@ -151,6 +152,8 @@ export interface ChangesCall extends EventsCall, DatabaseChoice {
 /** Request to `/db/leases`. */
 export interface LeaseCall extends DatabaseChoice, Pick<ForwardCall, "timeoutMs"> {
   readonly request: LeaseRequest;
+  /** Makes a repeated grant return the same lease. */
+  readonly once?: Once | undefined;
 }
 
 export type LeaseReply =

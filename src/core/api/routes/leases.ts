@@ -1,7 +1,18 @@
 import { leaseId } from "../../base/mod.ts";
 import { durationWithin, type LeaseRequest, leaseWaitMs, parseLeaseTerms } from "../../sql/request/mod.ts";
-import { choiceOf } from "../../sql/results/mod.ts";
-import { type ApiContext, type ApiHandler, parseJson, readBody, refuse, send, textError } from "../http/mod.ts";
+import { choiceOf, type Once } from "../../sql/results/mod.ts";
+import {
+  type ApiHandler,
+  type ApiResponse,
+  jsonResponse,
+  parseJson,
+  type RouteContext,
+  readBody,
+  refusalResponse,
+  send,
+  textError,
+  withOnce,
+} from "../http/mod.ts";
 
 const bodyBytesMax = 8_192;
 const pathPrefix = "/db/leases/";
@@ -9,34 +20,40 @@ const pathPrefix = "/db/leases/";
 /** `POST /db/leases` */
 export const grantLease: ApiHandler = async (c) => {
   const body = await readBody(c.req.raw, bodyBytesMax, c.var.bodyMemory);
-  const parsed = body.ok ? parseJson(body.value) : body;
-  const terms = parseLeaseTerms(parsed.ok ? parsed.value : null);
-  if (!terms.ok) return send(c, textError(400, terms.error));
-  const wait = new URLSearchParams(c.var.target.rawQuery ?? "").get("wait");
-  const waitMs = durationWithin("wait", wait ?? "0", leaseWaitMs);
-  if (!waitMs.ok) return send(c, textError(400, waitMs.error));
-  return serve(c, { type: "grant", terms: terms.value, waitMs: waitMs.value });
+  if (!body.ok) return send(c, textError(400, `expected a complete body of at most ${bodyBytesMax} bytes`));
+  const grant = async (once?: Once): Promise<ApiResponse> => {
+    const parsed = parseJson(body.value);
+    const terms = parseLeaseTerms(parsed.ok ? parsed.value : null);
+    if (!terms.ok) return textError(400, terms.error);
+    const waitMs = durationWithin(
+      "wait",
+      new URLSearchParams(c.var.target.rawQuery ?? "").get("wait") ?? "0",
+      leaseWaitMs,
+    );
+    if (!waitMs.ok) return textError(400, waitMs.error);
+    return serve(c.var, { type: "grant", terms: terms.value, waitMs: waitMs.value }, once);
+  };
+  return send(c, await withOnce(c.req.raw, body.value, c.var, grant));
 };
 
 /** `POST /db/leases/ID` and `DELETE /db/leases/ID` */
 export const changeLease =
   (type: "renew" | "release"): ApiHandler =>
-  (c) => {
+  async (c) => {
     const text = c.var.target.path.slice(pathPrefix.length);
     if (/^[1-9]\d*$/.test(text) && Number.isSafeInteger(Number(text)))
-      return serve(c, { type, id: leaseId(Number(text)) });
+      return send(c, await serve(c.var, { type, id: leaseId(Number(text)) }));
     return send(c, textError(400, `expected the ID of a lease after ${pathPrefix}, as its grant has returned it`));
   };
 
-async function serve(c: ApiContext, request: LeaseRequest): Promise<Response> {
-  const { service, parameters, caller } = c.var;
-  if (parameters.baton !== null || parameters.queue)
-    return send(c, textError(400, "tx and queue can't be used with leases"));
+async function serve(context: RouteContext, request: LeaseRequest, once?: Once): Promise<ApiResponse> {
+  const { service, parameters, caller } = context;
+  if (parameters.baton !== null || parameters.queue) return textError(400, "tx and queue can't be used with leases");
   const { options, timeoutMs } = parameters.requestOptions.execute;
-  const reply = await service.lease({ request, timeoutMs, ...choiceOf(options) }, caller);
-  if (reply.type === "done")
-    return c.body(JSON.stringify({ id: reply.id, ttl_ms: reply.ttlMs }), request.type === "grant" ? 201 : 200);
-  if (reply.type !== "taken") return refuse(c, reply, { status: 503, message: "store not open" });
+  const reply = await service.lease({ request, once, timeoutMs, ...choiceOf(options) }, caller);
+  const json = (status: 200 | 201 | 409, value: object) => ({ ...jsonResponse(JSON.stringify(value)), status });
+  if (reply.type === "done") return json(request.type === "grant" ? 201 : 200, { id: reply.id, ttl_ms: reply.ttlMs });
   // The other lease's ID is left out, so that a script which ignores the status can't mistake it for its own.
-  return c.body(JSON.stringify({ error: "another lease has this name", holder: reply.holder }), 409);
+  if (reply.type === "taken") return json(409, { error: "another lease has this name", holder: reply.holder });
+  return refusalResponse(reply, { status: 503, message: "store not open" }, context);
 }

@@ -58,6 +58,8 @@ interface Followed {
 export interface KeeperContext {
   readonly host: Pick<NodeHost, "cluster" | "network" | "metrics" | "isOpen">;
   readonly local: Pick<LocalOperations, "statements">;
+  /** Lets an embedded node read without starting a reader thread. Null for other nodes, and if a thread is needed. */
+  readDirectly(sql: string): Promise<readonly object[] | null>;
 }
 
 /** The leader's part of leases during one term. Nothing that it reads or writes is forwarded, or counts in another term. */
@@ -226,6 +228,8 @@ export class LeaseKeeper {
 
   /** Asks as a live query does, because that leaves the statement counters of a cluster without leases alone. */
   async #hasNoTables(): Promise<boolean> {
+    const tables = await this.#context.readDirectly(tablesSql);
+    if (tables !== null) return Object(tables[0]).n === 0;
     let answer = "";
     await this.#run({
       endpoint: "watch",

@@ -15,7 +15,7 @@ export const createSql =
 const selectSql = `SELECT id, max(${leaseTtlMs.min}, min(${leaseTtlMs.max}, ifnull(CAST(ttl_ms AS INTEGER), 0))) FROM quolite_leases`;
 export const findSql = `${selectSql} WHERE id = ?1 LIMIT 1`;
 export const listSql = `${selectSql} WHERE typeof(id) = 'integer' AND id BETWEEN 1 AND ${Number.MAX_SAFE_INTEGER} LIMIT ?1`;
-export const tablesSql = "SELECT count(*) FROM sqlite_schema WHERE name IN ('quolite_leases', 'sqlite_databases')";
+export const tablesSql = "SELECT count(*) n FROM sqlite_schema WHERE name IN ('quolite_leases', 'sqlite_databases')";
 export const deleteSql = "DELETE FROM quolite_leases WHERE id = ?1 RETURNING id";
 
 /** An ID is at least the time in microseconds, so that IDs keep growing after a restore has set the sequence back. */

@@ -4,7 +4,7 @@ import type { Forwarder } from "../../requests/forwarding/mod.ts";
 import { internalOptions } from "../../requests/local/mod.ts";
 import type { Caller, LeaseCall, LeaseReply, Refusal, Service } from "../../service/mod.ts";
 import type { LeaseTerms } from "../../sql/request/mod.ts";
-import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
+import { choiceOf, plainOptions, withKey } from "../../sql/results/mod.ts";
 import { type KeeperContext, type KeeperReply, LeaseKeeper, notLeader } from "./lease-keeper.ts";
 import { bodyOf, grantStatements, resultsOf, unavailable } from "./lease-sql.ts";
 import type { TimePorts } from "./lease-timers.ts";
@@ -47,13 +47,16 @@ export class Leases {
     const { clock } = this.#ports;
     const deadlineMs = clock.monotonicMs() + request.waitMs;
     let reply = await this.#grant(request.terms, call, caller);
-    while (reply.type === "taken") {
+    for (let tries = 1; reply.type === "taken"; ) {
       const leftMs = Math.ceil(deadlineMs - clock.monotonicMs());
       if (leftMs <= 0 || caller.isClosed(true)) break;
       if (this.#stopping.aborted) return unavailable("this node is stopping");
       const other = await this.#ask("await", reply.id, call, caller, leftMs);
       if ("type" in other) return other;
-      if (other.ttlMs === 0 && !caller.isClosed(true)) reply = await this.#grant(request.terms, call, caller);
+      if (other.ttlMs > 0 || caller.isClosed(true)) continue;
+      // A refused try is remembered too, so each has its own key. A repeated request replays them in order, up to its lease.
+      const once = call.once && { ...call.once, key: `${call.once.key}\n${tries++}` };
+      reply = await this.#grant(request.terms, { ...call, once }, caller);
     }
     return reply;
   }
@@ -69,7 +72,7 @@ export class Leases {
     if ("type" in prepared) return prepared;
     const options = { ...plainOptions, ...choiceOf(call) };
     const limits = { linearizableTimeoutMs: 0, timeoutMs: call.timeoutMs, redirect: false };
-    const requestOptions = { ...internalOptions("weak", options), ...limits };
+    const requestOptions = withKey({ ...internalOptions("weak", options), ...limits }, call.once);
     const write = {
       endpoint: "execute",
       format: "single",

@@ -94,7 +94,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   "keep-capturing": {},
   "use-databases": {},
   erased: {},
-  lease: { step: "await", id: leaseId(2 ** 52), waitMs: 500, database: "acme" },
+  lease: { step: "await", id: leaseId(2 ** 52), waitMs: 500 },
   identity: { name: "acme" },
   "node-state": { apiUrl: "http://h:1" },
   remove: { id: "" },
