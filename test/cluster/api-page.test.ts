@@ -5,8 +5,6 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
 import { startNode, workspace } from "../process/node-fixture.ts";
-import { numberOf, startCluster, threeNodes, write } from "./cluster-fixture.ts";
-import { patient } from "./raft-timeouts.ts";
 
 function blocksIn(language: string, name = "api.md"): readonly string[] {
   const page = readFileSync(join(import.meta.dirname, "../../docs", name), "utf8");
@@ -35,23 +33,12 @@ test("the commands of docs/api.md work", async () => {
   expect(results).toEqual([{ columns: ["name"], types: ["text"], values: [["fiona"]] }]);
 });
 
-test("the safe retries of docs/guarantees.md write each row once while the leader dies", async () => {
-  const cluster = await startCluster(threeNodes, patient);
-  const [example = ""] = blocksIn("js", "guarantees.md");
-  const leader = await cluster.leader();
-  await write(leader, "CREATE TABLE done(key TEXT PRIMARY KEY)", "CREATE TABLE foo(id INTEGER PRIMARY KEY, n INTEGER)");
-  const program = join(workspace(), "write-once.mjs");
-  const urls = cluster.nodes.map(({ url }) => JSON.stringify(url));
-  writeFileSync(program, example.replace(/^const nodes = .*$/m, `const nodes = [${urls.join()}];`));
-  const { writeOnce } = await import(/* @vite-ignore */ pathToFileURL(program).href);
-  const writes = Array.from({ length: 200 }, async (_, n) => {
-    await new Promise((resolve) => setTimeout(resolve, n * 5));
-    await writeOnce([["INSERT INTO foo(n) VALUES(?)", n]]);
-  });
-  await new Promise((resolve) => setTimeout(resolve, 300));
-  await leader.kill();
-  await Promise.all(writes);
-  const counts = "SELECT count(*) * 1000 + count(DISTINCT n) FROM foo";
-  expect(await numberOf(await cluster.leader(), counts, "?level=linearizable")).toBe(200_200);
-  await expect(writeOnce(["INSERT INTO nowhere VALUES(1)"])).rejects.toThrow("no such table: nowhere");
+test("the request with a key in docs/guarantees.md writes once", async () => {
+  const { port } = await startNode("node");
+  const sh = (command: string) =>
+    execFileSync("sh", ["-ec", command.replace(":4001", `:${port}`)], { encoding: "utf8", stdio: "pipe" });
+  sh(`curl localhost:4001/db/execute -d '["CREATE TABLE stock AS SELECT 10 AS n"]'`);
+  const [example = ""] = blocksIn("sh", "guarantees.md");
+  expect(sh(example)).toBe(sh(example));
+  expect(sh(`curl localhost:4001/db/query -d '["SELECT n FROM stock"]'`)).toContain("[[9]]");
 });

@@ -1,5 +1,8 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { ask, handOver, numberOf, sharedCluster, write } from "./cluster-fixture.ts";
+import { workspace } from "../process/node-fixture.ts";
+import { ask, handOver, numberOf, sharedCluster, startCluster, write } from "./cluster-fixture.ts";
 
 const bump = "UPDATE counter SET n = n + 1 RETURNING n";
 const stmt = (sql: string) => ({ type: "execute", stmt: { sql } });
@@ -93,8 +96,18 @@ describe("Idempotency-Key", () => {
 
   test("the table of keys is hidden and protected", gate, async () => {
     const { leader } = await roles();
-    for (const query of ["", "db=acme"]) {
+    await post(leader, "/databases/fresh", undefined);
+    await post(leader, "/db/execute?db=fresh", ["CREATE TABLE counter AS SELECT 0 AS n"]);
+    for (const query of ["", "db=fresh"]) {
+      const changes = await fetch(`${leader.url}/db/changes?${query}`);
       await post(leader, `/db/execute?${query}`, { once: ["é\n", 1], request: [bump] });
+      await post(leader, `/db/execute?${query}`, ["CREATE TABLE last_change(x)"], "last");
+      let events = "";
+      for await (const text of changes.body?.pipeThrough(new TextDecoderStream()) ?? []) {
+        events += text;
+        if (events.includes("last_change")) break;
+      }
+      expect(events).toMatch(/^(?!.*sqlite_requests).*UPDATE/s);
       for (const path of ["/db/tables?", "/db/backup?fmt=sql&"])
         expect((await ask(leader, path + query)).text).toMatch(/^(?!.*sqlite_requests).*counter/s);
       for (const sql of ["DELETE FROM sqlite_requests", "DROP TABLE sqlite_requests"])
@@ -105,7 +118,7 @@ describe("Idempotency-Key", () => {
   test("a tenant without room for the key gets a refusal, and nothing is written", gate, async () => {
     const { leader } = await roles();
     const fillers = Array.from({ length: 14 }, (_, at) => `CREATE TABLE t${at}(x)`);
-    await post(leader, "/databases/full", { bytes_max: 16 * 4096 });
+    await post(leader, "/databases/full", { limits: { bytes_max: 16 * 4096 } });
     await post(leader, "/db/execute?db=full", ["CREATE TABLE counter AS SELECT 0 AS n", ...fillers]);
     const refused = await post(leader, "/db/execute?db=full", [bump], "key");
     expect(refused).toMatchObject({ status: 501, text: expect.stringContaining("is full") });
@@ -118,7 +131,7 @@ describe("Idempotency-Key", () => {
     expect(headers.get("access-control-allow-headers")).toMatch(/Authorization.*Idempotency-Key, Idempotency-Seq/);
   });
 
-  test("a key outlasts an election, VACUUM, a restart of all nodes and a restore", async () => {
+  test("a key outlasts an election, VACUUM, a restart of all nodes, a new member and a restore", async () => {
     const { cluster } = shared;
     const { leader, follower } = await roles();
     const send = (key = "lasting") => post(follower, "/db/execute", [bump], key);
@@ -131,10 +144,28 @@ describe("Idempotency-Key", () => {
     await Promise.all(nodes.map((node) => node.start()));
     await cluster.leader();
     expect(await send()).toEqual(replay);
+    await post(await cluster.leader(), "/snapshot?trailing_logs=0", undefined);
+    const added = await cluster.add("node");
+    await added.start(["-join", leader.raftAddress]);
+    await handOver(cluster, added);
+    expect(await send()).toEqual(replay);
     const body = await (await fetch(`${leader.url}/db/backup`)).arrayBuffer();
     const afterBackup = await send("after the backup");
     expect((await ask(leader, "/db/load", { method: "POST", body })).status).toBe(200);
     expect(await send()).toEqual(replay);
     expect(await send("after the backup")).toEqual(afterBackup);
   });
+});
+
+test("each user has their own keys, also on serving threads, and keys expire after -request-keys-keep", async () => {
+  const file = join(workspace(), "users.json");
+  const users = ["ann", "bob"].map((username) => ({ username, password: "secret", perms: ["execute"] }));
+  writeFileSync(file, JSON.stringify([...users, { username: "*", perms: ["status", "ready", "query"] }]));
+  const node = (await startCluster(["node"], ["-auth", file, "-http-threads=2", "-request-keys-keep=2s"])).node(1);
+  const isReplayed = async (user: string, key = "key") => {
+    const headers = { authorization: `Bearer ${user}:secret`, "idempotency-key": key, connection: "close" };
+    return (await post(node, "/db/execute", ["CREATE TABLE IF NOT EXISTS t(x)"], headers)).isReplayed;
+  };
+  expect([await isReplayed("ann"), await isReplayed("ann"), await isReplayed("bob")]).toEqual([false, true, false]);
+  await expect.poll(async () => (await isReplayed("bob", crypto.randomUUID())) || isReplayed("ann")).toBe(false);
 });

@@ -35,7 +35,9 @@ const meanings: Readonly<Record<string, string>> = {
   404: "The database, lease, file or feature does not exist.",
   408: "The request timed out.",
   409: "A conflict: the transaction has ended, `seq` is wrong, the name is taken, or the database is full.",
+  422: "The idempotency key was used for another request.",
   500: "The request failed. The text says why, and whether it may have been carried out.",
+  501: "The idempotency key can't be stored, so the request was not run. The text says why.",
   503: "The node can't answer now, because it has no leader or has reached a limit. Retry after a second.",
   507: "Memory or disk is full.",
 };
@@ -62,6 +64,7 @@ function contentsOf(operation: Operation, isGuarded: boolean): [string, Content]
     ...(has("db", "name", "profile", "path") && { 404: errors }),
     ...(body !== undefined && { 408: text }),
     ...(has("tx", "tx.required", "mode") && { 409: text }),
+    ...(has("Idempotency-Key") && { 409: errors, 422: errors, 501: errors }),
     500: errors,
     503: errors,
     ...also,

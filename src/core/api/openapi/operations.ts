@@ -87,6 +87,7 @@ const guesses = [
   "sheet",
   "lossless",
 ] as const;
+const once = ["Idempotency-Key", "Idempotency-Seq"] as const;
 const probing = ["timeout", "retries"] as const;
 const ending: Details = { takes: ["db", "tx.required", "seq.required", "timeout"], permissions: ["query"] };
 const streamNote = "`Accept` chooses between server-sent events and NDJSON.";
@@ -104,7 +105,7 @@ const oneBatch = jsonOf(object({ batch: message }), { batch });
 const cursor = jsonOf(object({ batch: message }, { baton }), { batch });
 const hrana = (body: Content): Details => ({
   note: "Writes also need the permission `execute`. The prefix `/dev/NAME` of the path means `db=NAME`.",
-  takes: ["db", "timeout", "db_timeout", "linearizable_timeout"],
+  takes: ["db", "timeout", "db_timeout", "linearizable_timeout", ...once],
   body,
   permissions: ["query"],
   errors: { ...json("HranaError"), ...text },
@@ -116,13 +117,13 @@ const grpc = file("application/grpc-web+proto");
 export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Operation>>>> = {
   statements: {
     "POST /db/execute": op("execute", "Run statements that write", written, {
-      takes: [...running, ...toLeader, "pretty", "queue", "wait", "noleader"],
+      takes: [...running, ...toLeader, "pretty", "queue", "wait", "noleader", ...once],
       body: { ...writes, ...text },
     }),
     "GET /db/query": op("queryByUrl", "Run the query in the URL", queried, taking("q", ...querying)),
     "POST /db/query": op("query", "Run queries", queried, { takes: querying, body: { ...reads, ...text } }),
     "POST /db/request": op("request", "Run statements that read and write", written, {
-      takes: [...running, ...reading, "qualify_columns"],
+      takes: [...running, ...reading, "qualify_columns", ...once],
       body: writes,
     }),
     "POST /db/transaction": op("beginTransaction", "Begin a transaction", jsonOf(object({ tx: string })), {

@@ -87,6 +87,16 @@ export const parameters = {
   refresh: duration("Runs the queries at this interval even without a commit; at least 1 s."),
   since: query({ ...upTo(1e15 - 1), minimum: 0 }, "Begins after this log entry instead of now."),
   row_ids_only: flag("Leaves out `before` and `after`."),
+  "Idempotency-Key": {
+    in: "header",
+    description: "Applies the write at most once, and gives a retry the first response.",
+    schema: { ...string, minLength: 1, maxLength: 255 },
+  },
+  "Idempotency-Seq": {
+    in: "header",
+    description: "A higher number lets the client use its key again.",
+    schema: { type: "integer", minimum: 0 },
+  },
   "Last-Event-ID": { in: "header", description: "Resumes after the event with this ID, on any node.", schema: string },
 
   id: inPath(upTo(Number.MAX_SAFE_INTEGER), "The lease's ID."),
