@@ -3,7 +3,7 @@ import { open } from "../../src/runtime/web/client.ts";
 import { startCluster, threeNodes } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 
-test("a client that was given only the leader survives its death: no write twice, no change missed", {
+test("a client that was given only the leader survives its death: no error, no write twice, no change missed", {
   tags: "gate",
 }, async () => {
   const cluster = await startCluster(threeNodes, patient);
@@ -14,19 +14,13 @@ test("a client that was given only the leader survives its death: no write twice
   const counts = db.live<{ n: number }>("SELECT count(*) AS n FROM foo")[Symbol.asyncIterator]();
   await Promise.all([changes.next(), counts.next()]);
 
-  const [done, unknown]: [number[], number[]] = [[], []];
+  const done: number[] = [];
   let death = Promise.resolve();
   const write = async (n: number): Promise<void> => {
     const insert = "INSERT INTO foo VALUES(?)";
     const isTransaction = n % 2 === 0;
-    try {
-      await (isTransaction ? db.transaction((tx) => tx.execute(insert, n)) : db.execute(insert, n));
-      if (done.push(n) === 20) death = leader.kill();
-    } catch (error) {
-      // The outcome of a transaction is always known.
-      expect(error).toMatchObject({ code: isTransaction ? "STREAM_EXPIRED" : "OUTCOME_UNKNOWN" });
-      if (!isTransaction) unknown.push(n);
-    }
+    await (isTransaction ? db.transaction((tx) => tx.execute(insert, n), "parallel") : db.execute(insert, n));
+    if (done.push(n) === 20) death = leader.kill();
   };
   const writers = 4;
   await Promise.all(
@@ -40,9 +34,7 @@ test("a client that was given only the leader survives its death: no write twice
   await death;
 
   const stored = (await db.query<{ n: number }>("SELECT n FROM foo ORDER BY rowid")).map(({ n }) => n);
-  expect(stored.filter((n) => !unknown.includes(n)).toSorted()).toEqual(done.toSorted());
-  expect(new Set(stored).size).toBe(stored.length);
-  expect(done.length).toBeGreaterThanOrEqual(80 - 2 * writers);
+  expect(stored.toSorted()).toEqual(done.toSorted());
   const followed: unknown[] = [];
   while (followed.length < stored.length) {
     const { value: event } = await changes.next();

@@ -1,6 +1,6 @@
 /** Requests to the page's node, or to another member once that node is gone. */
 import { signal } from "@preact/signals";
-import { backoffMs, nextNode, withDatabase } from "../../core/client/protocol/mod.ts";
+import { backoffMs, KeySlots, nextNode, sendIdempotent, withDatabase } from "../../core/client/protocol/mod.ts";
 import { parseExact } from "../../core/tabular/writing/mod.ts";
 
 /** Root of the API that has served this page. */
@@ -132,4 +132,32 @@ export async function sendWithRetries<T>(path: string, request: Request = {}): P
     await pause(backoffMs(rounds));
     request.signal?.throwIfAborted();
   }
+}
+
+const slots = new KeySlots(() =>
+  Array.from(crypto.getRandomValues(new Uint32Array(4)), (n) => n.toString(16)).join(""),
+);
+
+/** Sends statements with an idempotency key, and repeats them while nodes are away. Throws NoResponse if their outcome stays unknown. */
+export async function sendStatements<T>(path: string, statements: readonly string[], stop?: AbortSignal): Promise<T> {
+  const json = JSON.stringify(statements);
+  let endMs: number | undefined;
+  const response = await sendIdempotent(slots, json, {
+    post(body) {
+      const signal = body === json ? stop : AbortSignal.any([leaving.signal, stop ?? leaving.signal]);
+      const read = async (answer: Response) => ({ status: 200, text: await answer.text() });
+      return send(path, { body: JSON.parse(body), signal }, read).catch((error) => {
+        if (error instanceof Refusal) return { status: error.status, text: error.message };
+        return error instanceof NoResponse ? null : Promise.reject(error);
+      });
+    },
+    async prepareRetry(rounds) {
+      endMs ??= performance.now() + retryTimeoutMs;
+      await pause(backoffMs(rounds));
+      return performance.now() < endMs;
+    },
+  });
+  if (response === null) throw new NoResponse();
+  if (response.status !== 200) throw new Refusal(response.status, response.text);
+  return parseExact<T>(response.text);
 }

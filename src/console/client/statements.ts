@@ -1,6 +1,6 @@
 /** Statements that go to a node in one request. */
 import type { Row } from "../../core/tabular/writing/mod.ts";
-import { NoResponse, pause, sendOnce, sendWithRetries } from "./connection.ts";
+import { NoResponse, pause, sendStatements, sendWithRetries } from "./connection.ts";
 
 export interface Result {
   readonly columns?: readonly string[];
@@ -73,7 +73,7 @@ export const readOne = async (sql: string, limits: Limits = {}): Promise<Result>
 export const readRows = async (sql: string, limits: Limits = {}): Promise<readonly Row[]> =>
   (await readOne(sql, limits)).values ?? [];
 
-/** Sends statements that may write, and never repeats them. With `isAtomic` the first error undoes all of them. */
+/** Runs statements that may write, at most once. With `isAtomic` the first error undoes all of them. */
 export async function run(
   statements: readonly string[],
   isAtomic: boolean,
@@ -81,7 +81,7 @@ export async function run(
 ): Promise<readonly Result[]> {
   const path = `db/request?${parametersOf(limits)}${isAtomic ? "&transaction" : ""}`;
   try {
-    return resultsOf(await sendOnce(path, { body: statements, signal: limits.signal }));
+    return resultsOf(await sendStatements(path, statements, limits.signal));
   } catch (error) {
     throw error instanceof NoResponse ? new Error(unknownOutcome) : error;
   }

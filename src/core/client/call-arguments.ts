@@ -8,24 +8,43 @@ export interface Call {
   readonly text: string;
   readonly values: SqlParameters;
   readonly signal: AbortSignal | null;
+  readonly key: string | undefined;
 }
 
 /** Splits a call's arguments into SQL, values and trailing options. */
 export function splitCall(sql: string | Sql<object>, parameters: CallParameters): Call {
   const last = parameters.at(-1);
-  const hasOptions = isOptions(last);
+  const hasOptions = isOptions(last, isSql(sql) || parameters.length > 1);
   const values = (hasOptions ? parameters.slice(0, -1) : parameters) as SqlParameters;
   const signal = hasOptions ? (last.signal ?? null) : null;
-  if (!isSql(sql)) return { text: sql, values, signal };
+  const key = hasOptions ? last.key : undefined;
+  if (!isSql(sql)) return { text: sql, values, signal, key };
   if (values.length > 0) throw invalidArgument("a statement of the template sql has its values already");
-  return { text: sql.text, values: sql.values, signal };
+  return { text: sql.text, values: sql.values, signal, key };
 }
 
-/** Options can't be confused with named parameters, because neither a signal nor `undefined` is a valid SQL value. */
-function isOptions(last: CallParameters[number] | undefined): last is CallOptions {
-  if (typeof last !== "object" || last === null || !("signal" in last) || Object.keys(last).length !== 1) return false;
+/**
+ * A signal can't be confused with a named parameter, because neither it nor `undefined` is a valid SQL value. A key can,
+ * so on its own it is an option only where it `followsValues`.
+ */
+function isOptions(last: CallParameters[number] | undefined, followsValues: boolean): last is CallOptions {
+  if (typeof last !== "object" || last === null || !("signal" in last || (followsValues && "key" in last)))
+    return false;
+  if (Object.keys(last).some((name) => name !== "signal" && name !== "key")) return false;
   const { signal } = last;
   return signal === undefined || (typeof signal === "object" && signal !== null && "aborted" in signal);
+}
+
+/** Validates the application's idempotency key. */
+export function checkedKey(key: string | undefined): string | undefined {
+  if (key === undefined || (typeof key === "string" && key.length >= 1 && key.length <= 255)) return key;
+  throw invalidArgument("key must be a string of 1 to 255 characters");
+}
+
+/** Returns the options of a call that can't honor a key, and throws if they have one. */
+export function withoutKey<T extends Pick<CallOptions, "key">>(options: T): T {
+  if (options.key === undefined) return options;
+  throw invalidArgument("an import or a statement in a transaction can't have a key: use batch()");
 }
 
 /** Settles like `call`, but rejects with the reason of `signal` once it is aborted. */

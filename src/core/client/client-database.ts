@@ -1,5 +1,5 @@
 import { type BatchResponse, batchResults, encodeBatch } from "./batch.ts";
-import { type Call, splitCall, untilAborted } from "./call-arguments.ts";
+import { type Call, checkedKey, splitCall, untilAborted, withoutKey } from "./call-arguments.ts";
 import { ClientTransaction } from "./client-transaction.ts";
 import type {
   BatchResult,
@@ -107,32 +107,34 @@ export class ClientDatabase implements Database {
     }
   }
 
-  async #execute({ text, values, signal }: Call): Promise<Execution> {
+  async #execute({ text, values, signal, key }: Call): Promise<Execution> {
     this.#link.requireOpen();
-    const direct = this.#transport.direct?.write(text, values, signal) ?? null;
+    const direct = key === undefined ? (this.#transport.direct?.write(text, values, signal) ?? null) : null;
     if (direct !== null) return this.#link.run(() => direct);
-    return executionOf(await this.#run(encodeStatement(text, values, false), signal));
+    return executionOf(await this.#run(encodeStatement(text, values, false), signal, key));
   }
 
   async query<T extends object = Row>(sql: string | Sql<T>, ...parameters: CallParameters): Promise<T[]> {
     try {
-      const { text, values, signal } = splitCall(sql, parameters);
-      return (await untilAborted(signal, () => this.#query(text, ownParameters(values), signal))) as T[];
+      const { text, values, signal, key } = splitCall(sql, parameters);
+      return (await untilAborted(signal, () => this.#query(text, ownParameters(values), signal, key))) as T[];
     } catch (error) {
       throw fromCall(this.query, error);
     }
   }
 
-  async #query(sql: string, values: SqlParameters, signal: AbortSignal | null): Promise<Row[]> {
+  async #query(sql: string, values: SqlParameters, signal: AbortSignal | null, key?: string): Promise<Row[]> {
     const { direct } = this.#transport;
     const rows = direct === null ? null : await this.#link.run(() => direct.query(sql, values));
-    return rows ?? rowsOf(await this.#run(encodeStatement(sql, values, true), signal));
+    return rows ?? rowsOf(await this.#run(encodeStatement(sql, values, true), signal, key));
   }
 
   async *iterate<T extends object = Row>(sql: string | Sql<T>, ...parameters: CallParameters): AsyncGenerator<T, void> {
-    const { text, values, signal } = splitCall(sql, parameters);
+    const { text, values, signal, key } = splitCall(sql, parameters);
     const request = encodeCursor(encodeStatement(text, values, true));
-    const body = await untilAborted(signal, () => this.#link.run(() => this.#transport.stream(request, signal)));
+    const body = await untilAborted(signal, () =>
+      this.#link.run(() => this.#transport.stream(request, signal, checkedKey(key))),
+    );
     try {
       yield* rowsOfCursor(body, signal, async () => this.#transport.direct?.yieldToEventLoop()) as AsyncGenerator<
         T,
@@ -154,17 +156,17 @@ export class ClientDatabase implements Database {
     yield* this.#untilClosed(liveResults(events)) as AsyncGenerator<T[], void>;
   }
 
-  async exec(sql: string, { signal }: CallOptions = {}): Promise<void> {
+  async exec(sql: string, { signal, key }: CallOptions = {}): Promise<void> {
     try {
-      await this.#exec(sql, signal ?? null);
+      await this.#exec(sql, signal ?? null, key);
     } catch (error) {
       throw fromCall(this.exec, error);
     }
   }
 
-  async #exec(sql: string, signal: AbortSignal | null): Promise<void> {
+  async #exec(sql: string, signal: AbortSignal | null, key?: string): Promise<void> {
     const requests = [encodeScript(sql), { type: "get_autocommit" }, { type: "close" }] as const;
-    const sent = (): Promise<ScriptResponse> => this.#link.send({ requests }, signal);
+    const sent = (): Promise<ScriptResponse> => this.#link.send({ requests }, signal, key);
     const [outcome, state] = (await untilAborted(signal, sent)).results;
     if (outcome.type === "error") throw statementFailure(outcome.error);
     if (state.response?.is_autocommit === false)
@@ -174,10 +176,10 @@ export class ClientDatabase implements Database {
       );
   }
 
-  async batch(statements: readonly BatchStatement[], { signal }: CallOptions = {}): Promise<BatchResult[]> {
+  async batch(statements: readonly BatchStatement[], { signal, key }: CallOptions = {}): Promise<BatchResult[]> {
     try {
       const requests = [encodeBatch(statements), { type: "close" }] as const;
-      const sent = (): Promise<BatchResponse> => this.#link.send({ requests }, signal ?? null);
+      const sent = (): Promise<BatchResponse> => this.#link.send({ requests }, signal ?? null, key);
       const results = batchResults(await untilAborted(signal ?? null, sent));
       return results.map((result) => ({ ...executionOf(result), rows: rowsOf(result) }));
     } catch (error) {
@@ -188,7 +190,7 @@ export class ClientDatabase implements Database {
   async import(table: string, data: ImportData, options: ImportOptions = {}): Promise<ImportResult> {
     const signal = options.signal ?? null;
     try {
-      const path = importPath(table, data, options);
+      const path = importPath(table, data, withoutKey(options));
       const sent = () => this.#link.run(() => this.#transport.import(path, data, signal));
       return importResult(await untilAborted(signal, sent));
     } catch (error) {
@@ -263,9 +265,9 @@ export class ClientDatabase implements Database {
     return this.#closed;
   }
 
-  async #run(stmt: EncodedStatement, signal: AbortSignal | null): Promise<HranaResult> {
+  async #run(stmt: EncodedStatement, signal: AbortSignal | null, key?: string): Promise<HranaResult> {
     try {
-      const { result } = await this.#link.send<SingleResponse>({ stmt }, signal);
+      const { result } = await this.#link.send<SingleResponse>({ stmt }, signal, key);
       return result;
     } catch (error) {
       if (!hasCode(error, "TRANSACTION_UNSUPPORTED")) throw error;

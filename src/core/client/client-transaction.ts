@@ -3,11 +3,12 @@ import type { DirectResult } from "../sql/executor/mod.ts";
 import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
 import { readTransactionVerb } from "../sql/words/mod.ts";
 import { type BatchResponse, encodeWithBegin, withoutBegin } from "./batch.ts";
-import { type Call, splitCall, untilAborted } from "./call-arguments.ts";
+import { type Call, splitCall, untilAborted, withoutKey } from "./call-arguments.ts";
 import type { CallOptions, CallParameters, Execution, Row, Sql, Transaction } from "./database.ts";
 import { closedFailure, failure, fromCall, hasCode } from "./failure.ts";
 import type { Link } from "./link.ts";
 import { beginSql, type TransactionAttempt } from "./transaction-modes.ts";
+import { type Step, TransactionReplay } from "./transaction-replay.ts";
 import { type BatonHolder, type RawRun, rawCalls } from "./transport.ts";
 import {
   encodeExecution,
@@ -37,6 +38,7 @@ export class ClientTransaction implements Transaction {
   readonly #link: Link;
   readonly #attempt: TransactionAttempt;
   readonly #stream: BatonHolder;
+  readonly #replay: TransactionReplay;
   /** True if the caller owns the stream, which then outlives the transaction. */
   readonly #keepsStream: boolean;
   /** The most recent request, which the next one waits for. */
@@ -54,6 +56,7 @@ export class ClientTransaction implements Transaction {
     this.#link = link;
     this.#attempt = attempt;
     this.#stream = stream ?? { baton: null };
+    this.#replay = new TransactionReplay(link, attempt, this.#stream.baton);
     this.#keepsStream = stream !== null;
   }
 
@@ -71,7 +74,7 @@ export class ClientTransaction implements Transaction {
 
   async execute(sql: string | Sql<object>, ...parameters: CallParameters): Promise<Execution> {
     try {
-      const call = splitCall(sql, parameters);
+      const call = withoutKey(splitCall(sql, parameters));
       const direct = this.#runDirect(call, false);
       if (direct === null) return executionOf(await this.#run(call, false));
       await this.#link.direct?.yieldToEventLoop();
@@ -83,7 +86,7 @@ export class ClientTransaction implements Transaction {
 
   async query<T extends object = Row>(sql: string | Sql<T>, ...parameters: CallParameters): Promise<T[]> {
     try {
-      const call = splitCall(sql, parameters);
+      const call = withoutKey(splitCall(sql, parameters));
       const direct = this.#runDirect(call, true);
       if (direct === null) return rowsOf(await this.#run(call, true)) as T[];
       await this.#link.direct?.yieldToEventLoop();
@@ -93,9 +96,9 @@ export class ClientTransaction implements Transaction {
     }
   }
 
-  async exec(sql: string, { signal }: CallOptions = {}): Promise<void> {
+  async exec(sql: string, options: CallOptions = {}): Promise<void> {
     try {
-      await this.#runUntil(signal ?? null, encodeScript(sql));
+      await this.#runUntil(withoutKey(options).signal ?? null, encodeScript(sql));
     } catch (error) {
       throw fromCall(this.exec, error);
     }
@@ -185,15 +188,15 @@ export class ClientTransaction implements Transaction {
   }
 
   async #send(request: StreamRequest, signal: AbortSignal | null = null): Promise<HranaResult> {
-    const { baton } = this.#stream;
     const first = this.#owesBegin && request.type === "execute" ? encodeWithBegin(request.stmt) : null;
     this.#owesBegin = false;
+    const send: Step["send"] = async (baton, until) =>
+      first === null
+        ? await this.#link.send<PipelineResponse>({ baton, requests: [request] }, until)
+        : withoutBegin(await this.#link.send<BatchResponse>({ baton, requests: [first] }, until));
     let response: PipelineResponse;
     try {
-      response =
-        first === null
-          ? await this.#link.send<PipelineResponse>({ baton, requests: [request] }, signal)
-          : withoutBegin(await this.#link.send<BatchResponse>({ baton, requests: [first] }, signal));
+      response = await this.#replay.send({ request, send }, this.#stream.baton, signal);
     } catch (error) {
       const end = isRolledBack(request, error) ? failure("STREAM_EXPIRED", rolledBack) : error;
       this.#lost ??= { error: end };

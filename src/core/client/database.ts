@@ -9,6 +9,11 @@ export type SqlParameters = readonly SqlInput[] | readonly [Readonly<Record<stri
 export interface CallOptions {
   /** Cancels the call, which then rejects with the signal's reason. A write may still have been committed. */
   readonly signal?: AbortSignal | undefined;
+  /**
+   * An idempotency key of 1 to 255 characters: repeating the write with it returns the first result and changes nothing.
+   * Imports and statements in a transaction can't have one.
+   */
+  readonly key?: string | undefined;
 }
 
 /** The values of a statement, optionally followed by `CallOptions`. */
@@ -96,6 +101,8 @@ export interface DatabaseError extends Error {
   readonly code: string;
   /** The kind of constraint that was violated, such as `SQLITE_CONSTRAINT_UNIQUE` or `SQLITE_CONSTRAINT_FOREIGNKEY`. */
   readonly extendedCode?: string;
+  /** With `OUTCOME_UNKNOWN`, the `key` with which the same call can safely be repeated, if there is one. */
+  readonly key?: string;
 }
 
 interface Statements {

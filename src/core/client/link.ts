@@ -1,3 +1,4 @@
+import { checkedKey } from "./call-arguments.ts";
 import { closedFailure } from "./failure.ts";
 import type { Transport } from "./transport.ts";
 import type { HranaRequest } from "./values.ts";
@@ -17,8 +18,8 @@ export class Link {
   }
 
   /** Returns the parsed response. Rejects if the request fails as a whole or `signal` cancels it. */
-  async send<T>(request: HranaRequest, signal: AbortSignal | null): Promise<T> {
-    return (await this.run(() => this.#transport.send(request, signal))) as T;
+  async send<T>(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<T> {
+    return (await this.run(() => this.#transport.send(request, signal, checkedKey(key)))) as T;
   }
 
   /** Sends a request even after `close`. */
@@ -34,6 +35,10 @@ export class Link {
 
   get direct(): Transport["direct"] {
     return this.isClosed ? null : this.#transport.direct;
+  }
+
+  get failovers(): number {
+    return this.#transport.failovers ?? 0;
   }
 
   get isClosed(): boolean {

@@ -10,10 +10,12 @@ import type { HranaRequest, HranaResult, StreamRequest } from "./values.ts";
 export interface Transport {
   /** Null if the node is in another process. */
   readonly direct: DirectCalls | null;
+  /** How often a remote node has failed to answer. */
+  readonly failovers?: number;
   /** Returns the parsed response. Rejects if the request has failed as a whole. */
-  send(request: HranaRequest, signal: AbortSignal | null): Promise<unknown>;
+  send(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<unknown>;
   /** Returns the response to a cursor request as a stream. */
-  stream(request: HranaRequest, signal: AbortSignal | null): Promise<ReadableStream<Uint8Array>>;
+  stream(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<ReadableStream<Uint8Array>>;
   /** Yields events in batches as they arrive, until `close`. */
   events(source: EventSource, signal: AbortSignal | null): AsyncIterable<readonly NodeEvent[]>;
   /** Sends a request to `/db/import`. */

@@ -38,7 +38,8 @@ export function createOpen(runtime: RuntimePorts | Promise<RuntimePorts>, folder
   async function open(options: OpenOptions | RemoteOptions): Promise<Database> {
     try {
       const ports = await runtime;
-      if (isRemote(options)) return await connect({ clock: ports.clock, timers: ports.timers, fetch }, options);
+      if (isRemote(options))
+        return await connect({ clock: ports.clock, timers: ports.timers, entropy: ports.entropy, fetch }, options);
       return await asOpened(await openDatabase(ports, folders, options), options);
     } catch (error) {
       throw fromCall(open, error);

@@ -1,11 +1,14 @@
 import { basicHeader } from "../../auth/mod.ts";
-import { nextNode, withDatabase } from "../../client/protocol/mod.ts";
+import { backoffMs, KeySlots, nextNode, sendIdempotent, withDatabase } from "../../client/protocol/mod.ts";
 import {
   type ClientTls,
   type Clock,
+  delay,
+  type Entropy,
   type HttpClient,
   HttpClientError,
   type HttpClientResponse,
+  randomHex,
   type StreamedBody,
   type Timers,
   withTimeLimit,
@@ -13,6 +16,9 @@ import {
 import type { ShellSettings } from "./shell-options.ts";
 
 const redirectsMax = 21;
+/** How long statements are retried after their first failure. */
+const retryMs = 10_000;
+const unknownEnding = "; whether this request was carried out is unknown";
 /** After these faults the request may have been carried out. */
 const uncertainErrors: readonly string[] = ["reset", "timeout", "protocol"];
 
@@ -32,6 +38,7 @@ interface ApiClientPorts {
   readonly httpClient: HttpClient;
   readonly timers: Timers;
   readonly clock: Clock;
+  readonly entropy: Entropy;
   /** Writes a line to stderr. */
   log(text: string): void;
 }
@@ -49,6 +56,7 @@ export class ApiClient {
   readonly #headers: Readonly<Record<string, string>>;
   /** The named database of all requests about data. Null: the default database. */
   database: string | null = null;
+  readonly #slots = new KeySlots(() => randomHex(this.#ports.entropy, 16));
   #current = 0;
   #running: AbortController | null = null;
 
@@ -81,10 +89,41 @@ export class ApiClient {
     try {
       return await read(await this.#ask(request));
     } catch (error) {
-      throw error instanceof HttpClientError ? new NoResponseError(error.message) : error;
+      throw error instanceof HttpClientError ? new NoResponseError(error.message, { cause: error.code }) : error;
     } finally {
       this.#running = null;
     }
+  }
+
+  /** Sends statements through `ask` with an idempotency key, and retries them on the next hosts. Throws NoResponseError. */
+  async sendStatements<R extends { readonly status: number; readonly text: string }>(
+    json: string,
+    ask: (body: string) => Promise<R>,
+  ): Promise<R> {
+    const [{ clock, timers }, { hosts }] = [this.#ports, this.#settings];
+    let endMs: number | undefined;
+    let reason = "no leader has answered";
+    const response = await sendIdempotent(this.#slots, json, {
+      post: (body, mayHaveRun) =>
+        ask(body).catch((error) => {
+          // With one host, a retry would only defeat the user's time limit.
+          const isFinal = error.cause === "aborted" || (error.cause === "timeout" && hosts.length === 1);
+          if (isFinal || !(mayHaveRun || uncertainErrors.includes(error.cause))) throw error;
+          reason = error.message.replace(unknownEnding, "");
+          return null;
+        }),
+      prepareRetry: async (rounds) => {
+        endMs ??= clock.monotonicMs() + retryMs;
+        this.#current = nextNode([...hosts.keys()], this.#current);
+        this.#running = new AbortController();
+        const { signal } = this.#running;
+        await delay(timers, backoffMs(rounds), signal);
+        this.#running = null;
+        return !signal.aborted && clock.monotonicMs() < endMs;
+      },
+    });
+    if (response === null) throw new NoResponseError(reason + unknownEnding);
+    return response;
   }
 
   async #ask(request: ApiRequest): Promise<HttpClientResponse> {
@@ -94,11 +133,11 @@ export class ApiClient {
         return await this.#follow(request);
       } catch (error) {
         if (!(error instanceof HttpClientError)) throw error;
-        if (error.code === "aborted") throw new NoResponseError("interrupted");
+        if (error.code === "aborted") throw new NoResponseError("interrupted", { cause: error.code });
         // No other node can answer for this one.
         if (request.base !== undefined) throw new NoResponseError(error.message);
         if (request.method !== "GET" && uncertainErrors.includes(error.code))
-          throw new NoResponseError(`${error.message}; whether this request was carried out is unknown`);
+          throw new NoResponseError(error.message + unknownEnding, { cause: error.code });
         this.#ports.log(`host '${this.host}' is unavailable (${error.message}), retrying with the next available host`);
         this.#current = nextNode([...hosts.keys()], this.#current);
       }

@@ -243,10 +243,16 @@ export class Session {
       ...(rowsMax === undefined ? [] : [`rows_max=${rowsMax}`]),
     ]);
     const isLoad = endpoint === "load";
-    const body = new TextEncoder().encode(isLoad ? statements.join("\n;") : JSON.stringify(statements));
+    const text = isLoad ? statements.join("\n;") : JSON.stringify(statements);
     const type = isLoad ? "text/plain" : "application/json";
-    const post = (route: string): Promise<ApiResponse> =>
-      this.ask({ method: "POST", path: `db/${route}${query}`, type, body, isUnlimited: isLoad });
+    const post = (route: string): Promise<ApiResponse> => {
+      const path = `db/${route}${query}`;
+      const ask = (body: string): Promise<ApiResponse> =>
+        this.ask({ method: "POST", path, type, body: new TextEncoder().encode(body), isUnlimited: isLoad });
+      return isLoad || route === "query" || this.environment.isRqlite
+        ? ask(text)
+        : this.client.sendStatements(text, ask);
+    };
     if (endpoint !== "request" || this.environment.isRqlite) return resultsOf(await post(endpoint));
     if (!this.#hasOnePermission) {
       const answer = await post(endpoint);

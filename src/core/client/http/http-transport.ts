@@ -19,7 +19,7 @@ import {
 } from "../mod.ts";
 import { withDatabase } from "../protocol/mod.ts";
 import { beginsTransaction, kindOf, type RequestKind } from "./retry-rules.ts";
-import { type Exchange, type Sender, unknown } from "./sender.ts";
+import type { Exchange, Sender } from "./sender.ts";
 
 const paths = { single: "/v1/execute", pipeline: "/v3/pipeline", cursor: "/v3/cursor" } as const;
 /** Each request in flight takes a connection. The rest are queued here, up to the same limit as in a node. */
@@ -46,6 +46,10 @@ const simpleRead: HranaRequest = { stmt: encodeStatement("SELECT 1", [], false) 
 
 const readJson: Exchange<unknown>["read"] = (response, node, stop) => node.watch(response.json(), stop);
 
+/** Buffers the rows of a write, so that it can be retried until they have all arrived. */
+const readWhole: Exchange<ReadableStream<Uint8Array>>["read"] = async (response, node, stop) =>
+  (await node.watch(response.blob(), stop)).stream();
+
 /** Reads the response of a route whose errors are plain text. */
 const readPlain: Exchange<ImportResponse>["read"] = async (response, node, stop) => {
   const { status, headers } = response;
@@ -56,11 +60,17 @@ const readPlain: Exchange<ImportResponse>["read"] = async (response, node, stop)
   return { status, message };
 };
 
-function exchangeOf<T>(request: HranaRequest, signal: AbortSignal | null, read: Exchange<T>["read"]): Exchange<T> {
+function exchangeOf<T>(
+  request: HranaRequest,
+  signal: AbortSignal | null,
+  read: Exchange<T>["read"],
+  key?: string,
+): Exchange<T> {
   const init = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(request) };
   const kind = kindOf(request);
   const message = kind === "continuation" || beginsTransaction(request) ? init.body : undefined;
-  return { path: paths[formatOf(request)], init, kind, signal, errors: "codes", message, read };
+  const keyed = kind === "write" ? { body: init.body, key } : undefined;
+  return { path: paths[formatOf(request)], init, kind, signal, errors: "codes", message, keyed, read };
 }
 
 /** The name of a named database, and the transport of the default database. */
@@ -95,6 +105,10 @@ export class HttpTransport implements Transport {
             continuation: null,
           }
         : named.root.#queues;
+  }
+
+  get failovers(): number {
+    return this.#sender.failovers;
   }
 
   inDatabase(name: string): Transport {
@@ -156,16 +170,16 @@ export class HttpTransport implements Transport {
     await this.#sender.discover();
   }
 
-  send(request: HranaRequest, signal: AbortSignal | null): Promise<unknown> {
-    const exchange = exchangeOf(request, signal, readJson);
+  send(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<unknown> {
+    const exchange = exchangeOf(request, signal, readJson, key);
     const sent = (): Promise<unknown> => this.#send(exchange);
     return this.#queues[exchange.kind]?.run(sent) ?? sent();
   }
 
-  stream(request: HranaRequest, signal: AbortSignal | null): Promise<ReadableStream<Uint8Array>> {
+  stream(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<ReadableStream<Uint8Array>> {
+    if (kindOf(request) === "write") return this.#send(exchangeOf(request, signal, readWhole, key));
     // There is no failover, because another node would restart from the first row and with a different snapshot.
-    const broken = (reason: string): Error =>
-      kindOf(request) === "write" ? unknown(reason) : failure("UNAVAILABLE", `the rows have ended early: ${reason}`);
+    const broken = (reason: string): Error => failure("UNAVAILABLE", `the rows have ended early: ${reason}`);
     return this.#send(exchangeOf(request, signal, async (...response) => this.#sender.bodyOf(...response, broken)));
   }
 

@@ -18,6 +18,7 @@ export class NodeList {
   #discovered = new Map<string, string>();
   #nodes: readonly RemoteNode[];
   current: RemoteNode;
+  failovers = 0;
 
   constructor(ports: WebPorts, first: string, others: readonly string[]) {
     this.#ports = ports;
@@ -36,6 +37,7 @@ export class NodeList {
 
   /** Fails over to the next node, unless another call has already done so. */
   failOver(node: RemoteNode): void {
+    this.failovers++;
     node.markSuspect();
     if (node === this.current) this.current = nextNode(this.#nodes, node);
   }

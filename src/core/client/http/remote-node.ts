@@ -1,3 +1,4 @@
+import type { Entropy } from "../../ports/mod.ts";
 import { closedFailure } from "../mod.ts";
 import { NodeSocket, type SocketPorts } from "./node-socket.ts";
 
@@ -7,6 +8,7 @@ export type Fetch = (url: string, options: RequestInit) => Promise<Response>;
 /** The ports that the client needs, all of which browsers can provide. */
 export interface WebPorts extends SocketPorts {
   readonly fetch: Fetch;
+  readonly entropy: Entropy;
 }
 
 /** How long a response counts as proof that a node is alive. */
@@ -29,6 +31,8 @@ const endless: SilenceTimeouts = { quietMs: freshMs, checksMax: Number.POSITIVE_
 export class RemoteNode {
   readonly url: string;
   readonly socket: NodeSocket;
+  /** Until this time the node is taken to run a release without idempotency keys. */
+  keylessUntilMs = Number.NEGATIVE_INFINITY;
   readonly #ports: WebPorts;
   readonly #silenceMsMax: () => number;
   #lastResponseMs = Number.NEGATIVE_INFINITY;

@@ -4,7 +4,7 @@ import { beginSql, type HranaRequest } from "../mod.ts";
 
 /**
  * Determines whether a request may be retried after its response is lost. A `read` changes nothing. A `continuation`
- * has the baton of a session, by which any node can deduplicate it. A `write` could be applied twice.
+ * has the baton of a session, by which any node can deduplicate it. A `write` could be applied twice, unless it has a key.
  */
 export type RequestKind = "read" | "continuation" | "write";
 

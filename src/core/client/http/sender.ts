@@ -1,5 +1,5 @@
 import { messageOf } from "../../base/mod.ts";
-import { unlessAborted } from "../../ports/mod.ts";
+import { randomHex, unlessAborted } from "../../ports/mod.ts";
 import {
   closedFailure,
   type DatabaseError,
@@ -8,7 +8,7 @@ import {
   refusalCode,
   statementFailure,
 } from "../mod.ts";
-import { backoffMs } from "../protocol/mod.ts";
+import { backoffMs, KeySlots, type Once, withKey } from "../protocol/mod.ts";
 import type { NodeList } from "./node-list.ts";
 import type { RemoteNode, SilenceTimeouts, WebPorts } from "./remote-node.ts";
 import { isUnsent, type RequestKind, sentOnce } from "./retry-rules.ts";
@@ -17,6 +17,13 @@ import { isUnsent, type RequestKind, sentOnce } from "./retry-rules.ts";
 const retryMs = 10_000;
 /** Age at which the member list is refreshed: normally, and after a failover. */
 const membersMs = { usual: 60_000, afterFailover: 1_000 };
+/** How long an old node gets writes without keys before the client tries one again. */
+const keylessMs = 2_000;
+/** The messages with which releases without idempotency keys refuse their envelope. */
+const unknownEnvelope = /^(?:stmt or batch is missing|requests must be a list|batch must be an object)$/;
+const tooOld = "the node runs a version of quolite without idempotency keys: upgrade it first";
+/** Errors that are the stored outcome of a write with a key. The others say nothing about an earlier attempt. */
+const outcomeCodes = /^(?:SQL(?!ITE_BUSY)|ARGS_|ANSWER_LOST|TRANSACTION_UNSUPPORTED|IDEMPOTENCY_KEY_REUSED)/;
 const tooLong = "the request is over -http-header-max. A live query has its values in its URL";
 
 /** A request, and the function that reads its response. */
@@ -29,6 +36,8 @@ export interface Exchange<T> {
   readonly errors: "codes" | null;
   /** The body of a pipeline that may go over the WebSocket instead. Its result is then the parsed response. */
   readonly message?: string | undefined;
+  /** The body of a write that can have an idempotency key, and the application's own key. */
+  readonly keyed?: { readonly body: string; readonly key: string | undefined } | undefined;
   read(response: Response, node: RemoteNode, stop: AbortController): Promise<T>;
 }
 
@@ -47,6 +56,9 @@ export class Sender {
   readonly #stops = new Set<AbortController>();
   /** Responses whose bodies are still arriving. */
   readonly #bodies = new Set<AbortController>();
+  readonly #slots = new KeySlots(() => randomHex(this.#ports.entropy, 16));
+  /** Whether the last write with a key was accepted. */
+  #acceptsKeys = false;
   #discoveredMs = Number.POSITIVE_INFINITY;
   isClosed = false;
 
@@ -56,16 +68,40 @@ export class Sender {
     this.#authorization = authorization;
   }
 
+  get failovers(): number {
+    return this.#nodes.failovers;
+  }
+
   /** Returns the result of the first attempt that has one. */
   async send<T>(exchange: Exchange<T>): Promise<T> {
+    const { keyed } = exchange;
+    if (keyed === undefined) return this.#retry(exchange, null);
+    if (keyed.key !== undefined) return this.#retry(exchange, parseKey(keyed.key));
+    const once = this.#slots.take();
+    let isGivenAway = false;
+    try {
+      return await this.#retry(exchange, once);
+    } catch (error) {
+      // The application may repeat the write with the error's key, which a higher number would make stale.
+      isGivenAway = Object(error).key !== undefined;
+      throw error;
+    } finally {
+      if (!isGivenAway) this.#slots.release(once);
+    }
+  }
+
+  async #retry<T>(exchange: Exchange<T>, once: Once | null): Promise<T> {
     const { clock } = this.#ports;
     let endMs: number | null = null;
     /** Set once an attempt may have applied the write. */
     let lost: string | null = null;
     for (let failures = 1; ; failures++) {
       const node = this.#nodes.current;
-      const attempt =
-        (failures === 1 && (await this.#attemptOnSocket(node, exchange))) || (await this.#attempt(node, exchange));
+      const keyed: Attempt<T> | null = once && (await this.#attemptWithKey(node, exchange, once, lost !== null));
+      const attempt: Attempt<T> =
+        keyed ||
+        (failures === 1 && (await this.#attemptOnSocket(node, exchange))) ||
+        (await this.#attempt(node, exchange));
       if (attempt.type === "done") {
         if (clock.monotonicMs() - this.#discoveredMs > (failures > 1 ? membersMs.afterFailover : membersMs.usual))
           void this.discover();
@@ -75,15 +111,41 @@ export class Sender {
       // Only an error of the transaction itself tells what became of an earlier attempt.
       if (attempt.type === "refused") throw lost === null || attempt.isOfTransaction ? attempt.error : unknown(lost);
       this.#nodes.failOver(node);
-      const reason = `${node.url}: ${attempt.reason}`;
+      const reason: string = `${node.url}: ${attempt.reason}`;
       if (attempt.type === "lost" && exchange.kind !== "read") lost = reason;
       endMs ??= clock.monotonicMs() + retryMs;
       const { count } = this.#nodes;
       const isOver = this.isClosed || (failures >= count && clock.monotonicMs() >= endMs);
-      if (lost !== null && (isOver || exchange.kind === "write")) throw unknown(lost);
+      if (lost !== null && (isOver || (exchange.kind === "write" && keyed === null)))
+        throw Object.assign(unknown(lost), keyed && { key: once?.join("#") });
       if (isOver) throw failure("UNAVAILABLE", `no node can answer. The last was ${reason}`);
       if (failures % count === 0) await this.pause(failures / count - 1, exchange.signal);
     }
+  }
+
+  /** Returns null if the write has not run, and has to go without a key. `mayHaveRun` refers to the earlier attempts. */
+  async #attemptWithKey<T>(
+    node: RemoteNode,
+    exchange: Exchange<T>,
+    once: Once,
+    mayHaveRun: boolean,
+  ): Promise<Attempt<T> | null> {
+    const { clock } = this.#ports;
+    const { body = "", key } = exchange.keyed ?? {};
+    const mayFallBack = !mayHaveRun && key === undefined;
+    if (mayFallBack && clock.monotonicMs() < node.keylessUntilMs) return null;
+    const init = { ...exchange.init, body: withKey(once, body) };
+    const attempt = await this.#attempt(node, { ...exchange, init }, this.#acceptsKeys);
+    if (attempt.type === "done") this.#acceptsKeys = true;
+    if (attempt.type !== "refused") return attempt;
+    const { code, message } = attempt.error;
+    if (code === "IDEMPOTENCY_UNSUPPORTED") {
+      this.#acceptsKeys = false;
+      // A new node may refuse just this request's key, so the other writes keep theirs.
+      if (message === tooOld) node.keylessUntilMs = clock.monotonicMs() + keylessMs;
+      if (mayFallBack) return null;
+    }
+    return mayHaveRun && !outcomeCodes.test(code) ? { type: "unsent", reason: message } : attempt;
   }
 
   /** Returns null if the request has not run, and has to go over HTTP. */
@@ -100,10 +162,14 @@ export class Sender {
     }
   }
 
-  async #attempt<T>(node: RemoteNode, { path, init, kind, signal, errors, read }: Exchange<T>): Promise<Attempt<T>> {
+  async #attempt<T>(
+    node: RemoteNode,
+    { path, init, kind, signal, errors, read }: Exchange<T>,
+    isRepeatable = false,
+  ): Promise<Attempt<T>> {
     signal?.throwIfAborted();
     // Check the node first, because a write to one that died a while ago would have an unknown outcome.
-    const unhealthy = kind === "write" ? await node.checkHealth() : null;
+    const unhealthy = kind === "write" && !isRepeatable ? await node.checkHealth() : null;
     if (unhealthy !== null) return { type: "unsent", reason: reasonOf(unhealthy) };
     signal?.throwIfAborted();
     const stop = new AbortController();
@@ -224,8 +290,14 @@ export class Sender {
 }
 
 /** Returns the error for a write whose response was lost. */
-export const unknown = (reason: string): DatabaseError =>
+const unknown = (reason: string): DatabaseError =>
   failure("OUTCOME_UNKNOWN", `the write may have happened, but it has no answer from ${reason}`);
+
+/** Parses the application's key, which may be an automatic one with its number, from an `OUTCOME_UNKNOWN`. */
+function parseKey(key: string): Once {
+  const [, slot, seq] = /^(quolite-[\da-f]{32})#(\d{1,15})$/.exec(key) ?? [];
+  return slot === undefined ? [key] : [slot, Number(seq)];
+}
 
 const isPage = ({ headers }: Response): boolean => headers.get("content-type")?.startsWith("text/html") === true;
 
@@ -253,6 +325,8 @@ function attemptOf(status: number, text: string, isStatement: boolean): Attempt<
     return refused(isStatement ? failure("FAILED", foreign) : failure(refusalCode(status, message), message));
   if (known.code === "UNAVAILABLE") return { type: "unsent", reason: message };
   if (known.code === "OUTCOME_UNKNOWN") return { type: "lost", reason: message };
+  if (known.code === "INVALID_REQUEST" && unknownEnvelope.test(message))
+    return refused(failure("IDEMPOTENCY_UNSUPPORTED", tooOld));
   const isGeneral = known.code === "INVALID_REQUEST" || known.code === "FAILED";
   return isGeneral ? refused(failure("FAILED", message)) : refused(statementFailure(known), true);
 }

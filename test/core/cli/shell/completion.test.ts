@@ -25,7 +25,11 @@ function completionOf(): Completion {
   };
   const timers = { after: () => () => undefined, soon: () => undefined };
   const clock = { nowMs: () => 0, monotonicMs: () => 0 };
-  const client = new ApiClient({ httpClient, timers, clock, log: () => undefined }, options.value.settings, null);
+  const client = new ApiClient(
+    { httpClient, timers, clock, entropy: { fill: () => undefined }, log: () => undefined },
+    options.value.settings,
+    null,
+  );
   const files = new FaultyFiles();
   files.put("dumps/a.sql", new Uint8Array(0));
   return new Completion(

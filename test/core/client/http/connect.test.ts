@@ -1,3 +1,4 @@
+import { randomFillSync } from "node:crypto";
 import { expect, test } from "vitest";
 import { connect, type Fetch } from "../../../../src/core/client/http/mod.ts";
 import { VirtualTime } from "../../cdc/virtual-time.ts";
@@ -35,10 +36,18 @@ async function client(url: string, members: readonly string[] = []) {
   const time = new VirtualTime();
   const faults = new Map<string, Fault>();
   const seen: string[] = [];
+  const keys: (readonly [string, number])[] = [];
+  /** Nodes of a release without idempotency keys. */
+  const old = new Set<string>();
   const streams: { readonly at: string; send(event: object): void; end(): void; isOpen: boolean }[] = [];
   const fetch: Fetch = async (address, { body, signal, headers }) => {
     const { hostname, pathname } = new URL(address);
-    const { stmt, requests = [{ stmt }] } = JSON.parse(pathname.includes("/v") ? await textOf(body) : "{}");
+    const sent = JSON.parse(pathname.includes("/v") ? await textOf(body) : "{}");
+    const { stmt, requests = [{ stmt }] } = sent.request ?? sent;
+    if (sent.once !== undefined) keys.push(sent.once);
+    const message = "stmt or batch is missing";
+    if (sent.once !== undefined && old.has(hostname))
+      return Response.json({ code: "INVALID_REQUEST", message, error: message }, { status: 400 });
     const statement = `${hostname} ${requests[0].stmt?.sql ?? pathname}`;
     if (body !== undefined) seen.push(statement);
     const fault = faults.get(statement) ?? faults.get(hostname);
@@ -58,7 +67,10 @@ async function client(url: string, members: readonly string[] = []) {
     const baton = statement.endsWith("COMMIT") ? null : "1.a";
     return Response.json({ result, baton, results: [{ type: "ok", response: { result } }] });
   };
-  const db = await connect({ clock: time, timers: time, fetch, WebSocket: undefined }, { url });
+  const db = await connect(
+    { clock: time, timers: time, entropy: { fill: randomFillSync }, fetch, WebSocket: undefined },
+    { url },
+  );
   seen.length = 0;
   /** Returns the code of a call's error, or `done`. */
   const outcome = async (call: Promise<unknown>): Promise<string> => {
@@ -69,7 +81,7 @@ async function client(url: string, members: readonly string[] = []) {
     await time.pass(60_000);
     return code;
   };
-  return { db, time, faults, seen, streams, outcome };
+  return { db, time, faults, seen, keys, old, streams, outcome };
 }
 
 test.for<readonly [Fault, string]>([
@@ -81,17 +93,22 @@ test.for<readonly [Fault, string]>([
   [503, "OUTCOME_UNKNOWN"],
   [200, "OUTCOME_UNKNOWN"],
   ["half", "OUTCOME_UNKNOWN"],
-])("after the fault %s a read goes to the next node, and a write ends with %s", async ([fault, code]) => {
-  for (const [sql, expected] of [
-    ["WITH t AS (SELECT 1) SELECT * FROM t", "done"],
-    ["WITH t AS (SELECT 1) DELETE FROM foo RETURNING *", code],
-  ] as const) {
-    const { db, faults, seen, outcome } = await client("http://a,http://b");
-    faults.set("a", fault);
-    expect(await outcome(db.query(sql))).toBe(expected);
-    expect(seen).toEqual(expected === "done" ? [`a ${sql}`, `b ${sql}`] : [`a ${sql}`]);
-  }
-});
+])(
+  "after the fault %s a read goes to the next node, as does a write with a key, and one without ends with %s",
+  async ([fault, code]) => {
+    for (const [sql, expected, isOld] of [
+      ["WITH t AS (SELECT 1) SELECT * FROM t", "done", true],
+      ["DELETE FROM foo", "done", false],
+      ["WITH t AS (SELECT 1) DELETE FROM foo RETURNING *", code, true],
+    ] as const) {
+      const { db, faults, seen, old, outcome } = await client("http://a,http://b");
+      if (isOld) old.add("a");
+      faults.set("a", fault);
+      expect(await outcome(db.query(sql))).toBe(expected);
+      expect(seen).toEqual(expected === "done" ? [`a ${sql}`, `b ${sql}`] : [`a ${sql}`]);
+    }
+  },
+);
 
 test.for<Fault>(["opaque", "silent", 502])(
   "no write goes to a node that has had the fault %s for a while",
@@ -144,8 +161,43 @@ test.for([
   expect(await outcome(db.query("SELECT 2"))).toBe(code);
 });
 
-test("a write under way is not sent again if its node takes no more connections", async () => {
-  const { db, faults, seen, outcome } = await client("http://a,http://b");
+test("writes reuse a key with growing numbers, until an unknown outcome hands it to the program", async () => {
+  const { db, time, faults, keys } = await client("http://a");
+  await db.execute("DELETE FROM foo");
+  faults.set("a", "reset");
+  const failed = db.execute("DELETE FROM foo").catch((error) => error);
+  await time.pass(60_000);
+  const [{ code, key }, slot] = [await failed, keys[0]?.[0]];
+  expect([code, ...new Set(keys.splice(0).map(String))]).toEqual(["OUTCOME_UNKNOWN", `${slot},0`, `${slot},1`]);
+  faults.clear();
+  await db.execute("DELETE FROM bar");
+  await db.execute("DELETE FROM foo", { key });
+  expect(keys).toEqual([
+    [expect.not.stringContaining(`${slot}`), 0],
+    [slot, 1],
+  ]);
+});
+
+test("a write that may have run never loses its key for an old node", async () => {
+  const { db, faults, seen, old, outcome } = await client("http://a,http://b,http://c");
+  faults.set("a", "reset");
+  old.add("b");
+  expect(await outcome(db.execute("DELETE FROM foo"))).toBe("done");
+  expect(seen).toEqual(["a DELETE FROM foo", "c DELETE FROM foo"]);
+});
+
+test("an old node is offered a key again only after a while, and gets no write with the program's key", async () => {
+  const { db, seen, keys, old, outcome } = await client("http://a");
+  old.add("a");
+  for (const _ of [1, 2]) await db.execute("DELETE FROM foo");
+  expect(await outcome(db.exec("DELETE FROM foo", { key: "own" }))).toBe("IDEMPOTENCY_UNSUPPORTED");
+  await db.execute("DELETE FROM foo");
+  expect([seen.length, keys.map(([, seq]) => seq)]).toEqual([3, [0, undefined, 2]]);
+});
+
+test("a write under way without a key is not sent again if its node takes no more connections", async () => {
+  const { db, faults, seen, old, outcome } = await client("http://a,http://b");
+  old.add("a");
   faults.set("a DELETE FROM foo", "silent").set("a", "refused");
   expect(await outcome(db.execute("DELETE FROM foo"))).toBe("OUTCOME_UNKNOWN");
   expect(seen).toEqual(["a DELETE FROM foo"]);
