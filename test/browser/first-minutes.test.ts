@@ -171,6 +171,24 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.shows(tab.cell(5, 2), "Blue");
   });
 
+  test("runs a statement of the editor once if its node, the leader, dies before it answers", async () => {
+    const cluster = await startCluster(["bun", "bun", "bun"]);
+    const leader = await cluster.leader();
+    await rowsOf(leader.url, "CREATE TABLE done (what)");
+    const tab = await open(`${leader.url}/console/#query`);
+    tab.expected.push(connectionLost);
+    await tab.shows(".health", "3 node");
+    await tab.page.route(`${leader.url}/db/request?*`, async (route) => {
+      await route.fetch();
+      await leader.kill();
+      await route.abort("connectionreset");
+    });
+    await tab.run("INSERT INTO done VALUES ('once') RETURNING what");
+    await tab.shows(tab.cell(1, 1), "once");
+    expect(leader.isUp).toBe(false);
+    expect(await rowsOf((await cluster.leader()).url, "SELECT * FROM done")).toEqual([["once"]]);
+  });
+
   test("saves edits once if a lone node starts again before it has answered the commit", async () => {
     const cluster = await startCluster(["bun"]);
     const node = cluster.node(1);

@@ -235,6 +235,30 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       await Promise.all([counting, db.execute("INSERT INTO foo VALUES('c')")]);
       assert.equal(await count(), 4);
     }),
+  "a write with the program's key happens once": () =>
+    withDatabase(open, async (db) => {
+      await db.exec("CREATE TABLE foo(n)");
+      const insert = "INSERT INTO foo VALUES(1) RETURNING rowid";
+      const calls: readonly ((key: string) => Promise<unknown>)[] = [
+        (key) => db.batch([insert], { key }),
+        (key) => db.exec(insert, { key }),
+        (key) => db.query(insert, { key }),
+        (key) => db.execute("INSERT INTO foo VALUES(?)", 1, { key }),
+        (key) => db.execute("INSERT INTO foo VALUES(:key)", { key: 1 }, { key }),
+        (key) => Array.fromAsync(db.iterate(insert, { key })),
+      ];
+      for (const [n, call] of calls.entries()) {
+        assert.deepEqual(await call(`"ü${n}`), await call(`"ü${n}`));
+        await assert.rejects(db.exec("DELETE FROM foo", { key: `"ü${n}` }), { code: "IDEMPOTENCY_KEY_REUSED" });
+        for (const key of ["", "k".repeat(256)]) await assert.rejects(call(key), { code: "ARGS_INVALID" });
+      }
+      await assert.rejects(
+        db.transaction((tx) => tx.execute(insert, { key: "k" })),
+        { code: "ARGS_INVALID" },
+      );
+      await assert.rejects(db.import("foo", "n\n1\n", { key: "k" }), { code: "ARGS_INVALID" });
+      assert.deepEqual(await db.query("SELECT count(*) || :key AS n FROM foo", { key: " rows" }), [{ n: "6 rows" }]);
+    }),
   "a program may begin more transactions at a time than the node keeps open": () =>
     withDatabase(open, async (db) => {
       await db.execute("CREATE TABLE foo(id INTEGER PRIMARY KEY, value)");

@@ -14,7 +14,7 @@ export interface Call {
 /** Splits a call's arguments into SQL, values and trailing options. */
 export function splitCall(sql: string | Sql<object>, parameters: CallParameters): Call {
   const last = parameters.at(-1);
-  const hasOptions = isOptions(last, isSql(sql) || parameters.length > 1);
+  const hasOptions = isOptions(last, isSql(sql) || parameters.length > 1 ? "" : sql);
   const values = (hasOptions ? parameters.slice(0, -1) : parameters) as SqlParameters;
   const signal = hasOptions ? (last.signal ?? null) : null;
   const key = hasOptions ? last.key : undefined;
@@ -25,13 +25,13 @@ export function splitCall(sql: string | Sql<object>, parameters: CallParameters)
 
 /**
  * A signal can't be confused with a named parameter, because neither it nor `undefined` is a valid SQL value. A key can,
- * so on its own it is an option only where it `followsValues`.
+ * so on its own it is an option only if `unbound`, the SQL that still needs values, has no parameter of that name.
  */
-function isOptions(last: CallParameters[number] | undefined, followsValues: boolean): last is CallOptions {
-  if (typeof last !== "object" || last === null || !("signal" in last || (followsValues && "key" in last)))
-    return false;
+function isOptions(last: CallParameters[number] | undefined, unbound: string): last is CallOptions {
+  if (typeof last !== "object" || last === null) return false;
+  if (!("signal" in last) && (!("key" in last) || /[:@$#]key\b/.test(unbound))) return false;
   if (Object.keys(last).some((name) => name !== "signal" && name !== "key")) return false;
-  const { signal } = last;
+  const { signal } = last as CallOptions;
   return signal === undefined || (typeof signal === "object" && signal !== null && "aborted" in signal);
 }
 

@@ -32,7 +32,7 @@ import type {
   StatementCall,
 } from "../service/mod.ts";
 import type { ClientOrder } from "../sql/request/mod.ts";
-import { choiceOf, plainOptions } from "../sql/results/mod.ts";
+import { choiceOf, onceOf, plainOptions } from "../sql/results/mod.ts";
 import { directBytes, directWrite, executionOfDirect } from "./direct-write.ts";
 
 /**
@@ -154,12 +154,12 @@ export class NodeTransport implements Transport {
     await textOf(reply);
   }
 
-  async send(request: HranaRequest, signal: AbortSignal | null): Promise<unknown> {
-    return JSON.parse(await textOf(await this.#reply(callOf(request, this.#requestOptions), signal)));
+  async send(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<unknown> {
+    return JSON.parse(await textOf(await this.#reply(callOf(request, this.#requestOptions, key), signal)));
   }
 
-  async stream(request: HranaRequest, signal: AbortSignal | null): Promise<ReadableStream<Uint8Array>> {
-    const reply = await this.#reply(callOf(request, this.#requestOptions), signal);
+  async stream(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<ReadableStream<Uint8Array>> {
+    const reply = await this.#reply(callOf(request, this.#requestOptions, key), signal);
     return reply.type === "stream" ? reply.body : new Blob([await textOf(reply)]).stream();
   }
 
@@ -242,11 +242,11 @@ export class NodeTransport implements Transport {
   }
 }
 
-const callOf = (request: HranaRequest, requestOptions: RequestOptions): StatementCall => ({
+const callOf = (request: HranaRequest, given: RequestOptions, key?: string): StatementCall => ({
   endpoint: "request",
   format: formatOf(request),
   body: encode(request),
-  requestOptions,
+  requestOptions: key === undefined ? given : { ...given, options: { ...given.options, once: onceOf("", key, null) } },
 });
 
 /** Returns a caller that the node considers disconnected once the signal is aborted. */
@@ -275,5 +275,5 @@ async function textOf(reply: Exclude<Reply, { type: "not-open" }>): Promise<stri
 
 function failureOf(refusal: Exclude<Refusal, { type: "not-open" }>): DatabaseError {
   if (refusal.type !== "text") return failure("UNAVAILABLE", "the cluster has no leader");
-  return failure(refusalCode(refusal.status, refusal.message), refusal.message);
+  return failure(refusal.code ?? refusalCode(refusal.status, refusal.message), refusal.message);
 }
