@@ -8,7 +8,7 @@ test("a client that was given only the leader survives its death: no error, no w
 }, async () => {
   const cluster = await startCluster(threeNodes, patient);
   const leader = await cluster.leader();
-  const db = await open({ url: leader.url, schema: "CREATE TABLE foo(n)" });
+  const db = await open({ url: leader.url, schema: "CREATE TABLE foo(n, place)" });
   onTestFinished(() => db.close());
   const changes = db.changes({ tables: ["foo"] })[Symbol.asyncIterator]();
   const counts = db.live<{ n: number }>("SELECT count(*) AS n FROM foo")[Symbol.asyncIterator]();
@@ -17,7 +17,7 @@ test("a client that was given only the leader survives its death: no error, no w
   const done: number[] = [];
   let death = Promise.resolve();
   const write = async (n: number): Promise<void> => {
-    const insert = "INSERT INTO foo VALUES(?)";
+    const insert = "INSERT INTO foo VALUES(?, (SELECT count(*) FROM foo))";
     const isTransaction = n % 2 === 0;
     await (isTransaction ? db.transaction((tx) => tx.execute(insert, n), "parallel") : db.execute(insert, n));
     if (done.push(n) === 20) death = leader.kill();
@@ -33,7 +33,7 @@ test("a client that was given only the leader survives its death: no error, no w
   );
   await death;
 
-  const stored = (await db.query<{ n: number }>("SELECT n FROM foo ORDER BY rowid")).map(({ n }) => n);
+  const stored = (await db.query<{ n: number }>("SELECT n FROM foo ORDER BY place")).map(({ n }) => n);
   expect(stored.toSorted()).toEqual(done.toSorted());
   const followed: unknown[] = [];
   while (followed.length < stored.length) {

@@ -245,7 +245,9 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
         (key) => db.query(insert, { key }),
         (key) => db.execute("INSERT INTO foo VALUES(?)", 1, { key }),
         (key) => db.execute("INSERT INTO foo VALUES(:key)", { key: 1 }, { key }),
-        (key) => Array.fromAsync(db.iterate(insert, { key })),
+        async (key) => {
+          for await (const row of db.iterate(insert, { key })) assert.deepEqual(row, { rowid: 6 });
+        },
       ];
       for (const [n, call] of calls.entries()) {
         assert.deepEqual(await call(`"ü${n}`), await call(`"ü${n}`));
