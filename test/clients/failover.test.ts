@@ -130,7 +130,7 @@ test("the shell", () =>
     const hosts = ["-H", "127.0.0.1", "-p", `${first?.port}`, "-a", others.map(({ host }) => host).join()];
     const running = start([
       ...commandFor("node", "src/runtime/node/main.ts"),
-      "shell",
+      "sql",
       ...hosts,
       "--http-timeout",
       "4s",

@@ -9,8 +9,8 @@ const watched = ["env", "WATCH_REPORT_DEPENDENCIES=1"];
 
 // The bodies are `library-cases.ts`, `live-cases.ts` and `remote-cases.ts`; they run inside each runtime.
 test.concurrent.for([
-  ...runtimes.map((runtime) => ({ runtime, place: "embedded", count: 28 })),
-  ...runtimesFor("node").map((runtime) => ({ runtime, place: "remote", count: 25 })),
+  ...runtimes.map((runtime) => ({ runtime, place: "embedded", count: 29 })),
+  ...runtimesFor("node").map((runtime) => ({ runtime, place: "remote", count: 26 })),
 ])(
   "a program on $runtime whose database is $place, which ends by itself",
   async ({ runtime, place, count }, { expect, skip }) => {

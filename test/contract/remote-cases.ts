@@ -37,7 +37,7 @@ const emptying =
   async ({ schema }) => {
     const db = await open({ url });
     const tables = await db.query<{ name: string }>(
-      "SELECT name FROM sqlite_schema WHERE type = 'table' ORDER BY rowid DESC",
+      "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY rowid DESC",
     );
     for (const { name } of tables) await db.execute(sql`DROP TABLE ${sql.identifier(name)}`);
     await db.close();
@@ -117,7 +117,7 @@ export const remoteCases = (open: Open, url: string, casesOf: (open: Open) => Ca
     const port = await freePort();
     await once(server.listen(port, "127.0.0.1"), "listening");
     const db = await open({ url: `http://127.0.0.1:${port}` });
-    await assert.rejects(db.import("foo", "DELETE"), { code: "OUTCOME_UNKNOWN" }).finally(() => db.close());
+    await assert.rejects(db.import("foo", "verb\nDELETE\n"), { code: "OUTCOME_UNKNOWN" }).finally(() => db.close());
     assert.equal(writes, 1);
     server.closeAllConnections();
     server.close();

@@ -25,3 +25,6 @@ export const wordsOf = (argument: string): readonly string[] =>
   Array.from(argument.matchAll(/"([^"]*)"|'([^']*)'|\S+/g), ([plain, double, single]) =>
     (double ?? single ?? plain).replace(/^\\t$/, "\t"),
   );
+
+/** The schema without the table of idempotency keys, which the shell's own writes create. */
+export const userSchema = "(SELECT rowid, * FROM sqlite_master WHERE name != 'sqlite_requests')";

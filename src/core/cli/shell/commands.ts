@@ -1,7 +1,7 @@
 import { nearest } from "../../base/mod.ts";
 import { readText } from "../../ports/mod.ts";
 import { type ApiRequest, NoResponseError } from "./api-client.ts";
-import { type Command, confirm, needed } from "./command.ts";
+import { type Command, confirm, needed, userSchema } from "./command.ts";
 import { isContinuation, isOpen } from "./open-statement.ts";
 import { withOwnCommands } from "./own-commands.ts";
 import { modes } from "./result-text.ts";
@@ -289,7 +289,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
   },
   schema: {
     sentence: "Show the statements that created the tables, indexes, triggers and views",
-    run: rowsOf("SELECT sql FROM sqlite_master WHERE sql IS NOT NULL ORDER BY rowid"),
+    run: rowsOf(`SELECT sql FROM ${userSchema} WHERE sql IS NOT NULL ORDER BY rowid`),
   },
   show: {
     sentence: "Show the settings of this shell",
@@ -329,7 +329,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
   },
   tables: {
     sentence: "List the tables",
-    run: rowsOf("SELECT name FROM sqlite_master WHERE type='table' ORDER BY name"),
+    run: rowsOf(`SELECT name FROM ${userSchema} WHERE type='table' ORDER BY name`),
   },
   timer: switchOf("timer", "Show how long statements take"),
 };

@@ -1,5 +1,6 @@
 import type { Completed } from "../../ports/mod.ts";
 import { quotedName } from "../../sql/words/mod.ts";
+import { userSchema } from "./command.ts";
 import { commandsOf } from "./commands.ts";
 import type { Session } from "./session.ts";
 import { goText } from "./verbatim-json.ts";
@@ -9,8 +10,8 @@ const keywords =
     " ",
   );
 /** Tables and views, then the columns with their tables. */
-const namesSql = `SELECT name, NULL FROM sqlite_master WHERE type IN ('table', 'view') UNION ALL
-SELECT c.name, m.name FROM sqlite_master m, pragma_table_info(m.name) c WHERE m.type IN ('table', 'view')`;
+const namesSql = `SELECT name, NULL FROM ${userSchema} WHERE type IN ('table', 'view') UNION ALL
+SELECT c.name, m.name FROM ${userSchema} m, pragma_table_info(m.name) c WHERE m.type IN ('table', 'view')`;
 /** Completion must not make anybody wait. */
 const namesMax = 5_000;
 /** A name as SQL allows it without quotes, at the end of a line. */

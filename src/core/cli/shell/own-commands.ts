@@ -1,5 +1,5 @@
 import { literal } from "../../tabular/writing/mod.ts";
-import { type Command, confirm, needed, wordsOf } from "./command.ts";
+import { type Command, confirm, needed, userSchema, wordsOf } from "./command.ts";
 import { databases, use } from "./database-commands.ts";
 import { importCommand } from "./import-command.ts";
 import { CommandError, type Session } from "./session.ts";
@@ -59,7 +59,7 @@ function outputPath(argument: string): string {
 
 /** Returns the tables that a pattern names, or none if the user may not list them. */
 async function tablesLike(session: Session, pattern: string): Promise<readonly string[]> {
-  const sql = `SELECT name FROM sqlite_master WHERE type IN ('table', 'view') AND name LIKE ${literal(pattern)}`;
+  const sql = `SELECT name FROM ${userSchema} WHERE type IN ('table', 'view') AND name LIKE ${literal(pattern)}`;
   try {
     return (await session.query(sql)).values.map(([name = null]) => goText(name));
   } catch (error) {
@@ -100,7 +100,7 @@ export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Read
   indexes: listing(
     rqlite.indexes,
     "[TABLE]",
-    (matches) => `SELECT name FROM sqlite_master WHERE type = 'index' AND ${matches("tbl_name")} ORDER BY name`,
+    (matches) => `SELECT name FROM ${userSchema} WHERE type = 'index' AND ${matches("tbl_name")} ORDER BY name`,
   ),
   maxrows: {
     argument: "[N|auto|off]",
@@ -149,7 +149,7 @@ export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Read
     rqlite.schema,
     "[PATTERN]",
     (matches) =>
-      `SELECT sql || ';' FROM sqlite_master WHERE sql IS NOT NULL AND (${matches("tbl_name")} OR ${matches("name")}) ORDER BY rowid`,
+      `SELECT sql || ';' FROM ${userSchema} WHERE sql IS NOT NULL AND (${matches("tbl_name")} OR ${matches("name")}) ORDER BY rowid`,
   ),
   separator: {
     argument: "TEXT",
@@ -161,7 +161,7 @@ export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Read
   tables: listing(
     rqlite.tables,
     "[PATTERN]",
-    (matches) => `SELECT name FROM sqlite_master WHERE type IN ('table', 'view') AND ${matches("name")} ORDER BY name`,
+    (matches) => `SELECT name FROM ${userSchema} WHERE type IN ('table', 'view') AND ${matches("name")} ORDER BY name`,
   ),
   use,
   width: {
