@@ -1,8 +1,12 @@
-import { writeFileSync } from "node:fs";
+import { spawn } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { open } from "../../src/runtime/web/client.ts";
 import { workspace } from "../process/node-fixture.ts";
-import { ask, eventually, startCluster } from "./cluster-fixture.ts";
+import { PageShell } from "../process/page-shell.ts";
+import { commandFor } from "../support/server-process.ts";
+import { ask, eventually, later, numberOf, startCluster, write } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 
 const users = [
@@ -61,3 +65,103 @@ test("leases work through a follower, and the next leader finds them", { tags: "
     expect([await root(left), await root(`${left}&db=acme`)]).toEqual(["200 n\r\n0", "200 n\r\n1"]),
   );
 });
+
+test("fences never fall, and no two hold a lock, while holders and leaders are killed and paused", {
+  timeout: 300_000,
+}, async () => {
+  const cluster = await startCluster(["node", "bun", "deno"]);
+  const url = cluster.nodes.map((node) => node.url).join();
+  const db = await open({ url, schema: "CREATE TABLE turns(fence, pid, held_ms)" });
+  onTestFinished(() => db.close());
+  const holders = (["node", "bun", "deno", "bun"] as const).map((runtime) => {
+    const [program = "", ...args] = commandFor(runtime, "test/cluster/lock-holder.ts");
+    const child = spawn(program, [...args, url], { stdio: ["ignore", "pipe", "inherit"] });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    return child;
+  });
+  let beliefs = "";
+  for (const { stdout } of holders)
+    stdout.on("data", (bytes) => {
+      beliefs += bytes;
+    });
+  /** Waits for a new write by a holder other than `former`, and returns that holder. */
+  const nextHolder = async (former?: { readonly pid?: number | undefined }) => {
+    const sinceMs = Date.now();
+    return eventually(async () => {
+      const [turn] = await db.query("SELECT pid FROM turns WHERE held_ms > ? ORDER BY rowid DESC", sinceMs);
+      const holder = holders.find(({ pid }) => pid === turn?.["pid"] && pid !== former?.pid);
+      if (holder === undefined) throw new Error("nobody has taken over");
+      return holder;
+    });
+  };
+  for (const fault of ["pause", "kill"] as const) {
+    const paused = await nextHolder();
+    paused.kill("SIGSTOP");
+    const killed = await nextHolder(paused);
+    paused.kill("SIGCONT");
+    const leader = await cluster.leader();
+    killed.kill("SIGKILL");
+    await leader[fault]();
+    await nextHolder(killed);
+    await (fault === "pause" ? leader.resume() : leader.start());
+  }
+  await nextHolder();
+  const ascending = (numbers: readonly number[]) => numbers.toSorted((left, right) => left - right);
+  const written = (await db.query<{ fence: number }>("SELECT fence FROM turns ORDER BY rowid")).map(
+    ({ fence }) => fence,
+  );
+  expect(written).toEqual(ascending(written));
+  expect(new Set(written).size).toBeGreaterThanOrEqual(5);
+  const believed = beliefs
+    .split("\n")
+    .slice(0, -1)
+    .sort()
+    .map((line) => Number(line.split(" ")[1]));
+  expect(believed).toEqual(ascending(believed));
+  expect(holders.map(({ exitCode }) => exitCode)).toEqual([null, null, null, null]);
+});
+
+test("a leader that wakes from a long pause ends no lease, and renewals write nothing", async () => {
+  const cluster = await startCluster();
+  const [leader, follower] = [await cluster.leader(), await cluster.follower()];
+  const db = await open({ url: follower.url });
+  onTestFinished(() => db.close());
+  const leases = await Promise.all(Array.from({ length: 50 }, () => db.lease({ ttl: "10s" })));
+  leader.pause();
+  await later(15_000);
+  const renewal = ask(leader, `/db/leases/${leases[0]?.id}`, { method: "POST" });
+  leader.resume();
+  expect((await renewal).status).toBe(200);
+  await eventually(async () => {
+    const lastIndex = async () => (await ask(follower, "/metrics")).text.match(/^quolite_raft_last_index \d+/m)?.[0];
+    const before = await lastIndex();
+    await later(4_000);
+    expect(await lastIndex()).toBe(String(before));
+  });
+  expect(leases.filter(({ signal }) => signal.aborted)).toEqual([]);
+  expect(await numberOf(leader, "SELECT count(*) FROM quolite_leases", "?level=linearizable")).toBe(50);
+});
+
+test("the manual's commands work on serving threads, a database has its share, and a restart finds leases", async () => {
+  const node = (await startCluster(["bun"], ["-http-threads", "2"])).node(1);
+  const page = readFileSync(join(import.meta.dirname, "../../docs/coordination.md"), "utf8");
+  const [, commands = ""] = /```sh\n(.*?)```/s.exec(page) ?? [];
+  const printed = await new PageShell(workspace()).run(commands.replaceAll("localhost:4001", node.httpAddress));
+  expect(printed).toMatch(/^(\{"id":\d+,"ttl_ms":15000\})\1/);
+  const grant = (path = "") => ask(node, `/db/leases${path}`, { method: "POST", body: '{"ttl":"1s"}' });
+  await write(
+    node,
+    "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 25000) INSERT INTO quolite_leases(ttl_ms) SELECT 3600000 FROM n",
+  );
+  await eventually(async () => expect((await grant()).text).toMatch(/^too many leases/));
+  await ask(node, "/databases/acme", { method: "POST" });
+  expect((await grant("?db=acme")).status).toBe(201);
+  await write(node, "UPDATE quolite_leases SET ttl_ms = 1000");
+  await node.kill();
+  await node.start();
+  for (const path of ["", "?db=acme"])
+    await eventually(async () => expect(await numberOf(node, "SELECT count(*) FROM quolite_leases", path)).toBe(0));
+  const marks = "SELECT count(*) FROM sqlite_databases WHERE settings ->> 'leases'";
+  expect(await numberOf(node, marks)).toBe(1);
+  await eventually(async () => expect(await numberOf(node, marks)).toBe(0), 100_000);
+}, 200_000);

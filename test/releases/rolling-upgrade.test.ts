@@ -127,6 +127,22 @@ test("clients of libSQL write once the leader is upgraded", async (context) => {
   expect(await numberOf(oldNode, "SELECT count(*) FROM t")).toBe(0);
 });
 
+test("leases are granted once all members are upgraded", async (context) => {
+  const cluster = await idleCluster(["node", "node"], patient);
+  const [oldNode, node] = [cluster.node(1), cluster.node(2)];
+  oldNode.checkout = checkoutFor(context);
+  await oldNode.start([], startTimeoutMs);
+  await node.start(["-join", oldNode.raftAddress], startTimeoutMs);
+  const grant = (): Promise<Answer> => ask(node, "/db/leases", { method: "POST", body: '{"ttl":"1s"}' });
+  for (const leader of [oldNode, node]) {
+    await handOver(cluster, leader);
+    expect(await grant()).toMatchObject({ status: 503, text: expect.stringMatching(/node n1 .* upgrade it first/) });
+  }
+  expect(await numberOf(node, "SELECT count(*) FROM sqlite_schema")).toBe(0);
+  await upgrade(oldNode);
+  await eventually(async () => expect((await grant()).status).toBe(201));
+});
+
 test("old and new nodes found a cluster together, and refuse nodes of another one", async (context) => {
   const checkout = checkoutFor(context);
   const cluster = await idleCluster(["node", "node"]);

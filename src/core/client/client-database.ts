@@ -15,6 +15,9 @@ import type {
   ImportData,
   ImportOptions,
   ImportResult,
+  Lease,
+  LeaseOptions,
+  LockOptions,
   Row,
   Sql,
   SqlParameters,
@@ -24,6 +27,7 @@ import type {
 import { checkedName, DatabaseList } from "./database-list.ts";
 import { closedFailure, failure, fromCall, type HranaFailure, hasCode, statementFailure } from "./failure.ts";
 import { importPath, importResult } from "./file-import.ts";
+import type { HeldLeases } from "./held-leases.ts";
 import { Link } from "./link.ts";
 import { withLiterals } from "./literals.ts";
 import { changeEvents, encodeCursor, liveResults, rowsOfCursor } from "./streamed-results.ts";
@@ -62,6 +66,7 @@ export class ClientDatabase implements Database {
   readonly #transport: Transport;
   readonly #link: Link;
   readonly #transactions: TransactionQueue;
+  readonly #leases: HeldLeases;
   readonly #open = new Set<ClientTransaction>();
   /** Null for the default database. */
   readonly #named: Named | null;
@@ -78,16 +83,17 @@ export class ClientDatabase implements Database {
     transaction: (work, attempt, stream) => this.#enqueue(work, attempt, stream),
   };
 
-  constructor(transport: Transport, transactions: TransactionQueue, named: Named | null = null) {
+  constructor(transport: Transport, transactions: TransactionQueue, leases: HeldLeases, named: Named | null = null) {
     this.#transport = transport;
     this.#link = new Link(transport, named === null ? null : named.root.#link);
     this.#transactions = transactions;
+    this.#leases = leases;
     this.#named = named;
   }
 
   database(name: string): Database {
     const named = { name: checkedName(name), root: this.#root };
-    return new ClientDatabase(named.root.#transport.inDatabase(name), this.#transactions, named);
+    return new ClientDatabase(named.root.#transport.inDatabase(name), this.#transactions, this.#leases, named);
   }
 
   get databases(): Databases {
@@ -232,6 +238,23 @@ export class ClientDatabase implements Database {
     return result;
   }
 
+  lease(options: LeaseOptions = {}): Promise<Lease> {
+    return this.#acquire(null, options);
+  }
+
+  lock(name: string, options: LockOptions = {}): Promise<Lease> {
+    return this.#acquire(name ?? "", options);
+  }
+
+  async #acquire(name: string | null, options: LockOptions): Promise<Lease> {
+    try {
+      this.#link.requireOpen();
+      return await this.#leases.acquire(this.#transport, name, options);
+    } catch (error) {
+      throw fromCall(this.#acquire, error);
+    }
+  }
+
   async *changes({ tables, since, signal }: ChangesOptions = {}): AsyncGenerator<ChangeEvent, void> {
     signal?.throwIfAborted();
     this.#link.requireOpen();
@@ -286,6 +309,7 @@ export class ClientDatabase implements Database {
     await this.#closeTransactions();
     await idle;
     await this.#closeTransactions();
+    await this.#leases.close(this.#named === null ? null : this.#transport);
     if (this.#named === null) await this.#transport.close();
   }
 

@@ -277,6 +277,41 @@ export interface Databases {
   drop(name: string): Promise<void>;
 }
 
+/** Options of `lease`. */
+export interface LeaseOptions {
+  /** How long the lease outlives its last renewal, from `"1s"` to `"1h"`. Default: `"15s"`. */
+  readonly ttl?: string | undefined;
+  /** A text for others to read in `quolite_leases`, such as this process's address. */
+  readonly holder?: string | undefined;
+  /** Cancels the call, but not the lease that it has returned. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of `lock`. */
+export interface LockOptions extends LeaseOptions {
+  /** How long to wait before rejecting with `LOCK_TAKEN`. `"0s"` tries once. Default: no limit. */
+  readonly wait?: string | undefined;
+}
+
+/** `Symbol.asyncDispose`, if the application's TypeScript library has it. */
+type DisposeKey = SymbolConstructor extends { readonly asyncDispose: infer Key extends symbol } ? Key : never;
+
+/** A row of `quolite_leases` that lasts while this process renews it. `await using` releases it. */
+export interface Lease extends Record<DisposeKey, () => Promise<void>> {
+  /** The row's ID. It is higher than that of every earlier lease, so it can serve as a fencing token. */
+  readonly id: number;
+  /** Aborted when the lease is released or lost, and before it can expire. */
+  readonly signal: AbortSignal;
+  /** A statement for a batch or transaction, which fails with `LEASE_LOST` if the lease has ended. */
+  readonly guard: Sql;
+  /**
+   * Ends the lease. It never rejects, because a lease that can't be released expires.
+   * @example
+   * await (await db.lease()).release();
+   */
+  release(): Promise<void>;
+}
+
 /** An open database. An embedded one keeps the process alive until `close`. */
 export interface Database extends Statements {
   /**
@@ -320,6 +355,19 @@ export interface Database extends Statements {
    * for await (const event of db.changes({ tables: ["users"] })) console.log(event);
    */
   changes(options?: ChangesOptions): AsyncIterable<ChangeEvent>;
+  /**
+   * Returns a lease, which renews itself until `release` or `close`. Foreign keys can tie other rows to it.
+   * @example
+   * const { id } = await db.lease({ ttl: "10s" });
+   */
+  lease(options?: LeaseOptions): Promise<Lease>;
+  /**
+   * Waits until no other lease has the name, and returns a lease that has it.
+   * @example
+   * const lock = await db.lock("cleanup");
+   * await db.batch([lock.guard, "DELETE FROM users"]).finally(() => lock.release());
+   */
+  lock(name: string, options?: LockOptions): Promise<Lease>;
   /**
    * Returns a cheap handle to a named database on the same nodes. It doesn't create the database, so calls fail if the
    * name is unknown. The handle closes with the database that `open` returned; closing it earlier affects only the

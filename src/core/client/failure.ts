@@ -21,9 +21,14 @@ export function ownError<E extends Error>(error: E): E {
 export const failure = (code: string, message: string, extendedCode?: string): DatabaseError =>
   ownError(Object.assign(new Error(message), extendedCode === undefined ? { code } : { code, extendedCode }));
 
+/** How `Lease.guard` fails. */
+const failedGuard = "NOT NULL constraint failed: quolite_leases.ttl_ms";
+
 /** Returns the error of a statement, or of a request that has failed as a whole. */
 export const statementFailure = ({ message, code, extended_code }: HranaFailure): DatabaseError =>
-  failure(code, plainMessage({ message }), extended_code);
+  message.endsWith(failedGuard)
+    ? failure("LEASE_LOST", "the lease of this guard has ended")
+    : failure(code, plainMessage({ message }), extended_code);
 
 /** Returns the error code for a plain-text error response. */
 export function refusalCode(status: number, message: string): string {

@@ -12,6 +12,8 @@ export {
   refusalCode,
   statementFailure,
 } from "./failure.ts";
+export { HeldLeases } from "./held-leases.ts";
+export { leaseAnswer, leaseIdOf, leaseRoute } from "./lease-routes.ts";
 export { sql } from "./sql-template.ts";
 export { beginSql, checkedMode, retryConflicts, type TransactionAttempt } from "./transaction-modes.ts";
 export { TransactionQueue } from "./transaction-queue.ts";

@@ -1,6 +1,7 @@
+import type { LeaseId } from "../base/mod.ts";
 import type { Timers } from "../ports/mod.ts";
 import type { DirectResult } from "../sql/executor/mod.ts";
-import type { ClientOrder } from "../sql/request/mod.ts";
+import type { ClientOrder, LeaseRequest } from "../sql/request/mod.ts";
 import type { ChangeEvent, Execution, ImportData, ImportResult, Row, SqlParameters } from "./database.ts";
 import { linesOf } from "./protocol/mod.ts";
 import type { TransactionAttempt } from "./transaction-modes.ts";
@@ -24,6 +25,8 @@ export interface Transport {
   handle(input: Request | URL | string, options?: RequestInit): Promise<Response>;
   /** Changes the list of named databases. */
   order(order: ClientOrder): Promise<void>;
+  /** Returns the lease's ID, or null if the lease is gone or another one has its name. */
+  lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null>;
   /** Returns a transport for a named database, which closes with this one. */
   inDatabase(name: string): Transport;
   /** Releases all resources. No request is in flight at that point, but streams may be open. */

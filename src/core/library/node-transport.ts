@@ -1,4 +1,4 @@
-import { logIndex } from "../base/mod.ts";
+import { type LeaseId, logIndex } from "../base/mod.ts";
 import { interleave } from "../base/streams/mod.ts";
 import {
   type DatabaseError,
@@ -31,7 +31,7 @@ import type {
   Service,
   StatementCall,
 } from "../service/mod.ts";
-import type { ClientOrder } from "../sql/request/mod.ts";
+import type { ClientOrder, LeaseRequest } from "../sql/request/mod.ts";
 import { choiceOf, onceOf, plainOptions } from "../sql/results/mod.ts";
 import { directBytes, directWrite, executionOfDirect } from "./direct-write.ts";
 
@@ -95,7 +95,7 @@ class DirectCall implements StatementCall {
 
 /** The parts of the node that the database uses. */
 export type DatabaseNode = Pick<NodeServer, "directReads" | "ended" | "httpApp" | "runDirect" | "stop"> & {
-  readonly service: Pick<Service, "changes" | "submit" | "watch">;
+  readonly service: Pick<Service, "changes" | "lease" | "submit" | "watch">;
 };
 
 /** Sends requests to the node in this process. */
@@ -152,6 +152,14 @@ export class NodeTransport implements Transport {
     );
     if (reply.type === "text" && reply.status === 409) throw failure("DATABASE_EXISTS", reply.message);
     await textOf(reply);
+  }
+
+  async lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null> {
+    const { options, timeoutMs } = this.#requestOptions;
+    const reply = await this.#node.service.lease({ request, timeoutMs, ...choiceOf(options) }, callerUntil(signal));
+    if (reply.type === "done") return reply.id;
+    if (reply.type === "taken" || (reply.type === "text" && reply.message.startsWith("no such lease"))) return null;
+    throw reply.type === "not-open" ? failure("UNAVAILABLE", this.#root.#closedReason) : failureOf(reply);
   }
 
   async send(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<unknown> {

@@ -5,6 +5,7 @@ import {
   type Database,
   failure,
   fromCall,
+  HeldLeases,
   type RemoteOptions,
   TransactionQueue,
 } from "../client/mod.ts";
@@ -78,7 +79,10 @@ async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: 
       const started = await node.start();
       if (!started.ok) throw failure("OPEN_FAILED", optionError(started.error.message));
       const queue = (): TransactionQueue => new TransactionQueue(ports.timers, config.transactions);
-      return { node, databaseOf: (used) => new ClientDatabase(new NodeTransport(used, removeFiles), queue()) };
+      return {
+        node,
+        databaseOf: (used) => new ClientDatabase(new NodeTransport(used, removeFiles), queue(), new HeldLeases(ports)),
+      };
     };
     if (!memory) return await openShared(config.dataFolder, flags, start);
     const { node, databaseOf } = await start();

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { done } from "../../../src/core/base/mod.ts";
-import { ClientDatabase, TransactionQueue } from "../../../src/core/client/mod.ts";
+import { ClientDatabase, HeldLeases, TransactionQueue } from "../../../src/core/client/mod.ts";
 import { NodeTransport } from "../../../src/core/library/node-transport.ts";
 import { unknownReply } from "../../../src/core/requests/local/mod.ts";
 import type { Reply, StatementCall } from "../../../src/core/service/mod.ts";
@@ -30,7 +30,7 @@ function openNoting(committing: () => void = () => undefined, lost = "") {
     throw new Error("nobody needs this");
   };
   const node = {
-    service: { submit, changes: unused, watch: unused },
+    service: { submit, changes: unused, lease: unused, watch: unused },
     ended: new Promise<never>(() => undefined),
     httpApp: unused,
     runDirect: () => null,
@@ -42,8 +42,16 @@ function openNoting(committing: () => void = () => undefined, lost = "") {
       return done(null);
     },
   };
-  const queue = new TransactionQueue(new VirtualTime(), { openMax: 4, lockMsMax: 5_000 });
-  return { seen, db: new ClientDatabase(new NodeTransport(node, () => undefined), queue) };
+  const time = new VirtualTime();
+  const queue = new TransactionQueue(time, { openMax: 4, lockMsMax: 5_000 });
+  return {
+    seen,
+    db: new ClientDatabase(
+      new NodeTransport(node, () => undefined),
+      queue,
+      new HeldLeases({ clock: time, timers: time }),
+    ),
+  };
 }
 
 test("open transactions are rolled back before the node stops, which would wait for them", async () => {

@@ -1,6 +1,14 @@
 import { messageOf } from "../../base/mod.ts";
 import { base64Of } from "../../sql/results/mod.ts";
-import { asOpened, ClientDatabase, type Database, failure, type RemoteOptions, TransactionQueue } from "../mod.ts";
+import {
+  asOpened,
+  ClientDatabase,
+  type Database,
+  failure,
+  HeldLeases,
+  type RemoteOptions,
+  TransactionQueue,
+} from "../mod.ts";
 import { HttpTransport } from "./http-transport.ts";
 import { NodeList } from "./node-list.ts";
 import type { WebPorts } from "./remote-node.ts";
@@ -32,10 +40,13 @@ export async function connect(given: WebPorts, options: RemoteOptions): Promise<
     await transport.close();
     throw refusal(messageOf(error));
   }
-  return asOpened(new ClientDatabase(transport, new TransactionQueue(ports.timers, transactionLimits)), {
-    schema,
-    database,
-  });
+  return asOpened(
+    new ClientDatabase(transport, new TransactionQueue(ports.timers, transactionLimits), new HeldLeases(ports)),
+    {
+      schema,
+      database,
+    },
+  );
 }
 
 /** Error messages omit the URL, because it may contain a password. */

@@ -1,6 +1,6 @@
-import { messageOf } from "../../base/mod.ts";
+import { type LeaseId, messageOf } from "../../base/mod.ts";
 import type { Timers } from "../../ports/mod.ts";
-import { type ClientOrder, limitsOverHttp } from "../../sql/request/mod.ts";
+import { type ClientOrder, type LeaseRequest, limitsOverHttp } from "../../sql/request/mod.ts";
 import {
   ConcurrencyLimiter,
   type EventSource,
@@ -13,6 +13,9 @@ import {
   type ImportData,
   type ImportResponse,
   type ImportResult,
+  leaseAnswer,
+  leaseIdOf,
+  leaseRoute,
   type NodeEvent,
   refusalCode,
   type Transport,
@@ -161,6 +164,11 @@ export class HttpTransport implements Transport {
     if ("result" in response) return;
     const { status, message } = response;
     throw failure(orderCodes[status] ?? refusalCode(status, message), message.trim());
+  }
+
+  async lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null> {
+    const exchange = { ...leaseRoute(request, this.#sender.randomKey()), kind: "read", signal, errors: null } as const;
+    return leaseIdOf(await this.#send({ ...exchange, read: (got, node, stop) => node.watch(leaseAnswer(got), stop) }));
   }
 
   /** Finds a node that accepts the credentials, and discovers the other members. */

@@ -56,7 +56,8 @@ export class Sender {
   readonly #stops = new Set<AbortController>();
   /** Responses whose bodies are still arriving. */
   readonly #bodies = new Set<AbortController>();
-  readonly #slots = new KeySlots(() => randomHex(this.#ports.entropy, 16));
+  readonly randomKey = (): string => randomHex(this.#ports.entropy, 16);
+  readonly #slots = new KeySlots(this.randomKey);
   /** Whether the last write with a key was accepted. */
   #acceptsKeys = false;
   #discoveredMs = Number.POSITIVE_INFINITY;

@@ -9,8 +9,9 @@ export type Failure = Refusal | NotLeader;
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
+/** Without the first NOT NULL, `drizzle-kit push` would rebuild the table to match its own definition. */
 export const createSql =
-  "CREATE TABLE IF NOT EXISTS quolite_leases(id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT UNIQUE, holder TEXT, ttl_ms INTEGER NOT NULL)";
+  "CREATE TABLE IF NOT EXISTS quolite_leases(id INTEGER PRIMARY KEY AUTOINCREMENT NOT NULL, name TEXT UNIQUE, holder TEXT, ttl_ms INTEGER NOT NULL)";
 /** Clamps the TTL, because SQL can store anything in the table. */
 const selectSql = `SELECT id, max(${leaseTtlMs.min}, min(${leaseTtlMs.max}, ifnull(CAST(ttl_ms AS INTEGER), 0))) FROM quolite_leases`;
 export const findSql = `${selectSql} WHERE id = ?1 LIMIT 1`;

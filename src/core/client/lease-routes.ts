@@ -1,0 +1,36 @@
+/** The requests to `/db/leases`, and their answers. */
+import { type LeaseId, leaseId } from "../base/mod.ts";
+import type { LeaseRequest } from "../sql/request/mod.ts";
+import { failure, refusalCode } from "./failure.ts";
+import { withKey } from "./protocol/mod.ts";
+
+interface Answer {
+  readonly status: number;
+  readonly text: string;
+}
+
+/** Each of these requests is as safe to retry as a read, a grant because of its idempotency key. */
+export function leaseRoute(request: LeaseRequest, key: string): { readonly path: string; readonly init: RequestInit } {
+  if (request.type !== "grant")
+    return { path: `/db/leases/${request.id}`, init: { method: request.type === "renew" ? "POST" : "DELETE" } };
+  const { ttlMs, ...labels } = request.terms;
+  // Nodes keep a key with a sequence number for less time.
+  const body = withKey([key, 0], JSON.stringify({ ttl: `${ttlMs}ms`, ...labels }));
+  return { path: `/db/leases?wait=${request.waitMs}ms`, init: { method: "POST", body } };
+}
+
+/** Throws if another node, or a later attempt, may succeed. */
+export async function leaseAnswer(response: Response): Promise<Answer> {
+  const { status } = response;
+  const text = (await response.text()).trim();
+  if (status === 404 && text === "") throw new Error("its version of quolite has no leases: upgrade it first");
+  if (status >= 500 && !text.startsWith("too many leases")) throw new Error(text);
+  return { status, text };
+}
+
+/** See `Transport.lease`. */
+export function leaseIdOf({ status, text }: Answer): LeaseId | null {
+  if (status < 300) return leaseId(JSON.parse(text).id);
+  if (text.startsWith(status === 409 ? "{" : "no such lease")) return null;
+  throw failure(status === 401 || status === 403 ? "UNAUTHORIZED" : refusalCode(status, text), text);
+}
