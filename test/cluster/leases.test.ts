@@ -1,13 +1,17 @@
 import { spawn } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { open } from "../../src/runtime/web/client.ts";
+import { application } from "../clients/application.ts";
 import { workspace } from "../process/node-fixture.ts";
 import { PageShell } from "../process/page-shell.ts";
 import { commandFor } from "../support/server-process.ts";
 import { ask, eventually, later, numberOf, startCluster, write } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
+
+const page = readFileSync(join(import.meta.dirname, "../../docs/coordination.md"), "utf8");
+const blockOf = (language: string): string => page.split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
 
 const users = [
   { username: "*", perms: ["status", "ready", "join"] },
@@ -144,9 +148,7 @@ test("a leader that wakes from a long pause ends no lease, and renewals write no
 
 test("the manual's commands work on serving threads, a database has its share, and a restart finds leases", async () => {
   const node = (await startCluster(["bun"], ["-http-threads", "2"])).node(1);
-  const page = readFileSync(join(import.meta.dirname, "../../docs/coordination.md"), "utf8");
-  const [, commands = ""] = /```sh\n(.*?)```/s.exec(page) ?? [];
-  const printed = await new PageShell(workspace()).run(commands.replaceAll("localhost:4001", node.httpAddress));
+  const printed = await new PageShell(workspace()).run(blockOf("sh").replaceAll("localhost:4001", node.httpAddress));
   expect(printed).toMatch(/^(\{"id":\d+,"ttl_ms":15000\})\1/);
   const grant = (path = "") => ask(node, `/db/leases${path}`, { method: "POST", body: '{"ttl":"1s"}' });
   await write(
@@ -165,3 +167,48 @@ test("the manual's commands work on serving threads, a database has its share, a
   expect(await numberOf(node, marks)).toBe(1);
   await eventually(async () => expect(await numberOf(node, marks)).toBe(0), 100_000);
 }, 200_000);
+
+test("drizzle-kit push and Prisma work with the manual's definitions", { timeout: 400_000 }, async ({ skip }) => {
+  const packages = [
+    "drizzle-kit@0.31",
+    "drizzle-orm@0.45",
+    "@libsql/client@0.17",
+    "@prisma/client@7.10.1",
+    "prisma@7.10.1",
+  ];
+  const home = await application(packages, "links").catch((error) => skip(String(error)));
+  onTestFinished(() => rmSync(home, { recursive: true, force: true }));
+  const { url } = (await startCluster(["bun"])).node(1);
+  const db = await open({ url });
+  onTestFinished(() => db.close());
+  const lock = await db.lock("a", { ttl: "10m" });
+  const own = `import { integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
+    export const users = sqliteTable("users", { id: integer().primaryKey() });`;
+  const files = {
+    "own.ts": own,
+    "all.ts": own + blockOf("ts"),
+    "schema.prisma": `generator client {\nprovider = "prisma-client"\noutput = "./generated"\n}
+      datasource db {\nprovider = "sqlite"\n}\n${blockOf("prisma")}`,
+    "list.mjs": `import { open } from "quolite/client";
+      import { adapter } from "quolite/prisma";
+      import { PrismaClient } from "./generated/client.ts";
+      const db = await open({ url: "${url}" });
+      { await using other = await db.lock("b"); }
+      console.log(String((await new PrismaClient({ adapter: adapter(db) }).lease.findMany()).map(({ id }) => id)));
+      await db.close();`,
+  };
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(home, name), text);
+  const shell = new PageShell(home);
+  // With these variables, Prisma asks no server for news or for its engine of migrations.
+  const run = (args: string) =>
+    shell.run(`CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/true ${process.execPath} ${args} </dev/null`);
+  const push = `node_modules/drizzle-kit/bin.cjs push --verbose --dialect sqlite --url ${url} --schema`;
+  for (const schema of ["own.ts --tablesFilter '!quolite_leases'", "all.ts"]) {
+    const printed = await run(`${push} ${schema}`);
+    expect(printed).toContain("Changes applied");
+    expect(printed).not.toContain("DROP");
+  }
+  expect(await run(`${push} all.ts`)).toContain("No changes detected");
+  await run("node_modules/prisma/build/index.js generate");
+  expect(await run("list.mjs")).toMatch(new RegExp(`^${lock.id}$`, "m"));
+});

@@ -177,6 +177,16 @@ describe.concurrent("leases", { timeout: 30_000 }, () => {
     await expectLeft(db);
   });
 
+  test("a TTL that SQL has raised holds from the renewal that reports it", async () => {
+    const db = await node.databases.create("raised");
+    const id = await abandoned(db, "2s");
+    await db.exec("UPDATE quolite_leases SET ttl_ms = 60000");
+    expect(await post(db, `/db/leases/${id}`, null)).toContain('"ttl_ms":60000');
+    const other = await abandoned(db, "2.1s");
+    await until(async () => expect(await idsIn(db)).not.toContain(other));
+    expect(await idsIn(db)).toEqual([id]);
+  });
+
   test("leases expire in copies, renamed databases, files and dumps, and IDs grow across a restore", async () => {
     const db = await node.databases.create("original");
     const { id } = await db.lease({ ttl: "2s" });

@@ -150,7 +150,7 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
   },
   leases: {
     "POST /db/leases": op("grantLease", "Grant a lease, which is a lock if it has a name", null, {
-      takes: ["db", "wait.lease", "timeout"],
+      takes: ["db", "wait.lease", "timeout", ...once],
       body: jsonOf(object({ ttl: string }, { name: string, holder: string }), { ttl: "10s", name: "scheduler" }),
       also: { 201: lease, 409: { ...jsonOf(object({ error: string, holder: nullable(string) })), ...text } },
     }),

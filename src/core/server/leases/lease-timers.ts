@@ -8,7 +8,8 @@ const retryMs = { min: 1_000, max: 30_000 } as const;
 const expiriesMax = 64;
 
 interface Timer {
-  readonly ttlMs: number;
+  /** SQL may change the column, but can only make this longer. */
+  ttlMs: number;
   /** Monotonic time of the last renewal, or at which this leader first saw the lease. */
   renewedMs: number;
   /** Set for good at the deadline. */
@@ -45,7 +46,11 @@ export class LeaseTimers {
 
   /** Gives a lease a whole TTL, unless it has a deadline already. */
   add(id: LeaseId, ttlMs: number): void {
-    if (this.#timers.has(id)) return;
+    const known = this.#timers.get(id);
+    if (known !== undefined) {
+      known.ttlMs = Math.max(known.ttlMs, ttlMs);
+      return;
+    }
     const timer = { ttlMs, renewedMs: this.#ports.clock.monotonicMs(), isExpiring: false, failures: 0, cancel() {} };
     this.#timers.set(id, timer);
     this.#metrics.active++;
