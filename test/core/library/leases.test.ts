@@ -14,6 +14,8 @@ const recipes = new Function(
 )();
 
 const node = await open({ memory: true });
+// Load the HTTP API and live queries now, because that blocks the thread on which leases are renewed.
+await (await node.fetch("/db/watch?q=SELECT+1")).body?.cancel();
 const clients: Database[] = [];
 afterAll(async () => {
   await Promise.all(clients.map((client) => client.close()));
