@@ -140,8 +140,9 @@ test("long values, named databases and abort signals work beside other transacti
 
 async function expectHttp(proxy: Awaited<ReturnType<typeof proxyTo>>, options: Partial<RemoteOptions> = {}) {
   const db = await opened({ url: proxy.url, ...options });
+  proxy.posts = 0;
   for (let count = 0; count < 20; count++) await db.transaction(increment);
-  expect(proxy).toMatchObject({ posts: 61, upgrades: options.fetch === undefined ? 1 : 0 });
+  expect(proxy).toMatchObject({ posts: 60, upgrades: options.fetch === undefined ? 1 : 0 });
   return db;
 }
 
