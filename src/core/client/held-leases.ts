@@ -126,7 +126,7 @@ export class HeldLeases {
     this.#ends.set(end, transport);
     void Promise.all([watch(), renew()]);
     const release = (): Promise<void> => end(lost("was released"));
-    return {
+    const lease: Pick<Lease, "id" | "signal" | "guard" | "release"> = {
       id,
       // After a pause of the process, the application may run before the timer does.
       get signal(): AbortSignal {
@@ -136,6 +136,7 @@ export class HeldLeases {
       guard: sql`INSERT INTO quolite_leases(ttl_ms) SELECT NULL WHERE NOT EXISTS (SELECT 1 FROM quolite_leases WHERE id = ${id})`,
       release,
       [asyncDispose]: release,
-    } as unknown as Lease;
+    };
+    return lease as Lease;
   }
 }

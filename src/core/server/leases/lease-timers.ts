@@ -18,6 +18,7 @@ interface Timer {
   cancel(): void;
 }
 
+/** Deadlines use only the monotonic time of `clock`. */
 export interface TimePorts {
   readonly clock: Clock;
   readonly timers: Timers;
