@@ -12,17 +12,18 @@ const bound: Authorizer = () => ({ database: "acme" });
 const requests = Object.entries(routeTable({} as Api)).flatMap(([path, methods]) =>
   Object.entries(methods).map(([method, { permissions }]) => ({
     method: method === "*" ? "GET" : method,
-    path: path.replace("*", "x"),
+    path: path.replace("*", "1"),
     isInDatabase: /^\/(?:db\/|v\d.*\/)/.test(path),
     isOpen: permissions === null,
   })),
 );
 
 const transaction = `${"a".repeat(32)}.7`;
+const bodies: Record<string, string> = { "/db/import": "a\n1\n", "/db/leases": '{"ttl":"1s"}' };
 
 async function statusOf(node: FakeNode, method: string, path: string, more = ""): Promise<number> {
   const ending = /commit|rollback/.test(path) ? `&tx=${transaction}&seq=1` : "";
-  const body = path === "/db/import" ? "a\n1\n" : path.includes("protobuf") ? new Uint8Array(0) : '["SELECT 1"]';
+  const body = bodies[path] ?? (path.includes("protobuf") ? new Uint8Array(0) : '["SELECT 1"]');
   const init = method === "GET" || method === "HEAD" ? {} : { body };
   const { status } = await node.send(method, `${path}?q=SELECT+1&table=t${ending}${more}`, init);
   return status;
