@@ -9,6 +9,8 @@
  *   --replace-often        replaces a member every few seconds, often with an empty disk
  *   --open-often           lets all clients keep most of their transactions open
  *   --interactive          gives every seed the workloads for optimistic transactions
+ *   --keys                 adds clients that retry writes with idempotency keys
+ *   --leases               adds clients that compete for locks
  *   --favor ACTION         lets clients choose this action much more often than others
  *   --http-threads N       number of serving threads of every node
  *   --jobs J               number of processes (1)
@@ -43,6 +45,8 @@ const { values, positionals } = parseArgs({
     favor: { type: "string", multiple: true, default: [] },
     "open-often": { type: "boolean", default: false },
     interactive: { type: "boolean", default: false },
+    keys: { type: "boolean", default: false },
+    leases: { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
     "trace-all": { type: "boolean", default: false },
     "check-determinism": { type: "boolean", default: false },
@@ -59,7 +63,11 @@ const wishes = {
   httpThreads: values["http-threads"] === undefined ? null : Number(values["http-threads"]),
   opensOften: values["open-often"],
   favors: values.favor,
-  uses: values.interactive ? (["interactive workloads"] as const) : [],
+  uses: [
+    ...(values.interactive ? (["interactive workloads"] as const) : []),
+    ...(values.keys ? (["idempotency keys"] as const) : []),
+    ...(values.leases ? (["leases"] as const) : []),
+  ],
 };
 const shows = values["trace-all"] ? "all" : values.trace ? "lines" : "nothing";
 

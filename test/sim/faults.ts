@@ -122,6 +122,15 @@ export class Faults {
     if (process !== null) process.servingPauseMs = this.#pauseOf([400]);
   }
 
+  /** Pauses the whole process. Returns false if it is down, or if the faults are over. */
+  pause(ms: number, clocks: "running" | "frozen"): boolean {
+    if (this.#isOver || !this.#node.isUp) return false;
+    this.pauseMostMs = Math.max(this.pauseMostMs, ms);
+    this.#node.pause(ms);
+    if (clocks === "frozen") this.#node.process?.freezeClocks(ms);
+    return true;
+  }
+
   /** Pauses all reader threads, so that their messages pile up while the other threads go on. */
   stallReaders(): void {
     for (const thread of this.#node.process?.threads ?? [])

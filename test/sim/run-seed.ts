@@ -25,10 +25,12 @@ import { Images } from "./workload/images.ts";
 import { interactiveWorkloads } from "./workload/interactive.ts";
 import { type Action, Client, Lab, type Workload } from "./workload/lab.ts";
 import { Lists } from "./workload/lists.ts";
+import { Locks } from "./workload/locks.ts";
 import { Marks } from "./workload/marks.ts";
 import { OvertakenReads } from "./workload/overtaken-reads.ts";
 import { Queue } from "./workload/queue.ts";
 import { Registers } from "./workload/registers.ts";
+import { Retries } from "./workload/retries.ts";
 import { Serving } from "./workload/serving.ts";
 import { Tenants } from "./workload/tenants.ts";
 import type { Coverage } from "./world/coverage.ts";
@@ -68,6 +70,8 @@ const messagesMax = 400;
 /** Number of clients that use a leader which is cut off, and the number of the first one. */
 const rushClients = 4;
 const rushedFrom = 100;
+/** Number of the first client that runs a loop of a workload. */
+const loopingFrom = 70;
 /** Most unsent bytes of one connection: some of the largest messages. */
 const unsentBytesMax = 16 * 1024 * 1024;
 
@@ -222,7 +226,11 @@ class Run {
     });
     const tenantCounts = uses.includes("named databases") ? ([2, 3, 5] as const) : ([0, 0, 0, 2, 3, 5] as const);
     this.#tenants = new Tenants(lab, inspector, world.dice("named databases").pick<number>(tenantCounts));
-    const wished = uses.includes("overtaken reads") ? [new OvertakenReads(lab)] : [];
+    const wished = [
+      ...(uses.includes("overtaken reads") ? [new OvertakenReads(lab)] : []),
+      ...(uses.includes("idempotency keys") ? [new Retries(lab)] : []),
+      ...(uses.includes("leases") ? [new Locks(lab)] : []),
+    ];
     this.#workloads = [...content, this.#images, this.#tenants, ...wished];
     this.#actions = this.#workloads.flatMap(({ actions }) => actions);
     this.#weights = drawWeights(dice, this.#actions, wishes);
@@ -238,7 +246,9 @@ class Run {
     this.#weather.disturbForming(this.#options.formingFaults);
     await this.#until("the cluster is formed", setupMsMax, () => this.#operator.isFormed());
     await this.#do("the database is set up", setupMsMax, null, (client) => this.#setUp(client));
-    await this.#do("named databases are set up", setupMsMax, null, (client) => this.#tenants.create(client));
+    for (const workload of this.#workloads)
+      if (workload.beforeFaults !== undefined)
+        await this.#do("named databases are set up", setupMsMax, null, workload.beforeFaults.bind(workload));
     await this.#disasters();
     await this.#until("the operator is done", setupMsMax, () => this.#operator.isIdle);
     await this.#do("marks are written in a row", setupMsMax, null, (client) => this.#writeInARow(client));
@@ -294,6 +304,7 @@ class Run {
       leader: () => this.#lastElectionOf(this.#safety.leader),
       leadsAgain: (election: Election) => this.#lastElectionOf(election.name) !== election,
       isolateLeader: () => this.#weather.isolateLeader(),
+      isolateFor: (name: string, ms: number) => this.#weather.isolateFor(name, ms),
     };
     const leaderFaults = (): Faults =>
       (this.#machines.find(({ name }) => name === this.#safety.leader) ?? machineOf("n1")).faults;
@@ -452,6 +463,8 @@ class Run {
     const endMs = this.#world.nowMs + this.#tides.delay(durationMs);
     this.#clientsLeft = clients;
     for (let number = 1; number <= clients; number++) this.#work(new Client(this.#lab, number), endMs);
+    for (const [at, round] of this.#workloads.flatMap(({ loops = [] }) => loops).entries())
+      void this.#loop(new Client(this.#lab, loopingFrom + at), round, endMs);
     const isOver = (): boolean => this.#clientsLeft === 0;
     this.#streamClients.start(this.#streamers, () => this.#isAllWritten);
     this.#watchClients.start(this.#watchers, isOver);
@@ -488,6 +501,15 @@ class Run {
       const restsMs = client.dice.chance(restChance) ? client.dice.random() * restMs : 0;
       const leftMs = Math.max(0, endMs - this.#world.nowMs);
       await this.#world.sleep(Math.min(leftMs, this.#tides.delay(client.dice.random() * thinkMs + restsMs)));
+    }
+    this.#clientsLeft--;
+  }
+
+  async #loop(client: Client, round: (client: Client) => Promise<void>, endMs: number): Promise<void> {
+    this.#clientsLeft++;
+    while (this.#world.nowMs < endMs) {
+      await round(client);
+      await this.#world.sleep(Math.min(Math.max(0, endMs - this.#world.nowMs), this.#tides.delay(1)));
     }
     this.#clientsLeft--;
   }
@@ -531,7 +553,7 @@ class Run {
       () => this.#marks.scan(client),
       () => this.#images.audit(client),
       () => this.#images.integrity(client),
-      () => this.#tenants.look(client),
+      ...this.#workloads.flatMap((workload) => workload.look?.bind(workload, client) ?? []),
     ])
       if (!(await look())) return false;
     return true;

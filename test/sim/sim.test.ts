@@ -56,6 +56,21 @@ test("clusters keep their promises through disasters, seed by seed", { timeout: 
   expect(missed().length, missed().join(", ")).toBeLessThanOrEqual(isFullTier ? 0 : sometimes.length / 2);
 });
 
+test("retried writes happen once, and a lock has one holder at a time", { timeout: 900_000 }, async () => {
+  const coverage = new Coverage();
+  const failed: string[] = [];
+  const wishes: Wishes = { voters: 3, replicas: 0, uses: ["idempotency keys", "leases"] };
+  const range: SeedRange = { ...quietly, first: 9, count: isFullTier ? 12 : 1, stride: 1, wishes };
+  await runInProcess(await buildSimulator(null), range, ({ seed, violation, coverage: reached }) => {
+    coverage.add(reached);
+    if (violation !== null)
+      failed.push(`npm run sim -- --seed ${seed}${flagsOf(wishes)} --keys --leases --trace: ${violation.property}`);
+    return "go on";
+  });
+  expect(failed).toEqual([]);
+  expect(["write replayed", "lock taken over"].filter((name) => coverage.count(name) === 0)).toEqual([]);
+});
+
 test("a seed decides everything that happens", { timeout: 300_000 }, async () => {
   const range: SeedRange = { ...quietly, first: 101, count: isFullTier ? 2 : 1, stride: 1, checksDeterminism: true };
   const violations: SeedResult["violation"][] = [];

@@ -97,7 +97,7 @@ export interface Wishes {
   readonly opensOften?: boolean;
   /** Number of serving threads of every node. */
   readonly httpThreads?: number | null;
-  /** Features that every seed uses. Otherwise half of the seeds or more do without each, and all without overtaken reads. */
+  /** Features that every seed uses. Otherwise half of the seeds or more do without each, and all without the last three. */
   readonly uses?: readonly (
     | "shipping"
     | "webhook"
@@ -106,6 +106,8 @@ export interface Wishes {
     | "named databases"
     | "interactive workloads"
     | "overtaken reads"
+    | "idempotency keys"
+    | "leases"
   )[];
   /** Names of actions that clients choose much more often than others. */
   readonly favors?: readonly string[];
@@ -145,10 +147,12 @@ const longCalmMs = 32_000;
 export function drawWeights(
   dice: Dice,
   actions: readonly { readonly name: string; readonly weight: number }[],
-  { favors = [] }: Wishes,
+  { favors = [], uses = [] }: Wishes,
 ): ReadonlyMap<string, number> {
   const weights = new Map<string, number>();
   for (const { name, weight } of actions) weights.set(name, weight * dice.pick([0, 0.3, 1, 1, 3]));
+  // A load replaces keys and leases along with the data, which ends their guarantees.
+  if (uses.includes("idempotency keys") || uses.includes("leases")) weights.set("load", 0);
   for (const name of favors) {
     if (!weights.has(name)) throw new Error(`expected one of this seed's actions to be favored, found "${name}"`);
     weights.set(name, favoredWeight);

@@ -144,6 +144,11 @@ export class Weather {
     if (leader !== null && this.#rates.isolationMs !== null && !this.#isOver) this.#isolate(leader);
   }
 
+  /** Cuts a node off from all others for a given time, whatever faults the seed has. */
+  isolateFor(name: string, ms: number): void {
+    if (!this.#isOver) this.#isolate(name, ms);
+  }
+
   /** Ends all disturbances. */
   end(): void {
     this.#isOver = true;
@@ -152,10 +157,10 @@ export class Weather {
     this.#network.heal();
   }
 
-  #isolate(name: string): Disturbance {
+  #isolate(name: string, lastsMs?: number): Disturbance {
     const others = this.#machines.map((machine) => machine.name).filter((other) => other !== name);
     const pairs = [...pairsOf([name], others), ...pairsOf(others, [name])];
-    return this.#block(pairs, "node isolated", `network: ${name} is alone`);
+    return this.#block(pairs, "node isolated", `network: ${name} is alone`, lastsMs);
   }
 
   #startDisasters(): void {
@@ -187,7 +192,7 @@ export class Weather {
     }
   }
 
-  #block(pairs: readonly (readonly [string, string])[], name: string, text: string): Disturbance {
+  #block(pairs: readonly (readonly [string, string])[], name: string, text: string, lastsMs?: number): Disturbance {
     const disturbance = { isOver: false };
     this.#disturbances.push(disturbance);
     this.#hit(name);
@@ -197,12 +202,12 @@ export class Weather {
       this.#world.line("world", `network: no more: ${text.replace("network: ", "")}`);
       for (const [from, to] of pairs) this.#network.unblock(from, to);
       disturbance.isOver = true;
-    });
+    }, lastsMs);
     return disturbance;
   }
 
-  #later(run: () => void): void {
-    this.#world.after(this.#dice.random() * this.#rates.lastsMs, () => {
+  #later(run: () => void, afterMs = this.#dice.random() * this.#rates.lastsMs): void {
+    this.#world.after(afterMs, () => {
       if (!this.#isOver) run();
     });
   }

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { never } from "../workload/lab.ts";
 import { EpochHistory } from "./epoch-history.ts";
 import { checkLists, type ListStep, type ListTransaction } from "./list-history.ts";
+import { judgeTenures, type Tenure } from "./lock-history.ts";
 import { MarkHistory } from "./mark-history.ts";
 import { checkRegister, type RegisterOperation } from "./register-history.ts";
 import { VersionHistory } from "./version-history.ts";
@@ -9,6 +10,32 @@ import { VersionHistory } from "./version-history.ts";
 // The checks themselves need tests. Each has a history that it must accept and one that it must reject.
 
 const span = (calledAt: number, returnedAt: number) => ({ calledAt, returnedAt, by: "client1" });
+
+describe("locks", () => {
+  const tenure = (id: number, askedMs: number, grantedMs: number, heldUntilMs: number): Tenure => ({
+    id,
+    holder: "client1",
+    askedMs,
+    grantedMs,
+    heldUntilMs,
+  });
+
+  test("holders follow each other, and a grant may arrive after its lease has ended", () => {
+    expect(() => judgeTenures([tenure(2, 0, 11, 20), tenure(3, 5, 20, 30), tenure(1, 0, 40, 10)])).not.toThrow();
+  });
+
+  test("two holders at one time are found", () => {
+    expect(() => judgeTenures([tenure(1, 0, 1, 10), tenure(2, 0, 9, 20)])).toThrow(
+      expect.objectContaining({ property: "no two clients hold a lock at one time" }),
+    );
+  });
+
+  test.each([1, 2])("the fence %i after the fence 2 is found", (id) => {
+    expect(() => judgeTenures([tenure(2, 0, 1, 10), tenure(id, 11, 12, 20)])).toThrow(
+      expect.objectContaining({ property: "fences only grow" }),
+    );
+  });
+});
 
 describe("registers", () => {
   const write = (value: number, from: number, to: number): RegisterOperation => ({

@@ -2,6 +2,8 @@ import { archiveMutants } from "./archive-mutants.ts";
 import { captureMutants } from "./capture-mutants.ts";
 import { databaseMutants } from "./database-mutants.ts";
 import { differenceMutants } from "./difference-mutants.ts";
+import { keyMutants } from "./key-mutants.ts";
+import { leaseMutants } from "./lease-mutants.ts";
 import { logMutants } from "./log-mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { raftMutants } from "./raft-mutants.ts";
@@ -27,4 +29,6 @@ export const mutants: readonly Mutant[] = [
   ...replayMutants,
   ...servingMutants,
   ...databaseMutants,
+  ...keyMutants,
+  ...leaseMutants,
 ];

@@ -57,6 +57,8 @@ export interface Site {
   leadsAgain(election: Election): boolean;
   /** Cuts the leader off from all others for a while. Many seeds have no such fault. */
   isolateLeader(): void;
+  /** Cuts a node off in any seed, unless the faults are over. */
+  isolateFor(name: string, ms: number): void;
 }
 
 /** The state that all workloads share. */
@@ -174,12 +176,19 @@ export class Client {
     return `client${this.number}`;
   }
 
-  /** Does work in a named database. */
-  async within<T>(database: string, work: () => Promise<T>): Promise<T> {
+  /** Does work in a named database, or with null in the default one. */
+  async within<T>(database: string | null, work: () => Promise<T>): Promise<T> {
     this.#database = database;
     const result = await work();
     this.#database = null;
     return result;
+  }
+
+  /** Returns whether the database exists now. */
+  async createDatabase(name: string, limits: { readonly bytes_max?: number }): Promise<boolean> {
+    const body = new TextEncoder().encode(JSON.stringify({ limits }));
+    const reply = await this.send({ method: "POST", target: `/databases/${name}`, body, waitMsMax: 5_000 });
+    return reply.type === "answer" && (reply.status < 300 || decoder.decode(reply.body).includes("exists"));
   }
 
   /** Target of libSQL's requests. */
@@ -235,9 +244,13 @@ export class Client {
     return level !== "none" && servedBy !== null && site.isNewestAt(servedBy, calledMs, world.nowMs);
   }
 
-  #choose(): string {
+  anyNode(): string {
     const { names } = this.lab.site;
-    const any = names[this.dice.below(names.length)] ?? "";
+    return names[this.dice.below(names.length)] ?? "";
+  }
+
+  #choose(): string {
+    const any = this.anyNode();
     if (this.home === null || this.dice.chance(0.1)) this.home = any;
     return this.home;
   }
@@ -255,7 +268,7 @@ export class Client {
     const digits =
       answer.type === "answer" ? decoder.decode(answer.body).match(/"sequence_number":(\d+)/)?.[1] : undefined;
     // Its statements fail like those of others. The answer promises only that they ran.
-    if (digits === undefined) return { reply: this.#judge(answer), place: null };
+    if (digits === undefined) return { reply: this.judge(answer), place: null };
     const place = site.processName(to) === process ? { process, sequenceNumber: BigInt(digits) } : null;
     return { reply: { outcome: "done", results: [] }, place };
   }
@@ -299,7 +312,7 @@ export class Client {
     const headers = { "content-type": "application/json" };
     const body = transactionBody(statements);
     const reply = await this.send({ method: "POST", target: this.pipeline, headers, body, ...how }, to);
-    if (reply.type !== "answer" || reply.status !== 200) return this.#judge(reply);
+    if (reply.type !== "answer" || reply.status !== 200) return this.judge(reply);
     const results = transactionResults(decoder.decode(reply.body));
     this.lab.world.coverage.hit(typeof results === "string" ? "Hrana commit failed" : "Hrana transaction");
     return typeof results === "string" ? this.fault(results) : { outcome: "done", results };
@@ -315,7 +328,7 @@ export class Client {
     const reply = await this.#post(to, this.#target(endpoint, query), statements, how);
     const servedBy = reply.type === "answer" ? (reply.servedBy?.replace(/:\d+$/, "") ?? null) : null;
     if (servedBy !== null && servedBy !== to) this.lab.world.coverage.hit(`${endpoint} answered by another node`);
-    return { reply: this.#judge(reply), servedBy };
+    return { reply: this.judge(reply), servedBy };
   }
 
   #target(endpoint: string, query: string): string {
@@ -334,7 +347,8 @@ export class Client {
     return this.send({ method: "POST", target, headers, body, ...how }, to);
   }
 
-  #judge(reply: HttpReply): Reply {
+  /** Returns the outcome of a request in rqlite's format. */
+  judge(reply: HttpReply): Reply {
     if (reply.type === "refused") return { outcome: "refused", reason: "connection refused" };
     if (reply.type === "broken") return { outcome: "unknown", reason: "connection lost" };
     const text = new TextDecoder().decode(reply.body);
@@ -399,6 +413,12 @@ export interface Workload {
   readonly actions: readonly Action[];
   /** Queries whose result is 0 in any snapshot. */
   readonly audits: readonly string[];
+  /** Each is repeated by a client of its own for as long as the faults last. */
+  readonly loops?: readonly ((client: Client) => Promise<void>)[];
+  /** Prepares what `setup` can't, such as named databases. Returns false if it has to be called again. */
+  beforeFaults?(client: Client): Promise<boolean>;
+  /** Checks the data once all writes have ended. Returns false if there was no answer. */
+  look?(client: Client): Promise<boolean>;
   /** Does the work that needs a cluster without faults. */
   afterFaults?(client: Client): Promise<void>;
   /** Throws a violation. */

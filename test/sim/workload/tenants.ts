@@ -77,7 +77,7 @@ export class Tenants implements Workload {
   }
 
   /** Creates the databases. Returns false if it has to be called again. */
-  async create(client: Client): Promise<boolean> {
+  async beforeFaults(client: Client): Promise<boolean> {
     for (const [at, { name, workloads }] of this.#tenants.entries()) {
       if ((await this.#order(client, "POST", `${name}${at === 2 ? "?from=d0" : ""}`)) === "unknown") return false;
       // Every other one has the same tables and the same version of the schema, but on other pages.

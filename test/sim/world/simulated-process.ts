@@ -56,6 +56,8 @@ export class SimulatedProcess {
   readonly http: SimulatedHttp;
   /** Pause of the next serving thread that sends a message. */
   servingPauseMs = 0;
+  /** Times during which its clocks stand still, in order. */
+  readonly #freezes: { readonly fromMs: number; readonly toMs: number }[] = [];
   readonly faults: FileFaults = {
     callsUntilFault: null,
     callsUntilStop: null,
@@ -168,9 +170,18 @@ export class SimulatedProcess {
     for (const receive of this.#signals) this.#main.at(this.#world.nowMs, () => receive(signal));
   }
 
+  /** Stops its clocks, as the suspension of a virtual machine does, so that the process can't notice a pause. */
+  freezeClocks(ms: number): void {
+    const fromMs = Math.max(this.#world.nowMs, this.#freezes.at(-1)?.toMs ?? 0);
+    this.#freezes.push({ fromMs, toMs: fromMs + ms });
+  }
+
   #look(thread: Thread, { clockMs, clockRate }: ProcessOptions): number {
     if (thread !== this.#main) thread.spend(clockMs);
-    return this.#world.nowMs * clockRate;
+    const { nowMs } = this.#world;
+    let frozenMs = 0;
+    for (const { fromMs, toMs } of this.#freezes) frozenMs += Math.max(0, Math.min(nowMs, toMs) - fromMs);
+    return (nowMs - frozenMs) * clockRate;
   }
 
   #process(options: ProcessOptions, events: ProcessEvents, exit: (code: number) => void): Process {
