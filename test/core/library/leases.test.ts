@@ -189,6 +189,19 @@ describe.concurrent("leases", { timeout: 30_000 }, () => {
     expect(await idsIn(db)).toEqual([id]);
   });
 
+  test("a renewal holds when its database returns to an earlier name", async () => {
+    const db = await node.databases.create("here");
+    const id = await abandoned(db, "4s");
+    await node.databases.rename("here", "away");
+    await abandoned(node.database("away"));
+    await expectLeft(node.database("away"), id);
+    const sentMs = performance.now();
+    expect(await post(node.database("away"), `/db/leases/${id}`, null)).toMatch(/^200/);
+    await node.databases.rename("away", "here");
+    await expectLeft(db);
+    expect(performance.now() - sentMs).toBeGreaterThanOrEqual(4_000);
+  });
+
   test("leases expire in copies, renamed databases, files and dumps, and IDs grow across a restore", async () => {
     const db = await node.databases.create("original");
     const { id } = await db.lease({ ttl: "2s" });

@@ -100,12 +100,18 @@ export class LeaseKeeper {
 
   /** Searches for leases after a load, a copy or a rename. The default database contains all others. */
   replaced(database: DatabaseName): void {
-    for (const name of database === undefined ? this.#followed.keys() : [database]) this.vacated(name);
+    for (const name of database === undefined ? this.#followed.keys() : [database]) this.#doubtMark(name);
     void (database === undefined ? this.#search() : this.#scan(database));
   }
 
+  /** Forgets the deadlines under a freed name, because a database that takes it may have renewed the same IDs under another. */
+  vacated(database: string): void {
+    this.#followed.get(database)?.timers.retain(new Set(), Number.POSITIVE_INFINITY);
+    this.#doubtMark(database);
+  }
+
   /** The next database of this name may lack the mark. */
-  vacated(database: DatabaseName): void {
+  #doubtMark(database: DatabaseName): void {
     const followed = this.#followed.get(database);
     if (followed !== undefined) followed.isMarked = false;
   }
