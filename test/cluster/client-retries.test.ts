@@ -45,6 +45,29 @@ test("behind a proxy that drops answers and delivers copies late, each call coun
   }
 });
 
+test("a retry reports a stored error as the outcome of its write", async () => {
+  let losesAnswer = false;
+  const lossy = async (url: string, init: RequestInit): Promise<Response> => {
+    const response = await fetch(url, init);
+    if (!losesAnswer || init.method !== "POST") return response;
+    losesAnswer = false;
+    await response.text();
+    throw new Error("connection reset");
+  };
+  const db = await open({ url: (await shared.cluster.follower()).url, schema, fetch: lossy });
+  onTestFinished(() => db.close());
+  const lease = await db.lease();
+  await lease.release();
+  for (const [sql, code] of [
+    [`${increment}, randomblob(9000)`, "ANSWER_TOO_LONG"],
+    [lease.guard, "LEASE_LOST"],
+  ] as const) {
+    losesAnswer = true;
+    await expect(db.query(sql)).rejects.toMatchObject({ code });
+  }
+  expect(await db.query("SELECT n FROM foo")).toEqual([{ n: 1 }]);
+});
+
 const read = (tx: Transaction) => tx.query(increment);
 
 test.for([

@@ -23,7 +23,7 @@ const keylessMs = 2_000;
 const unknownEnvelope = /^(?:stmt or batch is missing|requests must be a list|batch must be an object)$/;
 const tooOld = "the node runs a version of quolite without idempotency keys: upgrade it first";
 /** Errors that are the stored outcome of a write with a key. The others say nothing about an earlier attempt. */
-const outcomeCodes = /^(?:SQL(?!ITE_BUSY)|ARGS_|ANSWER_LOST|TRANSACTION_UNSUPPORTED|IDEMPOTENCY_KEY_REUSED)/;
+const outcomeCodes = /^(?:SQL(?!ITE_BUSY)|ARGS_|ANSWER_|LEASE_LOST|TRANSACTION_UNSUPPORTED|IDEMPOTENCY_KEY_REUSED)/;
 const tooLong = "the request is over -http-header-max. A live query has its values in its URL";
 
 /** A request, and the function that reads its response. */
@@ -94,8 +94,10 @@ export class Sender {
   async #retry<T>(exchange: Exchange<T>, once: Once | null): Promise<T> {
     const { clock } = this.#ports;
     let endMs: number | null = null;
+    // The application can only have an automatic key from an `OUTCOME_UNKNOWN`.
+    const isResumed = exchange.keyed?.key !== undefined && once?.[1] !== undefined;
     /** Set once an attempt may have applied the write. */
-    let lost: string | null = null;
+    let lost: string | null = isResumed ? "any node since its first attempt" : null;
     for (let failures = 1; ; failures++) {
       const node = this.#nodes.current;
       const keyed: Attempt<T> | null = once && (await this.#attemptWithKey(node, exchange, once, lost !== null));

@@ -178,6 +178,16 @@ test("writes reuse a key with growing numbers, until an unknown outcome hands it
   ]);
 });
 
+test.for(["refused", "no leader", 401] as const)("an outcome stays unknown if its repeat fails: %s", async (fault) => {
+  const { db, time, faults } = await client("http://a");
+  const errorOf = async (key?: string) =>
+    (await Promise.all([db.execute("DELETE FROM foo", { key }).catch((error) => error), time.pass(60_000)]))[0];
+  faults.set("a", "reset");
+  const { key } = await errorOf();
+  faults.set("a", fault);
+  expect(await errorOf(key)).toMatchObject({ code: "OUTCOME_UNKNOWN", key });
+});
+
 test("a write that may have run never loses its key for an old node", async () => {
   const { db, faults, seen, old, outcome } = await client("http://a,http://b,http://c");
   faults.set("a", "reset");
