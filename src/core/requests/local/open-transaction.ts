@@ -215,7 +215,10 @@ export class OpenTransaction {
         this.#stepped({ type: "stopped" });
       },
     };
-    this.#session = this.#parts.host.pool.openSession(events, this.#parts.database ?? undefined);
+    const session = this.#parts.host.pool.openSession(events, this.#parts.database ?? undefined);
+    // Pinning the snapshot delivers overdue ticks, which can end the transaction.
+    if (this.#isOver) session?.order({ type: "end" }, false);
+    else this.#session = session;
     return this.#session !== null;
   }
 

@@ -68,6 +68,8 @@ export class InlineSession implements ReaderSession {
       const moved = reads.attempt(() => worker.takeOut(id));
       budget.add(startedMs, clock.monotonicMs());
       this.#moved = moved && this.#parts.openInThread();
+      // Pinning a snapshot delivers the overdue ticks of a node that was paused, which can end the transaction.
+      if (this.#state === "left") return void this.#moved?.order({ type: "end" }, false);
       this.#leave();
       if (moved === null || this.#moved === null) events.broken("no reader thread can continue the transaction");
       else this.#moved.order({ ...order, request: { ...order.request, moved } }, false);

@@ -1,0 +1,21 @@
+import { expect, test, vi } from "vitest";
+import { InlineSession } from "../../../../src/core/storage/threads/inline-session.ts";
+
+test("a transaction that ends while it moves to a thread leaves no session there", () => {
+  const [order, left] = [vi.fn(), vi.fn()];
+  const now = (work: () => unknown) => work();
+  const session: InlineSession = new InlineSession({
+    clock: { monotonicMs: () => 0 },
+    reads: { schedule: now, attempt: now },
+    worker: { receive: () => null, takeOut: () => ({}) },
+    budget: { add() {} },
+    openInThread() {
+      session.order({ type: "end" }, false);
+      return { order };
+    },
+    left,
+  } as never);
+  session.order({ type: "run", request: { body: new Uint8Array(100_000) } } as never, false);
+  expect(order.mock.calls).toEqual([[{ type: "end" }, false]]);
+  expect(left).toHaveBeenCalledOnce();
+});
