@@ -1,6 +1,6 @@
 import type { VNode } from "preact";
 import { useLayoutEffect } from "preact/hooks";
-import { Welcome } from "../frame/welcome.tsx";
+import { later } from "../frame/later.ts";
 import { Empty } from "../parts/controls.tsx";
 import type { Table } from "../sql/table.ts";
 import { address, go, tableLink } from "../state/address.ts";
@@ -29,7 +29,10 @@ export function ChosenTable(): VNode | null {
     go(last.value !== null && tableNamed(last.value.table) ? last.value.link : tableLink(best.name), "replace");
   }, [table, name, parameters, all]);
   if (table !== undefined) return <TableView key={table.name} table={table} />;
-  if (all?.length === 0) return <Welcome />;
+  if (all?.length === 0) {
+    const Welcome = later()?.Welcome;
+    return Welcome ? <Welcome /> : null;
+  }
   if (all === null && schemaError.value !== null)
     return (
       <Empty>

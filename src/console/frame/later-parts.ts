@@ -3,3 +3,4 @@ export { ChangesView } from "../changes/changes-view.tsx";
 export { ClusterView } from "../cluster/cluster-view.tsx";
 export { ImportDialog } from "../files/import-dialog.tsx";
 export { QueryView } from "../query/query-view.tsx";
+export { Welcome } from "./welcome.tsx";
