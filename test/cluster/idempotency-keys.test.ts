@@ -1,5 +1,6 @@
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { beforeAll, describe, expect, test } from "vitest";
 import { workspace } from "../process/node-fixture.ts";
 import { ask, handOver, numberOf, sharedCluster, startCluster, write } from "./cluster-fixture.ts";
@@ -18,7 +19,7 @@ async function post(node: { url: string }, path: string, body: unknown, key: str
 
 describe("Idempotency-Key", () => {
   const shared = sharedCluster(["node", "bun", "deno"]);
-  const gate = { tags: ["gate"] };
+  const gate = { tags: "gate" };
   const count = async (query = "") => numberOf(await shared.cluster.leader(), "SELECT n FROM counter", query);
   const roles = async () => {
     const leader = await shared.cluster.leader();
@@ -123,6 +124,16 @@ describe("Idempotency-Key", () => {
     const refused = await post(leader, "/db/execute?db=full", [bump], "key");
     expect(refused).toMatchObject({ status: 501, text: expect.stringContaining("is full") });
     expect(await count("?db=full")).toBe(0);
+  });
+
+  test("a file with something else in the table's place is not loaded", gate, async () => {
+    const path = join(workspace(), "view.sqlite");
+    const file = new DatabaseSync(path);
+    file.exec("CREATE VIEW zqlite_requests AS WITH c(key) AS (SELECT 1 UNION ALL SELECT 1 FROM c) SELECT * FROM c");
+    file.close();
+    const body = Buffer.from(readFileSync(path, "latin1").replaceAll("zqlite", "sqlite"), "latin1");
+    const refused = await ask((await roles()).leader, "/db/load?db=acme", { method: "POST", body });
+    expect(refused).toMatchObject({ status: 400, text: expect.stringContaining("sqlite_requests is not the one") });
   });
 
   test("browsers may send it", gate, async () => {

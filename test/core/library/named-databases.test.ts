@@ -12,6 +12,9 @@ const codeOf = (call: Promise<unknown>): Promise<unknown> =>
     ({ code }) => code,
   );
 
+/** A remote client sends idempotency keys, whose table takes a page. */
+const keysBytes = 4096;
+
 async function listOf<T>(items: AsyncIterable<T>): Promise<T[]> {
   const list: T[] = [];
   for await (const item of items) list.push(item);
@@ -57,7 +60,7 @@ test.each(["here", "over HTTP"] as const)("every call of a named database runs i
   await db.databases.setLimits("zeta", { writerShare: 0.5 });
   expect(await texts(acme.database("zeta"))).toEqual(all);
   expect(await listOf(db.databases.list({ prefix: "z" }))).toEqual([
-    { name: "zeta", bytes: 8192, limits: { bytesMax: 1e6, writerShare: 0.5 } },
+    { name: "zeta", bytes: way === "here" ? 8192 : 8192 + keysBytes, limits: { bytesMax: 1e6, writerShare: 0.5 } },
   ]);
   await db.databases.drop("zeta");
 

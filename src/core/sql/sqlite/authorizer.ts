@@ -16,7 +16,7 @@ const temporaryRefused =
 const inFirstDatabase = "in the first database: only named databases can attach each other";
 const namedDatabases = "the named databases";
 /** The tables that only quolite may write, with their contents. */
-const ownTables: ReadonlyMap<string, string> = new Map([
+const protectedTables: ReadonlyMap<string, string> = new Map([
   ["sqlite_databases", namedDatabases],
   ["sqlite_pages", namedDatabases],
   ["sqlite_sweeps", namedDatabases],
@@ -30,7 +30,7 @@ const isChange = (action: number): boolean =>
 /** Returns the refusal of a client's write to one of quolite's tables, or null. `table` points to a name. */
 export function ownTableRefusal(heap: Heap, context: AuthorizerContext, action: number, table: number): string | null {
   if (context.vacuuming || !isChange(action) || heap.bytes[table + underscoreAt] !== 0x5f) return null;
-  const contents = ownTables.get(heap.string(table));
+  const contents = protectedTables.get(heap.string(table));
   if (contents === undefined || (context.isNamed && contents === namedDatabases)) return null;
   return `table ${heap.string(table)} may not be modified: it holds ${contents}`;
 }

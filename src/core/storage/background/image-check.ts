@@ -4,7 +4,7 @@ import type { RunLimit } from "../../sql/results/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { checksumOf, type ImageShape } from "../files/mod.ts";
 import { databaseHeaderBytes, readDatabaseHeader, setRollbackJournal } from "../work/mod.ts";
-import { findDamage, findDatabases, findMissingParts, imageReader } from "./image-findings.ts";
+import { findAlteredTable, findDamage, findDatabases, findMissingParts, imageReader } from "./image-findings.ts";
 import { ImagePages } from "./image-pages.ts";
 
 /** The properties of a checked database file. */
@@ -67,6 +67,8 @@ export function checkImage(
   if (mayLackChanges && parts.isEmpty) return failed(`the file is empty, ${withoutWal}`);
   const databases = readImage(findDatabases);
   if (!databases.ok) return databases;
+  const altered = readImage(findAlteredTable);
+  if (altered !== undefined) return failed(`its table ${altered} is not the one that quolite creates`);
   const warnings = [...found.value, ...parts.warnings];
   // SQLite itself can leave whole pages after the end, so only a partial page is worth a warning.
   const extraBytes = receivedBytes % pageSize;

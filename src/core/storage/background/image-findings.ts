@@ -3,6 +3,7 @@ import type { RunLimit } from "../../sql/results/mod.ts";
 import {
   type ConnectionOptions,
   moduleOf,
+  ownTables,
   type SnapshotStore,
   type SqlConnection,
   type Sqlite,
@@ -80,6 +81,14 @@ export function findDatabases(connection: SqlConnection): Outcome<boolean> {
   const isPlain = types.every((type) => type === "table" || type === "index");
   return read.ok && isPlain ? done(true) : failed("the tables of its named databases are not those of quolite");
 }
+
+/** Returns an internal table that the file defines differently. The writer would run its expressions without any time limit. */
+export const findAlteredTable = (connection: SqlConnection): string | undefined =>
+  Object.entries(ownTables).find(([name, sql]) =>
+    connection
+      .firstColumn(`SELECT sql FROM sqlite_schema WHERE lower(tbl_name) = '${name}' AND sql NOT NULL`)
+      .some((found) => found !== sql),
+  )?.[0];
 
 /** Prepares statements that need all collations, functions and modules of a table. */
 function missingPartOf(connection: SqlConnection, table: string, isFullText: boolean): string | null {

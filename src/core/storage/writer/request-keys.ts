@@ -12,14 +12,11 @@ import {
   type RunResult,
   type TransactionScope,
 } from "../../sql/results/mod.ts";
-import { type SqlConnection, type SqlError, type SqlStatement, StorageClass } from "../../sql/sqlite/mod.ts";
+import { ownTables, type SqlConnection, type SqlError, type SqlStatement, StorageClass } from "../../sql/sqlite/mod.ts";
 import { packBlock, packedBytesMax, unpackBlock } from "../ltx/mod.ts";
 import { type FolderPorts, failedRequest, type StatementRequest, type StatementSettings } from "../work/mod.ts";
 import type { Job } from "./job.ts";
 
-/** `time` is in Unix seconds. `answer` is NULL if it was too long, and an LZ4 block if it is shorter than `size`. */
-const createSql = `CREATE TABLE main.sqlite_requests(key BLOB PRIMARY KEY, seq INTEGER, digest INTEGER, time INTEGER,
-  failed INTEGER, size INTEGER, answer BLOB) WITHOUT ROWID`;
 const noTable = "no such table: main.sqlite_requests";
 const findSql = "SELECT seq, digest, failed, size, answer FROM main.sqlite_requests WHERE key = ?1";
 const insertSql = "INSERT INTO main.sqlite_requests VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)";
@@ -107,7 +104,7 @@ export class RequestKeys {
     const isRead = job.failure === null && !isHrana(request.format) && runner.hasOnlyRead;
     if (isRead) return outcome;
     const [counters, { totalChanges }] = [connection.counters(), connection];
-    const created = known === "no-table" ? connection.runOnSchema(createSql) : null;
+    const created = known === "no-table" ? connection.runOnSchema(ownTables.sqlite_requests) : null;
     const stored = created?.ok === false ? created : this.#store(connection, print, outcome.result, known !== "older");
     connection.restoreCounters(counters);
     connection.totalChanges = totalChanges;
