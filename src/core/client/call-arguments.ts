@@ -11,6 +11,8 @@ export interface Call {
   readonly key: string | undefined;
 }
 
+const quotedOrComment = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[\s\S]*?\*\//g;
+
 /** Splits a call's arguments into SQL, values and trailing options. */
 export function splitCall(sql: string | Sql<object>, parameters: CallParameters): Call {
   const last = parameters.at(-1);
@@ -29,7 +31,8 @@ export function splitCall(sql: string | Sql<object>, parameters: CallParameters)
  */
 function isOptions(last: CallParameters[number] | undefined, unbound: string): last is CallOptions {
   if (typeof last !== "object" || last === null) return false;
-  if (!("signal" in last) && (!("key" in last) || /[:@$#]key\b/.test(unbound))) return false;
+  if (!("signal" in last) && (!("key" in last) || /[:@$#]key\b/.test(unbound.replace(quotedOrComment, ""))))
+    return false;
   if (Object.keys(last).some((name) => name !== "signal" && name !== "key")) return false;
   const { signal } = last as CallOptions;
   return signal === undefined || (typeof signal === "object" && signal !== null && "aborted" in signal);
@@ -41,10 +44,17 @@ export function checkedKey(key: string | undefined): string | undefined {
   throw invalidArgument("key must be a string of 1 to 255 characters");
 }
 
+/** Returns a call's options. Throws if they have a misnamed key, which would leave the write unprotected. */
+export function checkedOptions(options: CallOptions): CallOptions {
+  const misnamed = Object.keys(options).find((name) => /^idempoten/i.test(name));
+  if (misnamed !== undefined) throw invalidArgument(`the option ${misnamed} is called key`);
+  return options;
+}
+
 /** Returns the options of a call that can't honor a key, and throws if they have one. */
 export function withoutKey<T extends Pick<CallOptions, "key">>(options: T): T {
   if (options.key === undefined) return options;
-  throw invalidArgument("an import or a statement in a transaction can't have a key: use batch()");
+  throw invalidArgument("an import, a transaction or a statement in one can't have a key: use batch()");
 }
 
 /** Settles like `call`, but rejects with the reason of `signal` once it is aborted. */

@@ -1,5 +1,5 @@
 import { type BatchResponse, batchResults, encodeBatch } from "./batch.ts";
-import { type Call, checkedKey, splitCall, untilAborted, withoutKey } from "./call-arguments.ts";
+import { type Call, checkedKey, checkedOptions, splitCall, untilAborted, withoutKey } from "./call-arguments.ts";
 import { ClientTransaction } from "./client-transaction.ts";
 import type {
   BatchResult,
@@ -162,7 +162,8 @@ export class ClientDatabase implements Database {
     yield* this.#untilClosed(liveResults(events)) as AsyncGenerator<T[], void>;
   }
 
-  async exec(sql: string, { signal, key }: CallOptions = {}): Promise<void> {
+  async exec(sql: string, options: CallOptions = {}): Promise<void> {
+    const { signal, key } = checkedOptions(options);
     try {
       await this.#exec(sql, signal ?? null, key);
     } catch (error) {
@@ -182,7 +183,8 @@ export class ClientDatabase implements Database {
       );
   }
 
-  async batch(statements: readonly BatchStatement[], { signal, key }: CallOptions = {}): Promise<BatchResult[]> {
+  async batch(statements: readonly BatchStatement[], options: CallOptions = {}): Promise<BatchResult[]> {
+    const { signal, key } = checkedOptions(options);
     try {
       const requests = [encodeBatch(statements), { type: "close" }] as const;
       const sent = (): Promise<BatchResponse> => this.#link.send({ requests }, signal ?? null, key);
@@ -204,7 +206,12 @@ export class ClientDatabase implements Database {
     }
   }
 
-  async transaction<T>(work: (transaction: Transaction) => Promise<T>, mode?: TransactionMode): Promise<T> {
+  async transaction<T>(
+    work: (transaction: Transaction) => Promise<T>,
+    mode?: TransactionMode,
+    extra?: unknown,
+  ): Promise<T> {
+    withoutKey(Object(extra));
     if (typeof work !== "function") throw failure("ARGS_INVALID", "a transaction must be a function");
     return retryConflicts(checkedMode(mode), (attempt) => this.#enqueue(work, attempt, null));
   }

@@ -1,6 +1,6 @@
-import { isJsonObject, type LeaseId, type Outcome } from "../base/mod.ts";
+import { isJsonObject, type LeaseId, messageOf, type Outcome } from "../base/mod.ts";
 import { type Clock, delay, type Timers, unlessAborted, withTimeLimit } from "../ports/mod.ts";
-import { durationWithin, type LeaseTerms, parseLeaseTerms } from "../sql/request/mod.ts";
+import { durationWithin, type LeaseRequest, type LeaseTerms, parseLeaseTerms } from "../sql/request/mod.ts";
 import type { Lease, LockOptions } from "./database.ts";
 import { closedFailure, failure, hasCode } from "./failure.ts";
 import { sql } from "./sql-template.ts";
@@ -40,13 +40,10 @@ export class HeldLeases {
   }
 
   async acquire(transport: Transport, name: string | null, options: LockOptions): Promise<Lease> {
-    if (!isJsonObject(options as unknown) || "name" in options)
-      throw failure(
-        "ARGS_INVALID",
-        "the options must be an object without name, which is the first argument of lock()",
-      );
-    const { ttl = defaultTtl, wait, signal, ...others } = options;
-    const terms = checked(parseLeaseTerms({ ...others, ttl, name }));
+    const { ttl = defaultTtl, holder, wait, signal, ...others } = Object(options) as LockOptions;
+    if (!isJsonObject(options as unknown) || Object.keys(others).length > 0)
+      throw failure("ARGS_INVALID", "the options must be an object with nothing but ttl, holder, wait and signal");
+    const terms = checked(parseLeaseTerms({ ttl, name, holder }));
     const waitMs = wait === undefined ? Number.POSITIVE_INFINITY : checked(durationWithin("wait", wait, waitRangeMs));
     const closing = new AbortController();
     const end = (reason: Error): void => closing.abort(reason);
@@ -64,19 +61,27 @@ export class HeldLeases {
   async #obtain(transport: Transport, terms: LeaseTerms, limitMs: number, signal: AbortSignal): Promise<Lease> {
     const { clock } = this.#ports;
     const deadlineMs = clock.monotonicMs() + limitMs;
+    // A standby must outlast an outage of the cluster. A limit or an old node needs the operator instead.
+    const ask = (request: LeaseRequest): Promise<LeaseId | null> =>
+      transport.lease(request, signal).catch((error) => {
+        const isOutage = hasCode(error, "UNAVAILABLE") && !/too many leases|upgrade it/.test(messageOf(error));
+        if (isOutage && terms.name !== null && clock.monotonicMs() < deadlineMs) return null;
+        throw error;
+      });
     do {
       let sentMs = clock.monotonicMs();
       const waitMs = Math.ceil(Math.max(0, Math.min(requestWaitMsMax, deadlineMs - sentMs)));
-      let id = await transport.lease({ type: "grant", terms, waitMs }, signal);
+      let id = await ask({ type: "grant", terms, waitMs });
       // The TTL counts from when a request was sent, so after a long wait little or nothing of it is certain.
       while (id !== null && clock.monotonicMs() - sentMs > 2 * renewalShare * terms.ttlMs) {
         sentMs = clock.monotonicMs();
-        id = await transport.lease({ type: "renew", id }, signal);
+        id = await ask({ type: "renew", id });
       }
       const lease = id === null ? null : this.#hold(transport, id, terms.ttlMs, sentMs);
       if (signal.aborted) await lease?.release();
       signal.throwIfAborted();
       if (lease !== null) return lease;
+      if (clock.monotonicMs() + retryMs < deadlineMs) await delay(this.#ports.timers, retryMs, signal);
     } while (clock.monotonicMs() < deadlineMs);
     throw failure("LOCK_TAKEN", `another lease has the name ${terms.name}`);
   }

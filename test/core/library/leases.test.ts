@@ -10,7 +10,7 @@ const blocks = (language: string): string[] =>
   Array.from(page.matchAll(new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, "gs")), ([, code = ""]) => code);
 const [tableSql = "", guardSql = ""] = blocks("sql");
 const recipes = new Function(
-  `${blocks("js").slice(1, 4).join("").replaceAll("15s", "3s")} return { campaign, leaders, register, workers, queueSchema, drain }`,
+  `${blocks("js").slice(1, 4).join("").replaceAll("15s", "3s")} return { campaign, leaders, registrySchema, register, workers, queueSchema, drain }`,
 )();
 
 const node = await open({ memory: true });
@@ -83,6 +83,7 @@ describe.concurrent("leases", { timeout: 30_000 }, () => {
 
   test("the recipe for a registry keeps only the living worker", async () => {
     const db = await node.databases.create("registry");
+    await db.exec(`${tableSql}; ${recipes.registrySchema}`);
     const [[living], [dying, cut]] = [await remote("registry"), await remote("registry")];
     await recipes.register(living, "a");
     await recipes.register(dying, "b");
@@ -157,6 +158,7 @@ describe.concurrent("leases", { timeout: 30_000 }, () => {
       ["", { ttl: "1s", holder: "x".repeat(256) }, "holder must be a text"],
       ["", { ttl: "1s", nmae: "a" }, 'a lease has ttl, name and holder, but no "nmae"'],
       ["?wait=61s", { ttl: "1s" }, "wait must be a duration"],
+      ["", { ttl: "1s", wait: "1s" }, "wait belongs in the URL"],
       ["?queue", { ttl: "1s" }, "tx and queue can't"],
       ["/9007199254740992", null, "expected the ID"],
     ] as const;

@@ -43,10 +43,17 @@ export function withOnce(
   body: Bytes,
   { config, caller, parameters }: Pick<RouteContext, "config" | "caller" | "parameters">,
   respond: (once?: Once) => ApiResponse | Promise<ApiResponse>,
-  refuse: (status: 400, message: string) => ApiResponse = textError,
+  refuse = (status: 400 | 501, message: string, _code?: string): ApiResponse => textError(status, message),
 ): ApiResponse | Promise<ApiResponse> {
   const isWrapped = envelopeStart.every((byte, at) => body[at] === byte);
   if (!isWrapped && !hasHeader(request)) return respond();
+  // Our clients then send the request without their own key, so that the application's header takes effect.
+  if (isWrapped && hasHeader(request))
+    return refuse(
+      501,
+      "expected one idempotency key, found one in a header and one in the body",
+      "IDEMPOTENCY_UNSUPPORTED",
+    );
   const sent = isWrapped ? unwrap(body) : readHeaders(request);
   if (!sent.ok) return refuse(400, sent.error);
   if (parameters.baton !== null) return refuse(400, notWith("tx"));

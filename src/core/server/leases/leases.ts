@@ -70,6 +70,7 @@ export class Leases {
   async #grant(terms: LeaseTerms, call: LeaseCall, caller: Caller): Promise<LeaseReply> {
     const prepared = await this.#ask("prepare", leaseId(0), call, caller);
     if ("type" in prepared) return prepared;
+    if (caller.isClosed()) return unavailable("context canceled");
     const options = { ...plainOptions, ...choiceOf(call) };
     const limits = { linearizableTimeoutMs: 0, timeoutMs: call.timeoutMs, redirect: false };
     const requestOptions = withKey({ ...internalOptions("weak", options), ...limits }, call.once);

@@ -38,6 +38,7 @@ export function parseLeaseTerms(body: unknown): Outcome<LeaseTerms> {
   if (!isJsonObject(body)) return failed('expected a JSON object, such as {"ttl":"10s"}');
   const { ttl, name = null, holder = null, ...others } = body;
   const [unknown] = Object.keys(others);
+  if (unknown === "wait") return failed("wait belongs in the URL, as in /db/leases?wait=30s");
   if (unknown !== undefined) return failed(`a lease has ttl, name and holder, but no ${JSON.stringify(unknown)}`);
   if (!isLabel(name) || !isLabel(holder))
     return failed(`${isLabel(name) ? "holder" : "name"} must be a text of 1 to ${leaseTextLengthMax} characters`);
