@@ -15,7 +15,7 @@ const rows = [
   { name: "3 nodes, 16 writers through a follower", nodes: 3, writers: 16, tenants: 0 },
   { name: "1 node, 16 writers, 200 tenants of different sizes", nodes: 1, writers: 16, tenants: 200 },
 ];
-const [warmUpTurns, turns, writesPerTurn] = [6, 15, 1000];
+const [warmUpTurns, turns, writesPerTurn] = [5, 9, 1000];
 
 let hasKeys = false;
 const send = globalThis.fetch;
