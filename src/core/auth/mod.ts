@@ -1,6 +1,7 @@
 /** auth: users, permissions, certificates. */
 export { basicHeader } from "./basic-header.ts";
 export { Certificates } from "./certificates.ts";
+export { type ClusterKeys, openClusterKeys } from "./cluster-key.ts";
 export {
   type Authorizer,
   type Binding,

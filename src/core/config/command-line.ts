@@ -280,6 +280,7 @@ function buildConfig(
     commitTimeoutMs: toMs(timing.commitTimeoutNs),
     applyTimeoutMs: toMs(values["raft-apply-timeout"]),
     shutdownStepdown: values["raft-shutdown-stepdown"],
+    clusterKeyFile: values["cluster-key"] || null,
     authFile: values.auth || null,
     authTokenKeyFile: values["auth-jwt-key"] || null,
     authAudience: values["auth-audience"] || null,

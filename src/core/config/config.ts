@@ -121,6 +121,8 @@ export interface Config {
   readonly applyTimeoutMs: number;
   /** Whether a leader transfers its leadership before it stops. */
   readonly shutdownStepdown: boolean;
+  /** File of the cluster's keys; null: they come from the environment, or there are none. */
+  readonly clusterKeyFile: string | null;
   /** File of users and their permissions; null: everybody may do everything. */
   readonly authFile: string | null;
   /** Public keys for JSON Web Tokens; null: there are none. */

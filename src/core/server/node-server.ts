@@ -1,5 +1,12 @@
 import type { App } from "../api/routes/mod.ts";
-import { Certificates, type NodeCredentials, openCredentials, readNodeTls } from "../auth/mod.ts";
+import {
+  Certificates,
+  type ClusterKeys,
+  type NodeCredentials,
+  openClusterKeys,
+  openCredentials,
+  readNodeTls,
+} from "../auth/mod.ts";
 import {
   AssertionError,
   assert,
@@ -261,6 +268,11 @@ export class NodeServer {
     const webhook = await this.#webhook.load(config);
     if (!webhook.ok) return { type: "configuration", message: webhook.error };
     const hasher = await createHasher();
+    const openedKeys = await openClusterKeys(ports, config, this.#log);
+    if (!openedKeys.ok) return { type: "configuration", message: openedKeys.error };
+    const keys: ClusterKeys | null = openedKeys.value;
+    if (keys === null && config.httpTls?.certFile === "auto")
+      return { type: "configuration", message: "-http-cert auto needs -cluster-key" };
     const tls = config.nodeTls === null ? done(null) : readNodeTls(ports.files, config.nodeTls);
     if (!tls.ok) return { type: "configuration", message: tls.error };
     const network = await this.#createNetwork(hasher, tls.value);
