@@ -30,8 +30,7 @@ export const table: Readonly<Record<string, Module>> = {
     ],
   },
   auth: {
-    modules: ["base", "base/schema", "config"],
-    types: ["ports"],
+    modules: ["base", "base/schema", "config", "ports"],
     packages: ["@noble/hashes", "bcryptjs", "jose", "zod"],
   },
   "sql/wasm": { modules: ["base"] },

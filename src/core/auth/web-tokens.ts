@@ -5,11 +5,14 @@ import type { Clock } from "../ports/mod.ts";
 import { byteText, textOfBytes } from "./basic-header.ts";
 import { type Claims, readClaims, restrictsDatabases } from "./token-claims.ts";
 
-/** `immature`: not valid yet. `unsupported`: has a restriction that quolite can't enforce. `audience`: issued for another service. */
-export type TokenRejection = "invalid" | "expired" | "immature" | "unsupported" | "audience";
+/**
+ * `immature`: not valid yet. `unsupported`: has a restriction that quolite can't enforce. `audience`: issued for another service.
+ * `foreign`: like `invalid`, for a token that claims to come from `-auth-issuer`.
+ */
+export type TokenRejection = "invalid" | "expired" | "immature" | "unsupported" | "audience" | "foreign";
 
 /** Tolerated clock skew between the issuer and this node. */
-const skewSeconds = 60;
+export const skewSeconds = 60;
 /** How many verified tokens are cached, so that reusing one skips the signature check. */
 const tokensMax = 1024;
 
@@ -74,24 +77,10 @@ export class WebTokens {
 
   async #checkNew(token: string): Promise<Claims | TokenRejection> {
     const payload = payloadOf(token);
-    if (payload === null || !(await this.#isSigned(token))) return "invalid";
+    if (payload === null || !(await isSignedBy(token, this.#keys))) return "invalid";
     const claims = readClaims(payload, this.#audience);
     if (typeof claims === "string") return claims;
-    const [oldest] = this.#valid.keys();
-    if (this.#valid.size >= tokensMax && oldest !== undefined) this.#valid.delete(oldest);
-    this.#valid.set(token, claims);
-    return this.#atThisTime(claims);
-  }
-
-  /** Only the signature is left to jose, because `jwtVerify` would reject the `exp: null` that libSQL writes. */
-  async #isSigned(token: string): Promise<boolean> {
-    const { compactVerify } = await import("jose/jws/compact/verify");
-    for (const key of this.#keys) {
-      const verified = await compactVerify(token, key, { algorithms: ["EdDSA"] }).catch(() => null);
-      // `crit` lists extensions that the verifier must understand, and quolite supports none.
-      if (verified !== null) return verified.protectedHeader.crit === undefined;
-    }
-    return false;
+    return this.#atThisTime(remember(this.#valid, token, claims));
   }
 
   #atThisTime(claims: Claims): Claims | TokenRejection {
@@ -101,8 +90,30 @@ export class WebTokens {
   }
 }
 
-function payloadOf(token: string): JsonObject | null {
-  const bytes = decodeBase64Url(token.split(".")[1] ?? "");
+/** Adds a verified token to a cache, and evicts the oldest if the cache is full. */
+export function remember<T>(cache: Map<string, T>, token: string, claims: T): T {
+  const [oldest] = cache.keys();
+  if (cache.size >= tokensMax && oldest !== undefined) cache.delete(oldest);
+  cache.set(token, claims);
+  return claims;
+}
+
+/** Only the signature is left to jose, because `jwtVerify` would reject the `exp: null` that libSQL writes. */
+export async function isSignedBy(token: string, keys: readonly JWK[]): Promise<boolean> {
+  const { compactVerify } = await import("jose/jws/compact/verify");
+  for (const key of keys) {
+    const verified = await compactVerify(token, key, { algorithms: [key.alg ?? "EdDSA"] }).catch(() => null);
+    // `crit` lists extensions that the verifier must understand, and quolite supports none.
+    if (verified !== null) return verified.protectedHeader.crit === undefined;
+  }
+  return false;
+}
+
+export const headerOf = (token: string): JsonObject | null => decodePart(token, 0);
+export const payloadOf = (token: string): JsonObject | null => decodePart(token, 1);
+
+function decodePart(token: string, index: number): JsonObject | null {
+  const bytes = decodeBase64Url(token.split(".")[index] ?? "");
   const json = parseJson(bytes === null ? "" : textOfBytes(bytes));
   return json.ok && isJsonObject(json.value) ? json.value : null;
 }

@@ -283,6 +283,8 @@ function buildConfig(
     clusterKeyFile: values["cluster-key"] || null,
     authFile: values.auth || null,
     authTokenKeyFile: values["auth-jwt-key"] || null,
+    authJwks: values["auth-jwks"] || null,
+    authIssuer: values["auth-issuer"] || null,
     authAudience: values["auth-audience"] || null,
     joinAs: values["join-as"] || null,
     join: Object.freeze(values.join === "" ? [] : values.join.split(",")),

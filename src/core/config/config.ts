@@ -127,6 +127,9 @@ export interface Config {
   readonly authFile: string | null;
   /** Public keys for JSON Web Tokens; null: there are none. */
   readonly authTokenKeyFile: string | null;
+  /** URL or file of an identity provider's keys, and the claim `iss` of its tokens; null: there is no provider. */
+  readonly authJwks: string | null;
+  readonly authIssuer: string | null;
   /** The value that the claim `aud` of a token must include; null: the claim is ignored. */
   readonly authAudience: string | null;
   /** User of `authFile` as whom this node joins and leaves a cluster; null: anonymous. */

@@ -90,6 +90,10 @@ const security = {
     "PEM file of Ed25519 public keys for verifying JSON Web Tokens, which clients can send instead of passwords.",
     { ours: true },
   ),
+  "auth-jwks": string("", "URL|FILE", "JSON Web Key Set of an identity provider whose tokens clients can send.", {
+    ours: true,
+  }),
+  "auth-issuer": string("", "ISSUER", "The iss claim of the tokens that are verified with -auth-jwks.", { ours: true }),
   "auth-audience": string("", "NAME", "Accept only JSON Web Tokens whose aud claim includes this value.", {
     ours: true,
   }),

@@ -108,6 +108,10 @@ export interface NodeOptions {
   readonly auth?: string | undefined;
   /** `-auth-jwt-key`: PEM file of Ed25519 public keys for verifying JSON Web Tokens, which clients can send instead of passwords. */
   readonly authJwtKey?: string | undefined;
+  /** `-auth-jwks`: JSON Web Key Set of an identity provider whose tokens clients can send. */
+  readonly authJwks?: string | undefined;
+  /** `-auth-issuer`: The iss claim of the tokens that are verified with -auth-jwks. */
+  readonly authIssuer?: string | undefined;
   /** `-auth-audience`: Accept only JSON Web Tokens whose aud claim includes this value. */
   readonly authAudience?: string | undefined;
   /** `-http-ca-cert`: PEM file of CA certificates for verifying HTTPS clients. */

@@ -150,7 +150,7 @@ describe("help", () => {
   test("lists every flag once, in alphabetical order", () => {
     const listed = [...exitOf("-h", "quolite").error.matchAll(/^ {2}-([a-z-]+)/gm)].map(([, name]) => name);
     expect(listed).toEqual(Object.keys(optionTable).sort());
-    expect(listed).toHaveLength(102);
+    expect(listed).toHaveLength(104);
   });
   test("shows values, defaults and what is missing", () => {
     const { error } = exitOf("-h", "quolite");
@@ -345,6 +345,8 @@ describe("the settings", () => {
       authFile: null,
       authTokenKeyFile: null,
       clusterKeyFile: null,
+      authJwks: null,
+      authIssuer: null,
       authAudience: null,
       joinAs: null,
       join: [],

@@ -57,6 +57,8 @@ export const tokenErrors: Readonly<Record<TokenRejection | "elsewhere", string>>
   immature: "unauthorized: the token is not valid yet",
   unsupported: "unauthorized: the token has the claim perm or gid, which this server can't enforce: use db, id or p",
   audience: "unauthorized: the token's claim aud does not include the value of -auth-audience",
+  foreign:
+    "unauthorized: expected a bearer token that is signed with a key of -auth-jwks and has the claims sub and exp",
   elsewhere: "unauthorized: the token is not valid for this database: name one that its claim id or p lists",
 };
 
