@@ -40,6 +40,7 @@ export { friendlySize } from "./friendly-size.ts";
 export { freeBytes, garbage } from "./garbage.ts";
 export { formatGoDuration, goDuration, goTime, parseGoDuration } from "./go-time.ts";
 export { IdMap } from "./id-map.ts";
+export { type LogFields, logFields, logWord, withoutSecrets } from "./log-text.ts";
 export { nearest } from "./nearest.ts";
 export { isJsonObject, type JsonObject, parseJson } from "./parse-json.ts";
 export { Prng } from "./prng.ts";

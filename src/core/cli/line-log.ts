@@ -1,3 +1,4 @@
+import { withoutSecrets } from "../base/mod.ts";
 import type { Clock, Logger, Process } from "../ports/mod.ts";
 
 const two = (value: number): string => value.toString().padStart(2, "0");
@@ -16,6 +17,6 @@ export class LineLog implements Logger {
     const now = new Date(this.#clock.nowMs());
     const day = `${now.getFullYear()}/${two(now.getMonth() + 1)}/${two(now.getDate())}`;
     const time = `${two(now.getHours())}:${two(now.getMinutes())}:${two(now.getSeconds())}`;
-    this.#system.writeError(`[${module}] ${day} ${time} ${message.replaceAll("\n", " ")}\n`);
+    this.#system.writeError(`[${module}] ${day} ${time} ${withoutSecrets(message).replaceAll("\n", " ")}\n`);
   }
 }

@@ -281,7 +281,7 @@ const monitoring = {
       ours: true,
     },
   ),
-  "http-log": bool(false, "Log each HTTP request: client, method, path (no query string), status and duration.", {
+  "http-log": bool(false, "Log each HTTP request: client, method, path (no query string), status, duration and user.", {
     ours: true,
   }),
   "otlp-endpoint": string("", "HOST:PORT", "OTLP collector (gRPC) to send metrics to."),

@@ -186,7 +186,7 @@ export interface NodeOptions {
   readonly changesKeep?: number | undefined;
   /** `-slow-query`: Log requests that spend at least this long in the database, with their values redacted; 0 = disabled. */
   readonly slowQuery?: string | undefined;
-  /** `-http-log`: Log each HTTP request: client, method, path (no query string), status and duration. */
+  /** `-http-log`: Log each HTTP request: client, method, path (no query string), status, duration and user. */
   readonly httpLog?: boolean | undefined;
   /** `-otlp-endpoint`: OTLP collector (gRPC) to send metrics to. */
   readonly otlpEndpoint?: string | undefined;

@@ -1,3 +1,4 @@
+import { withoutSecrets } from "../base/mod.ts";
 import { connect, type Fetch } from "../client/http/mod.ts";
 import {
   asOpened,
@@ -73,7 +74,7 @@ async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: 
     const { config } = commandLine;
     const start = async (): Promise<Started> => {
       // Async, so that an exception in `write` becomes an unhandled rejection instead of breaking the node.
-      const log = { log: async (module: string, message: string) => write?.(`[${module}] ${message}`) };
+      const log = { log: async (module: string, message: string) => write?.(`[${module}] ${withoutSecrets(message)}`) };
       const threads = memory && closedPorts.length === 2 ? "callerThread" : "onDemand";
       const node = new NodeServer({ ports, config, log, closedPorts, threads });
       const started = await node.start();

@@ -6,6 +6,8 @@ import {
   done,
   failed,
   goDuration,
+  logFields,
+  logWord,
   memoryShare,
   messageOf,
   type Outcome,
@@ -58,10 +60,10 @@ function limitsText(files: Files): string {
   }
 }
 
-/** Formats a line of `-http-log`: `127.0.0.1 POST /db/execute 200 1.2ms`. Escapes the path, which can hold any character. */
-function requestLine({ remoteAddress, method, path, status, elapsedMs }: AnsweredRequest): string {
-  const shown = encodeURI(path.slice(0, 256).toWellFormed());
-  return `${remoteAddress} ${method} ${shown} ${status} ${goDuration(Math.round(elapsedMs * 1000) / 1000)}`;
+/** Formats a line of `-http-log`: `127.0.0.1 POST /db/execute 200 1.2ms user=ada`. */
+function requestLine({ remoteAddress, method, path, status, elapsedMs, user }: AnsweredRequest): string {
+  const duration = goDuration(Math.round(elapsedMs * 1000) / 1000);
+  return `${remoteAddress} ${method} ${logWord(path)} ${status} ${duration}${logFields({ user })}`;
 }
 
 /** Memory budget for request bodies, as a multiple of the maximum body size. Small nodes get one. */
@@ -148,6 +150,7 @@ function httpConfig(options: HttpApiOptions): HttpConfig {
     metrics: options.monitoring.metrics,
     registry: options.monitoring.registry,
     answered: config.httpLog ? (about) => log.log("http", requestLine(about)) : null,
+    audited: (about, details) => log.log("audit", requestLine(about) + logFields(details)),
     notice: (text) => log.log("http", text),
     failed: (error) => options.failed(error),
     // For an application's own HTTP server, which passes requests without their connections.

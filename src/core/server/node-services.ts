@@ -150,6 +150,8 @@ export class NodeServices {
       host,
       folder: identity.nonce,
       authorizer: credentials.authorizer,
+      userOf: credentials.userOf,
+      log,
       local: this.local,
       idempotentWrites,
       membership: this.membership,

@@ -1,6 +1,6 @@
 import type { GetConnInfo } from "hono/conninfo";
 import type { Authorizer, FindUser } from "../../auth/mod.ts";
-import type { ProcessMemory } from "../../base/mod.ts";
+import type { LogFields, ProcessMemory } from "../../base/mod.ts";
 import type { Metrics, Registry } from "../../metrics/mod.ts";
 import type { Clock, Entropy, FileHandle, Timers } from "../../ports/mod.ts";
 
@@ -12,6 +12,8 @@ export interface AnsweredRequest {
   readonly path: string;
   readonly status: number;
   readonly elapsedMs: number;
+  /** Null without valid credentials, and empty for a signed token that names no user. */
+  readonly user: string | null;
 }
 
 /** Settings of the HTTP API, and the objects that it uses. */
@@ -50,6 +52,8 @@ export interface HttpConfig {
   readonly registry: Registry;
   /** Called for every request when its response begins. Null if request logging is off. */
   readonly answered: ((about: AnsweredRequest) => void) | null;
+  /** Called for every request to an audited route. Serving threads have no such routes. */
+  audited?(about: AnsweredRequest, details: LogFields): void;
   /** Called with a line for the operator's log. */
   notice(text: string): void;
   /** Called for every error that a route throws. The client gets a 500. */

@@ -1,4 +1,5 @@
 import type { Context, Handler } from "hono";
+import type { LogFields } from "../../base/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Caller, Service } from "../../service/mod.ts";
 import type { BodyMemoryLimit } from "./body.ts";
@@ -24,6 +25,8 @@ export interface ApiEnv {
   Variables: RouteContext & {
     /** The request has failed although the status is 200. */
     readonly hasFailed?: boolean;
+    /** What the audit log should say about the request beyond its path. */
+    readonly details?: LogFields;
   };
 }
 

@@ -1,3 +1,4 @@
+import { andThen, type LogFields } from "../../base/mod.ts";
 import { type Histogram, secondsBounds } from "../../metrics/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import type { HttpConfig } from "./config.ts";
@@ -14,6 +15,10 @@ export interface FinishedRequest {
   /** The request has failed although the status is 200. */
   readonly hasFailed: boolean;
   readonly startedMs: number;
+  /** The result of `userOf`, if it was called earlier. */
+  readonly user?: string | null | Promise<string | null> | undefined;
+  /** Present if the request belongs in the audit log. */
+  readonly details?: LogFields | null;
 }
 
 /** `refused`: a status from 400 to 499. */
@@ -21,7 +26,7 @@ const outcomes = ["ok", "refused", "error"] as const;
 type Outcome = (typeof outcomes)[number];
 type Outcomes = Readonly<Record<Outcome, Histogram>>;
 
-/** Measures the time to the start of each response, by route and outcome, and writes the request log. */
+/** Measures the time to the start of each response, by route and outcome, and writes the request log and the audit log. */
 export class RequestRecorder {
   readonly #config: HttpConfig;
   readonly #histogramsOf: (route: string) => Outcomes;
@@ -48,8 +53,15 @@ export class RequestRecorder {
     });
   }
 
-  record({ method, path, route, caller, status, hasFailed, startedMs }: FinishedRequest): void {
-    const { clock, answered } = this.#config;
+  /** Returns the caller's name, but looks it up only if a log needs it. */
+  userOf(caller: Caller, isAudited: boolean): string | null | Promise<string | null> {
+    if ((this.#config.answered === null && !isAudited) || caller.authorization === null) return null;
+    const user = this.#config.userOf(caller);
+    return user instanceof Promise ? user.catch(() => null) : user;
+  }
+
+  record({ method, path, route, caller, status, hasFailed, startedMs, user, details = null }: FinishedRequest): void {
+    const { clock, answered, audited } = this.#config;
     const elapsedMs = clock.monotonicMs() - startedMs;
     let histograms = this.#routes.get(route);
     if (histograms === undefined) {
@@ -58,6 +70,13 @@ export class RequestRecorder {
     }
     const outcome = hasFailed || status >= 500 ? "error" : status >= 400 ? "refused" : "ok";
     histograms[outcome].observe(elapsedMs / 1000);
-    answered?.({ remoteAddress: caller.remoteAddress, method, path, status, elapsedMs });
+    if (answered === null && details === null) return;
+    const { remoteAddress } = caller;
+    void andThen(user ?? this.userOf(caller, true), (name) => {
+      const about = { remoteAddress, method, path, status, elapsedMs, user: name };
+      answered?.(about);
+      // A redirect is logged where the client repeats the request.
+      if (details !== null && status !== 301) audited?.(about, { ...details, outcome: details["outcome"] ?? outcome });
+    });
   }
 }

@@ -1,4 +1,5 @@
 import type { StatusCode } from "hono/utils/http-status";
+import { withoutSecrets } from "../../base/mod.ts";
 import type { HttpResponse } from "../../ports/mod.ts";
 import type { Refusal } from "../../service/mod.ts";
 import type { HttpConfig } from "./config.ts";
@@ -37,7 +38,7 @@ export function send(c: ApiContext, { status, headers, body, hasFailed = false }
 export function textError(status: StatusCode, message: string, headers: Headers = {}): ApiResponse {
   const retry: Headers = status === 503 ? { "Retry-After": "1" } : {};
   const own: Headers = { "Content-Type": contentTypes.text, "X-Content-Type-Options": "nosniff", ...retry, ...headers };
-  return { status, headers: own, body: `${message}\n` };
+  return { status, headers: own, body: `${withoutSecrets(message)}\n` };
 }
 
 /** For routes whose content type in the route table is already JSON. */

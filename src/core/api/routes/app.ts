@@ -75,7 +75,7 @@ async function serve(api: Api, endpoint: Endpoint<Route>, c: ApiContext, next: N
     return "handler" in route ? route.handler(c, next) : send(c, await route.respond(c.req.raw, context));
   };
   const response = await respond().catch((error: unknown) => send(c, internalError(error, api.config)));
-  exchange.finish(response.status, c.get("hasFailed") === true);
+  exchange.finish(response.status, c.get("hasFailed") === true, c.get("details"));
   return response;
 }
 

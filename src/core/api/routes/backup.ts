@@ -64,7 +64,11 @@ async function loadUnpacked(c: ApiContext, { head, body }: Unpacked): Promise<Re
       if (!sql.ok) return send(c, invalidBodyResponse(sql.error, config));
       // rqlite sends this JSON as text.
       c.header("Content-Type", contentTypes.text);
-      return send(c, await submit("load", "text", sql.value, c.var));
+      const response = await submit("load", "text", sql.value, c.var);
+      // A failed statement has the status 200.
+      const text = response.body instanceof Uint8Array ? new TextDecoder().decode(response.body) : "";
+      if (text.includes('"error":')) c.set("details", { outcome: "error" });
+      return send(c, response);
     },
     Number(c.req.header("content-length") ?? 0),
   );

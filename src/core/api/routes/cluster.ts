@@ -95,6 +95,7 @@ export const remove: ApiHandler = async (c) => {
   const body = await readBody(c.req.raw, bodyBytesMax, bodyMemory);
   const id = body.ok ? soleId(parseJson(body.value)) : null;
   if (id === null) return c.body(null, 400);
+  c.set("details", { node: id });
   const { timeoutMs, redirect } = parameters;
   const reply = await service.remove({ id, timeoutMs, redirect }, caller);
   if (reply.type === "done") return c.body(null, 200, servedBy(reply.servedBy));

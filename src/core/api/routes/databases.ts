@@ -80,6 +80,7 @@ export const createDatabase: ApiHandler = async (c) => {
   if (unknown !== undefined) return invalid(c, `unknown parameter ${JSON.stringify(unknown)}: a copy takes from=NAME`);
   const wishes = await wishesOf(c, ["limits"]);
   const from = searchOf(c).get("from") ?? undefined;
+  c.set("details", { from });
   return wishes.ok ? order(c, { type: "create", from, limits: wishes.value["limits"] }, 201) : invalid(c, wishes.error);
 };
 
@@ -91,6 +92,7 @@ export const changeDatabase: ApiHandler = async (c) => {
   const wishes = await wishesOf(c, ["name", "limits"]);
   if (!wishes.ok) return invalid(c, wishes.error);
   const { name: newName, limits } = wishes.value;
+  if (typeof newName === "string") c.set("details", { to: newName });
   if (newName === undefined && limits === undefined) return invalid(c, "the body must have name or limits");
   return order(c, { type: "change", newName, limits }, 200);
 };

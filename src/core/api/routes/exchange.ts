@@ -1,7 +1,7 @@
 /** The rules that apply to every HTTP request, whether Hono or the fast path serves it. A new rule belongs here. */
 
 import { type Decision, isAboutData } from "../../auth/mod.ts";
-import { andThen, done, failed, type Outcome } from "../../base/mod.ts";
+import { andThen, done, failed, type LogFields, type Outcome } from "../../base/mod.ts";
 import type { ConnectionInfo, HttpRequest, HttpResponse } from "../../ports/mod.ts";
 import {
   type Api,
@@ -54,6 +54,9 @@ export class Exchange {
   readonly #page: Page;
   readonly #caller: RequestCaller;
   readonly #startedMs: number;
+  /** The caller's name and database for the logs, once the request is admitted. */
+  #user: string | null | Promise<string | null> | undefined;
+  #database: string | null = null;
 
   /** `isAtOwnPort` is false if another server has received the request, in which case that server must check the host name. */
   constructor(
@@ -97,8 +100,8 @@ export class Exchange {
     );
   }
 
-  /** Records the request in the metrics and the request log. */
-  finish(status: number, hasFailed: boolean): void {
+  /** Records the request in the metrics and the logs. */
+  finish(status: number, hasFailed: boolean, details?: LogFields): void {
     this.#api.recorder.record({
       method: this.#request.method,
       path: this.#target.path,
@@ -107,6 +110,8 @@ export class Exchange {
       status,
       hasFailed,
       startedMs: this.#startedMs,
+      user: this.#user,
+      details: this.#endpoint.rules.isAudited ? { db: this.#database, ...details } : null,
     });
   }
 
@@ -136,6 +141,9 @@ export class Exchange {
 
   #accept(parameters: Parameters): Admission {
     const { service, config, bodyMemory } = this.#api;
+    // The name is looked up before the route runs, because a request may withdraw its own token.
+    this.#user = this.#api.recorder.userOf(this.#caller, this.#endpoint.rules.isAudited === true);
+    this.#database = parameters.database;
     return done({ service, config, bodyMemory, caller: this.#caller, target: this.#target, parameters });
   }
 }

@@ -21,6 +21,7 @@ import { changes, watch } from "./subscriptions.ts";
 const { json, text } = contentTypes;
 const isInDatabase = true;
 const refusesKeys = true;
+const isAudited = true;
 
 const readable = (route: Route): RouteTable[string] => ({ GET: route, HEAD: route });
 const getOrPost = (route: Route): RouteTable[string] => ({ GET: route, POST: route });
@@ -85,16 +86,18 @@ export const routeTable = (api: Api): RouteTable => ({
   },
   "/databases/*": {
     GET: { type: json, permissions: ["query"], handler: describeDatabase },
-    POST: { type: json, permissions: ["all"], handler: createDatabase },
-    PATCH: { type: json, permissions: ["all"], handler: changeDatabase },
-    DELETE: { type: json, permissions: ["all"], handler: dropDatabase },
+    POST: { type: json, permissions: ["all"], isAudited, handler: createDatabase },
+    PATCH: { type: json, permissions: ["all"], isAudited, handler: changeDatabase },
+    DELETE: { type: json, permissions: ["all"], isAudited, handler: dropDatabase },
   },
-  "/erase": { POST: { type: json, permissions: ["all"], handler: eraseDropped } },
+  "/erase": { POST: { type: json, permissions: ["all"], isAudited, handler: eraseDropped } },
 
   // The database as a whole
-  "/db/backup": { GET: { counter: "backups", permissions: ["backup"], isInDatabase, handler: backup } },
-  "/db/load": { POST: { counter: "loads", permissions: ["load"], isInDatabase, refusesKeys, handler: load } },
-  "/boot": { POST: { counter: "boot", permissions: ["load"], refusesKeys, handler: boot } },
+  "/db/backup": { GET: { counter: "backups", permissions: ["backup"], isInDatabase, isAudited, handler: backup } },
+  "/db/load": {
+    POST: { counter: "loads", permissions: ["load"], isInDatabase, refusesKeys, isAudited, handler: load },
+  },
+  "/boot": { POST: { counter: "boot", permissions: ["load"], refusesKeys, isAudited, handler: boot } },
   "/snapshot": { POST: { counter: "user_snapshots", permissions: ["snapshot"], handler: snapshot } },
   "/reap": { POST: { counter: "user_reaps", permissions: ["snapshot"], handler: reap } },
 
@@ -105,7 +108,7 @@ export const routeTable = (api: Api): RouteTable => ({
     GET: { type: json, permissions: ["leader-ops"], handler: leader },
     POST: { type: json, permissions: ["leader-ops"], handler: stepDown },
   },
-  "/remove": { DELETE: { permissions: ["remove"], handler: remove } },
+  "/remove": { DELETE: { permissions: ["remove"], isAudited, handler: remove } },
 
   // This node
   "/status": readable({ type: json, ...status }),

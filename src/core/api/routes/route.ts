@@ -17,6 +17,8 @@ export interface RouteRules {
   readonly isInDatabase?: boolean;
   /** True if it writes data but can't recognize a retry, so that an idempotency key would promise too much. */
   readonly refusesKeys?: boolean;
+  /** True if its requests are always logged, with the caller and the outcome. */
+  readonly isAudited?: boolean;
 }
 
 /** A route that does not need Hono's context, so that the fast path can serve it. */

@@ -1,5 +1,5 @@
-import type { Authorizer, Decision, Permission } from "../../auth/mod.ts";
-import { andThen, isUnchecked, logIndex, nodeId, uncheckedTexts } from "../../base/mod.ts";
+import type { Authorizer, Decision, FindUser, Permission } from "../../auth/mod.ts";
+import { andThen, isUnchecked, logFields, logIndex, logWord, nodeId, uncheckedTexts } from "../../base/mod.ts";
 import type { Founder, NodeHost } from "../../cluster/host/mod.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
@@ -20,6 +20,7 @@ import {
   type ReasonCode,
   reasonTexts,
 } from "../../peers/wire/mod.ts";
+import type { Logger } from "../../ports/mod.ts";
 import {
   type ChangeResult,
   declinedCode,
@@ -119,6 +120,8 @@ export function heartbeatOf(
 /** Calls for database files and row changes, which `snapshotCalls` and `RowFeed` serve. */
 type ImageCallName = "snapshot-describe" | "snapshot-ask" | "image-ask" | "rows";
 
+const auditedCalls: ReadonlySet<CallName> = new Set(["join", "remove", "load", "backup"]);
+
 type Answers = { readonly [N in CallName]: (call: IncomingCall<N>) => Promise<OutgoingReply<N>> };
 
 interface PeerServiceOptions {
@@ -127,6 +130,8 @@ interface PeerServiceOptions {
   readonly folder: string;
   /** Null if authentication is off. */
   readonly authorizer: Authorizer | null;
+  readonly userOf: FindUser;
+  readonly log: Logger;
   readonly local: LocalOperations;
   readonly idempotentWrites: IdempotentWrites;
   readonly membership: Membership;
@@ -190,9 +195,21 @@ export class PeerService {
 
   /** See `NetworkEvents`. */
   called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>> {
-    const decision = this.#judge(name, call);
-    if (decision instanceof Promise) return decision.then((late) => this.#judged(late, name, call));
-    return this.#judged(decision, name, call);
+    const reply = Promise.resolve(andThen(this.#judge(name, call), (decision) => this.#judged(decision, name, call)));
+    // The transport reports a reply that rejects.
+    if (auditedCalls.has(name)) this.#audit(call, reply).catch(() => undefined);
+    return reply;
+  }
+
+  async #audit(call: IncomingCall<CallName>, replied: Promise<OutgoingReply<CallName>>): Promise<void> {
+    const { name, from, args, authorization } = call;
+    const { userOf, log } = this.#options;
+    const [user, reply] = await Promise.all([userOf({ authorization, remoteAddress: "another node" }), replied]);
+    // The caller will ask the leader, which logs the call.
+    if (reply.type === "failed" && ["not-leader", "not-open"].includes(reply.error.type)) return;
+    const outcome = ({ answered: "ok", failed: "refused", unanswered: "error" } as const)[reply.type];
+    const fields = { user, db: databaseOf(args), node: "id" in args ? String(args.id) : null, outcome };
+    log.log("audit", `node ${logWord(from.id)} ${name}${logFields(fields)}`);
   }
 
   #judged<N extends CallName>(decision: Decision, name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>> {

@@ -1,0 +1,18 @@
+/** quolite's own secrets, even if they are cut short, and JSON Web Tokens. */
+const secrets = /ql[a-z]_[0-9a-f]{32,}|(?<![\w-])eyJ[\w-]+\.[\w-]+\.[\w-]+/g;
+const valueLengthMax = 256;
+
+/** Hides the secrets that somebody has pasted into the wrong place, such as a path or a name. */
+export const withoutSecrets = (text: string): string => text.replace(secrets, "REDACTED");
+
+/** Returns a client's text as one word of bounded length, so that it can't forge a field or a line of the log. */
+export const logWord = (text: string): string =>
+  encodeURI(withoutSecrets(text).slice(0, valueLengthMax).toWellFormed());
+
+export type LogFields = Readonly<Record<string, string | null | undefined>>;
+
+/** Returns ` name=value` for each field that has a value. */
+export const logFields = (fields: LogFields): string =>
+  Object.entries(fields)
+    .map(([name, value]) => (typeof value === "string" ? ` ${name}=${logWord(value)}` : ""))
+    .join("");
