@@ -362,6 +362,7 @@ export const table: Readonly<Record<string, Module>> = {
       "server/leases",
     ],
   },
+  "server/tls": { modules: ["base"], types: ["ports", "auth"] },
   "server/guard": { modules: ["base"], types: ["ports"] },
   "server/serving": {
     modules: [
@@ -405,11 +406,23 @@ export const table: Readonly<Record<string, Module>> = {
       "server/handlers",
       "server/leases",
       "server/serving",
+      "server/tls",
     ],
     types: ["metrics", "sql/extensions", "consensus/node", "service", "api/http"],
   },
   cli: {
-    modules: ["base", "config", "server", "cli/shell", "cli/bench", "cli/inspect", "cli/manual", "cli/restore"],
+    modules: [
+      "base",
+      "config",
+      "auth",
+      "server",
+      "server/tls",
+      "cli/shell",
+      "cli/bench",
+      "cli/inspect",
+      "cli/manual",
+      "cli/restore",
+    ],
     types: ["ports"],
   },
   "client/protocol": { modules: [] },

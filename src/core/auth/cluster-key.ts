@@ -25,7 +25,7 @@ const describe = ([first, ...others]: KeyList): string =>
   [`using cluster key ${first.fingerprint}`, ...others.map((key) => `also accepting ${key.fingerprint}`)].join(", ");
 
 /** Returns a function that reads the keys from the file, or without a file from the environment. Null if neither is set. */
-async function keyReader(ports: KeyPorts, path: string | null): Promise<(() => Outcome<KeyList>) | null> {
+export async function keyReader(ports: KeyPorts, path: string | null): Promise<(() => Outcome<KeyList>) | null> {
   const variable = ports.process.env(keyVariable);
   // An empty variable is an error, because a mistake in a script must not leave the node unprotected.
   if (path === null && variable === undefined) return null;

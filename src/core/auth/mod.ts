@@ -1,7 +1,7 @@
 /** auth: users, permissions, certificates. */
 export { basicHeader } from "./basic-header.ts";
 export { Certificates } from "./certificates.ts";
-export { type ClusterKeys, openClusterKeys } from "./cluster-key.ts";
+export { type ClusterKeys, type DerivedKey, keyReader, openClusterKeys } from "./cluster-key.ts";
 export {
   type Authorizer,
   type Binding,

@@ -1,7 +1,7 @@
 import { done, failed, type Outcome } from "../base/mod.ts";
 import type { HttpTlsConfig, NodeTlsConfig, ReadFiles } from "../config/mod.ts";
 import type { PeerTls, ServerTls } from "../ports/mod.ts";
-import { readAuthorities, readPair } from "./certificates.ts";
+import { type CertificatePair, readAuthorities, readPair } from "./certificates.ts";
 
 /** Reads the certificates for node-to-node connections. The error is what the node logs before it exits. */
 export function readNodeTls(files: ReadFiles, config: NodeTlsConfig): Outcome<PeerTls> {
@@ -25,9 +25,9 @@ export function readNodeTls(files: ReadFiles, config: NodeTlsConfig): Outcome<Pe
   });
 }
 
-/** Reads the certificates of the HTTP API. The error is logged after `failed to start HTTP server: `. */
-export function readHttpTls(files: ReadFiles, config: HttpTlsConfig): Outcome<ServerTls> {
-  const pair = readPair(files, config);
+/** Reads the certificates of the HTTP API. The error is logged after `failed to start HTTP server: `. `issued` replaces the files of the pair. */
+export function readHttpTls(files: ReadFiles, config: HttpTlsConfig, issued?: CertificatePair): Outcome<ServerTls> {
+  const pair = issued ? done(issued) : readPair(files, config);
   if (!pair.ok) return pair;
   const authorities = readAuthorities(files, config.caCertFile);
   if (!authorities.ok) return authorities;

@@ -4,6 +4,7 @@ import { repairNode } from "../server/mod.ts";
 import { LineLog } from "./line-log.ts";
 import type { DocumentedCommand } from "./manual/mod.ts";
 import { readNodeConfig, runVersion, stopSignal } from "./node-config.ts";
+import { keyOptions, keyUsage, runKey } from "./run-key.ts";
 import { type Described, runCompletion, runHelp, runMan } from "./run-manual.ts";
 
 /** Takes a damaged node out of its cluster. Returns the exit code. */
@@ -40,6 +41,12 @@ export const commands = {
     sentence: "Measure how fast a running node answers a statement.",
     options: async () => listFlags((await import("./bench/mod.ts")).benchOptions),
     run: async (ports, args) => (await import("./bench/mod.ts")).runBench(ports, args),
+  },
+  key: {
+    usage: keyUsage,
+    sentence: "Print a new secret for -cluster-key, or the administrator's token or CA of an existing one.",
+    options: async () => listFlags(keyOptions),
+    run: runKey,
   },
   check: {
     usage: "[DIR]",

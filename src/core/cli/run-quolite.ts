@@ -37,7 +37,11 @@ export function chooseCommand(
   // A word alone starts the node whose data folder has that name.
   if (name !== undefined && (args.length > 0 || !exists(`${name}/lock`))) return done({ name, args });
   if (name !== undefined || !/^\w+$/.test(first) || exists(first)) return done({ name: null, args: words });
-  const similar = nearest(first, commandNames);
+  // Folders such as `keys` were accepted before there was a command `key`, and must stay so.
+  const similar = nearest(
+    first,
+    commandNames.filter((one) => one !== "key"),
+  );
   const way = Object.hasOwn(foreign, first)
     ? `${foreign[first]}.`
     : similar === null

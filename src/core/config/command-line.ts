@@ -98,6 +98,12 @@ const shippingIntervalNsMin = 100_000_000n;
 /** With less a node does not even start. */
 const memoryLeast = 67_108_864n;
 
+/** Returns an error if a cluster key is among the arguments. It must be the first check, because other errors quote their argument. */
+export const exposedKeyError = (args: readonly string[]): string | null =>
+  args.some((word) => /qlk_[0-9a-f]{32}/i.test(word))
+    ? "expected the path of a file, found a cluster key; save the key in a file, or set QUOLITE_CLUSTER_KEY to it"
+    : null;
+
 /**
  * Parses and checks the command line of a node. The order of the checks decides which error is reported, and is part of the
  * contract.
@@ -109,6 +115,8 @@ export function parseCommandLine(
 ): CommandLine {
   if (commandLine.length === 0 && program === "rqlited")
     return exit(1, "failed to parse command-line flags: missing required argument: DataPath", true);
+  const exposed = exposedKeyError(commandLine);
+  if (exposed !== null) return fatal(exposed);
   // Under rqlite's name, messages are rqlite's.
   const hint = (text: string): string => (program === "quolite" ? text : "");
   const parsed = parseFlags(optionTable, commandLine);

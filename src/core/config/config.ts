@@ -62,6 +62,7 @@ export interface OtlpConfig {
 /** TLS settings of the HTTP API. File names are as given. */
 export interface HttpTlsConfig {
   readonly certFile: string;
+  /** Empty with `-http-cert auto`, where the certificate follows from the cluster key. */
   readonly keyFile: string;
   /** Authorities for clients' certificates; null: the system's. */
   readonly caCertFile: string | null;

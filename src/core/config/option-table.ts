@@ -98,7 +98,11 @@ const security = {
     ours: true,
   }),
   "http-ca-cert": string("", "FILE", "PEM file of CA certificates for verifying HTTPS clients."),
-  "http-cert": string("", "FILE", "PEM certificate that enables HTTPS, together with -http-key."),
+  "http-cert": string(
+    "",
+    "FILE",
+    "PEM certificate that enables HTTPS, together with -http-key; auto derives both from -cluster-key.",
+  ),
   "http-key": string("", "FILE", "PEM private key for -http-cert."),
   "http-verify-client": bool(false, "Require a valid certificate from HTTPS clients (mutual TLS)."),
   "http-verify-common-name": string("", "NAME", "Common name required in the certificates of HTTPS clients."),

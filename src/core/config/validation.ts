@@ -42,6 +42,7 @@ function extensionError(values: OptionValues, exists: (path: string) => boolean)
 
 function pairFault(values: OptionValues): string | null {
   for (const side of ["http", "node"] as const) {
+    if (side === "http" && values["http-cert"] === "auto") continue;
     if (isEmpty(values[`${side}-cert`]) !== isEmpty(values[`${side}-key`]))
       return `either both -${side}-cert and -${side}-key must be set, or neither`;
   }

@@ -116,7 +116,7 @@ export interface NodeOptions {
   readonly authAudience?: string | undefined;
   /** `-http-ca-cert`: PEM file of CA certificates for verifying HTTPS clients. */
   readonly httpCaCert?: string | undefined;
-  /** `-http-cert`: PEM certificate that enables HTTPS, together with -http-key. */
+  /** `-http-cert`: PEM certificate that enables HTTPS, together with -http-key; auto derives both from -cluster-key. */
   readonly httpCert?: string | undefined;
   /** `-http-key`: PEM private key for -http-cert. */
   readonly httpKey?: string | undefined;

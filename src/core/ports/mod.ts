@@ -60,6 +60,7 @@ export {
 export type { Logger } from "./logger.ts";
 export type {
   ClientTls,
+  PeerCertificate,
   PeerDialOptions,
   PeerListener,
   PeerListenOptions,

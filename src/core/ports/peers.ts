@@ -29,12 +29,22 @@ export interface PeerTls extends ServerTls, ClientTls {
   readonly key: string;
 }
 
+/** The certificate that the other side has presented in a TLS handshake. */
+export interface PeerCertificate {
+  /** PEM. The handshake has proved that the other side holds the private key. */
+  readonly publicKey: string;
+  /** Returns whether one of these authorities, in PEM, has signed it directly. */
+  isSignedBy(authorities: string): boolean;
+}
+
 /** One end of a connection between nodes. Bytes arrive in order. */
 export interface PeerSocket {
   /** `127.0.0.1:4002`. For a dialled connection, the host as given. */
   readonly remoteAddress: string;
   /** Bytes that were passed to `send` and that the system has not accepted yet. */
   readonly unsentBytes: number;
+  /** Returns null unless the connection is open and the other side has a certificate. Absent if the port has no TLS. */
+  certificate?(): PeerCertificate | null;
   /** Sends bytes, which belong to the socket from then on. Does nothing after the connection has ended. */
   send(bytes: Uint8Array<ArrayBuffer>): void;
   /** Pauses or resumes receiving. Bytes already in transit may still be delivered. */

@@ -1,6 +1,6 @@
 import type { AnsweredRequest, HttpConfig } from "../api/http/mod.ts";
 import { type App, createApp } from "../api/routes/mod.ts";
-import { Certificates, type NodeCredentials, readHttpTls } from "../auth/mod.ts";
+import { Certificates, type ClusterKeys, type NodeCredentials, readHttpTls } from "../auth/mod.ts";
 import {
   build,
   done,
@@ -14,7 +14,7 @@ import {
   type ProcessMemory,
 } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
-import type { Config } from "../config/mod.ts";
+import { type Config, isUnspecifiedIp } from "../config/mod.ts";
 import {
   type Files,
   type HttpServer,
@@ -38,6 +38,7 @@ import {
   type ListenSettings,
   type ServingThreads,
 } from "./serving/mod.ts";
+import type { KeyCertificates } from "./tls/mod.ts";
 
 const limitsFile = "/proc/self/limits";
 /** File descriptors reserved for the node's own files. */
@@ -78,6 +79,7 @@ export interface HttpApiOptions {
   readonly log: Logger;
   readonly service: Service;
   readonly credentials: NodeCredentials;
+  readonly keys: ClusterKeys | null;
   readonly monitoring: Monitoring;
   /** Returns null while the node refuses clients. */
   host(): NodeHost | null;
@@ -163,7 +165,7 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
   const { ports, config } = options;
   const { httpAddress } = config;
   try {
-    const secured = secureClients(options);
+    const secured = await secureClients(options);
     const https = secured?.https ?? null;
     const settings = {
       host: httpAddress.host,
@@ -180,7 +182,7 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
     const server = threads ?? (await serveOnMain(options, app, settings, https));
     if (started?.ok === false)
       options.log.log("http", `-http-threads has no effect, and the main thread serves the clients: ${started.error}`);
-    secured?.certificates.watch((renewed) => server.renewTls(renewed));
+    secured?.watch((renewed) => server.renewTls(renewed));
     return done({ server, threads, boundAddress: boundAddress(httpAddress, server.port) });
   } catch (error) {
     return failed(`failed to start HTTP server: ${listenError(error, "-http-addr")}`);
@@ -241,18 +243,32 @@ async function serveInThreads(
   }
 }
 
+/** Returns the issuer for `-http-cert auto`. Throws if the node has no cluster key. */
+async function automaticCertificates({ ports, config, keys }: HttpApiOptions): Promise<KeyCertificates> {
+  if (keys === null) throw new Error("-http-cert auto needs -cluster-key, from which the certificate is derived");
+  const named = [config.httpAdvertised.host, config.httpAddress.host, "localhost", "127.0.0.1", "::1"];
+  const hosts = [...new Set(named)].filter((host) => host !== "" && !isUnspecifiedIp(host));
+  const tls = await import("./tls/mod.ts");
+  return new tls.KeyCertificates(keys, "https", hosts, ports.entropy);
+}
+
 /** Returns null for plain HTTP. Throws if a file can't be read. */
-function secureClients({
-  ports: { files, timers },
-  config: { httpTls },
-  log,
-}: HttpApiOptions): { readonly https: HttpsOptions; readonly certificates: Certificates<ServerTls> } | null {
+async function secureClients(
+  options: HttpApiOptions,
+): Promise<{ readonly https: HttpsOptions; watch(renewed: (tls: ServerTls) => void): void } | null> {
+  const { ports, config, log } = options;
+  const { httpTls } = config;
   if (httpTls === null) return null;
-  const tls = readHttpTls(files, httpTls);
+  const automatic = httpTls.keyFile === "" ? await automaticCertificates(options) : null;
+  const tls = readHttpTls(ports.files, httpTls, await automatic?.issue());
   if (!tls.ok) throw new Error(tls.error);
   const logHttp = (text: string): void => log.log("http", text);
-  return {
-    https: { tls: tls.value, refused: (from, reason) => logHttp(`TLS handshake error from ${from}: ${reason}`) },
-    certificates: new Certificates(files, httpTls, tls.value, timers, logHttp),
+  const https: HttpsOptions = {
+    tls: tls.value,
+    refused: (from, reason) => logHttp(`TLS handshake error from ${from}: ${reason}`),
   };
+  if (automatic !== null)
+    return { https, watch: (renewed) => automatic.watch(log, ({ cert, key }) => renewed({ ...tls.value, cert, key })) };
+  const certificates = new Certificates(ports.files, httpTls, tls.value, ports.timers, logHttp);
+  return { https, watch: (renewed) => certificates.watch(renewed) };
 }

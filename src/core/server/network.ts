@@ -2,8 +2,9 @@ import { done, failed, type Hasher, type Outcome } from "../base/mod.ts";
 import type { Identity } from "../cluster/host/mod.ts";
 import type { Address, Config } from "../config/mod.ts";
 import { type Network, type NetworkEvents, PeerNetwork } from "../peers/transport/mod.ts";
-import type { PeerTls, RuntimePorts } from "../ports/mod.ts";
+import type { RuntimePorts } from "../ports/mod.ts";
 import { listenError } from "./error-hints.ts";
+import type { PeerSecurity } from "./peer-security.ts";
 
 interface NetworkUser {
   /** Null until the data directory is open, which happens after the port is opened. */
@@ -18,7 +19,7 @@ export function createNetwork(
   ports: RuntimePorts,
   { raftAddress, raftAdvertised, nodeId, connectTimeoutMs }: Config,
   hasher: Hasher,
-  tls: PeerTls | null,
+  { peers, tls }: PeerSecurity,
   user: NetworkUser,
 ): Network {
   const options = {
@@ -36,7 +37,7 @@ export function createNetwork(
     hasher,
     clusterId: () => user.clusterId(),
   };
-  return new PeerNetwork(ports, options, user.events);
+  return new PeerNetwork({ ...ports, peers }, options, user.events);
 }
 
 /** Opens the port for other nodes. */

@@ -1,12 +1,5 @@
 import type { App } from "../api/routes/mod.ts";
-import {
-  Certificates,
-  type ClusterKeys,
-  type NodeCredentials,
-  openClusterKeys,
-  openCredentials,
-  readNodeTls,
-} from "../auth/mod.ts";
+import { type ClusterKeys, type NodeCredentials, openClusterKeys, openCredentials } from "../auth/mod.ts";
 import {
   AssertionError,
   assert,
@@ -32,7 +25,7 @@ import {
 import type { FormationEnd } from "../cluster/membership/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { type Network, NoNetwork } from "../peers/transport/mod.ts";
-import type { Logger, PeerTls, Process, RuntimePorts } from "../ports/mod.ts";
+import type { Logger, Process, RuntimePorts } from "../ports/mod.ts";
 import { BatchWriter, QueuedWrites } from "../requests/queue/mod.ts";
 import type { CommittedLog, RowChanges, Service, SettingsService, Snapshots } from "../service/mod.ts";
 import type { Extensions } from "../sql/extensions/mod.ts";
@@ -45,6 +38,7 @@ import { Monitoring, Profiles } from "./monitoring/mod.ts";
 import { NodeServices } from "./node-services.ts";
 import { type DataFolder, openDataFolder } from "./open-data-folder.ts";
 import { OwnedPorts } from "./owned-ports.ts";
+import { exposureWarning, type PeerSecurity, securePeers } from "./peer-security.ts";
 
 /** Returns log lines that tell how to reach the HTTP API. */
 function addressLines(config: Config, program: Process["program"]): readonly string[] {
@@ -177,6 +171,7 @@ export class NodeServer {
       backups: this.#backups,
       webhook: this.#webhook,
       boundAddress: () => this.#listener?.boundAddress ?? "",
+      hasClusterKey: () => (this.#api?.keys ?? null) !== null,
       httpThreads: () => this.#listener?.threads?.count ?? 0,
       discovery: () => this.#joinAddresses?.status() ?? null,
       queue: this.#queue,
@@ -271,11 +266,11 @@ export class NodeServer {
     const openedKeys = await openClusterKeys(ports, config, this.#log);
     if (!openedKeys.ok) return { type: "configuration", message: openedKeys.error };
     const keys: ClusterKeys | null = openedKeys.value;
-    if (keys === null && config.httpTls?.certFile === "auto")
-      return { type: "configuration", message: "-http-cert auto needs -cluster-key" };
-    const tls = config.nodeTls === null ? done(null) : readNodeTls(ports.files, config.nodeTls);
-    if (!tls.ok) return { type: "configuration", message: tls.error };
-    const network = await this.#createNetwork(hasher, tls.value);
+    const warning = keys === null ? exposureWarning(config) : null;
+    if (warning !== null) this.#say(warning);
+    const security = await securePeers(ports, config, keys, this.#log);
+    if (!security.ok) return { type: "configuration", message: security.error };
+    const network = await this.#createNetwork(hasher, security.value);
     this.#network = network;
     const usesDatabases = (): boolean =>
       this.#host?.isOpen !== true || this.#host.store.settings.current.databases === true;
@@ -288,7 +283,7 @@ export class NodeServer {
     );
     if (!joinAddresses.ok) return { type: "configuration", message: joinAddresses.error };
     this.#joinAddresses = joinAddresses.value;
-    const refusal = await this.#listen(network, credentials.value);
+    const refusal = await this.#listen(network, credentials.value, keys);
     if (refusal !== null) return refusal;
     this.#monitoring.watchLoop();
     const extensions = await this.#readExtensions();
@@ -311,7 +306,7 @@ export class NodeServer {
   }
 
   /** Opens the ports for other nodes and for clients. */
-  async #listen(network: Network, credentials: NodeCredentials): Promise<NodeFailure | null> {
+  async #listen(network: Network, credentials: NodeCredentials, keys: ClusterKeys | null): Promise<NodeFailure | null> {
     const config = this.#config;
     if (!this.#closedPorts.includes("raft")) {
       const { listenToPeers } = await import("./network.ts");
@@ -324,6 +319,7 @@ export class NodeServer {
       log: this.#log,
       service: this.service,
       credentials,
+      keys,
       monitoring: this.#monitoring,
       host: () => this.#clientService.openHost,
       failed: (error) => this.#handlerFailed(error),
@@ -337,14 +333,12 @@ export class NodeServer {
     return null;
   }
 
-  async #createNetwork(hasher: Hasher, tls: PeerTls | null): Promise<Network> {
+  async #createNetwork(hasher: Hasher, security: PeerSecurity): Promise<Network> {
     // An in-memory database never has peers.
     if (this.#threads === "callerThread") return new NoNetwork();
-    const { files, timers } = this.#ports;
-    const { nodeTls } = this.#config;
     const log = (text: string): void => this.#log.log("mux", text);
     const { createNetwork } = await import("./network.ts");
-    const network = createNetwork(this.#ports, this.#config, hasher, tls, {
+    const network = createNetwork(this.#ports, this.#config, hasher, security, {
       identity: () => this.#folder?.identity ?? null,
       clusterId: () => this.#host?.clusterId ?? null,
       events: {
@@ -358,8 +352,7 @@ export class NodeServer {
         log,
       },
     });
-    if (nodeTls !== null && tls !== null)
-      new Certificates(files, nodeTls, tls, timers, log).watch((renewed) => network.secure(renewed));
+    security.watch((renewed) => network.secure(renewed));
     return network;
   }
 

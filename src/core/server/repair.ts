@@ -1,10 +1,11 @@
-import { openCredentials, readNodeTls } from "../auth/mod.ts";
+import { openClusterKeys, openCredentials } from "../auth/mod.ts";
 import { createHasher, done, failed, type Outcome } from "../base/mod.ts";
 import { removeFromOutside, setAside } from "../cluster/membership/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { FileError, type Logger, type RuntimePorts } from "../ports/mod.ts";
 import { createNetwork } from "./network.ts";
 import { openDataFolder } from "./open-data-folder.ts";
+import { securePeers } from "./peer-security.ts";
 
 /**
  * Removes a damaged node from its cluster and empties its data directory (`quolite repair`). The order matters: a voter that has lost
@@ -19,8 +20,10 @@ export async function repairNode(
   const { files, process: system } = ports;
   const { dataFolder, join } = config;
   const hasher = await createHasher();
-  const tls = config.nodeTls === null ? done(null) : readNodeTls(files, config.nodeTls);
-  if (!tls.ok) return tls;
+  const keys = await openClusterKeys(ports, config, log);
+  if (!keys.ok) return keys;
+  const security = await securePeers(ports, config, keys.value, log);
+  if (!security.ok) return security;
   const credentials = await openCredentials(ports, config, log);
   if (!credentials.ok) return credentials;
   const folder = openDataFolder(ports, config, hasher, log);
@@ -28,7 +31,7 @@ export async function repairNode(
   if (files.list(dataFolder).length === 0) return failed(`there is nothing to repair in ${dataFolder}`);
   const { identity } = folder.value;
   const { id, clusterId } = identity;
-  const network = createNetwork(ports, config, hasher, tls.value, {
+  const network = createNetwork(ports, config, hasher, security.value, {
     identity: () => identity,
     clusterId: () => clusterId,
     events: {

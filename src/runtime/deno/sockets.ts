@@ -27,7 +27,7 @@ export const sockets: SocketQuirks = {
   // Deno uses those of DENO_TLS_CA_STORE.
   serversUseRuntimeCas: true,
   onServer(server, isTls) {
-    if (isTls && !hasNodeServers()) throw tooOld("-node-cert");
+    if (isTls && !hasNodeServers()) throw tooOld("-cluster-key or -node-cert");
     // Servers ignore the option `keepAlive`. Contract: "both ends probe a silent connection after 15 s".
     server.on("connection", (socket) => socket.setKeepAlive(true, tcpOptions.keepAliveInitialDelay));
   },

@@ -1,7 +1,8 @@
 import { freeBytes } from "../../core/base/mod.ts";
-import type { PeerSocket, PeerSocketEvents } from "../../core/ports/mod.ts";
+import type { PeerCertificate, PeerSocket, PeerSocketEvents } from "../../core/ports/mod.ts";
 import { addressText, brokenMessage } from "./network-errors.ts";
 import { type SocketQuirks, setPaused, type TcpSocket } from "./sockets.ts";
+import { certificateOf } from "./tls.ts";
 
 /** Buffers of at least this size are freed as soon as they are sent. */
 const freedBytesMin = 16 * 1024;
@@ -31,6 +32,10 @@ export class NetPeerSocket implements PeerSocket {
   get unsentBytes(): number {
     if (this.#state === "closed") return 0;
     return this.#socket === null ? this.#earlyBytes : this.#socket.writableLength;
+  }
+
+  certificate(): PeerCertificate | null {
+    return certificateOf(this.#socket);
   }
 
   send(bytes: Uint8Array<ArrayBuffer>): void {

@@ -1,6 +1,6 @@
 import process from "node:process";
 import type { ConnectionOptions, SecureContext, SecureContextOptions, Server, TLSSocket } from "node:tls";
-import type { ClientTls, ServerTls } from "../../core/ports/mod.ts";
+import type { ClientTls, PeerCertificate, ServerTls } from "../../core/ports/mod.ts";
 import { addressText, nameMismatchMessage, tlsMessage } from "./network-errors.ts";
 import { net, type SocketQuirks, tcpOptions } from "./sockets.ts";
 
@@ -38,6 +38,19 @@ function contextOptions(
 
 const certificatesIn = (pem: string): string[] =>
   pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+
+/** Returns the other side's certificate, or null if it has none or the socket has no TLS. */
+export function certificateOf(socket: object | null): PeerCertificate | null {
+  const raw = socket instanceof nodeTls().TLSSocket ? socket.getPeerCertificate()?.raw : undefined;
+  if (raw === undefined) return null;
+  const { X509Certificate } = process.getBuiltinModule("node:crypto");
+  const certificate = new X509Certificate(raw);
+  return {
+    publicKey: String(certificate.publicKey.export({ type: "spki", format: "pem" })),
+    isSignedBy: (authorities) =>
+      certificatesIn(authorities).some((pem) => certificate.verify(new X509Certificate(pem).publicKey)),
+  };
+}
 
 /** Returns the CAs that a client trusts, or undefined for the runtime's own. */
 function casOfClient({ authorities, trustsAnyServer }: ClientTls): string[] | undefined {

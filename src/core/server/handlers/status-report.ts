@@ -25,6 +25,7 @@ export interface StatusSources {
   boundAddress(): string;
   /** Returns the number of serving threads, or 0 if the main thread serves clients. */
   httpThreads(): number;
+  hasClusterKey(): boolean;
   /** The `disco` section, or null if discovery is off. */
   discovery(): PlainObject | null;
   readonly queue: QueuedWrites;
@@ -84,7 +85,7 @@ export function statusReport(
             https: String(config.httpTls !== null),
           },
           extensions: { names: host.extensionNames },
-          mux: muxReport(config, host.network.stats),
+          mux: muxReport(sources, host.network.stats),
           network: { interfaces: networkReport(sources.process) },
           store: {
             ...storeReport(config, host, sizes, hasBegun),
@@ -104,11 +105,11 @@ function vacuumReport(vacuums: VacuumTimes | null): PlainObject {
   };
 }
 
-function httpReport({ config, boundAddress, httpThreads, queue }: StatusSources): PlainObject {
+function httpReport({ config, boundAddress, httpThreads, hasClusterKey, queue }: StatusSources): PlainObject {
   return {
     ...(config.httpAllowOrigin === null ? {} : { allow_origin: config.httpAllowOrigin }),
     body_max: config.httpBodyBytesMax,
-    auth: config.authFile === null ? "disabled" : "enabled",
+    auth: config.authFile === null && !hasClusterKey() ? "disabled" : "enabled",
     bind_addr: boundAddress(),
     cluster: { local_node_addr: config.raftAdvertised.text, timeout: "30s" },
     queue: {
@@ -140,9 +141,9 @@ function tlsReport({ httpTls }: Config): PlainObject {
 const peerHandlers = "\u0001\u0002";
 
 /** Reports the peer port, and the traffic on all connections between nodes. */
-function muxReport({ raftAddress, nodeTls }: Config, stats: NetworkStats): PlainObject {
+function muxReport({ config, hasClusterKey }: StatusSources, stats: NetworkStats): PlainObject {
   return {
-    addr: raftAddress.text,
+    addr: config.raftAddress.text,
     handlers: peerHandlers,
     num_bytes_rx: stats.bytesReceived,
     num_bytes_tx: stats.bytesSent,
@@ -154,7 +155,7 @@ function muxReport({ raftAddress, nodeTls }: Config, stats: NetworkStats): Plain
     num_frames_rx: stats.framesReceived,
     num_frames_tx: stats.framesSent,
     timeout: "30s",
-    tls: nodeTls === null ? "disabled" : "enabled",
+    tls: config.nodeTls === null && !hasClusterKey() ? "disabled" : "enabled",
   };
 }
 
