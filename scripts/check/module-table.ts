@@ -335,6 +335,11 @@ export const table: Readonly<Record<string, Module>> = {
     modules: ["base", "sql/results", "sql/request", "peers/wire", "requests/local"],
     types: ["ports", "metrics", "service", "requests/forwarding", "cluster/host"],
   },
+  "server/tokens": {
+    modules: ["base", "ports", "auth", "sql/results", "sql/request", "requests/local"],
+    types: ["service", "cluster/host", "cluster/settings"],
+    packages: ["@noble/hashes"],
+  },
   "server/handlers": {
     modules: [
       "base",
@@ -360,6 +365,7 @@ export const table: Readonly<Record<string, Module>> = {
       "cluster/settings",
       "server/monitoring",
       "server/leases",
+      "server/tokens",
     ],
   },
   "server/tls": { modules: ["base"], types: ["ports", "auth"] },
@@ -405,6 +411,7 @@ export const table: Readonly<Record<string, Module>> = {
       "server/monitoring",
       "server/handlers",
       "server/leases",
+      "server/tokens",
       "server/serving",
       "server/tls",
     ],

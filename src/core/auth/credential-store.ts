@@ -1,8 +1,9 @@
-import { andThen, databaseNameError, type Unchecked } from "../base/mod.ts";
+import { andThen, databaseNameError, isUnchecked, type Unchecked } from "../base/mod.ts";
 import type { Entropy } from "../ports/mod.ts";
 import { basicHeader, readBasicHeader } from "./basic-header.ts";
 import { Credentials, type Identity, type Recognition } from "./credentials.ts";
 import type { User } from "./credentials-file.ts";
+import { IssuedCredentials, keyUserNames } from "./issued-credentials.ts";
 import type { PasswordChecks } from "./password-checks.ts";
 import { dataPermissions, hasPermission, isAboutData, narrowed, type Permission } from "./permission.ts";
 import { claimsBinding, type TokenRejection, type WebTokens, webTokenOf } from "./web-tokens.ts";
@@ -44,6 +45,7 @@ export class CredentialStore {
   readonly #checks: PasswordChecks;
   readonly #ownName: string | null;
   readonly #usesDatabases: () => boolean;
+  readonly #issued: IssuedCredentials;
   #current: Credentials;
   #tokens: WebTokens | null;
   #own: string | null | "hashed" = null;
@@ -56,7 +58,9 @@ export class CredentialStore {
     entropy: Entropy,
     checks: PasswordChecks,
     usesDatabases: () => boolean,
+    issued = new IssuedCredentials(null, null),
   ) {
+    this.#issued = issued;
     this.#usesDatabases = usesDatabases;
     this.#entropy = entropy;
     this.#checks = checks;
@@ -108,8 +112,23 @@ export class CredentialStore {
   readonly userOf: FindUser = (origin) =>
     andThen(this.#recognize(origin), (recognition) => (typeof recognition === "string" ? null : recognition.name));
 
+  /** See `NodeCredentials`. */
+  readonly isRevoked = ({ authorization }: RequestOrigin): boolean | Promise<boolean> =>
+    andThen(
+      this.#issued.recognize(authorization, this.#current, false),
+      (found) => typeof found === "string" && !isUnchecked(found),
+    );
+
+  /** See `KeyedCredentials`. */
+  readonly conflictOf = (name: string, subject: string | null): string | null => {
+    if (keyUserNames.includes(name)) return `the name ${name} is reserved for the cluster key`;
+    const user = this.#current.named(name) ?? this.#current.named(subject ?? name);
+    return user === undefined ? null : `${user.name} is a user in the file of -auth, which wins over a token`;
+  };
+
   #mayBeBound({ authorization }: RequestOrigin): boolean {
     const { bound } = this.#current;
+    if (this.#issued.covers(authorization)) return true;
     if (authorization === null || (bound.size === 0 && this.#tokens === null)) return false;
     const token = this.#tokens === null ? null : webTokenOf(authorization);
     if (token !== null) return claimsBinding(token, bound);
@@ -117,6 +136,8 @@ export class CredentialStore {
   }
 
   #recognize({ authorization, remoteAddress }: RequestOrigin): Recognition | Promise<Recognition> {
+    const issued = this.#issued.recognize(authorization, this.#current, true);
+    if (issued !== null) return issued;
     const token = this.#tokens === null ? null : webTokenOf(authorization);
     if (this.#tokens !== null && token !== null)
       return andThen(this.#tokens.check(token), (claims) =>

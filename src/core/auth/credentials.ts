@@ -54,6 +54,10 @@ export class Credentials {
     }
   }
 
+  named(name: string): Identity | undefined {
+    return this.#byName.get(name);
+  }
+
   /** Returns the identity that a token's claims describe. */
   withClaims({ subject, mayWrite, database, namespaces }: Claims): Identity | "nobody" {
     const user = subject === null ? tokenHolder : this.#byName.get(subject);

@@ -11,11 +11,14 @@ export {
   type FindUser,
   type RequestOrigin,
 } from "./credential-store.ts";
+export type { Identity, Recognition } from "./credentials.ts";
 export type { User } from "./credentials-file.ts";
+export type { TokenFinder } from "./issued-credentials.ts";
 export { openCredentials } from "./node-credentials.ts";
 export { PasswordChecks } from "./password-checks.ts";
 export { type CheckPassword, type PasswordChecked, startPasswordWorker } from "./password-worker.ts";
-export { clientPermissions, isAboutData, type Permission } from "./permission.ts";
+export { clientPermissions, isAboutData, isPermission, type Permission, permissionsOf } from "./permission.ts";
+export { hashOfSecret, hashOfSubject, mayBeRevoked } from "./secrets.ts";
 export { readHttpTls, readNodeTls } from "./tls-files.ts";
-export type { NodeCredentials } from "./watched-credentials.ts";
+export type { KeyedCredentials, NodeCredentials } from "./watched-credentials.ts";
 export { type TokenRejection, webTokenOf } from "./web-tokens.ts";

@@ -1,5 +1,6 @@
 import { done, failed, type Outcome } from "../base/mod.ts";
 import type { Logger } from "../ports/mod.ts";
+import type { ClusterKeys } from "./cluster-key.ts";
 import type { CredentialConfig, CredentialPorts, NodeCredentials } from "./watched-credentials.ts";
 
 /**
@@ -11,14 +12,20 @@ export async function openCredentials(
   config: CredentialConfig,
   log: Logger,
   usesDatabases = (): boolean => true,
+  keys: ClusterKeys | null = null,
 ): Promise<Outcome<NodeCredentials>> {
   const { authFile, authTokenKeyFile, authAudience } = config;
-  if (authTokenKeyFile === null && authAudience !== null)
-    return failed("-auth-audience needs -auth-jwt-key, because only tokens have an audience");
-  if (authFile === null && authTokenKeyFile !== null)
-    return failed("-auth-jwt-key needs -auth, which names the users: without it everything is allowed");
-  if (authFile === null) return done({ authorizer: null, userOf: () => null, own: null, onChange: () => undefined });
-  // Loaded lazily, because most embedded databases have no users.
-  const { watchCredentials } = await import("./watched-credentials.ts");
-  return watchCredentials(ports, { ...config, authFile }, log, usesDatabases);
+  const hasIssuer = (config.authJwks ?? config.authIssuer) !== null;
+  if (authTokenKeyFile === null && !hasIssuer && authAudience !== null)
+    return failed("-auth-audience needs -auth-jwt-key or -auth-jwks, because only tokens have an audience");
+  if (authFile !== null || keys !== null) {
+    // Loaded lazily, because most embedded databases have no users.
+    const { watchCredentials } = await import("./watched-credentials.ts");
+    return watchCredentials(ports, config, log, usesDatabases, keys);
+  }
+  if (hasIssuer || authTokenKeyFile !== null)
+    return failed(
+      `${hasIssuer ? "-auth-jwks" : "-auth-jwt-key"} needs -auth or -cluster-key: without them everything is allowed`,
+    );
+  return done({ authorizer: null, userOf: () => null, own: null, onChange: () => undefined, isRevoked: () => false });
 }

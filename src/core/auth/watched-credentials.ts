@@ -2,9 +2,13 @@ import { done, failed, type Outcome } from "../base/mod.ts";
 import type { Config, ReadFiles } from "../config/mod.ts";
 import { readNamedFile, WatchedFiles } from "../config/mod.ts";
 import type { Logger, RuntimePorts } from "../ports/mod.ts";
-import type { Authorizer, FindUser } from "./credential-store.ts";
+import type { ClusterKeys } from "./cluster-key.ts";
+import type { Authorizer, FindUser, RequestOrigin } from "./credential-store.ts";
 import { CredentialStore } from "./credential-store.ts";
 import { parseCredentials, type User } from "./credentials-file.ts";
+import { type ForeignConfig, openForeignTokens } from "./foreign-tokens.ts";
+import { IssuedCredentials, type TokenFinder } from "./issued-credentials.ts";
+import type { IssuerPorts } from "./issuer-keys.ts";
 import { PasswordChecks } from "./password-checks.ts";
 import { readTokenKeys, WebTokens } from "./web-tokens.ts";
 
@@ -14,17 +18,30 @@ export interface NodeCredentials {
   readonly authorizer: Authorizer | null;
   /** Always returns null if authentication is disabled. */
   readonly userOf: FindUser;
-  /** The `Authorization` header for this node's calls to its peers (`-join-as`), or null. */
+  /** The `Authorization` header for this node's calls to its peers (`-join-as`, or the cluster key), or null. */
   readonly own: string | null;
   /** Calls `changed` after each change of the users or of the key for tokens. */
   onChange(changed: () => void): void;
+  /** Whether a token or a secret of the cluster key, which this node has accepted before, is definitely no longer valid. */
+  isRevoked(origin: RequestOrigin): boolean | Promise<boolean>;
+  /** Absent without a cluster key. */
+  readonly keyed?: KeyedCredentials;
 }
 
-export type CredentialPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "workers"> & {
-  readonly files: ReadFiles;
-};
+/** What the cluster's tokens need of a node's credentials. */
+export interface KeyedCredentials {
+  readonly keys: ClusterKeys;
+  useTokens(tokens: TokenFinder): void;
+  /** Returns why a token with this name and subject would not work, or null. */
+  conflictOf(name: string, subject: string | null): string | null;
+}
 
-export type CredentialConfig = Pick<Config, "authFile" | "authTokenKeyFile" | "authAudience" | "joinAs">;
+export type CredentialPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "workers"> &
+  IssuerPorts & {
+    readonly files: ReadFiles;
+  };
+
+export type CredentialConfig = Pick<Config, "authFile" | "authTokenKeyFile" | "joinAs"> & ForeignConfig;
 
 /** The parsed contents of the watched files. */
 interface Sources {
@@ -33,20 +50,19 @@ interface Sources {
   readonly warnings: readonly string[];
 }
 
-type WatchedConfig = CredentialConfig & { readonly authFile: string };
-
 /** Loads the credentials file and the token keys, and reloads them when they change. */
 export function watchCredentials(
   ports: CredentialPorts,
-  config: WatchedConfig,
+  config: CredentialConfig,
   log: Logger,
   usesDatabases: () => boolean,
+  keys: ClusterKeys | null,
 ): Outcome<NodeCredentials> {
   const { authFile, authTokenKeyFile, joinAs } = config;
   const { files, timers, entropy, workers } = ports;
   const watched = new WatchedFiles(
     files,
-    authTokenKeyFile === null ? [authFile] : [authFile, authTokenKeyFile],
+    [authFile, authTokenKeyFile].filter((path) => path !== null),
     timers,
   );
   const warn = ({ warnings }: Sources): void => {
@@ -57,7 +73,10 @@ export function watchCredentials(
   warn(first.value);
   const { users, tokens } = first.value;
   const checks = new PasswordChecks(workers, timers, log);
-  const store = new CredentialStore(users, tokens, joinAs, entropy, checks, usesDatabases);
+  const foreign = openForeignTokens(ports, config, log);
+  if (!foreign.ok) return foreign;
+  const issued = new IssuedCredentials(keys, foreign.value);
+  const store = new CredentialStore(users, tokens, joinAs, entropy, checks, usesDatabases, issued);
   if (store.own === "hashed")
     return failed(`-join-as needs the password of ${joinAs} itself, and ${authFile} has only a hash of it`);
   const listeners: (() => void)[] = [];
@@ -66,24 +85,35 @@ export function watchCredentials(
     if (renewed.ok) store.replace(renewed.value.users, renewed.value.tokens);
     for (const changed of listeners) changed();
     const end = renewed.ok ? "credentials reloaded" : "failed to reload credentials, the last ones stay in force";
-    log.log("auth", renewed.ok ? `${end} from ${authFile}` : `${end}: ${renewed.error}`);
+    log.log("auth", renewed.ok ? `${end} from ${authFile ?? authTokenKeyFile}` : `${end}: ${renewed.error}`);
     if (renewed.ok) warn(renewed.value);
   });
+  const useTokens = (finder: TokenFinder): void => {
+    issued.tokens = finder;
+  };
   return done({
     authorizer: store.authorize,
     userOf: store.userOf,
-    onChange: (changed) => void listeners.push(changed),
+    isRevoked: store.isRevoked,
+    ...(keys && { keyed: { keys, useTokens, conflictOf: store.conflictOf } }),
+    onChange(changed) {
+      listeners.push(changed);
+      keys?.onChange(changed);
+    },
     get own() {
-      return store.own === "hashed" ? null : store.own;
+      return (store.own === "hashed" ? null : store.own) ?? (keys && `Bearer ${keys.current[0].nodeSecret}`);
     },
   });
 }
 
+/** With only a cluster key, probes can still ask whether the node is ready. */
+const withoutFile = '[{"username": "*", "perms": ["ready"]}]';
+
 function readSources(
   { files, clock }: CredentialPorts,
-  { authFile, authTokenKeyFile, authAudience }: WatchedConfig,
+  { authFile, authTokenKeyFile, authAudience }: CredentialConfig,
 ): Outcome<Sources> {
-  const text = readNamedFile(files, authFile);
+  const text = authFile === null ? done(withoutFile) : readNamedFile(files, authFile);
   if (!text.ok) return text;
   const file = parseCredentials(text.value);
   if (!file.ok) return failed(`${authFile}: ${file.error}`);

@@ -65,7 +65,6 @@ const requestOptions: RequestOptions = Object.freeze({
 });
 /** The minimum interval between two runs of a live query, the same as over HTTP. */
 const liveIntervalMs = 100;
-const caller = callerUntil(null);
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const encode = (request: object): Uint8Array<ArrayBuffer> => encoder.encode(JSON.stringify(request));
 
@@ -94,7 +93,10 @@ class DirectCall implements StatementCall {
 }
 
 /** The parts of the node that the database uses. */
-export type DatabaseNode = Pick<NodeServer, "directReads" | "ended" | "httpApp" | "runDirect" | "stop"> & {
+export type DatabaseNode = Pick<
+  NodeServer,
+  "directReads" | "ownerAuthorization" | "ended" | "httpApp" | "runDirect" | "stop"
+> & {
   readonly service: Pick<Service, "changes" | "lease" | "submit" | "watch">;
 };
 
@@ -154,9 +156,18 @@ export class NodeTransport implements Transport {
     await textOf(reply);
   }
 
+  /** Returns a caller that the node considers disconnected once the signal is aborted. */
+  #callerUntil(signal: AbortSignal | null): Caller {
+    const authorization = this.#node.ownerAuthorization();
+    return { isClosed: () => signal?.aborted === true, remoteAddress: "this process", authorization };
+  }
+
   async lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null> {
     const { options, timeoutMs } = this.#requestOptions;
-    const reply = await this.#node.service.lease({ request, timeoutMs, ...choiceOf(options) }, callerUntil(signal));
+    const reply = await this.#node.service.lease(
+      { request, timeoutMs, ...choiceOf(options) },
+      this.#callerUntil(signal),
+    );
     if (reply.type === "done") return reply.id;
     if (reply.type === "taken" || (reply.type === "text" && reply.message.startsWith("no such lease"))) return null;
     throw reply.type === "not-open" ? failure("UNAVAILABLE", this.#root.#closedReason) : failureOf(reply);
@@ -183,7 +194,7 @@ export class NodeTransport implements Transport {
 
   async #reply(call: StatementCall, signal: AbortSignal | null): Promise<Exclude<Reply, { type: "not-open" }>> {
     signal?.throwIfAborted();
-    const reply = await this.#node.service.submit(call, signal === null ? caller : callerUntil(signal));
+    const reply = await this.#node.service.submit(call, this.#callerUntil(signal));
     if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#root.#closedReason);
     return reply;
   }
@@ -216,21 +227,21 @@ export class NodeTransport implements Transport {
           rowIdsOnly: false,
           exact: true,
         },
-        caller,
+        this.#callerUntil(null),
       );
     }
     const options = { ...this.#requestOptions.options, exact: true };
     const pace = { intervalMs: liveIntervalMs, refreshMs: null };
     return service.watch(
       { ...call, ...pace, queries: [source.sql], options, hasPositions: true, patch: false },
-      caller,
+      this.#callerUntil(null),
     );
   }
 
   async import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportResponse> {
     const options = { method: "POST", body: data, signal, duplex: "half" } as RequestInit;
     const own = withOwnBody(new Request(`http://localhost${withDatabase(path, this.#name)}`, options));
-    const { status, body } = await (await this.#node.httpApp()).importAs(callerUntil(signal), own);
+    const { status, body } = await (await this.#node.httpApp()).importAs(this.#callerUntil(signal), own);
     return status === 200 ? { result: JSON.parse(String(body)) } : { status, message: String(body) };
   }
 
@@ -256,11 +267,6 @@ const callOf = (request: HranaRequest, given: RequestOptions, key?: string): Sta
   body: encode(request),
   requestOptions: key === undefined ? given : { ...given, options: { ...given.options, once: onceOf("", key, null) } },
 });
-
-/** Returns a caller that the node considers disconnected once the signal is aborted. */
-function callerUntil(signal: AbortSignal | null): Caller {
-  return { isClosed: () => signal?.aborted === true, remoteAddress: "this process", authorization: null };
-}
 
 /** An empty reply means that a direct write has already received its effect. */
 const isEmpty = (reply: Reply): boolean => reply.type === "json" && reply.body.length === 0;

@@ -56,8 +56,16 @@ function sharedFolder(flags: string, starting: Promise<Started>, forget: () => v
         isEnding = --users === 0;
         return isEnding ? node.stop() : done(null);
       };
-      const { service, ended, directReads, runDirect } = node;
-      return databaseOf({ service, ended, directReads, runDirect, httpApp: () => node.httpApp(), stop });
+      const { service, ended, directReads, runDirect, ownerAuthorization } = node;
+      return databaseOf({
+        service,
+        ended,
+        directReads,
+        runDirect,
+        ownerAuthorization,
+        httpApp: () => node.httpApp(),
+        stop,
+      });
     },
   };
 }

@@ -199,6 +199,12 @@ export class NodeServer {
     return present(this.#services, "the node has started").settings;
   }
 
+  /** The credentials with which the embedding application's requests reach the leader. It owns the cluster if it has the key. */
+  readonly ownerAuthorization = (): string | null => {
+    const key = this.#api?.credentials.keyed?.keys.current[0];
+    return key === undefined ? null : `Bearer ${key.adminSecret}`;
+  };
+
   /** Direct reads for the embedded library. Available after `start`. */
   get directReads(): DirectReads {
     this.#directReads ??= new DirectReads(
@@ -274,7 +280,7 @@ export class NodeServer {
     this.#network = network;
     const usesDatabases = (): boolean =>
       this.#host?.isOpen !== true || this.#host.store.settings.current.databases === true;
-    const credentials = await openCredentials(ports, config, this.#log, usesDatabases);
+    const credentials = await openCredentials(ports, config, this.#log, usesDatabases, keys);
     if (!credentials.ok) return { type: "configuration", message: credentials.error };
     const joinAddresses = await createJoinAddresses(
       config,

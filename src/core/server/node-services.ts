@@ -31,6 +31,7 @@ import {
 import { Leases } from "./leases/mod.ts";
 import { type MaintainedNode, Maintenance } from "./maintenance.ts";
 import { ClusterWatch } from "./monitoring/mod.ts";
+import { Tokens } from "./tokens/mod.ts";
 
 interface NodeServicesOptions {
   readonly host: NodeHost;
@@ -76,6 +77,8 @@ export class NodeServices {
   readonly settings: SharedSettings;
   readonly erasure: NodeErasure;
   readonly leases: Leases;
+  /** Null without a cluster key. */
+  readonly tokens: Tokens | null;
   readonly identities: DatabaseIdentities;
   readonly databases: NamedDatabases;
   /** Interval at which consumers of row changes renew their interest. */
@@ -115,11 +118,16 @@ export class NodeServices {
     this.identities = new DatabaseIdentities(host, this.local);
     const leasing = { host, local: this.local, forwarder: this.forwarder, closing, readDirectly: options.readDirectly };
     this.leases = new Leases(leasing, options.service, { clock, timers }, stopping);
+    const { keyed } = credentials;
+    this.tokens = keyed === undefined ? null : new Tokens(this, keyed, options.service, { ...ports, log });
     this.databases = new NamedDatabases(this, options.service, { clock, timers });
     this.local.databases = {
       use: () => this.settings.useDatabases(),
       sweep: () => this.databases.sweep(),
-      replaced: (database) => this.leases.keeper?.replaced(database),
+      replaced: (database) => {
+        this.leases.keeper?.replaced(database);
+        if (database === undefined) this.tokens?.changed();
+      },
     };
     this.local.standalonePragmas.settings = this.settings;
     this.renewMs = options.sizes.captureIdleMsMax / renewalsMin;

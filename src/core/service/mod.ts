@@ -60,5 +60,7 @@ export type {
   StatementCall,
   StatusReply,
   StepdownCall,
+  TokenCall,
+  TokenReply,
   WatchCall,
 } from "./service.ts";

@@ -28,6 +28,8 @@ export interface Service {
   watch(call: WatchCall, caller: Caller): Promise<EventsReply>;
   /** Streams every committed row change, from now or from an earlier position. */
   changes(call: ChangesCall, caller: Caller): Promise<EventsReply>;
+  /** Creates, lists or withdraws tokens. */
+  tokens(call: TokenCall, caller: Caller): Promise<TokenReply>;
   /** Grants, renews or releases a lease. */
   lease(call: LeaseCall, caller: Caller): Promise<LeaseReply>;
   /** Resolves when the first bytes of a backup are ready. Cancelling the stream stops the backup. */
@@ -148,6 +150,22 @@ export interface ChangesCall extends EventsCall, DatabaseChoice {
   /** Encodes values so that their SQLite types are preserved. */
   readonly exact: boolean;
 }
+
+/** Request to `/tokens`. The service validates all values. */
+export type TokenCall = Pick<ForwardCall, "timeoutMs"> &
+  (
+    | { readonly type: "create"; readonly name: string; readonly body: unknown }
+    | {
+        readonly type: "list";
+        readonly db?: string | undefined;
+        readonly after?: string | undefined;
+        readonly limit?: number | undefined;
+      }
+    | { readonly type: "drop"; readonly name: string }
+  );
+
+/** `value` is the body of the response. */
+export type TokenReply = { readonly type: "done"; readonly value: object } | Refusal;
 
 /** Request to `/db/leases`. */
 export interface LeaseCall extends DatabaseChoice, Pick<ForwardCall, "timeoutMs"> {

@@ -30,8 +30,15 @@ function open(
     entropy: { fill: () => undefined },
     workers: { start: () => ({ post: () => undefined, terminate: () => undefined }) },
   };
-  const config = { authFile, authTokenKeyFile: key === null ? null : "key", authAudience, joinAs: null };
-  return openCredentials(ports, config, { log: (_, line) => void logged.push(line) }, () => usesDatabases);
+  const config = {
+    authFile,
+    authTokenKeyFile: key === null ? null : "key",
+    authAudience,
+    joinAs: null,
+    authJwks: null,
+    authIssuer: null,
+  };
+  return openCredentials(ports as never, config, { log: (_, line) => void logged.push(line) }, () => usesDatabases);
 }
 
 const opened = await open();

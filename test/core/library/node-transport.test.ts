@@ -34,6 +34,7 @@ function openNoting(committing: () => void = () => undefined, lost = "") {
     ended: new Promise<never>(() => undefined),
     httpApp: unused,
     runDirect: () => null,
+    ownerAuthorization: () => null,
     get directReads() {
       return unused();
     },

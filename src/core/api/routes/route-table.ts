@@ -17,6 +17,7 @@ import { debugVars, heap, licenses, metrics, openApi, pprof, readyz, status } fr
 import type { HonoRoute, Route, RouteTable } from "./route.ts";
 import { begin, commit, execute, importFile, query, request, rollback, sql, tables } from "./statements.ts";
 import { changes, watch } from "./subscriptions.ts";
+import { createToken, dropToken, listTokens } from "./tokens.ts";
 
 const { json, text } = contentTypes;
 const isInDatabase = true;
@@ -91,6 +92,13 @@ export const routeTable = (api: Api): RouteTable => ({
     DELETE: { type: json, permissions: ["all"], isAudited, handler: dropDatabase },
   },
   "/erase": { POST: { type: json, permissions: ["all"], isAudited, handler: eraseDropped } },
+
+  // Tokens
+  "/tokens": { GET: { type: json, permissions: ["all"], handler: listTokens } },
+  "/tokens/*": {
+    POST: { type: json, permissions: ["all"], refusesKeys, handler: createToken },
+    DELETE: { type: json, permissions: ["all"], handler: dropToken },
+  },
 
   // The database as a whole
   "/db/backup": { GET: { counter: "backups", permissions: ["backup"], isInDatabase, isAudited, handler: backup } },

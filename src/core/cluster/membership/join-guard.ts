@@ -7,14 +7,14 @@ import type { SettingsHistory } from "../../storage/threads/mod.ts";
 /** Timeout for asking a node for its abilities. */
 const askMs = 5_000;
 
-/** Every settings entry needs "row-changes". One that enables named databases needs "databases", which implies the other. */
-type LogAbility = Extract<Ability, "row-changes" | "databases">;
+/** Every settings entry needs "row-changes". One that enables a feature needs its ability, which implies the older ones. */
+type LogAbility = Extract<Ability, "row-changes" | "databases" | "tokens">;
 
 /** The node whose log others must be able to read. */
 interface GuardedNode {
   readonly cluster: Pick<ClusterState, "others">;
   readonly network: Pick<PeerNetwork, "call">;
-  readonly store: { readonly settings: Pick<SettingsHistory, "isUsed" | "mayHaveDatabases"> };
+  readonly store: { readonly settings: Pick<SettingsHistory, "isUsed" | "mayHaveDatabases" | "mayHaveTokens"> };
 }
 
 /**
@@ -26,7 +26,7 @@ export class JoinGuard {
   /** Joins in progress whose node has not been checked for every ability. */
   readonly #unchecked = new Set<Promise<unknown>>();
   /** Number of settings changes in progress that need each ability for the first time. */
-  readonly #changes: Record<LogAbility, number> = { "row-changes": 0, databases: 0 };
+  readonly #changes: Record<LogAbility, number> = { "row-changes": 0, databases: 0, tokens: 0 };
 
   constructor(host: GuardedNode) {
     this.#host = host;
@@ -34,11 +34,11 @@ export class JoinGuard {
 
   /** Runs `join`, unless the node can't read the log. */
   async admit(joiner: NodeAddress, join: () => Promise<ChangeResult>): Promise<ChangeResult> {
-    const needed = (["databases", "row-changes"] as const).find(
+    const needed = (["tokens", "databases", "row-changes"] as const).find(
       (name) => this.#changes[name] > 0 || this.#isUsed(name),
     );
     const joining = needed === undefined ? join() : this.#checked(joiner, needed, join);
-    if (needed === "databases") return joining;
+    if (needed === "tokens") return joining;
     this.#unchecked.add(joining);
     return joining.finally(() => this.#unchecked.delete(joining));
   }
@@ -50,6 +50,7 @@ export class JoinGuard {
 
   #isUsed(ability: LogAbility): boolean {
     const { settings } = this.#host.store;
+    if (ability === "tokens") return settings.mayHaveTokens;
     return ability === "databases" ? settings.mayHaveDatabases : settings.isUsed;
   }
 

@@ -89,16 +89,25 @@ export class SharedSettings implements SettingsService {
       : fault;
   }
 
+  /** On the leader, does the same for tokens. A follower leaves it to the leader to which it forwards the first token. */
+  async useTokens(): Promise<Refusal | null> {
+    const fault = this.current.tokens ? null : await this.#enable("tokens", "tokens");
+    return typeof fault === "string" ? { type: "text", status: 503, message: `no tokens yet: ${fault}` } : null;
+  }
+
   /** Does the leader's part of `useDatabases`. */
-  async useDatabasesHere(): Promise<string | null | NotLeader> {
+  useDatabasesHere(): Promise<string | null | NotLeader> {
+    return this.#enable("databases", "named databases");
+  }
+
+  async #enable(feature: "databases" | "tokens", title: string): Promise<string | null | NotLeader> {
     const { host, guard, local } = this.#context;
     const { role, term } = host.cluster;
     if (role !== "leader") return notLeader;
     const fault = await this.#serialized(async () => {
-      if (this.current.databases) return null;
-      const end = await guard.whenAllCanRead(() => local.changeSettings({ databases: true }, term), "databases");
-      if (end === null)
-        this.#ports.log.log("store", "named databases are in use: older versions can't take part any more");
+      if (this.current[feature]) return null;
+      const end = await guard.whenAllCanRead(() => local.changeSettings({ [feature]: true }, term), feature);
+      if (end === null) this.#ports.log.log("store", `${title} are in use: older versions can't take part any more`);
       return end;
     });
     return fault === null || (host.cluster.role === "leader" && host.cluster.term === term) ? fault : notLeader;

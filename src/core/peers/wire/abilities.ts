@@ -7,8 +7,17 @@ import type { NodeAddress } from "./calls.ts";
  * - `databases`: supports named databases, and the settings entry that enables them.
  * - `log-differences`: can start on a log that contains page deltas.
  * - `leases`: serves the call `lease`, and expires leases while it leads.
+ * - `tokens`: accepts and protects the tokens of the cluster, and reads the settings entry that enables them.
  */
-const known = ["row-changes", "disk-room", "databases", "log-differences", "database-room", "leases"] as const;
+const known = [
+  "row-changes",
+  "disk-room",
+  "databases",
+  "log-differences",
+  "database-room",
+  "leases",
+  "tokens",
+] as const;
 export type Ability = (typeof known)[number];
 
 /** The abilities of this node. */

@@ -51,12 +51,15 @@ import type {
   StatementCall,
   StatusReply,
   StepdownCall,
+  TokenCall,
+  TokenReply,
   WatchCall,
 } from "../../service/mod.ts";
 import { disallowedPragma, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
 import type { Leases } from "../leases/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
+import type { Tokens } from "../tokens/mod.ts";
 import type { DatabaseIdentities } from "./database-identities.ts";
 import type { NamedDatabases } from "./named-databases.ts";
 import type { NodeProbes } from "./node-probes.ts";
@@ -71,6 +74,7 @@ interface NodeServices {
   readonly statementForwarder: StatementForwarder;
   readonly databases: NamedDatabases;
   readonly leases: Leases;
+  readonly tokens: Tokens | null;
   readonly identities: DatabaseIdentities;
   readonly settings: SharedSettings;
   readonly leaderWatch: LeaderWatch;
@@ -162,6 +166,17 @@ export class ClientService implements Service {
 
   async changes(call: ChangesCall, caller: Caller): Promise<EventsReply> {
     return this.#open?.subscriptions.changes(call, caller) ?? notOpen;
+  }
+
+  async tokens(call: TokenCall, caller: Caller): Promise<TokenReply> {
+    const services = this.#open;
+    if (services === null) return notOpen;
+    if (services.tokens !== null) return untilClosed(services.tokens.serve(call, caller), services.closing);
+    return {
+      type: "text",
+      status: 501,
+      message: "tokens need -cluster-key on every node: create one with quolite key",
+    };
   }
 
   async lease(call: LeaseCall, caller: Caller): Promise<LeaseReply> {

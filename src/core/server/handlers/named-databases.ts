@@ -7,6 +7,7 @@ import type { Caller, Refusal, Reply, Service, StatementCall } from "../../servi
 import { type DatabaseOrder, type DatabaseOrderReply, isListMissing, parseOrder } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions, type StatementEndpoint } from "../../sql/results/mod.ts";
 import type { Leases } from "../leases/mod.ts";
+import type { Tokens } from "../tokens/mod.ts";
 import type { NodeErasure } from "./node-erasure.ts";
 
 /** A sweep pauses for this multiple of its running time, so that clients keep most of the writer's time. */
@@ -43,9 +44,10 @@ interface NamedContext {
   readonly local: Pick<LocalOperations, "statements" | "transactions" | "standalonePragmas"> & {
     readonly namedLoads: { readonly keys: readonly number[] };
   };
-  readonly settings: Pick<SharedSettings, "current" | "useDatabases" | "announceErasure">;
+  readonly settings: Pick<SharedSettings, "current" | "useDatabases" | "useTokens" | "announceErasure">;
   readonly erasure: Pick<NodeErasure, "isDone" | "unfinished">;
   readonly leases: Pick<Leases, "keeper">;
+  readonly tokens: Pick<Tokens, "added"> | null;
   readonly closing: AbortSignal;
 }
 
@@ -81,7 +83,10 @@ export class NamedDatabases {
   async order(call: StatementCall, caller: Caller, send: () => Reply | Promise<Reply>): Promise<Reply> {
     const order = parseOrder(call.body);
     if (!order.ok) return { type: "text", status: 400, message: order.error };
-    if (!this.#context.settings.current.databases) {
+    if ("token" in order.value) {
+      const refusal = await this.#enableFor(order.value);
+      if (refusal !== null) return refusal;
+    } else if (!this.#context.settings.current.databases) {
       if (order.value.type === "erase") return nothingToErase;
       // An operation that will fail anyway must not lock out older nodes.
       const database = order.value.type === "create" ? order.value.from : order.value.name;
@@ -125,16 +130,22 @@ export class NamedDatabases {
     }
   }
 
-  /** Validates a catalog operation forwarded by a peer, and enables named databases. Returns the refusal, or null. */
+  /** Validates a catalog operation forwarded by a peer, and enables its feature. Returns the refusal, or null. */
   async refusalOfForwarded(endpoint: StatementEndpoint, body: Uint8Array): Promise<Refusal | null> {
     const order = endpoint === "execute" ? parseOrder(body) : failed("a change of databases is a write");
-    return order.ok ? this.#context.settings.useDatabases() : { type: "text", status: 400, message: order.error };
+    return order.ok ? this.#enableFor(order.value) : { type: "text", status: 400, message: order.error };
+  }
+
+  async #enableFor({ type }: DatabaseOrder): Promise<Refusal | null> {
+    if (type === "drop-token") return null;
+    return type === "add-token" ? this.#context.settings.useTokens() : this.#context.settings.useDatabases();
   }
 
   /** Follows up on a catalog operation: clears the state of a freed name, and starts a sweep if needed. */
   ordered(reply: LocalReply): void {
-    const { needsSweep, needsErasure, isUrgent, vacated, marked } = answerIn(reply) ?? {};
+    const { needsSweep, needsErasure, isUrgent, vacated, marked, hasNewToken } = answerIn(reply) ?? {};
     const { host, local, leases } = this.#context;
+    if (hasNewToken) this.#context.tokens?.added();
     if (marked !== undefined) leases.keeper?.replaced(marked);
     if (vacated !== undefined) {
       this.#known.delete(vacated);

@@ -213,6 +213,8 @@ export class PeerService {
   }
 
   #judged<N extends CallName>(decision: Decision, name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>> {
+    // The caller retries this, on the next leader if this one is stopping.
+    if (decision === "unavailable") return Promise.resolve(failed({ type: "not-open" }));
     if (isUnchecked(decision)) return Promise.resolve(failed({ type: "refused", message: uncheckedTexts[decision] }));
     if (!isAllowed(decision, name, call.args)) return Promise.resolve(failed({ type: "unauthorized" }));
     const isWrite = "requestOptions" in call.args || name === "load";

@@ -11,11 +11,38 @@ export interface DatabaseLimits {
 /** Changes to the limits. Null removes a limit, and an absent one is unchanged. */
 export type LimitChanges = { readonly [Name in keyof DatabaseLimits]?: number | null };
 
+/** A row of `sqlite_tokens`. */
+export interface TokenRow {
+  readonly name: string;
+  /** The SHA-256 of the secret or of the subject, in hex. */
+  readonly hash: string;
+  /** The only database that the token reaches. */
+  readonly db: string | null;
+  /** Separated by commas. */
+  readonly perms: string;
+  /** Unix time in ms. */
+  readonly expires: number | null;
+  /** The claim `sub` of another issuer's tokens, which takes the place of a secret. */
+  readonly subject: string | null;
+  /** An HMAC of the row under the cluster key. */
+  readonly seal: string;
+}
+
+/** A command that changes the cluster's tokens. */
+export type TokenOrder =
+  | { readonly type: "add-token"; readonly token: TokenRow }
+  | { readonly type: "drop-token"; readonly token: string }
+  | {
+      readonly type: "seal-tokens";
+      readonly seals: readonly (readonly [name: string, before: string, after: string])[];
+    };
+
 /**
- * A command that changes the catalog of named databases: the JSON body of a write in the format `databases`. The reply
+ * A command that changes the named databases or the tokens: the JSON body of a write in the format `databases`. The reply
  * is a `DatabaseOrderReply`, or plain text with the status 404 or 409.
  */
 export type DatabaseOrder =
+  | TokenOrder
   /** With `from`, creates a copy-on-write copy that shares that database's pages and inherits its limits. */
   | { readonly type: "create"; readonly name: string; readonly from?: string; readonly limits?: LimitChanges }
   | { readonly type: "change"; readonly name: string; readonly newName?: string; readonly limits?: LimitChanges }
@@ -42,6 +69,8 @@ export interface DatabaseOrderReply {
   readonly needsErasure?: true;
   /** Present if a client waits for the erasure. */
   readonly isUrgent?: true;
+  /** Present if a token was added. */
+  readonly hasNewToken?: true;
   /** The name that this command has freed, by a drop or a rename. */
   readonly vacated?: string;
   /** The name of the copied or changed database, if it may have leases. */

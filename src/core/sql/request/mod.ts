@@ -30,6 +30,8 @@ export {
   fileTooLarge,
   type LimitChanges,
   noSuchDatabase,
+  type TokenOrder,
+  type TokenRow,
 } from "./database-order.ts";
 export { disallowedPragma } from "./disallowed-pragma.ts";
 export { parseHrana } from "./hrana-parser.ts";

@@ -43,8 +43,8 @@ const membersByType = new Map<unknown, readonly string[]>([
 
 /** A client's command for one database. */
 export type ClientOrder = Extract<DatabaseOrder, { name: string }>;
-/** Only the leader itself issues a `sweep` or a `mark`. */
-type ParsedOrder = Exclude<DatabaseOrder, { type: "sweep" | "mark" }>;
+/** Only the leader itself issues these. */
+type ParsedOrder = Exclude<DatabaseOrder, { type: "sweep" | "mark" | "seal-tokens" }>;
 
 /** Parses and validates a command. The error is the body of a 400 response. */
 export function parseOrder(body: Uint8Array): Outcome<ParsedOrder> {
@@ -56,6 +56,11 @@ export function parseOrder(body: Uint8Array): Outcome<ParsedOrder> {
 const unknownOrder = "no such change of databases";
 
 function orderError({ type, ...members }: JsonObject): string | null {
+  const { token, ...others } = members;
+  if (type === "add-token" || type === "drop-token") {
+    const isValid = type === "add-token" ? isJsonObject(token) && isTokenRow(token) : isText(token);
+    return isValid && Object.keys(others).length === 0 ? null : unknownOrder;
+  }
   const known = membersByType.get(type);
   if (known === undefined || Object.keys(members).some((name) => !known.includes(name))) return unknownOrder;
   if (known.includes("name") && !("name" in members)) return unknownOrder;
@@ -63,6 +68,14 @@ function orderError({ type, ...members }: JsonObject): string | null {
   const faults = Object.values(names).map((name) => databaseNameError(typeof name === "string" ? name : ""));
   return faults.find((fault) => fault !== null) ?? limitsError(limits);
 }
+
+const isText = (value: unknown): boolean => typeof value === "string" && value !== "";
+
+/** The node that made the row has validated its values, and has sealed it. */
+const isTokenRow = ({ name, hash, db, perms, expires, subject, seal }: JsonObject): boolean =>
+  [name, hash, perms, seal].every(isText) &&
+  [db, subject].every((value) => value === null || isText(value)) &&
+  (expires === null || Number.isSafeInteger(expires));
 
 function limitsError(limits: unknown): string | null {
   if (!isJsonObject(limits)) return "limits must be an object";

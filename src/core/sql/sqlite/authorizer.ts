@@ -20,6 +20,7 @@ const protectedTables: ReadonlyMap<string, string> = new Map([
   ["sqlite_databases", namedDatabases],
   ["sqlite_pages", namedDatabases],
   ["sqlite_sweeps", namedDatabases],
+  ["sqlite_tokens", "the cluster's tokens"],
   ["sqlite_requests", "the idempotency keys"],
 ]);
 const underscoreAt = "sqlite".length;

@@ -12,6 +12,7 @@ import type { SqlConnection } from "../../sql/sqlite/mod.ts";
 import { type DatabaseRows, rowOf, rowsOf, unusable } from "./database-rows.ts";
 import { beginAnnouncement, endAnnouncement, erasureState, requestErasure, scrub } from "./erasure.ts";
 import { abandonLoads, freeAtOnce, handOver, layersMax, markForSweep, nextMarked, removeName, sweep } from "./sweep.ts";
+import { changeTokens, moveTokens } from "./token-rows.ts";
 import type { DefaultDatabasePages } from "./unused-bytes.ts";
 
 /**
@@ -61,11 +62,17 @@ export function vacatedBy(order: DatabaseOrder): string | undefined {
 
 /** Executes a command in the open transaction, which a `sweep` must have to itself. A rejected command changes nothing. */
 export function carryOut(rows: DatabaseRows, order: DatabaseOrder, first: DefaultDatabasePages): RunResult {
+  if ("token" in order || order.type === "seal-tokens")
+    return (
+      changeTokens(rows, order) ??
+      answered({ needsSweep: false, ...(order.type === "add-token" && { hasNewToken: true }) })
+    );
   if ("name" in order) {
     const vacated = vacatedBy(order);
     const refusal = change(rows, order);
     if (refusal !== null) return refusal;
     const name = order.type === "change" ? (order.newName ?? order.name) : order.name;
+    if (vacated !== undefined) moveTokens(rows, vacated, order.type === "drop" ? null : name);
     const marked = rows.first(`${markedQuery} AND name = ?1`, [name], () => ({ marked: name }));
     return answered({ ...workLeft(rows, false), ...(vacated !== undefined && { vacated }), ...marked });
   }

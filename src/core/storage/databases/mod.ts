@@ -1,4 +1,4 @@
-/** storage/databases: named databases, whose pages are rows of the default database. */
+/** storage/databases: named databases, whose pages are rows of the default database, and the tokens that are bound to them. */
 
 export { carryOut, finishLoad, hasNamedDatabases, loadEntry, vacatedBy, vacuumRefusal } from "./catalogue.ts";
 export { cleanedPages } from "./cleaned-pages.ts";
@@ -7,4 +7,5 @@ export { DatabaseRows, orUnusable, pgnoMax, type StoredDatabase, UnusableDatabas
 export { attachedPages, NamedConnection, type ShownDatabase, timeoutMsOf } from "./named-connection.ts";
 export { StoredSchema } from "./stored-schema.ts";
 export { keepPace } from "./sweep.ts";
+export { copyTokens, hasTokenTable } from "./token-rows.ts";
 export { DefaultDatabasePages, pageCleaner } from "./unused-bytes.ts";

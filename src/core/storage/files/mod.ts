@@ -1,5 +1,5 @@
 /** storage/files: the data directory: log segments, checkpoints, snapshots. */
-export { checksumOf, removeBase, sumsNameOf, writeSums } from "./base-sums.ts";
+export { checksumOf, removeBase, SumsWriter, sumsChecksum, sumsNameOf, writeSums } from "./base-sums.ts";
 export { runCheckpoint } from "./checkpoint.ts";
 export { RecordFile } from "./checkpoint-file.ts";
 export { EntryAppender } from "./entry-appender.ts";

@@ -25,6 +25,8 @@ export interface ClusterSettings {
   readonly webhook: WebhookPosition | null;
   /** Set permanently once the cluster may have named databases. Older releases must reject it, as they would ignore the names. */
   readonly databases?: true;
+  /** Set permanently once the cluster may have tokens. Older releases must reject it, as they would neither know nor protect them. */
+  readonly tokens?: true;
   /** Each node erases from its files what was dropped before this entry. Nodes of earlier releases ignore it. */
   readonly erasure?: LogIndex;
   /** Nodes of earlier releases ignore it. */
@@ -52,6 +54,7 @@ export interface SettingsChange {
   readonly capture?: boolean;
   readonly webhook?: WebhookPosition | null;
   readonly databases?: true;
+  readonly tokens?: true;
   /** Makes this entry the `erasure`. */
   readonly erasure?: true;
   readonly keysOff?: KeysOff | null;
@@ -64,16 +67,17 @@ export const settingsBytesMax = 256;
 export const firstSettings: ClusterSettings = { capture: null, webhook: null };
 
 const firstVersion = 1;
-/** Has the same members as version 1. The version alone encodes `databases`. */
-const versionWithDatabases = 2;
+/** All versions have the same members. Each of these features adds its bit to the first version. */
+const featureBits = { databases: 1, tokens: 2 } as const;
+const lastVersion = firstVersion + featureBits.databases + featureBits.tokens;
 
 /** Encodes the body of the next settings entry. */
 export function encodeSettings(former: ClusterSettings, change: SettingsChange): Uint8Array<ArrayBuffer> {
   const { capture = former.capture !== null, webhook = former.webhook, databases = former.databases } = change;
   const since = former.capture?.since ?? null;
-  const { keysOff = former.keysOff } = change;
+  const { keysOff = former.keysOff, tokens = former.tokens } = change;
   const value = {
-    version: databases ? versionWithDatabases : firstVersion,
+    version: firstVersion + (databases ? featureBits.databases : 0) + (tokens ? featureBits.tokens : 0),
     capture: capture ? { since } : null,
     webhook: webhook && { through: webhook.through, time: webhook.timeMs },
     erasure: change.erasure ?? former.erasure,
@@ -91,8 +95,8 @@ export function settingsOf({ index, body }: Pick<SettingsEntry, "index" | "body"
 
 /** Whether the entry differs from a new cluster's settings. If not, nodes of older releases can take part again. */
 export function hasSettings(entry: SettingsEntry): boolean {
-  const { capture, webhook, databases = false, keysOff } = settingsOf(entry);
-  return capture !== null || webhook !== null || databases || keysOff !== undefined;
+  const { capture, webhook, databases = false, tokens = false, keysOff } = settingsOf(entry);
+  return capture !== null || webhook !== null || databases || tokens || keysOff !== undefined;
 }
 
 /** Decodes the body of the settings entry at `index`. The error is the reason why this version can't read it. */
@@ -100,13 +104,19 @@ export function decodeSettings(index: LogIndex, body: Uint8Array): Outcome<Clust
   const parsed = parseJson(new TextDecoder().decode(body));
   if (!parsed.ok || !isJsonObject(parsed.value)) return failed("a settings entry that is not a JSON object");
   const { version } = parsed.value;
-  if (version !== firstVersion && version !== versionWithDatabases)
+  if (!isNatural(version) || version < firstVersion || version > lastVersion)
     return failed("a settings entry of a newer version");
   const capture = parseCapture(parsed.value.capture, index);
   const webhook = parseWebhook(parsed.value.webhook);
   if (capture === undefined || webhook === undefined) return failed("a settings entry with a broken setting");
-  const common = { capture, webhook, ...parseKeysOff(parsed.value.keysOff) };
-  if (version === firstVersion) return done(common);
+  const has = (bit: number): boolean => ((version - firstVersion) & bit) !== 0;
+  const common: ClusterSettings = {
+    capture,
+    webhook,
+    ...(has(featureBits.tokens) && { tokens: true }),
+    ...parseKeysOff(parsed.value.keysOff),
+  };
+  if (!has(featureBits.databases)) return done(common);
   const erasure = parsed.value.erasure === true ? index : parsed.value.erasure;
   return done({ ...common, databases: true, ...(isNatural(erasure) && { erasure: logIndex(erasure) }) });
 }

@@ -37,6 +37,11 @@ export class SettingsHistory {
     return this.#current.databases ?? this.#ahead.some((entry) => settingsOf(entry).databases);
   }
 
+  /** The same for tokens. */
+  get mayHaveTokens(): boolean {
+    return this.newest.tokens === true;
+  }
+
   /** Whether all changes of settings in the log are committed. */
   get isSettled(): boolean {
     return this.#ahead.length === 0;

@@ -14,6 +14,7 @@ import {
   unpackRequests,
 } from "../work/mod.ts";
 import { type GroupResult, GroupRunner } from "./group-runner.ts";
+import { withPresentTokens } from "./image-tokens.ts";
 import { LogReports, type Written } from "./log-reports.ts";
 import { RowCapture } from "./row-capture.ts";
 import { Writer } from "./writer.ts";
@@ -158,8 +159,9 @@ export class EngineWorker {
       },
       install: ({ ticket, term, image, hasDatabases = false }) => {
         const isRefused = !hasDatabases && hasNamedDatabases(writer.connection);
+        const ready = isRefused ? failed(losesDatabases) : withPresentTokens(writer, this.#parts, image);
         writer.close();
-        const appended = isRefused ? failed(losesDatabases) : storage.appendImage(term, image);
+        const appended = ready.ok ? storage.appendImage(term, ready.value) : ready;
         if (appended.ok) return this.#executed({ ticket, term, frames: [appended.value] });
         removeBase(files, folder, image.file);
         post({ type: "install-refused", ticket, reason: appended.error });

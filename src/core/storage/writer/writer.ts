@@ -20,6 +20,8 @@ import type { RowCapture } from "./row-capture.ts";
 
 type WriterParts = FolderPorts & Pick<StatementSettings, "foreignKeys" | "bounds">;
 
+const otherCacheBytes = 4 * 1024 * 1024;
+
 interface Opened {
   readonly connection: SqlConnection;
   readonly runner: StatementRunner;
@@ -92,6 +94,11 @@ export class Writer {
     this.#opened?.connection.restoreCounters(past ?? noCounters);
     this.#past = past;
     this.#isOutdated = true;
+  }
+
+  /** Opens a connection to other pages than the log's. The caller closes it. */
+  openOther(store: WritablePageStore): SqlConnection {
+    return this.#sqlite.openWriter(store, { foreignKeys: false, cacheBytes: otherCacheBytes });
   }
 
   /** Switches to another SQLite instance. Must not be called during a transaction. */

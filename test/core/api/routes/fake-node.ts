@@ -49,6 +49,7 @@ export class FakeNode {
       analyse: async () => ({ type: "json", body: bytesOf('{"results":[]}'), failed: true, statements: 0 }),
       watch: async () => ({ type: "stream", body: streamOf("event: position\n") }),
       changes: async () => ({ type: "stream", body: streamOf("event: position\n") }),
+      tokens: async () => ({ type: "no-leader" }),
       lease: async () => ({ type: "no-leader" }),
       backup: async () => ({ type: "stream", body: streamOf("SQLite ", "format 3"), servedBy: "here:4001" }),
       loadFile: async () => ({ type: "done", servedBy: "here:4001", warning: null }),

@@ -19,7 +19,7 @@ function guarded(...names: string[]) {
   const asked: string[] = [];
   const node = {
     cluster: { others: names.map(member) },
-    store: { settings: { isUsed: false, mayHaveDatabases: false } },
+    store: { settings: { isUsed: false, mayHaveDatabases: false, mayHaveTokens: false } },
     network: {
       call: async (address: string) => {
         asked.push(address);

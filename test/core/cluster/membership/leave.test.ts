@@ -24,7 +24,13 @@ test("a leader that stops hands over although a transaction stays open whose cli
     () => null,
     () => undefined,
   );
-  const credentials = { authorizer: null, userOf: () => null, own: null, onChange: () => undefined };
+  const credentials = {
+    authorizer: null,
+    userOf: () => null,
+    own: null,
+    onChange: () => undefined,
+    isRevoked: () => false,
+  };
   const leaving = new GracefulLeave({ host, credentials, local }, configOf([]), clock, timers);
   const events = leaving.leave().then(() => [...host.events]);
   await world.run(10_000);

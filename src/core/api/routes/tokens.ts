@@ -1,0 +1,37 @@
+import type { TokenCall } from "../../service/mod.ts";
+import { type ApiContext, type ApiHandler, parseJson, readBody, refuse, send, textError } from "../http/mod.ts";
+
+const bodyBytesMax = 8_192;
+
+const nameOf = (c: ApiContext): string => c.var.target.path.slice("/tokens/".length);
+
+/** `GET /tokens`: a page of the tokens, in the order of their names. */
+export const listTokens: ApiHandler = (c) => {
+  const { database: db, timeoutMs } = c.var.parameters;
+  const search = new URLSearchParams(c.var.target.rawQuery ?? "");
+  const limit = search.has("limit") ? Number(search.get("limit")) : undefined;
+  return serve(c, { type: "list", db: db ?? undefined, after: search.get("after") ?? "", limit, timeoutMs });
+};
+
+/** `POST /tokens/NAME` */
+export const createToken: ApiHandler = async (c) => {
+  const { database, unknownNames, timeoutMs } = c.var.parameters;
+  // Ignoring a restriction would make a token with more rights than the client has asked for.
+  if (database !== null || unknownNames.length > 0)
+    return send(c, textError(400, "perms, db, expires and subject belong in the body, not in the URL"));
+  const body = await readBody(c.req.raw, bodyBytesMax, c.var.bodyMemory);
+  const parsed = body.ok ? parseJson(body.value) : body;
+  return serve(c, { type: "create", name: nameOf(c), body: parsed.ok ? parsed.value : null, timeoutMs });
+};
+
+/** `DELETE /tokens/NAME` */
+export const dropToken: ApiHandler = (c) =>
+  serve(c, { type: "drop", name: nameOf(c), timeoutMs: c.var.parameters.timeoutMs });
+
+async function serve(c: ApiContext, call: TokenCall): Promise<Response> {
+  const { service, parameters, caller } = c.var;
+  const reply = await service.tokens(call, caller);
+  if (reply.type !== "done") return refuse(c, reply, { status: 503, message: "store not open" });
+  const text = JSON.stringify(reply.value, null, parameters.pretty ? 4 : 0);
+  return c.body(text, call.type === "create" ? 201 : 200, { "Cache-Control": "no-store" });
+}

@@ -1,0 +1,77 @@
+import { andThen } from "../base/mod.ts";
+import type { ClusterKeys } from "./cluster-key.ts";
+import type { Credentials, Identity, Recognition } from "./credentials.ts";
+import type { ForeignTokens } from "./foreign-tokens.ts";
+import { permissionsOf } from "./permission.ts";
+import { type GivenSecret, hashOfSecret, hashOfSubject, secretOf } from "./secrets.ts";
+import { webTokenOf } from "./web-tokens.ts";
+
+type Found = Recognition | Promise<Recognition>;
+
+/** Finds the tokens that the cluster keeps. With `mayBeNew`, it catches up with the leader before it calls one unknown. */
+export interface TokenFinder {
+  find(hash: string, mayBeNew: boolean): Found;
+}
+
+const admin: Identity = { name: "admin", permissions: permissionsOf(["all"]) };
+/** A node needs `query` to ask the leader for a read index. */
+const node: Identity = { name: "node", permissions: permissionsOf(["join", "join-read-only", "remove", "query"]) };
+
+/** The users that the cluster key defines. */
+export const keyUserNames: readonly string[] = [admin.name, node.name];
+
+/** Recognizes the credentials that no file lists: the cluster key's secrets, the cluster's tokens, and those of another issuer. */
+export class IssuedCredentials {
+  readonly keys: ClusterKeys | null;
+  /** Replaced once the node has a store. */
+  tokens: TokenFinder = { find: () => (this.keys === null ? "nobody" : "unavailable") };
+  readonly #foreign: ForeignTokens | null;
+  readonly #keyUsers = new Map<string, Identity>();
+
+  constructor(keys: ClusterKeys | null, foreign: ForeignTokens | null) {
+    this.keys = keys;
+    this.#foreign = foreign;
+    const readKeys = (): void => {
+      this.#keyUsers.clear();
+      for (const { adminSecret, nodeSecret } of keys?.current ?? [])
+        this.#keyUsers.set(hashOfSecret(adminSecret), admin).set(hashOfSecret(nodeSecret), node);
+    };
+    readKeys();
+    keys?.onChange(readKeys);
+  }
+
+  /** Whether the header, valid or not, has the form of these credentials. */
+  covers(authorization: string | null): boolean {
+    return (this.#secretIn(authorization) ?? this.#foreignIn(authorization)) !== null;
+  }
+
+  /** Returns null for a header that this class doesn't cover. The users of `file` win over tokens with the same name or subject. */
+  recognize(authorization: string | null, file: Credentials, mayBeNew: boolean): Found | null {
+    const stored = (hash: string): Found =>
+      andThen(this.tokens.find(hash, mayBeNew), (found) =>
+        typeof found === "object" && file.named(found.name) ? "nobody" : found,
+      );
+    const given = this.#secretIn(authorization);
+    if (given !== null) {
+      const hash = hashOfSecret(given.secret);
+      const owner = given.secret.startsWith("qlt_") ? stored(hash) : (this.#keyUsers.get(hash) ?? "nobody");
+      return andThen(owner, (found) =>
+        typeof found === "object" && (given.name ?? found.name) !== found.name ? "nobody" : found,
+      );
+    }
+    const token = this.#foreignIn(authorization);
+    if (token === null || this.#foreign === null) return null;
+    return andThen(this.#foreign.check(token), (checked) =>
+      typeof checked === "string" ? checked : (file.named(checked.subject) ?? stored(hashOfSubject(checked.subject))),
+    );
+  }
+
+  #secretIn(authorization: string | null): GivenSecret | null {
+    return this.keys === null ? null : secretOf(authorization);
+  }
+
+  #foreignIn(authorization: string | null): string | null {
+    const token = this.#foreign === null ? null : webTokenOf(authorization);
+    return token !== null && this.#foreign?.isOwn(token) ? token : null;
+  }
+}

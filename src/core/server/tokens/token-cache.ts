@@ -1,0 +1,94 @@
+import { type ClusterKeys, type Identity, permissionsOf, type Recognition, type TokenFinder } from "../../auth/mod.ts";
+import { andThen, type LogIndex } from "../../base/mod.ts";
+import type { Clock } from "../../ports/mod.ts";
+import type { TokenRow } from "../../sql/request/mod.ts";
+import { isSealed } from "./token-terms.ts";
+
+/** How far the cache may lag behind this node's commits. */
+const lagMsMax = 200;
+const tokensMax = 4_096;
+
+interface TokenSource {
+  readonly keys: ClusterKeys;
+  readonly clock: Clock;
+  commitIndex(): LogIndex;
+  /** Returns this node's rows that match a condition, or null if they can't be read now. */
+  read(condition: string, value: string): Promise<readonly TokenRow[] | null>;
+  /** Returns whether this node now has every earlier commit. */
+  catchUp(): Promise<boolean>;
+}
+
+type Cached = Identity & { readonly untilMs: number };
+
+/** The tokens in use on this node. Every withdrawal changes the row without a name, so one point read validates them all. */
+export class TokenCache implements TokenFinder {
+  readonly #source: TokenSource;
+  /** By hash. It is replaced instead of cleared, so that a lookup from before a withdrawal fills the discarded one. */
+  #tokens = new Map<string, Cached>();
+  #checked: { readonly epoch: string | undefined; readonly index: LogIndex; readonly atMs: number } | null = null;
+  readonly #check = shared(() => this.#readEpoch());
+  readonly #catchUp = shared(() => this.#source.catchUp());
+
+  constructor(source: TokenSource) {
+    this.#source = source;
+  }
+
+  clear(): void {
+    this.#tokens = new Map();
+  }
+
+  find(hash: string, mayBeNew: boolean): Recognition | Promise<Recognition> {
+    const { clock, commitIndex } = this.#source;
+    const checked = this.#checked;
+    const isFresh =
+      checked !== null && (checked.index === commitIndex() || clock.monotonicMs() - checked.atMs < lagMsMax);
+    return andThen(isFresh || this.#check(), (isValid) =>
+      andThen(
+        isValid ? (this.#tokens.get(hash) ?? this.#load(hash, mayBeNew)) : "unavailable",
+        (token: Cached | "nobody" | "unavailable"): Recognition =>
+          typeof token === "object" && clock.nowMs() >= token.untilMs ? "expired" : token,
+      ),
+    );
+  }
+
+  async #readEpoch(): Promise<boolean> {
+    const [index, atMs] = [this.#source.commitIndex(), this.#source.clock.monotonicMs()];
+    const rows = await this.#source.read("name = ?", "");
+    if (rows === null) return false;
+    const epoch = rows[0]?.seal;
+    if (epoch !== this.#checked?.epoch) this.clear();
+    this.#checked = { epoch, index, atMs };
+    return true;
+  }
+
+  async #load(hash: string, mayBeNew: boolean): Promise<Cached | "nobody" | "unavailable"> {
+    const tokens = this.#tokens;
+    const rows = await this.#source.read("hash = ?", hash);
+    if (rows === null) return "unavailable";
+    const [row] = rows;
+    if (row === undefined && mayBeNew) return (await this.#catchUp()) ? this.#load(hash, false) : "unavailable";
+    if (row === undefined || !isSealed(this.#source.keys, row)) return "nobody";
+    const { name, perms, db, expires } = row;
+    const untilMs = expires ?? Number.POSITIVE_INFINITY;
+    const token = { name, permissions: permissionsOf(perms.split(",")), untilMs, ...(db !== null && { database: db }) };
+    const [oldest = ""] = tokens.keys();
+    if (tokens.size >= tokensMax) tokens.delete(oldest);
+    tokens.set(hash, token);
+    return token;
+  }
+}
+
+/** Returns a function whose callers share the next run of `work`. One run is under way at a time, and each starts after its calls. */
+export function shared<T>(work: () => Promise<T>): () => Promise<T> {
+  let last: Promise<unknown> = Promise.resolve();
+  let next: Promise<T> | null = null;
+  const start = (): Promise<T> => {
+    next = null;
+    return work();
+  };
+  return () => {
+    next ??= last.then(start, start);
+    last = next;
+    return next;
+  };
+}

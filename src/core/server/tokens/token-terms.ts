@@ -1,0 +1,63 @@
+/** What a token may do: as a client asks for it, as it is reported, and as the cluster key vouches for it. */
+import { hmac } from "@noble/hashes/hmac.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { type ClusterKeys, clientPermissions, type DerivedKey, isPermission } from "../../auth/mod.ts";
+import { databaseNameError, done, failed, hexOf, isJsonObject, type Outcome, sameSecret } from "../../base/mod.ts";
+import { durationWithin, type TokenRow } from "../../sql/request/mod.ts";
+
+const lifetimeMs = { min: 1_000, max: 100 * 365 * 24 * 3_600_000 };
+const macBytes = 16;
+const encoder = new TextEncoder();
+
+type Terms = Pick<TokenRow, "perms" | "db" | "expires" | "subject">;
+
+/** Names that look like secrets are refused, because names appear in logs and errors. */
+export const tokenNameError = (name: unknown): string | null =>
+  typeof name === "string" && /^(?!ql[atn]_)\w[\w.@-]{0,63}$/.test(name)
+    ? null
+    : "expected a token's name, not its secret: 1 to 64 letters, digits and _ . @ -, starting with a letter, a digit or _";
+
+/** Validates the body of `POST /tokens/NAME`. */
+export function parseTerms(body: unknown, nowMs: number): Outcome<Terms> {
+  if (!isJsonObject(body)) return failed('expected a JSON object, such as {"perms":["query","execute"]}');
+  const { perms, db = null, expires = null, subject = null, ...others } = body;
+  const [unknown] = Object.keys(others);
+  if (unknown !== undefined)
+    return failed(`a token has perms, db, expires and subject, but no ${JSON.stringify(unknown)}`);
+  if (!Array.isArray(perms) || perms.length === 0 || !perms.every(isPermission))
+    return failed(`perms must be a list with some of ${clientPermissions.join(", ")}`);
+  if (db !== null && (typeof db !== "string" || databaseNameError(db) !== null))
+    return failed(`db: ${databaseNameError("")}`);
+  if (subject !== null && (typeof subject !== "string" || !/^[^\p{C}]{1,512}$/u.test(subject)))
+    return failed("subject must be a text of 1 to 512 printable characters");
+  const afterMs = expires === null ? done(null) : durationWithin("expires", expires, lifetimeMs);
+  if (!afterMs.ok) return afterMs;
+  return done({
+    perms: [...new Set(perms)].join(),
+    db,
+    subject,
+    expires: afterMs.value && Math.ceil(nowMs + afterMs.value),
+  });
+}
+
+/** Returns a token as clients see it. */
+export const reportOf = ({ name, perms, db, expires, subject }: TokenRow): object => ({
+  name,
+  perms: String(perms).split(","),
+  db,
+  expires: expires === null ? null : new Date(expires).toJSON(),
+  subject,
+});
+
+/**
+ * Starts with the key's fingerprint, by which SQL finds the rows that another key has sealed. Covers that a token is bound but not the
+ * database's name, because the writer renames databases without having the key.
+ */
+export function sealOf(key: DerivedKey, { name, hash, db, perms, expires, subject }: Omit<TokenRow, "seal">): string {
+  const text = JSON.stringify([name, hash, db !== null, perms, expires, subject]);
+  return key.fingerprint + hexOf(hmac(sha256, key.sealingKey, encoder.encode(text)).subarray(0, macBytes));
+}
+
+/** Whether a holder of the cluster key has made this row, rather than the author of a loaded file. */
+export const isSealed = (keys: ClusterKeys, row: TokenRow): boolean =>
+  keys.current.some((key) => sameSecret(sealOf(key, row), String(row.seal)));

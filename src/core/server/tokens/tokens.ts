@@ -1,0 +1,237 @@
+import { type ClusterKeys, hashOfSecret, hashOfSubject, type KeyedCredentials } from "../../auth/mod.ts";
+import { databaseNameError, done, failed, type Outcome, unreachable } from "../../base/mod.ts";
+import type { NodeHost } from "../../cluster/host/mod.ts";
+import type { SharedSettings } from "../../cluster/settings/mod.ts";
+import { delay, type Logger, type RuntimePorts, randomHex } from "../../ports/mod.ts";
+import { internalOptions, type LocalOperations, ownCaller } from "../../requests/local/mod.ts";
+import type {
+  Caller,
+  ReadLevel,
+  Refusal,
+  Reply,
+  RequestOptions,
+  Service,
+  StatementCall,
+  TokenCall,
+  TokenReply,
+} from "../../service/mod.ts";
+import type { TokenOrder, TokenRow } from "../../sql/request/mod.ts";
+import { plainOptions, type TextReply } from "../../sql/results/mod.ts";
+import { shared, TokenCache } from "./token-cache.ts";
+import { isSealed, parseTerms, reportOf, sealOf, tokenNameError } from "./token-terms.ts";
+
+const secretBytes = 32;
+const pageLength = { usual: 1_000, max: 10_000 } as const;
+/** Sealing this many tokens occupies the main thread for about 10 ms. */
+const sealsPerWrite = 200;
+const readMsMax = 5_000;
+const retryMs = 1_000;
+const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
+const byName = { ...plainOptions, associative: true };
+
+interface TokensContext {
+  readonly host: Pick<NodeHost, "cluster" | "node" | "isOpen">;
+  readonly local: Pick<LocalOperations, "statements">;
+  readonly settings: Pick<SharedSettings, "current" | "useTokens">;
+  readonly closing: AbortSignal;
+}
+
+type TokensPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy"> & { readonly log: Logger };
+type Query = readonly [sql: string, ...values: readonly (string | number)[]];
+type CallOf<Type> = Extract<TokenCall, { type: Type }>;
+
+const refusal = (status: TextReply["status"], message: string): TextReply => ({ type: "text", status, message });
+
+const requestOptionsOf = (level: ReadLevel, timeoutMs: number): RequestOptions => ({
+  ...internalOptions(level, byName),
+  timeoutMs,
+  linearizableTimeoutMs: readMsMax,
+  redirect: false,
+});
+
+/** Serves `/tokens` on a node with a cluster key. While the node leads, it keeps the tokens sealed with the first key. */
+export class Tokens {
+  readonly #context: TokensContext;
+  readonly #credentials: KeyedCredentials;
+  readonly #keys: ClusterKeys;
+  readonly #service: Pick<Service, "submit">;
+  readonly #ports: TokensPorts;
+  readonly #cache: TokenCache;
+  /** The fingerprint of the key for which the end of the sealing has been logged. */
+  #announced = "";
+
+  constructor(
+    context: TokensContext,
+    credentials: KeyedCredentials,
+    service: Pick<Service, "submit">,
+    ports: TokensPorts,
+  ) {
+    const { keys } = credentials;
+    this.#context = context;
+    this.#credentials = credentials;
+    this.#keys = keys;
+    this.#service = service;
+    this.#ports = ports;
+    this.#cache = new TokenCache({
+      keys,
+      clock: ports.clock,
+      commitIndex: () => context.host.node.commitIndex,
+      read: async (condition, value) => {
+        const rows = await this.#read([`SELECT * FROM sqlite_tokens WHERE ${condition}`, value], "none");
+        return rows.ok ? rows.value : null;
+      },
+      catchUp: async () => (await this.#read(["SELECT 1"], "linearizable")).ok,
+    });
+    credentials.useTokens({ find: (...wanted) => (context.host.isOpen ? this.#cache.find(...wanted) : "unavailable") });
+    keys.onChange(() => this.changed());
+    context.host.cluster.watch(() => void this.#maintain());
+  }
+
+  /** Call after the keys have changed, or after a load. */
+  changed(): void {
+    this.#cache.clear();
+    void this.#maintain();
+  }
+
+  /** Call after a new token, which its node may have sealed with the second key. */
+  added(): void {
+    if (this.#keys.current.length > 1) void this.#maintain();
+  }
+
+  /** See `Service.tokens`. */
+  async serve(call: TokenCall, caller: Caller): Promise<TokenReply> {
+    const error = call.type === "list" ? null : tokenNameError(call.name);
+    if (error !== null) return refusal(400, error);
+    switch (call.type) {
+      case "create":
+        return this.#create(call, caller);
+      case "list":
+        return this.#list(call, caller);
+      case "drop": {
+        const refused = await this.#order({ type: "drop-token", token: call.name }, call, caller);
+        this.#cache.clear();
+        return refused ?? { type: "done", value: { name: call.name } };
+      }
+      default:
+        return unreachable(call);
+    }
+  }
+
+  /** The secret leaves this node only in the response. */
+  async #create(call: CallOf<"create">, caller: Caller): Promise<TokenReply> {
+    const { name } = call;
+    const terms = parseTerms(call.body, this.#ports.clock.nowMs());
+    if (!terms.ok) return refusal(400, terms.error);
+    const { subject } = terms.value;
+    const taken = this.#credentials.conflictOf(name, subject);
+    if (taken !== null) return refusal(409, taken);
+    const secret = `qlt_${randomHex(this.#ports.entropy, secretBytes)}`;
+    const row = { name, hash: subject === null ? hashOfSecret(secret) : hashOfSubject(subject), ...terms.value };
+    const token = { ...row, seal: sealOf(this.#keys.current[0], row) };
+    const refused = await this.#order({ type: "add-token", token }, call, caller);
+    return refused ?? { type: "done", value: { ...reportOf(token), ...(subject === null && { secret }) } };
+  }
+
+  async #list(
+    { db, after = "", limit = pageLength.usual, timeoutMs }: CallOf<"list">,
+    caller: Caller,
+  ): Promise<TokenReply> {
+    const error = (db === undefined ? null : databaseNameError(db)) ?? (after === "" ? null : tokenNameError(after));
+    if (error !== null) return refusal(400, error);
+    if (!Number.isInteger(limit) || limit < 1 || limit > pageLength.max)
+      return refusal(400, `limit must be a number from 1 to ${pageLength.max}`);
+    const sql = `SELECT * FROM sqlite_tokens WHERE ${db === undefined ? "" : "db = ?1 AND"} name > ?2 ORDER BY name LIMIT ?3`;
+    const rows = await this.#read([sql, db ?? "", after, limit + 1], "linearizable", caller, timeoutMs);
+    if (!rows.ok) return rows.error;
+    const next = rows.value.length > limit ? rows.value[limit - 1]?.name : null;
+    return { type: "done", value: { tokens: rows.value.slice(0, limit).map(reportOf), next } };
+  }
+
+  async #order(order: TokenOrder, { timeoutMs }: TokenCall, caller: Caller): Promise<Refusal | null> {
+    const reply = await this.#service.submit(writeOf(order, timeoutMs), caller);
+    // The command is valid, so only a leader of an earlier release can have rejected it.
+    if (reply.type === "text" && reply.status === 400)
+      return refusal(503, "no tokens yet: the leader's version of quolite is too old, so upgrade it first");
+    if (reply.type !== "json") return refusalOf(reply);
+    return reply.failed ? refusal(500, JSON.parse(decoder.decode(reply.body)).error) : null;
+  }
+
+  async #read<Row = TokenRow>(
+    query: Query,
+    level: ReadLevel,
+    caller: Caller = { ...ownCaller, authorization: `Bearer ${this.#keys.current[0].nodeSecret}` },
+    timeoutMs = readMsMax,
+  ): Promise<Outcome<readonly Row[], Refusal>> {
+    const [body, requestOptions] = [encoder.encode(JSON.stringify([query])), requestOptionsOf(level, timeoutMs)];
+    const reply = await this.#service.submit({ endpoint: "query", format: "json", body, requestOptions }, caller);
+    if (reply.type !== "json" && reply.type !== "stream") return failed(refusalOf(reply));
+    const text =
+      reply.type === "json" ? decoder.decode(reply.body) : await new Response(reply.body).text().catch(() => "{}");
+    const response = JSON.parse(text);
+    const { rows = [], error } = response.results?.[0] ?? { error: response.error ?? "the result has ended early" };
+    return error === undefined || error === "no such table: sqlite_tokens" ? done(rows) : failed(refusal(503, error));
+  }
+
+  readonly #maintain = shared(async () => {
+    const { host, closing } = this.#context;
+    let isDone = false;
+    while (!isDone && host.cluster.role === "leader" && !closing.aborted) {
+      isDone = (await this.#reseal()) && (await this.#adoptRestored());
+      await delay(this.#ports.timers, retryMs, closing);
+    }
+  });
+
+  /** Reports tokens that have come with a backup, and locks out older nodes. Returns false if it has to be tried again. */
+  async #adoptRestored(): Promise<boolean> {
+    const { settings } = this.#context;
+    if (settings.current.tokens) return true;
+    const sql = "SELECT count(*) AS count FROM sqlite_tokens WHERE name > ''";
+    const rows = await this.#read<{ count: number }>([sql], "linearizable");
+    const count = rows.ok ? (rows.value[0]?.count ?? 0) : 0;
+    if (count === 0 || settings.current.tokens) return rows.ok;
+    if ((await settings.useTokens()) !== null) return false;
+    this.#ports.log.log(
+      "auth",
+      `tokens restored from a backup: ${count}. Check them, because some may have been withdrawn since`,
+    );
+    return true;
+  }
+
+  /** Returns false if it has to be tried again. */
+  async #reseal(): Promise<boolean> {
+    const [key, second] = this.#keys.current;
+    if (second === undefined) return true;
+    const prefix = key.fingerprint;
+    const sql = "SELECT * FROM sqlite_tokens WHERE name > ? AND seal NOT GLOB ? ORDER BY name LIMIT ?";
+    for (let after: string | undefined = ""; after !== undefined; ) {
+      const rows: Outcome<readonly TokenRow[], Refusal> = await this.#read(
+        [sql, after, `${prefix}*`, sealsPerWrite],
+        "linearizable",
+      );
+      if (!rows.ok || this.#keys.current[0] !== key) return false;
+      const seals = rows.value
+        .filter((row) => isSealed(this.#keys, row))
+        .map((row) => [row.name, row.seal, sealOf(key, row)] as const);
+      const write = writeOf({ type: "seal-tokens", seals }, readMsMax);
+      const reply = seals.length === 0 ? null : await this.#context.local.statements(write, ownCaller);
+      if (reply !== null && (reply.type !== "json" || reply.failed)) return false;
+      after = rows.value.at(-1)?.name;
+    }
+    if (prefix !== this.#announced)
+      this.#ports.log.log("auth", `all tokens are sealed with the first cluster key, ${prefix}`);
+    this.#announced = prefix;
+    return true;
+  }
+}
+
+const writeOf = (order: TokenOrder, timeoutMs: number): StatementCall => ({
+  endpoint: "execute",
+  format: "databases",
+  body: encoder.encode(JSON.stringify(order)),
+  requestOptions: requestOptionsOf("weak", timeoutMs),
+});
+
+function refusalOf(reply: Exclude<Reply, { type: "json" }>): Refusal {
+  if (reply.type === "stream") return refusal(500, "internal error");
+  return reply.type === "error" ? refusal(reply.code === undefined ? 503 : 500, reply.message) : reply;
+}

@@ -1,0 +1,78 @@
+/** The table of the cluster's tokens in the default database, and the commands that change it. */
+import { unreachable } from "../../base/mod.ts";
+import { noSuchDatabase, type TokenOrder } from "../../sql/request/mod.ts";
+import type { TextReply } from "../../sql/results/mod.ts";
+import { ownTables, StorageClass } from "../../sql/sqlite/mod.ts";
+import { type DatabaseRows, unusable } from "./database-rows.ts";
+
+const insertSql = "INSERT INTO sqlite_tokens VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)";
+/** Makes all nodes empty their caches of tokens. */
+const newEpochSql = "INSERT OR REPLACE INTO sqlite_tokens(name, seal) VALUES('', hex(randomblob(16)))";
+const decoder = new TextDecoder();
+
+/** Whether the cluster has ever had a token. */
+export const hasTokenTable = (rows: DatabaseRows): boolean =>
+  rows.number("SELECT count(*) FROM pragma_table_info('sqlite_tokens', 'main')") > 0;
+
+function ensureTable(rows: DatabaseRows): void {
+  const created = hasTokenTable(rows) ? null : rows.connection.runOnSchema(ownTables.sqlite_tokens);
+  if (created?.ok === false) throw unusable(created.error.message);
+}
+
+/** Returns the error reply, or null on success. */
+export function changeTokens(rows: DatabaseRows, order: TokenOrder): TextReply | null {
+  switch (order.type) {
+    case "add-token": {
+      const { name, hash, db, perms, expires, subject, seal } = order.token;
+      if (db !== null && rows.find(db) === null) return noSuchDatabase(db);
+      ensureTable(rows);
+      const otherSql = "SELECT name FROM sqlite_tokens WHERE name = ?1 OR hash = ?2";
+      const other = rows.first(otherSql, [name, hash], (row) => decoder.decode(row.columnBytes(0)));
+      if (other !== null)
+        return {
+          type: "text",
+          status: 409,
+          message: `token ${other} ${other === name ? "exists" : "has this subject"}`,
+        };
+      rows.run(insertSql, name, hash, db, perms, expires, subject, seal);
+      return null;
+    }
+    case "drop-token":
+      if (revoke(rows, "DELETE FROM sqlite_tokens WHERE name = ?1", order.token)) return null;
+      return { type: "text", status: 404, message: `no such token: ${order.token}` };
+    case "seal-tokens":
+      for (const [name, before, after] of order.seals)
+        rows.run("UPDATE sqlite_tokens SET seal = ?3 WHERE name = ?1 AND seal = ?2", name, before, after);
+      return null;
+    default:
+      return unreachable(order);
+  }
+}
+
+/** Moves the tokens of a renamed database, or deletes those of a dropped one. */
+export function moveTokens(rows: DatabaseRows, from: string, to: string | null): void {
+  if (to === null) revoke(rows, "DELETE FROM sqlite_tokens WHERE db = ?1", from);
+  else revoke(rows, "UPDATE sqlite_tokens SET db = ?2 WHERE db = ?1", from, to);
+}
+
+/** Runs a statement that takes rights away. Returns whether it has found a token. */
+function revoke(rows: DatabaseRows, sql: string, ...values: readonly string[]): boolean {
+  const isFound = hasTokenTable(rows) && rows.number(`${sql} RETURNING 1`, ...values) === 1;
+  if (isFound) rows.run(newEpochSql);
+  return isFound;
+}
+
+/** Replaces the tokens of `to` by those of `from`. Leaves out those whose database `to` lacks, even if another has its name. */
+export function copyTokens(from: DatabaseRows, to: DatabaseRows): void {
+  ensureTable(to);
+  to.run("DELETE FROM sqlite_tokens");
+  const read = from.connection.read("SELECT * FROM sqlite_tokens", (row) => {
+    const values = Array.from({ length: row.columnCount() }, (_, at) =>
+      row.columnType(at) === StorageClass.null ? null : decoder.decode(row.columnBytes(at)),
+    );
+    const [, , db = null] = values;
+    if (db === null || to.find(db, from.find(db)?.identity) !== null) to.run(insertSql, ...values);
+  });
+  if (!read.ok) throw unusable(read.error.message);
+  to.run(newEpochSql);
+}
