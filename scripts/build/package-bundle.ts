@@ -294,6 +294,8 @@ export async function bundleClient(folder: string): Promise<void> {
   await build({
     ...common,
     platform: "neutral",
+    // Each line break costs about two bytes after compression.
+    lineLimit: 400,
     target: "es2022",
     format: "esm",
     entryPoints: [

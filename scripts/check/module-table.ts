@@ -468,7 +468,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "cli/shell": {
     modules: ["base", "ports", "auth", "sql/words", "tabular/writing", "client/protocol"],
-    types: ["config"],
+    types: ["config", "client"],
   },
   "runtime/shared": { modules: ["base", "ports", "sql/wasm"], packages: ["ssh2"] },
   "runtime/http": {

@@ -7,6 +7,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { idleCluster, startCluster } from "../cluster/cluster-fixture.ts";
 import { TokenIssuer } from "../core/auth/token-issuer.ts";
 import { postOf, startNode, workspace } from "../process/node-fixture.ts";
+import { adminSecret, keyFile } from "../support/fixed-key.ts";
 import { freePort } from "../support/free-port.ts";
 import { MemoryGroup } from "../support/memory-group.ts";
 import { isFullTier } from "../support/tier.ts";
@@ -43,6 +44,33 @@ describe.skipIf(!hasChromium)("the console", () => {
     expect(await tab.violations()).toEqual([]);
     await other.start();
     await tab.shows(".outage, .live", /^Live$/);
+  });
+
+  test.runIf(isFullTier)("creates a token, logs in with it, and withdraws it", async () => {
+    const { url } = await startNode("bun", undefined, ["-cluster-key", keyFile]);
+    const logIn = async (secret: string) => {
+      const tab = await open(`${url}/console/#tokens`);
+      tab.expected.push(/status of 40[19]/, /dialog: confirm/, connectionLost);
+      await tab.button("Use a token").click();
+      await tab.page.getByLabel("Token").fill(secret);
+      await tab.press("Enter");
+      return tab;
+    };
+    const admin = await logIn(adminSecret);
+    await admin.page.getByLabel("Name", { exact: true }).fill("shop");
+    await admin.page.getByLabel("Permissions").fill("ui,query execute");
+    await admin.page.getByLabel("Expires in").fill("720h");
+    await admin.button("Create").click();
+    await admin.shows(".tokens tbody", /shop\s*ui, query, execute\s*all/);
+    await admin.button("Create").click();
+    await admin.shows(".fault", /shop/);
+    expect(await admin.violations()).toEqual([]);
+    const shop = await logIn(String(await admin.page.locator(".tokens code").textContent()));
+    await shop.shows(".top", /DataQueryChangesGo to.*Log out shop/);
+    await admin.button("Withdraw shop").click();
+    await admin.shows(".tokens tbody, .tokens code", /^$/);
+    await shop.page.reload();
+    await shop.button("Use a token").waitFor();
   });
 
   test("logs in by password or token, shows a reader no editing, and offers another member", {

@@ -1,10 +1,12 @@
 /** Tests published clients of rqlite and libSQL as their manuals use them, while the leader dies. */
 import { spawn } from "node:child_process";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { messageOf } from "../../src/core/base/mod.ts";
 import { sharedCluster, threeNodes } from "../cluster/cluster-fixture.ts";
 import { patient } from "../cluster/raft-timeouts.ts";
+import { adminSecret, keyFile } from "../support/fixed-key.ts";
 import { isFullTier } from "../support/tier.ts";
 import { broughtPackage, clientPackages } from "./packages.ts";
 
@@ -39,10 +41,28 @@ async function runProgram(command: readonly string[], onLine: (line: string) => 
   return { code, errors, lines };
 }
 
-describe("published clients, on three nodes of which one dies", () => {
-  const shared = sharedCluster(threeNodes, patient);
+/** Gives a command a new token: as libSQL's `authToken`, or as the password in rqlite's clients. */
+async function withToken(client: string, leaderUrl: string, command: readonly string[]): Promise<readonly string[]> {
+  const name = crypto.randomUUID();
+  const body = JSON.stringify({ perms: ["query", "execute", "backup"] });
+  const headers = { Authorization: `Bearer ${adminSecret}` };
+  const { secret } = JSON.parse(
+    await (await fetch(`${leaderUrl}/tokens/${name}`, { method: "POST", headers, body })).text(),
+  );
+  if (client.includes("libsql")) return ["env", `TOKEN=${secret}`, ...command];
+  return command.map((word) => word.replace(/^http:\/\//, `$&${name}:${secret}@`));
+}
 
-  test.for(clients)("$name over $scheme", { tags: "gate", timeout: 3 * limitMs }, async (client, { skip }) => {
+/** The fixture finds the leader through `/status`, without credentials. */
+const keyed = ["-cluster-key", keyFile, "-auth", join(import.meta.dirname, "../fixtures/public-status.json")];
+const logins = isFullTier ? ["no login", "a token"] : ["no login"];
+
+describe.each(logins)("published clients with %s, on three nodes of which one dies", (login) => {
+  const hasToken = login === "a token";
+  const shared = sharedCluster(threeNodes, [...patient, ...(hasToken ? keyed : [])]);
+  const tried = clients.filter(({ name }) => !hasToken || /rqlite|^@libsql\/client/.test(name));
+
+  test.for(tried)("$name over $scheme", { tags: "gate", timeout: 3 * limitMs }, async (client, { skip }) => {
     let folder = "";
     try {
       folder = await broughtPackage(client);
@@ -55,8 +75,10 @@ describe("published clients, on three nodes of which one dies", () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     const urls = [leader, ...(await cluster.followers())].map(({ url }) => url.replace(/^http:/, client.scheme));
+    const plain = [...client.command(folder), ...urls];
+    const command = hasToken ? await withToken(client.name, leader.url, plain) : plain;
     let death = Promise.resolve();
-    const { code, errors, lines } = await runProgram([...client.command(folder), ...urls], (line) => {
+    const { code, errors, lines } = await runProgram(command, (line) => {
       if (line === "half") death = leader.kill();
     });
     await death;

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { packageTypes } from "../../scripts/build/package-types.ts";
 import { sql } from "../../src/core/client/mod.ts";
 import { open } from "../core/this-runtime.ts";
+import { keyFile } from "../support/fixed-key.ts";
 
 const published = packageTypes();
 
@@ -37,9 +38,11 @@ test.each(["library", "client"])("%s.d.ts and its examples compile", (name) => {
 
 test.each(examplesOf(published["library"]).filter((code) => /\bdb\./.test(code)))("runs: %s", async (code) => {
   const schema = "CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT); INSERT INTO users VALUES (1, 'Ada')";
-  const db = await open({ memory: true, schema });
+  const hasTokens = code.includes("db.tokens");
+  const db = await open({ memory: true, schema, clusterKey: hasTokens ? keyFile : undefined });
   onTestFinished(() => db.close());
   await db.databases.create("acme");
+  if (hasTokens) await db.tokens.create("reports", { perms: ["query"] });
   const printed: unknown[] = [];
   // Closing the database ends the examples that would loop forever.
   const log = (value: unknown): void => {

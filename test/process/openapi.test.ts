@@ -6,6 +6,7 @@ import { messageOf } from "../../src/core/base/mod.ts";
 import { eventually, idleCluster } from "../cluster/cluster-fixture.ts";
 import { messageOf as protobuf } from "../core/api/hrana/protobuf-library.ts";
 import { checkResponse, type DescribedOperation, operationsOf } from "../core/api/openapi/description.ts";
+import { keyFile } from "../support/fixed-key.ts";
 import { runtimesFor } from "../support/tier.ts";
 import { workspace } from "./node-fixture.ts";
 
@@ -181,6 +182,13 @@ async function runLeases(api: DescribedClient): Promise<void> {
   await api.call("renewLease", "", { path, status: 404 });
 }
 
+async function runTokens(api: DescribedClient): Promise<void> {
+  for (const status of [201, 409]) await api.call("createToken", "", { status });
+  await api.call("createToken", "", { path: "pod", body: { perms: ["query"], db: "acme", subject: "pod" } });
+  for (const query of ["limit=1", "db=acme&after=a"]) await api.call("listTokens", query);
+  for (const status of [200, 404]) await api.call("dropToken", "", { status });
+}
+
 async function runOthers(api: DescribedClient): Promise<void> {
   const stmt = { sql: "SELECT 1" };
   await api.call("hranaProtobufPipeline", "", {
@@ -208,12 +216,13 @@ async function runOthers(api: DescribedClient): Promise<void> {
 test.for(runtimesFor("bun"))("every response on %s is as described", { tags: "gate" }, async (runtime) => {
   const file = join(workspace(), "users.json");
   writeFileSync(file, JSON.stringify(users));
-  const cluster = await idleCluster([runtime, runtime], ["-auth", file]);
+  const cluster = await idleCluster([runtime, runtime], ["-auth", file, "-cluster-key", keyFile]);
   const [first, second] = [cluster.node(1), cluster.node(2)];
   await (await first.launch()).ready("/openapi.json");
   const api = new DescribedClient(first.url, await (await fetch(`${first.url}/openapi.json`)).text());
   await eventually(() => api.call("getReadiness"));
-  for (const run of [runStatements, runStreams, runFiles, runDatabases, runLeases, runOthers]) await run(api);
+  for (const run of [runStatements, runStreams, runFiles, runDatabases, runLeases, runTokens, runOthers])
+    await run(api);
   const ofCluster = ["stepDown", "removeNode"];
   for (const { operationId: id } of api.operations)
     if (!api.used.has(id) && !ofCluster.includes(id)) await api.call(id);

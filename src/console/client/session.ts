@@ -22,7 +22,7 @@ const path = "console/session";
 /** Null until the node has answered. */
 export const session = signal<Session | null>(null);
 
-export const may = (permission: "query" | "execute" | "status" | "backup" | "load" | "leader-ops"): boolean =>
+export const may = (permission: "query" | "execute" | "status" | "backup" | "load" | "leader-ops" | "all"): boolean =>
   session.value?.permissions?.includes(permission) ?? false;
 
 export async function loadSession(): Promise<void> {

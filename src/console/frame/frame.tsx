@@ -37,6 +37,13 @@ function start(): () => void {
   };
 }
 
+const laterViews = {
+  query: "QueryView",
+  changes: "ChangesView",
+  cluster: "ClusterView",
+  tokens: "TokensView",
+} as const;
+
 function View(): VNode | null {
   const { view } = address.value;
   const [first] = views.value;
@@ -52,7 +59,7 @@ function View(): VNode | null {
       </Empty>
     );
   if (view === "data") return <ChosenTable />;
-  const Later = later()?.[({ query: "QueryView", changes: "ChangesView", cluster: "ClusterView" } as const)[view]];
+  const Later = later()?.[laterViews[view]];
   return Later === undefined ? null : <Later />;
 }
 

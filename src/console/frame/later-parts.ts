@@ -1,6 +1,7 @@
 /** The parts of the console that the first table doesn't need. They come as one file. */
 export { ChangesView } from "../changes/changes-view.tsx";
 export { ClusterView } from "../cluster/cluster-view.tsx";
+export { TokensView } from "../cluster/tokens-view.tsx";
 export { ImportDialog } from "../files/import-dialog.tsx";
 export { QueryView } from "../query/query-view.tsx";
 export { Welcome } from "./welcome.tsx";

@@ -4,7 +4,7 @@ import { signal } from "@preact/signals";
 export type Parameters = Readonly<Record<string, string | undefined>>;
 
 export interface Address {
-  readonly view: "data" | "query" | "changes" | "cluster";
+  readonly view: "data" | "query" | "changes" | "cluster" | "tokens";
   /** Null outside of the view "data", and before a table is chosen. */
   readonly table: string | null;
   readonly parameters: Parameters;
@@ -13,7 +13,7 @@ export interface Address {
 function current(): Address {
   const [, name, table, search] = /^#?(\w*)(?:\/([^?]*))?\??(.*)$/s.exec(location.hash) ?? [];
   return {
-    view: name === "query" || name === "changes" || name === "cluster" ? name : "data",
+    view: name === "query" || name === "changes" || name === "cluster" || name === "tokens" ? name : "data",
     // Unlike `decodeURIComponent`, this never throws.
     table: table === undefined ? null : new URLSearchParams(`t=${table}`).get("t"),
     parameters: Object.fromEntries(new URLSearchParams(search)),

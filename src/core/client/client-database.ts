@@ -21,6 +21,7 @@ import type {
   Row,
   Sql,
   SqlParameters,
+  Tokens,
   Transaction,
   TransactionMode,
 } from "./database.ts";
@@ -31,6 +32,7 @@ import type { HeldLeases } from "./held-leases.ts";
 import { Link } from "./link.ts";
 import { withLiterals } from "./literals.ts";
 import { changeEvents, encodeCursor, liveResults, rowsOfCursor } from "./streamed-results.ts";
+import { tokensOver } from "./tokens.ts";
 import { checkedMode, retryConflicts, type TransactionAttempt } from "./transaction-modes.ts";
 import type { TransactionQueue } from "./transaction-queue.ts";
 import { type BatonHolder, type RawDatabase, rawCalls, type Transport } from "./transport.ts";
@@ -94,6 +96,10 @@ export class ClientDatabase implements Database {
   database(name: string): Database {
     const named = { name: checkedName(name), root: this.#root };
     return new ClientDatabase(named.root.#transport.inDatabase(name), this.#transactions, this.#leases, named);
+  }
+
+  get tokens(): Tokens {
+    return tokensOver((request) => this.#link.run(() => this.#transport.tokens(request)), this.#named?.name);
   }
 
   get databases(): Databases {

@@ -277,6 +277,54 @@ export interface Databases {
   drop(name: string): Promise<void>;
 }
 
+/** Options of `tokens.create`. */
+export interface TokenOptions {
+  /** Permissions, such as `query` and `execute`. */
+  readonly perms: readonly string[];
+  /** Confines the token to this named database. */
+  readonly db?: string | undefined;
+  /** The token's lifetime, such as `"720h"`. By default it never expires. */
+  readonly expires?: string | undefined;
+}
+
+/** An entry in the list of tokens. */
+export interface TokenInfo {
+  readonly name: string;
+  readonly perms: readonly string[];
+  readonly db: string | null;
+  /** A time in ISO 8601 format. */
+  readonly expires: string | null;
+  readonly subject: string | null;
+}
+
+/** The tokens of a cluster that has a cluster key. A remote client needs the permission `all`. */
+export interface Tokens {
+  /**
+   * Grants permissions to the tokens of an identity provider that have this `sub`.
+   * @example
+   * await db.tokens.create("pod", { perms: ["query"], subject: "system:serviceaccount:shop:web" });
+   */
+  create(name: string, options: TokenOptions & { readonly subject: string }): Promise<TokenInfo>;
+  /**
+   * Creates a token. Its secret can't be read again later.
+   * @example
+   * const { secret } = await db.tokens.create("shop", { perms: ["query", "execute"], expires: "720h" });
+   */
+  create(name: string, options: TokenOptions): Promise<TokenInfo & { readonly secret: string }>;
+  /**
+   * Yields the tokens in order of name, optionally only those of one database.
+   * @example
+   * for await (const { name, expires } of db.tokens.list()) console.log(name, expires);
+   */
+  list(options?: { readonly db?: string | undefined }): AsyncGenerator<TokenInfo, void>;
+  /**
+   * Withdraws a token.
+   * @example
+   * await db.tokens.drop("reports");
+   */
+  drop(name: string): Promise<void>;
+}
+
 /** Options of `lease`. */
 export interface LeaseOptions {
   /** How long the lease outlives its last renewal, from `"1s"` to `"1h"`. Default: `"15s"`. */
@@ -378,6 +426,8 @@ export interface Database extends Statements {
   database(name: string): Database;
   /** Creates, lists and drops named databases. */
   readonly databases: Databases;
+  /** Creates, lists and withdraws tokens. On a named database, `create` and `list` default to that database. */
+  readonly tokens: Tokens;
   /**
    * Handles a request to the HTTP API, so that your own server can expose it. Without `auth`, every request is allowed.
    * It also accepts a URL or a path with options, like the global `fetch`.

@@ -15,6 +15,7 @@ export {
 export { HeldLeases } from "./held-leases.ts";
 export { leaseAnswer, leaseIdOf, leaseRoute } from "./lease-routes.ts";
 export { sql } from "./sql-template.ts";
+export { tokenFailure } from "./tokens.ts";
 export { beginSql, checkedMode, retryConflicts, type TransactionAttempt } from "./transaction-modes.ts";
 export { TransactionQueue } from "./transaction-queue.ts";
 export {
@@ -28,6 +29,7 @@ export {
   type RawDatabase,
   type RawRun,
   rawCalls,
+  type TokenRequest,
   type Transport,
 } from "./transport.ts";
 export {

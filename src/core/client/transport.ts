@@ -25,6 +25,8 @@ export interface Transport {
   handle(input: Request | URL | string, options?: RequestInit): Promise<Response>;
   /** Changes the list of named databases. */
   order(order: ClientOrder): Promise<void>;
+  /** Returns the parsed response of `/tokens`. */
+  tokens(request: TokenRequest): Promise<unknown>;
   /** Returns the lease's ID, or null if the lease is gone or another one has its name. */
   lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null>;
   /** Returns a transport for a named database, which closes with this one. */
@@ -32,6 +34,11 @@ export interface Transport {
   /** Releases all resources. No request is in flight at that point, but streams may be open. */
   close(): Promise<void>;
 }
+
+export type TokenRequest =
+  | { readonly type: "create"; readonly name: string; readonly body: object }
+  | { readonly type: "list"; readonly db: string | undefined; readonly after: string }
+  | { readonly type: "drop"; readonly name: string };
 
 /** Calls that skip JSON, for a node in this process. A null result means that the statement needs the regular path. */
 export interface DirectCalls {

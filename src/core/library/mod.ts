@@ -25,6 +25,9 @@ export type {
   Sql,
   SqlParameters,
   SqlTemplate,
+  TokenInfo,
+  TokenOptions,
+  Tokens,
   Transaction,
   TransactionMode,
 } from "../client/mod.ts";

@@ -1,4 +1,4 @@
-import { type LeaseId, logIndex } from "../base/mod.ts";
+import { type LeaseId, logIndex, logWord, withoutSecrets } from "../base/mod.ts";
 import { interleave } from "../base/streams/mod.ts";
 import {
   type DatabaseError,
@@ -17,9 +17,12 @@ import {
   refusalCode,
   type SqlParameters,
   statementFailure,
+  type TokenRequest,
   type Transport,
+  tokenFailure,
 } from "../client/mod.ts";
 import { withDatabase } from "../client/protocol/mod.ts";
+import type { Logger } from "../ports/mod.ts";
 import type { NodeServer } from "../server/mod.ts";
 import type {
   Caller,
@@ -97,13 +100,14 @@ export type DatabaseNode = Pick<
   NodeServer,
   "directReads" | "ownerAuthorization" | "ended" | "httpApp" | "runDirect" | "stop"
 > & {
-  readonly service: Pick<Service, "changes" | "lease" | "submit" | "watch">;
+  readonly service: Pick<Service, "changes" | "lease" | "submit" | "tokens" | "watch">;
 };
 
 /** Sends requests to the node in this process. */
 export class NodeTransport implements Transport {
   readonly #node: DatabaseNode;
   readonly #removeFiles: () => void;
+  readonly #log: Logger;
   /** One stream for each event subscription. Closing it ends the subscriber's loop. */
   readonly #subscriptions: Set<TransformStream<Uint8Array, Uint8Array>>;
   /** The transport of the default database, which may be this one. */
@@ -128,9 +132,11 @@ export class NodeTransport implements Transport {
   constructor(
     node: DatabaseNode,
     removeFiles: () => void,
+    log: Logger,
     named: { readonly name: string; readonly root: NodeTransport } | null = null,
   ) {
     this.#node = node;
+    this.#log = log;
     this.#removeFiles = removeFiles;
     this.#root = named?.root ?? this;
     this.#name = named?.name ?? null;
@@ -144,7 +150,7 @@ export class NodeTransport implements Transport {
   }
 
   inDatabase(name: string): Transport {
-    return new NodeTransport(this.#node, this.#removeFiles, { name, root: this });
+    return new NodeTransport(this.#node, this.#removeFiles, this.#log, { name, root: this });
   }
 
   async order(order: ClientOrder): Promise<void> {
@@ -152,6 +158,7 @@ export class NodeTransport implements Transport {
       { endpoint: "execute", format: "databases", body: encode(order), requestOptions },
       null,
     );
+    this.#audit(`${order.type} database`, order.name, reply.type === "json" && !reply.failed);
     if (reply.type === "text" && reply.status === 409) throw failure("DATABASE_EXISTS", reply.message);
     await textOf(reply);
   }
@@ -160,6 +167,21 @@ export class NodeTransport implements Transport {
   #callerUntil(signal: AbortSignal | null): Caller {
     const authorization = this.#node.ownerAuthorization();
     return { isClosed: () => signal?.aborted === true, remoteAddress: "this process", authorization };
+  }
+
+  async tokens(request: TokenRequest): Promise<unknown> {
+    const reply = await this.#node.service.tokens(
+      { ...request, timeoutMs: requestOptions.timeoutMs },
+      this.#callerUntil(null),
+    );
+    if (request.type !== "list") this.#audit(`${request.type} token`, request.name, reply.type === "done");
+    if (reply.type === "done") return reply.value;
+    if (reply.type === "text") throw tokenFailure(reply.status, withoutSecrets(reply.message));
+    throw reply.type === "not-open" ? failure("UNAVAILABLE", this.#root.#closedReason) : failureOf(reply);
+  }
+
+  #audit(action: string, name: string, isDone: boolean): void {
+    this.#log.log("audit", `this process ${action} ${logWord(name)} outcome=${isDone ? "ok" : "error"}`);
   }
 
   async lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null> {

@@ -82,7 +82,8 @@ async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: 
       const queue = (): TransactionQueue => new TransactionQueue(ports.timers, config.transactions);
       return {
         node,
-        databaseOf: (used) => new ClientDatabase(new NodeTransport(used, removeFiles), queue(), new HeldLeases(ports)),
+        databaseOf: (used) =>
+          new ClientDatabase(new NodeTransport(used, removeFiles, log), queue(), new HeldLeases(ports)),
       };
     };
     if (!memory) return await openShared(config.dataFolder, flags, start);

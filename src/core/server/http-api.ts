@@ -101,7 +101,7 @@ export const createHttpApi = (options: HttpApiOptions): App => createApp(options
 
 const unsentBytesLeast = 12 * 1024 * 1024;
 
-function apiSettings(config: Config): ApiSettings {
+function apiSettings({ config, keys }: HttpApiOptions): ApiSettings {
   const { httpAddress, httpAdvertised } = config;
   return {
     versionHeader: build.version,
@@ -115,7 +115,7 @@ function apiSettings(config: Config): ApiSettings {
           hasTls: config.httpTls !== null,
         }
       : null,
-    takesTokens: config.authTokenKeyFile !== null,
+    takesTokens: (keys ?? config.authTokenKeyFile ?? config.authJwks) !== null,
     bodyBytesMax: config.httpBodyBytesMax,
     bodiesBytesMax: memoryShare(config.memoryBytesMax, bodiesMax, 1) * config.httpBodyBytesMax,
     readTimeoutMs: config.httpRequestTimeoutMs,
@@ -138,7 +138,7 @@ function httpConfig(options: HttpApiOptions): HttpConfig {
   const { config, log, credentials } = options;
   const { clock, timers, entropy, files } = options.ports;
   return {
-    ...apiSettings(config),
+    ...apiSettings(options),
     processMemory: processMemory(options),
     authorizer: credentials.authorizer,
     userOf: credentials.userOf,
@@ -228,7 +228,7 @@ async function serveInThreads(
       app,
       config: httpConfig(options),
       count: config.httpThreads,
-      api: apiSettings(config),
+      api: apiSettings(options),
       // Without a spare core, busy polling would steal time from the threads that do the work.
       polls: system.cpus > config.httpThreads,
       wasm: await system.loadWasm(),

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { createClient } from "@libsql/client";
 import { openHttp, Stmt, WsClient } from "@libsql/hrana-client";
 
-const [first, second, third] = process.argv.slice(2).map((url) => createClient({ url }));
+const authToken = process.env.TOKEN;
+const [first, second, third] = process.argv.slice(2).map((url) => createClient({ url, authToken }));
 
 await first.migrate([
   "DROP TABLE IF EXISTS libsql_pet",
@@ -73,8 +74,8 @@ await reading.commit();
 // Its lower half can speak protobuf.
 const [, , , url] = process.argv;
 const protobuf = url.startsWith("ws:")
-  ? new WsClient(new WebSocket(url, ["hrana3-protobuf"]))
-  : openHttp(url, undefined, undefined, undefined, 3);
+  ? new WsClient(new WebSocket(url, ["hrana3-protobuf"]), authToken)
+  : openHttp(url, authToken, undefined, undefined, 3);
 assert.equal(await protobuf.getVersion(), 3);
 const stream = protobuf.openStream();
 for (const usesCursor of [false, true]) {

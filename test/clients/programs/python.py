@@ -9,7 +9,7 @@ nodes = [urlsplit(url) for url in sys.argv[1:]]
 
 
 def connect(node, **options):
-    return dbapi2.connect(host=node.hostname, port=node.port, **options)
+    return dbapi2.connect(host=node.hostname, port=node.port, user=node.username, password=node.password, **options)
 
 
 connection = connect(nodes[0])

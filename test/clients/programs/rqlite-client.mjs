@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { createRqliteClient, QueryError, toRows } from "@qualithm/rqlite-client";
 
 const [host, ...hosts] = process.argv.slice(2).map((url) => new URL(url).host);
-const client = createRqliteClient({ host, hosts, maxRetries: 5 });
+const { username, password } = new URL(process.argv[2]);
+const client = createRqliteClient({ host, hosts, maxRetries: 5, ...(username && { auth: { username, password } }) });
 
 /** The value of an outcome that has one. */
 async function good(outcome) {

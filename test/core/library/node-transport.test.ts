@@ -30,7 +30,7 @@ function openNoting(committing: () => void = () => undefined, lost = "") {
     throw new Error("nobody needs this");
   };
   const node = {
-    service: { submit, changes: unused, lease: unused, watch: unused },
+    service: { submit, changes: unused, lease: unused, tokens: unused, watch: unused },
     ended: new Promise<never>(() => undefined),
     httpApp: unused,
     runDirect: () => null,
@@ -48,7 +48,7 @@ function openNoting(committing: () => void = () => undefined, lost = "") {
   return {
     seen,
     db: new ClientDatabase(
-      new NodeTransport(node, () => undefined),
+      new NodeTransport(node, () => undefined, { log: unused }),
       queue,
       new HeldLeases({ clock: time, timers: time }),
     ),

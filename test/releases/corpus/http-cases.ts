@@ -263,6 +263,9 @@ const databases: readonly HttpCase[] = [
   post("/db/leases"),
   post("/db/leases/1"),
   call("DELETE", "/db/leases/1"),
+  call("GET", "/tokens"),
+  post("/tokens/shop"),
+  call("DELETE", "/tokens/shop"),
 ];
 
 const operations: readonly HttpCase[] = [

@@ -30,7 +30,7 @@ export interface HttpConfig {
   /** Null if authentication is disabled. */
   readonly authorizer: Authorizer | null;
   readonly userOf: FindUser;
-  /** Whether the node has a key for JSON Web Tokens. */
+  /** Whether the node has a cluster key, or a key for JSON Web Tokens. */
   readonly takesTokens: boolean;
   /** Finds a client's address if another Hono app has mounted this one: the runtime's own `getConnInfo`. */
   readonly getConnInfo?: GetConnInfo;

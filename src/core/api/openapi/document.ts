@@ -13,18 +13,22 @@ const overview = `quolite is a fault-tolerant SQL database with the HTTP API of 
 - A statement that fails is not an HTTP error: the status is 200, and its entry in \`results\` has an \`error\`.
 - A flag is on if its name is in the URL, whatever its value. Leave it out to turn it off.
 - Durations are written \`500ms\`, \`10s\` or \`1m30s\`. Integers have up to 64 bits.
-- Credentials are needed only if the node has users. The roles of a security requirement are permissions; \`all\` includes every other.
+- Credentials are needed only if the node has users or a cluster key. The roles of a security requirement are permissions; \`all\` includes every other.
 - Every path answers \`OPTIONS\`, and a \`GET\` with \`Upgrade: websocket\` opens a connection for libSQL's protocol.`;
 
 const securitySchemes = {
-  password: { type: "http", scheme: "basic", description: "A user in the file of `-auth`." },
-  token: { type: "http", scheme: "bearer", description: "A JSON Web Token for `-auth-jwt-key`, or `name:password`." },
+  password: {
+    type: "http",
+    scheme: "basic",
+    description: "A user in the file of `-auth`, or a token's name and secret.",
+  },
+  token: { type: "http", scheme: "bearer", description: "A token's secret, a JSON Web Token, or `name:password`." },
   login: { type: "apiKey", in: "cookie", name: "quolite-login-4001", description: "Its name has the node's port." },
 };
 
 const meanings: Readonly<Record<string, string>> = {
   200: "The request was handled.",
-  201: "The database or lease was created.",
+  201: "The database, lease or token was created.",
   204: "There was nothing new to write.",
   301: "Repeat the request at `Location`.",
   302: "Go to `Location`.",
@@ -32,12 +36,12 @@ const meanings: Readonly<Record<string, string>> = {
   400: "The request is invalid.",
   401: "The credentials are missing or wrong, or lack a permission.",
   403: "The request came from a foreign web page.",
-  404: "The database, lease, file or feature does not exist.",
+  404: "The database, lease, token, file or feature does not exist.",
   408: "The request timed out.",
   409: "A conflict: the transaction has ended, `seq` is wrong, the name is taken, or the database is full.",
   422: "The idempotency key was used for another request.",
   500: "The request failed. The text says why, and whether it may have been carried out.",
-  501: "The idempotency key can't be stored, so the request was not run. The text says why.",
+  501: "The request was not run, because its idempotency key can't be stored or tokens are off. The text says why.",
   503: "The node can't answer now, because it has no leader or has reached a limit. Retry after a second.",
   507: "Memory or disk is full.",
 };

@@ -195,6 +195,22 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
     "DELETE /databases/*": op("dropDatabase", "Drop a database with all its data", named, taking("name", ...toLeader)),
     "POST /erase": op("eraseDropped", "Erase dropped databases on all nodes", json("Erasure"), taking(...toLeader)),
   },
+  tokens: {
+    "GET /tokens": op("listTokens", "List tokens in the order of their names", json("Tokens"), {
+      takes: ["db.tokens", "after.tokens", "limit", "timeout", "pretty"],
+      also: { 501: text },
+    }),
+    "POST /tokens/*": op("createToken", "Create a token", null, {
+      note: "Only this response has the secret. A token with a `subject` has none.",
+      takes: ["token", "timeout"],
+      body: json("NewToken", { perms: ["query", "execute"], expires: "720h" }),
+      also: { 201: json("Token"), 404: text, 409: text, 501: text },
+    }),
+    "DELETE /tokens/*": op("dropToken", "Withdraw a token", jsonOf(object({ name: string })), {
+      takes: ["token", "timeout"],
+      also: { 404: text, 501: text },
+    }),
+  },
   cluster: {
     "GET /nodes": op("listNodes", "Probe the members", json("Nodes"), taking("nonvoters", "ver", ...probing, "pretty")),
     "GET /cluster": op("getCluster", "Get the state of all members, and the last events", clusterReport, {

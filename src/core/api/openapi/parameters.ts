@@ -102,6 +102,10 @@ export const parameters = {
   id: inPath(upTo(Number.MAX_SAFE_INTEGER), "The lease's ID."),
   "wait.lease": duration("Waits this long for the name to become free; at most 1 min."),
 
+  token: inPath({ ...string, pattern: "^\\w[\\w.@-]{0,63}$", examples: ["shop"] }, "The token's name, not its secret."),
+  "db.tokens": query(databaseName, "Only the tokens that are bound to this database."),
+  "after.tokens": query(string, "The `next` of the previous page."),
+
   name: inPath({ ...databaseName, examples: ["acme"] }, "The database's name."),
   from: query(databaseName, "Copies this named database."),
   prefix: query(prefix, "Only names that begin with this text."),

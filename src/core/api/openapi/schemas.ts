@@ -139,6 +139,14 @@ const administration: Members = {
   DatabaseName: object({ name: databaseName }),
   NewDatabase: closed(object({}, { limits: ref("Limits") })),
   DatabaseChange: { ...closed(object({}, { name: databaseName, limits: ref("Limits") })), minProperties: 1 },
+  NewToken: closed(
+    object({ perms: listOf(choice(...clientPermissions)) }, { db: databaseName, expires: string, subject: string }),
+  ),
+  Token: object(
+    { name: string, perms: listOf(string), db: nullable(string), expires: nullable(string), subject: nullable(string) },
+    { secret: string },
+  ),
+  Tokens: object({ tokens: listOf(ref("Token")), next: nullable(string) }),
   Erasure: object({ erased: boolean }),
   Reaping: object({ snapshots_reaped: integer, wals_checkpointed: integer }),
   Status: described(anyOf(mapOf(true), listOf({}), ...scalars), "Sections that vary by release, or the part at `key`."),

@@ -96,8 +96,8 @@ export const routeTable = (api: Api): RouteTable => ({
   // Tokens
   "/tokens": { GET: { type: json, permissions: ["all"], handler: listTokens } },
   "/tokens/*": {
-    POST: { type: json, permissions: ["all"], refusesKeys, handler: createToken },
-    DELETE: { type: json, permissions: ["all"], handler: dropToken },
+    POST: { type: json, permissions: ["all"], refusesKeys, isAudited, handler: createToken },
+    DELETE: { type: json, permissions: ["all"], isAudited, handler: dropToken },
   },
 
   // The database as a whole

@@ -65,7 +65,8 @@ export class ApiClient {
     this.#settings = settings;
     this.#tls = tls;
     const [name = "", ...password] = settings.user.split(":");
-    this.#headers = settings.user === "" ? {} : { Authorization: basicHeader(name, password.join(":")) };
+    const bearer = settings.token ? { Authorization: `Bearer ${settings.token}` } : {};
+    this.#headers = settings.user === "" ? bearer : { Authorization: basicHeader(name, password.join(":")) };
   }
 
   /** The node that responded last. */

@@ -4,6 +4,7 @@ import { databases, use } from "./database-commands.ts";
 import { importCommand } from "./import-command.ts";
 import { CommandError, type Session } from "./session.ts";
 import { allModes } from "./table-text.ts";
+import { tokens } from "./token-command.ts";
 import { goText } from "./verbatim-json.ts";
 
 /**
@@ -94,6 +95,7 @@ const dump = (rqlite: Command | undefined): Command => ({
 export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Readonly<Record<string, Command>> => ({
   ...rqlite,
   databases,
+  tokens,
   dump: dump(rqlite.dump),
   headers,
   import: importCommand,

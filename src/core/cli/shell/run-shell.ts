@@ -39,8 +39,11 @@ export async function runShell(ports: RuntimePorts, args: readonly string[]): Pr
     system.writeOut(`Version ${build.version}, commit ${build.commit}, built on ${build.buildTime}\n`);
     return 0;
   }
-  const { settings, work } = value;
+  const { work } = value;
+  const settings = { ...value.settings, token: system.env("QUOLITE_TOKEN")?.trim() ?? "" };
   try {
+    if (/[^ -~]/.test(settings.token))
+      throw new CommandError("QUOLITE_TOKEN must be a single line of ASCII characters");
     return await converse(ports, settings, work, readTls(files, settings));
   } catch (error) {
     if (!(error instanceof FileError || error instanceof NoResponseError || error instanceof CommandError)) throw error;
@@ -110,7 +113,7 @@ async function converse(
   try {
     const version = await client.send({ method: "GET", path: "status" }, async ({ status, headers, body }) => {
       await body.cancel();
-      if (status === 401 && (isRqlite || settings.user === ""))
+      if (status === 401 && !settings.token && (isRqlite || settings.user === ""))
         log("this node requires authentication; start the shell with -u USER:PASSWORD");
       return headers.get("x-rqlite-version") ?? "unknown";
     });

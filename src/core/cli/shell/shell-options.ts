@@ -39,7 +39,12 @@ const options = {
   },
   "client-cert": { short: "d", initial: "", placeholder: "FILE", sentence: "PEM certificate to log in with." },
   "client-key": { short: "k", initial: "", placeholder: "FILE", sentence: "PEM private key of --client-cert." },
-  user: { short: "u", initial: "", placeholder: "USER:PASSWORD", sentence: "User to log in as." },
+  user: {
+    short: "u",
+    initial: "",
+    placeholder: "USER:PASSWORD",
+    sentence: "User to log in as. For a token, set QUOLITE_TOKEN instead.",
+  },
   version: { short: "v", initial: null, sentence: "Print the version." },
   "http-timeout": {
     short: "t",
@@ -105,6 +110,8 @@ export interface ShellSettings {
   readonly certFile: string;
   readonly keyFile: string;
   readonly user: string;
+  /** Used if `user` is empty. */
+  readonly token?: string;
   /** 0: no limit. */
   readonly timeoutMs: number;
 }

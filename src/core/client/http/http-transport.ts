@@ -18,7 +18,9 @@ import {
   leaseRoute,
   type NodeEvent,
   refusalCode,
+  type TokenRequest,
   type Transport,
+  tokenFailure,
 } from "../mod.ts";
 import { withDatabase } from "../protocol/mod.ts";
 import { beginsTransaction, kindOf, type RequestKind } from "./retry-rules.ts";
@@ -128,15 +130,7 @@ export class HttpTransport implements Transport {
   /** Rejects if the nodes are too old, because they would ignore the name and use the default database. */
   #requireNames(): Promise<void> {
     const ask = async (): Promise<void> => {
-      const exchange = {
-        path: namesPath,
-        init: {},
-        kind: "read",
-        signal: null,
-        errors: null,
-        read: readPlain,
-      } as const;
-      const response = await this.#sender.send(exchange);
+      const response = await this.#sendPlain(namesPath);
       if ("status" in response && response.status === 404) throw failure("FAILED", tooOld);
     };
     this.#supportsNames ??= ask().catch((error: unknown) => {
@@ -153,17 +147,32 @@ export class HttpTransport implements Transport {
     const from = order.type === "create" && order.from !== undefined ? `?from=${order.from}` : "";
     const init = { method: methods[order.type], body: JSON.stringify({ name, limits }) };
     const path = `/databases/${order.name}${from}`;
-    const response = await this.#sender.send({
-      path,
-      init,
-      kind: "write",
-      signal: null,
-      errors: null,
-      read: readPlain,
-    });
+    const response = await this.#sendPlain(path, init);
     if ("result" in response) return;
     const { status, message } = response;
     throw failure(orderCodes[status] ?? refusalCode(status, message), message.trim());
+  }
+
+  async tokens(request: TokenRequest): Promise<unknown> {
+    const encode = encodeURIComponent;
+    const response = await (request.type === "list"
+      ? this.#sendPlain(
+          `/tokens?after=${encode(request.after)}${request.db === undefined ? "" : `&db=${encode(request.db)}`}`,
+        )
+      : this.#sendPlain(`/tokens/${encode(request.name)}`, {
+          method: methods[request.type],
+          body: JSON.stringify("body" in request ? request.body : undefined),
+        }));
+    if ("result" in response) return response.result;
+    throw tokenFailure(
+      response.status,
+      response.message.trim() || "the node runs a version of quolite without tokens: upgrade it first",
+    );
+  }
+
+  #sendPlain(path: string, init: RequestInit = {}): Promise<ImportResponse> {
+    const kind = init.method === undefined ? "read" : "write";
+    return this.#sender.send({ path, init, kind, signal: null, errors: null, read: readPlain });
   }
 
   async lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null> {

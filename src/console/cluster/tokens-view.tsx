@@ -1,0 +1,106 @@
+import { useSignal } from "@preact/signals";
+import type { VNode } from "preact";
+import { useEffect } from "preact/hooks";
+import { database, sendOnce, sendWithRetries } from "../client/connection.ts";
+import { useAction } from "../parts/action.ts";
+import { Button, Fault } from "../parts/controls.tsx";
+
+interface Token extends Readonly<Record<"db" | "expires" | "subject", string | null>> {
+  readonly name: string;
+  readonly perms: readonly string[];
+  readonly secret?: string;
+}
+
+const pathOf = (name: string): string => `tokens/${encodeURIComponent(name)}`;
+const headings = ["Name", "Permissions", "Database", "Expires", "Action"];
+const fields = {
+  Name: { name: "name", required: true },
+  Permissions: { name: "perms", required: true, defaultValue: "query, execute" },
+  Database: { name: "db", placeholder: "all", defaultValue: database ?? "" },
+  "Expires in": { name: "expires", placeholder: "never, or 720h" },
+};
+
+/** Lists, creates and withdraws the cluster's tokens. */
+export function TokensView(): VNode {
+  const list = useSignal<{ readonly tokens: readonly Token[]; readonly next: string | null }>({
+    tokens: [],
+    next: null,
+  });
+  const created = useSignal<Token | null>(null);
+  const { start, isBusy, fault } = useAction();
+  const { tokens, next } = list.value;
+
+  async function load(after = ""): Promise<void> {
+    const page = await sendWithRetries<typeof list.value>(`tokens?limit=200&after=${encodeURIComponent(after)}`);
+    list.value = { ...page, tokens: after === "" ? page.tokens : [...tokens, ...page.tokens] };
+  }
+  async function create(form: FormData): Promise<void> {
+    const [name = "", perms = "", db, expires] = [...form.values()].map((value) => String(value).trim() || undefined);
+    created.value = await sendOnce<Token>(pathOf(name), { body: { perms: perms.match(/[^\s,]+/g), db, expires } });
+    await load();
+  }
+  async function withdraw(name: string): Promise<void> {
+    if (!confirm(`Withdraw the token ${name}? Its clients lose access at once.`)) return;
+    await sendOnce(pathOf(name), { method: "DELETE" });
+    if (created.value?.name === name) created.value = null;
+    list.value = { next, tokens: tokens.filter((token) => token.name !== name) };
+  }
+  useEffect(() => start(load), []);
+
+  return (
+    <div class="page">
+      <header class="bar">
+        <h1>Tokens</h1>
+      </header>
+      <div class="sheet tokens">
+        <form
+          class="actions"
+          onSubmit={(event) => {
+            event.preventDefault();
+            start(() => create(new FormData(event.currentTarget)));
+          }}
+        >
+          {Object.entries(fields).map(([label, field]) => (
+            <label key={label}>
+              {label} <input {...field} autocomplete="off" autocapitalize="none" spellcheck={false} />
+            </label>
+          ))}
+          <button type="submit" class="main" aria-disabled={isBusy || undefined}>
+            Create
+          </button>
+        </form>
+        <Fault text={fault} />
+        {created.value && (
+          <p class="try" role="status">
+            Copy the secret of {created.value.name} now. It is shown only once: <code>{created.value.secret}</code>
+          </p>
+        )}
+        <table class="list">
+          <thead>
+            <tr>
+              {headings.map((heading) => (
+                <th key={heading}>{heading}</th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {tokens.map(({ name, perms, db, expires, subject }) => (
+              <tr key={name}>
+                <td>{subject === null ? name : `${name} (${subject})`}</td>
+                <td>{perms.join(", ")}</td>
+                <td>{db ?? <span class="quiet">all</span>}</td>
+                <td>{expires === null ? <span class="quiet">never</span> : new Date(expires).toLocaleString()}</td>
+                <td>
+                  <Button kind="link" label={`Withdraw ${name}`} onClick={() => start(() => withdraw(name))}>
+                    Withdraw
+                  </Button>
+                </td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+        {next !== null && <Button onClick={() => start(() => load(next))}>Show more</Button>}
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,55 @@
+import type { TokenInfo } from "../../client/mod.ts";
+import type { ApiRequest } from "./api-client.ts";
+import type { Command } from "./command.ts";
+import { CommandError, type Session } from "./session.ts";
+
+const usage =
+  "usage: .tokens [list [DATABASE] | create NAME PERM,… [db=NAME] [expires=720h] [subject=TEXT] | drop NAME]";
+
+async function ask<T>(session: Session, request: ApiRequest): Promise<T> {
+  const { status, line, text } = await session.ask(request);
+  if (status >= 300) throw new CommandError(`server responded with ${line}: ${text.trim()}`);
+  return JSON.parse(text);
+}
+
+function lineOf({ name, perms, db, expires, subject }: TokenInfo): string {
+  const options = Object.entries({ db, expires, subject }).flatMap((entry) =>
+    entry[1] === null ? [] : entry.join("="),
+  );
+  return `${[name.padEnd(32), perms.join(), ...options].join(" ")}\n`;
+}
+
+async function list(session: Session, db: string): Promise<void> {
+  let text = "";
+  for (let after: string | null = ""; after !== null; ) {
+    const path = `tokens?${new URLSearchParams({ after, ...(db !== "" && { db }) })}`;
+    const page: { tokens: TokenInfo[]; next: string | null } = await ask(session, { method: "GET", path });
+    text += page.tokens.map(lineOf).join("");
+    after = page.next;
+  }
+  session.result(text);
+}
+
+export const tokens: Command = {
+  argument: "[list|create|drop …]",
+  sentence: "List, create or withdraw the cluster's tokens",
+  async run(session, argument) {
+    const [verb = "list", name = "", perms, ...words] = argument.match(/\S+/g) ?? [];
+    const path = `tokens/${encodeURIComponent(name)}`;
+    if (verb === "list" && perms === undefined) return list(session, name);
+    if (verb === "drop" && name !== "" && perms === undefined) return ask(session, { method: "DELETE", path });
+    const options = words.map((word) => /^(db|expires|subject)=(.+)/.exec(word)?.slice(1) ?? []);
+    if (verb !== "create" || perms === undefined || options.some(({ length }) => length === 0))
+      throw new CommandError(usage);
+    // Somebody who works in a named database would not expect a token for all databases.
+    const given = { perms: perms.split(","), db: session.client.database ?? undefined, ...Object.fromEntries(options) };
+    const body = new TextEncoder().encode(JSON.stringify(given));
+    const { secret } = await ask<{ secret?: string }>(session, {
+      method: "POST",
+      path,
+      type: "application/json",
+      body,
+    });
+    if (secret !== undefined) session.result(`${secret}\n`);
+  },
+};

@@ -1,0 +1,42 @@
+import type { DatabaseError, TokenInfo, TokenOptions, Tokens } from "./database.ts";
+import { failure, fromCall, refusalCode } from "./failure.ts";
+import type { TokenRequest } from "./transport.ts";
+
+const codes: Readonly<Record<number, string>> = {
+  400: "ARGS_INVALID",
+  401: "UNAUTHORIZED",
+  409: "TOKEN_EXISTS",
+  500: "OUTCOME_UNKNOWN",
+};
+
+/** Returns the error for a refused `TokenRequest`. */
+export const tokenFailure = (status: number, message: string): DatabaseError =>
+  failure(
+    codes[status] ?? (message.startsWith("no such token") ? "NO_SUCH_TOKEN" : refusalCode(status, message)),
+    message,
+  );
+
+/** See `Tokens`. The node validates the options. */
+export function tokensOver(send: (request: TokenRequest) => Promise<unknown>, database?: string): Tokens {
+  async function ask<T>(request: TokenRequest): Promise<T> {
+    try {
+      // A URL would turn `undefined` into a valid name.
+      if ("name" in request && typeof request.name !== "string") throw tokenFailure(400, "the name must be a string");
+      return (await send(request)) as T;
+    } catch (error) {
+      throw fromCall(ask, error);
+    }
+  }
+  return {
+    create: (name: string, options: TokenOptions) =>
+      ask<TokenInfo & { secret: string }>({ type: "create", name, body: { ...options, db: options?.db ?? database } }),
+    async *list({ db = database } = {}) {
+      for (let after: string | null = ""; after !== null; ) {
+        const page: { tokens: TokenInfo[]; next: string | null } = await ask({ type: "list", db, after });
+        yield* page.tokens;
+        after = page.next;
+      }
+    },
+    drop: async (name) => void (await ask({ type: "drop", name })),
+  };
+}
