@@ -10,6 +10,7 @@ export interface Load {
   /** Body of the POST. Each request replaces `#######` by a random number of seven digits in [1, `randomMax`]. */
   readonly body: string;
   readonly randomMax?: number;
+  readonly authorization?: string;
   readonly clients: number;
   readonly seconds: number;
 }
@@ -31,7 +32,8 @@ export const hasWrk: boolean = spawnSync("wrk", ["--version"], { stdio: "ignore"
 /** Returns the whole request as text. Numbers of fixed width keep its length constant. */
 export function requestText(host: string, load: Load): string {
   const length = Buffer.byteLength(load.body);
-  return `POST ${load.path} HTTP/1.1\r\nHost: ${host}\r\nContent-Type: application/json\r\nContent-Length: ${length}\r\n\r\n${load.body}`;
+  const credentials = load.authorization === undefined ? "" : `Authorization: ${load.authorization}\r\n`;
+  return `POST ${load.path} HTTP/1.1\r\nHost: ${host}\r\n${credentials}Content-Type: application/json\r\nContent-Length: ${length}\r\n\r\n${load.body}`;
 }
 
 const lua = (text: string): string =>
