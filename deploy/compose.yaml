@@ -1,8 +1,11 @@
 # Three nodes, each with a volume of its own: docker compose --file deploy/compose.yaml up
 # They find each other by name. Ports 4001, 4003 and 4005 of this machine lead to them.
+# Clients need a token, such as the one from quolite key -admin (docs/deploying.md).
 x-node: &node
   image: quolite
   command: [-bootstrap-expect=3, "-join=quolite1:4002,quolite2:4002,quolite3:4002"]
+  environment:
+    QUOLITE_CLUSTER_KEY: ${QUOLITE_CLUSTER_KEY:?set it to the output of docker run --rm quolite quolite key}
   restart: unless-stopped
 
 services:

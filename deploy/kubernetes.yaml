@@ -1,5 +1,6 @@
 # Three nodes that find each other through DNS: kubectl apply --filename deploy/kubernetes.yaml
-# Clients use http://quolite:4001, which leads to all ready nodes.
+# Create their key first: quolite key > cluster.key && kubectl create secret generic quolite --from-file cluster.key
+# Clients use http://quolite:4001, which leads to all ready nodes, and need a token (docs/deploying.md).
 apiVersion: v1
 kind: Service
 metadata:
@@ -68,6 +69,7 @@ spec:
             - -disco-mode=dns
             - -disco-config={"name":"quolite-internal"}
             - -bootstrap-expect=3
+            - -cluster-key=/secrets/cluster.key
           ports:
             - name: http
               containerPort: 4001
@@ -111,6 +113,13 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /rqlite/file
+            - name: key
+              mountPath: /secrets
+              readOnly: true
+      volumes:
+        - name: key
+          secret:
+            secretName: quolite
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -3,6 +3,7 @@ import { get } from "node:https";
 import { expect, test } from "vitest";
 import { workspace } from "../process/node-fixture.ts";
 import { commandsOf, PageShell } from "../process/page-shell.ts";
+import { commandFor } from "../support/server-process.ts";
 import { eventually } from "./cluster-fixture.ts";
 
 const isReady = (port: number): Promise<boolean> =>
@@ -12,11 +13,31 @@ const isReady = (port: number): Promise<boolean> =>
     ).on("error", () => resolve(false));
   });
 
+test("the first lines of docs/security.md secure a cluster with a key", async () => {
+  const { blocks, port } = await commandsOf("docs/security.md");
+  const [secure = "", request = ""] = blocks;
+  const addresses = (http: number): string =>
+    `-http-addr localhost:${port(http)} -raft-addr localhost:${port(http + 1)}`;
+  const shell = new PageShell(workspace());
+  await shell.run(`quolite() { ${commandFor("bun", "src/runtime/bun/main.ts").join(" ")} "$@"; }`);
+  await shell.run(secure.replace(" data", ` ${addresses(4001)} data`));
+  await eventually(async () => expect(await isReady(port(4001)), shell.output).toBe(true));
+  await shell.run(
+    `quolite -cluster-key cluster.key -http-cert auto ${addresses(4003)} -join localhost:${port(4002)} second &`,
+  );
+  await eventually(async () => expect(await isReady(port(4003)), shell.output).toBe(true));
+  expect(await shell.run(request)).toContain(`"api_addr":"https://localhost:${port(4003)}"`);
+  expect(
+    await shell.run(`curl -s -w 'status %{http_code}' --cacert ca.pem https://localhost:${port(4003)}/nodes`),
+  ).toContain("status 401");
+  expect(shell.output).not.toMatch(/ql[kan]_/);
+});
+
 test("the commands of docs/security.md make a cluster with users and certificates, which can be upgraded", async () => {
   const page = await commandsOf("docs/security.md");
   const { blocks, port } = page;
-  const [certificates = "", users = "", nodes = "", requests = "", tokenKeys = ""] = blocks;
-  expect(blocks).toHaveLength(5);
+  const [certificates = "", users = "", nodes = "", requests = "", tokenKeys = ""] = blocks.slice(2);
+  expect(blocks).toHaveLength(7);
   const shell = new PageShell(workspace());
   await shell.run(certificates);
   await shell.run(users);

@@ -76,6 +76,12 @@ export class PodNetwork {
     return new Pod(this, options);
   }
 
+  /** Puts a file into all containers, as a mounted Secret does. */
+  provide(folder: string, name: string, text: string): void {
+    mkdirSync(join(this.#image, folder), { recursive: true });
+    writeFileSync(join(this.#image, folder, name), text);
+  }
+
   /** Gives a name new addresses. */
   point(name: string, addresses: readonly string[]): void {
     for (const known of [name, `${name}.${domain}`]) this.#dns.hosts.set(known, addresses);
