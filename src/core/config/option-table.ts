@@ -80,7 +80,7 @@ const security = {
   "cluster-key": string(
     "",
     "FILE",
-    "File with the secret from `quolite key`, which turns on mutual TLS between nodes and makes clients authenticate; or set QUOLITE_CLUSTER_KEY to the secret.",
+    "File with the secret from quolite key; enables mutual TLS between nodes and makes clients authenticate.",
     { ours: true },
   ),
   auth: string("", "FILE", "JSON file of users, passwords and permissions; without it, all requests are allowed."),

@@ -102,7 +102,7 @@ export interface NodeOptions {
   readonly raftReapNodeTimeout?: string | undefined;
   /** `-raft-reap-read-only-node-timeout`: Time before the leader removes an unreachable read replica; disabled by default. */
   readonly raftReapReadOnlyNodeTimeout?: string | undefined;
-  /** `-cluster-key`: File with the secret from `quolite key`, which turns on mutual TLS between nodes and makes clients authenticate; or set QUOLITE_CLUSTER_KEY to the secret. */
+  /** `-cluster-key`: File with the secret from quolite key; enables mutual TLS between nodes and makes clients authenticate. */
   readonly clusterKey?: string | undefined;
   /** `-auth`: JSON file of users, passwords and permissions; without it, all requests are allowed. */
   readonly auth?: string | undefined;
