@@ -47,6 +47,8 @@ const versionWithoutSettings = 2;
 const versionWithSettings = 3;
 /** Like version 3, for settings with `databases`. Older releases reject this version cleanly, instead of failing on the settings. */
 const versionWithDatabases = 4;
+/** The same for settings with `tokens`. */
+const versionWithTokens = 5;
 const at = {
   version: 0,
   baseBytes: 2,
@@ -71,12 +73,14 @@ const baseAt = {
   [versionWithoutSettings]: 80,
   [versionWithSettings]: at.base,
   [versionWithDatabases]: at.base,
+  [versionWithTokens]: at.base,
 } as const;
 
 /** Returns the oldest format version that can hold the settings. */
 function versionFor(entry: SettingsEntry | null): keyof typeof baseAt {
   if (entry === null) return versionWithoutSettings;
   const settings = decodeSettings(entry.index, entry.body);
+  if (settings.ok && settings.value.tokens) return versionWithTokens;
   return settings.ok && settings.value.databases ? versionWithDatabases : versionWithSettings;
 }
 

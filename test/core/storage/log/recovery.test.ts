@@ -130,7 +130,7 @@ describe("recovery, from bytes to outcome", () => {
       new DataView(entry.buffer, 64).setBigUint64(56, hasher.hash64(entry.subarray(0, 56), 1n), true);
       expect(recover(log.segments)).toMatch(/an entry of a newer version at byte 64 of segment 1/);
     }
-    const settings = new TextEncoder().encode(`{"version":3}`);
+    const settings = new TextEncoder().encode(`{"version":5}`);
     expect(recover(new SegmentFixture().segment(1).settings(settings).segments)).toMatch(
       /a settings entry of a newer version at byte 64 of segment 1: use a newer quolite/,
     );

@@ -55,7 +55,7 @@ test("no change takes named databases back, and only they make an entry that old
 test.each([
   [new Uint8Array([123]), "a JSON object"],
   [bodyOf(null), "a JSON object"],
-  [bodyOf({ version: 3, capture: null, webhook: null }), "newer version"],
+  [bodyOf({ version: 5, capture: null, webhook: null }), "newer version"],
   [bodyOf({ version: 1, webhook: null }), "broken setting"],
   [bodyOf({ version: 1, capture: { since: -1 }, webhook: null }), "broken setting"],
   [bodyOf({ version: 1, capture: null, webhook: { through: 3 } }), "broken setting"],
