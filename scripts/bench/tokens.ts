@@ -27,6 +27,10 @@ const { values, positionals } = parseArgs({
   },
 });
 const [clients, warmUpPairs] = [32, 3];
+const users = [
+  { username: "app", password: "password", perms: ["query"] },
+  { username: "*", perms: ["ready"] },
+];
 const read = { path: "/db/query", body: '["SELECT name FROM t WHERE id = 1"]' };
 
 await using stack = new AsyncDisposableStack();
@@ -34,7 +38,7 @@ const group = positionals[0] === "memory" ? MemoryGroup.create(Number(values.mem
 if (group === null) skip("the memory of a process group can't be limited here, so nothing was measured");
 stack.defer(() => group?.remove());
 const home = stack.adopt(mkdtempSync(join(tmpdir(), "quolite-bench-")), (made) => rmSync(made, { recursive: true }));
-writeFileSync(join(home, "users"), JSON.stringify([{ username: "app", password: "password", perms: ["query"] }]));
+writeFileSync(join(home, "users"), JSON.stringify(users));
 const server = await ServerProcess.start({
   runtime: runtimeNamed(values.runtime),
   binary: values.program,
