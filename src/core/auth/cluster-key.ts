@@ -26,7 +26,8 @@ const describe = ([first, ...others]: KeyList): string =>
 
 /** Returns a function that reads the keys from the file, or without a file from the environment. Null if neither is set. */
 export async function keyReader(ports: KeyPorts, path: string | null): Promise<(() => Outcome<KeyList>) | null> {
-  const variable = ports.process.env(keyVariable);
+  const { process: system } = ports;
+  const variable = system.env(keyVariable);
   // An empty variable is an error, because a mistake in a script must not leave the node unprotected.
   if (path === null && variable === undefined) return null;
   // Loaded lazily, because most embedded databases have no key.

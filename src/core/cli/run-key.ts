@@ -13,8 +13,9 @@ export const keyOptions = {
 /** Prints a new cluster key, or what follows from an existing one. Returns the exit code. */
 export async function runKey(ports: RuntimePorts, args: readonly string[]): Promise<number> {
   const output = await outputOf(ports, args);
-  if (output.ok) ports.process.writeOut(output.value);
-  else ports.process.writeError(`fatal: ${output.error}\n`);
+  const { process: system } = ports;
+  if (output.ok) system.writeOut(output.value);
+  else system.writeError(`fatal: ${output.error}\n`);
   return output.ok ? 0 : 1;
 }
 

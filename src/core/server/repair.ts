@@ -24,7 +24,7 @@ export async function repairNode(
   if (!keys.ok) return keys;
   const security = await securePeers(ports, config, keys.value, log);
   if (!security.ok) return security;
-  const credentials = await openCredentials(ports, config, log);
+  const credentials = await openCredentials(ports, config, log, undefined, keys.value);
   if (!credentials.ok) return credentials;
   const folder = openDataFolder(ports, config, hasher, log);
   if (!folder.ok) return folder;
