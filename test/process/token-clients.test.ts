@@ -83,7 +83,7 @@ test("the shell logs in with QUOLITE_TOKEN, and manages tokens", async () => {
     ".use acme",
     ".tokens create shop query,execute expires=1h",
   );
-  expect(secret).toMatch(/^qlt_\w{64}\n$/);
+  expect(secret).toMatch(/^qlt_[0-9a-f]{32,}\n$/);
   expect(shell(secret, "SELECT 6 * 7", ".tokens")).toMatch(/42.*401 Unauthorized/s);
   expect(
     shell(adminSecret, ".tokens list acme", ".tokens drop shop", ".tokens", ".tokens create x query acme"),
