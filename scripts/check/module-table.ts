@@ -293,8 +293,8 @@ export const table: Readonly<Record<string, Module>> = {
   },
   cdc: { modules: ["base", "base/schema", "ports", "sql/results", "storage/rows"], types: ["service"] },
   "api/http": {
-    modules: ["base", "base/streams", "ports", "metrics", "sql/results"],
-    types: ["auth", "service"],
+    modules: ["base", "base/streams", "ports", "metrics", "auth", "sql/results"],
+    types: ["service"],
     packages: ["hono"],
   },
   "api/hrana": {
@@ -380,9 +380,10 @@ export const table: Readonly<Record<string, Module>> = {
       "storage/workers",
       "storage/threads",
       "requests/local",
+      "auth",
       "api/routes",
     ],
-    types: ["auth", "storage/pages", "storage/reader", "service", "cluster/host", "api/http"],
+    types: ["storage/pages", "storage/reader", "service", "cluster/host", "api/http"],
   },
   server: {
     modules: [

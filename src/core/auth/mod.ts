@@ -18,6 +18,7 @@ export { openCredentials } from "./node-credentials.ts";
 export { PasswordChecks } from "./password-checks.ts";
 export { type CheckPassword, type PasswordChecked, startPasswordWorker } from "./password-worker.ts";
 export { clientPermissions, isAboutData, isPermission, type Permission, permissionsOf } from "./permission.ts";
+export { Revocations } from "./revocations.ts";
 export { hashOfSecret, hashOfSubject, mayBeRevoked } from "./secrets.ts";
 export { readHttpTls, readNodeTls } from "./tls-files.ts";
 export type { KeyedCredentials, NodeCredentials } from "./watched-credentials.ts";

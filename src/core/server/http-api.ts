@@ -1,6 +1,6 @@
 import type { AnsweredRequest, HttpConfig } from "../api/http/mod.ts";
 import { type App, createApp } from "../api/routes/mod.ts";
-import { Certificates, type ClusterKeys, type NodeCredentials, readHttpTls } from "../auth/mod.ts";
+import { Certificates, type ClusterKeys, type NodeCredentials, Revocations, readHttpTls } from "../auth/mod.ts";
 import {
   build,
   done,
@@ -142,6 +142,7 @@ function httpConfig(options: HttpApiOptions): HttpConfig {
     processMemory: processMemory(options),
     authorizer: credentials.authorizer,
     userOf: credentials.userOf,
+    revocations: new Revocations(credentials.isRevoked, timers),
     entropy,
     temporaryFiles: {
       open: () => openNameless(options.ports, config.dataFolder),

@@ -1,4 +1,4 @@
-import type { NodeCredentials } from "../auth/mod.ts";
+import { type NodeCredentials, Revocations } from "../auth/mod.ts";
 import type { Hasher } from "../base/mod.ts";
 import type { JoinAddresses } from "../cluster/discovery/mod.ts";
 import { type Identity, type NodeHost, type NodeSizes, raftSettings } from "../cluster/host/mod.ts";
@@ -103,6 +103,7 @@ export class NodeServices {
     this.joinAddresses = joinAddresses;
     this.credentials = credentials;
     this.local = new LocalOperations(host, ports, config.transactions, credentials.userOf, options.backedUp, log);
+    this.local.revocations = new Revocations(credentials.isRevoked, timers);
     const idempotentWrites = new IdempotentWrites(host);
     const raft = raftSettings(config, identity.id);
     const place = { address: config.raftAdvertised.text, folder: identity.nonce };

@@ -42,6 +42,7 @@ export class PipelineSocket implements WebSocketListener {
   readonly #pending = new Map<number, "running" | "canceled">();
   /** Null before the first message. */
   #authorization: string | null = null;
+  #unwatch = (): void => undefined;
   #isClosed = false;
   #isLeaving = false;
 
@@ -66,6 +67,10 @@ export class PipelineSocket implements WebSocketListener {
     else if (!this.#peer.url.endsWith(route) || this.#peer.url.includes("?")) this.leave();
     else {
       this.#authorization = textOf(message);
+      // Running requests get until the next poll to finish, so that the client learns their outcome.
+      this.#unwatch = this.#api.config.revocations.watch(this.#authorization, () =>
+        this.#isLeaving ? this.#refuse(closing.misused, "unauthorized") : this.leave(),
+      );
       this.#send(0, 200, String(Math.min(messageBytesMax, this.#api.config.bodyBytesMax)));
     }
   }
@@ -77,6 +82,7 @@ export class PipelineSocket implements WebSocketListener {
 
   closed(): void {
     this.#isClosed = true;
+    this.#unwatch();
     this.#incomplete.resize(0);
   }
 

@@ -11,6 +11,7 @@ import {
   type Parameters,
   type RouteContext,
   tokenErrors,
+  untilRevoked,
   useBody,
   withOnce,
 } from "../http/mod.ts";
@@ -113,7 +114,8 @@ export async function submitBody(
   const requestOptions = withKey({ ...query, options, level: "linearizable", redirect: false } as const, once);
   const reply = await service.submit({ endpoint, format, body, requestOptions }, caller);
   if (reply.type === "json" || reply.type === "stream") config.metrics.http.request_stmts_rx += reply.statements ?? 0;
-  return markReplay(reply, responseOf(reply, format));
+  const sent = reply.type === "stream" ? { ...reply, body: untilRevoked(reply.body, { config, caller }) } : reply;
+  return markReplay(reply, responseOf(sent, format));
 }
 
 function responseOf(reply: Reply, format: HranaFormat): ApiResponse {

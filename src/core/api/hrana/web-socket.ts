@@ -131,6 +131,7 @@ class HranaWebSocket implements WebSocketListener {
   #authorization: string | null = null;
   /** Settles once the last `hello` has its response. Null before the first `hello`. */
   #greeted: Promise<void> | null = null;
+  #unwatch = (): void => undefined;
   #isClosed = false;
   #isLeaving = false;
 
@@ -216,6 +217,7 @@ class HranaWebSocket implements WebSocketListener {
 
   closed(): void {
     this.#isClosed = true;
+    this.#unwatch();
     this.#decoder.end();
     this.#account();
     this.#texts.closeAll();
@@ -240,11 +242,14 @@ class HranaWebSocket implements WebSocketListener {
   /** Checks a client's token. Later requests wait for the result. */
   #greet(token: unknown): void {
     this.#authorization = typeof token === "string" ? `Bearer ${token}` : null;
+    this.#unwatch();
     const before = this.#greeted;
     const greet = async (): Promise<void> => {
       await before;
-      const access = await this.#accessOf(this.#contextOf());
+      const context = this.#contextOf();
+      const access = await this.#accessOf(context);
       if (access.ok) {
+        this.#watchToken(context.caller.authorization);
         this.#chargeTo(access.value.parameters.database);
         return this.#send(encoder.encode('{"type":"hello_ok"}'));
       }
@@ -253,6 +258,12 @@ class HranaWebSocket implements WebSocketListener {
       this.#misused("unauthorized");
     };
     this.#greeted = greet().catch(this.#broken);
+  }
+
+  #watchToken(authorization: string | null): void {
+    this.#unwatch();
+    const end = (): void => this.#misused("unauthorized: the token is no longer valid");
+    if (!this.#isClosed) this.#unwatch = this.#api.config.revocations.watch(authorization, end);
   }
 
   #request(id: number, request: ClientRequest): void {

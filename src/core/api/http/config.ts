@@ -1,5 +1,5 @@
 import type { GetConnInfo } from "hono/conninfo";
-import type { Authorizer, FindUser } from "../../auth/mod.ts";
+import type { Authorizer, FindUser, Revocations } from "../../auth/mod.ts";
 import type { LogFields, ProcessMemory } from "../../base/mod.ts";
 import type { Metrics, Registry } from "../../metrics/mod.ts";
 import type { Clock, Entropy, FileHandle, Timers } from "../../ports/mod.ts";
@@ -30,6 +30,7 @@ export interface HttpConfig {
   /** Null if authentication is disabled. */
   readonly authorizer: Authorizer | null;
   readonly userOf: FindUser;
+  readonly revocations: Revocations;
   /** Whether the node has a cluster key, or a key for JSON Web Tokens. */
   readonly takesTokens: boolean;
   /** Finds a client's address if another Hono app has mounted this one: the runtime's own `getConnInfo`. */

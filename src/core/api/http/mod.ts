@@ -45,6 +45,7 @@ export {
   servedBy,
   textError,
 } from "./responses.ts";
+export { untilRevoked } from "./revocable-body.ts";
 export { headersFor, standardHeadersOf } from "./standard-headers.ts";
 export {
   bodyFormat,

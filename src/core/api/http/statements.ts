@@ -8,6 +8,7 @@ import type { RouteContext } from "./context.ts";
 import { markReplay, refusalOfKey, withOnce } from "./idempotency.ts";
 import { writeJson } from "./json-text.ts";
 import { type ApiResponse, refusalResponse, requestTimeout, servedBy, textError } from "./responses.ts";
+import { untilRevoked } from "./revocable-body.ts";
 
 /** Returns the JSON body of a response without results. Omits fields that are null or zero. */
 export function emptyEnvelope(
@@ -89,7 +90,11 @@ export function statementResponse(reply: Reply, startedMs: number, context: Rout
     case "stream":
       // A response with a top-level `error` does not name a node that served it.
       if (reply.failed) return { status: 200, headers: {}, body: reply.body, hasFailed: true };
-      return { status: 200, headers: servedBy(reply.servedBy ?? context.config.servedBy), body: reply.body };
+      return {
+        status: 200,
+        headers: servedBy(reply.servedBy ?? context.config.servedBy),
+        body: reply.type === "stream" ? untilRevoked(reply.body, context) : reply.body,
+      };
     case "not-open":
       return error("store not open");
     case "error":

@@ -17,6 +17,7 @@ import {
   textError,
   type Unpacked,
   unpack,
+  untilRevoked,
   useStream,
   wrappedFileError,
   writeJson,
@@ -31,7 +32,7 @@ export const backup: ApiHandler = async (c) => {
   const reply = await service.backup({ ...choice, format, vacuum, tables, noleader, timeoutMs, redirect }, caller);
   if (reply.type !== "stream") return refuse(c, reply, { status: 500, message: "store not open" });
   c.header("Content-Type", format === "sql" ? contentTypes.sql : contentTypes.binary);
-  return c.body(compress ? gzip(reply.body) : reply.body, 200, servedBy(reply.servedBy));
+  return c.body(untilRevoked(compress ? gzip(reply.body) : reply.body, c.var), 200, servedBy(reply.servedBy));
 };
 
 /** One byte more than SQLite's magic string. */

@@ -13,6 +13,7 @@ import {
   refuse,
   send,
   textError,
+  untilRevoked,
 } from "../http/mod.ts";
 
 export const asksForEvents = (c: ApiContext): boolean =>
@@ -40,7 +41,8 @@ export function sendEvents(c: ApiContext, reply: EventsReply, { format }: Events
   const isFinal = reply.type === "text" && reply.status < 500;
   if (reply.type !== "stream" && (isFinal || format === "ndjson"))
     return refuse(c, reply, { status: 503, message: notOpen });
-  return c.body(reply.type === "stream" ? reply.body : endOf(reply.type === "text" ? reply.message : notOpen), 200, {
+  const body = reply.type === "stream" ? untilRevoked(reply.body, c.var, deniedEvents[format]) : null;
+  return c.body(body ?? endOf(reply.type === "text" ? reply.message : notOpen), 200, {
     "Content-Type": contentTypes[format],
     // Compressing proxies buffer events unless `no-transform` forbids compression.
     "Cache-Control": "no-store, no-transform",
@@ -48,6 +50,8 @@ export function sendEvents(c: ApiContext, reply: EventsReply, { format }: Events
   });
 }
 
+const denied = '"reason":"denied","message":"the token is no longer valid"';
+const deniedEvents = { sse: `event: end\ndata: {${denied}}\n\n`, ndjson: `{"type":"end",${denied}}\n` };
 const notOpen = "store not open";
 const endOf = (message: string): string =>
   `retry: 1000\n\nevent: end\ndata: ${JSON.stringify({ reason: "unavailable", message })}\n\n`;

@@ -28,7 +28,7 @@ import {
 import { StandalonePragmas } from "./standalone-pragmas.ts";
 import { leaderOnly, StatementTask } from "./statement-task.ts";
 import { type ClusterEnd, checkpointEnd, clusterEnd, type IndexEnd, indexEnd, settingsError } from "./task-ends.ts";
-import { type FindUser, Transactions } from "./transactions.ts";
+import { type FindUser, type TokenWatch, Transactions } from "./transactions.ts";
 import { type HeldUpload, type UploadEnd, UploadTask } from "./upload-task.ts";
 
 /** Retry interval of a membership change that is blocked by another. */
@@ -55,6 +55,7 @@ export class LocalOperations {
   readonly namedLoads: NamedLoads;
   /** Set once the node is fully constructed. */
   databases: DatabaseDuties | null = null;
+  revocations: TokenWatch | null = null;
 
   /** `backedUp` is called when the last byte of a backup has been produced. */
   constructor(

@@ -30,6 +30,7 @@ const notBegun: NotLeader = { type: "not-leader", isRead: false };
 const objectsLost = failure(lostStream("2."), "SQLITE_BUSY");
 const partlyLost = failure("the request was carried out, at least in part, but its answer is lost", "ANSWER_LOST");
 const notYours = failure("another user has begun this transaction", "SQLITE_AUTH");
+const revoked = failure("transaction rolled back: its token is no longer valid", "SQLITE_AUTH");
 const elsewhere = failure(
   "this transaction belongs to another database: name the same one in each of its requests",
   "SQLITE_AUTH",
@@ -47,9 +48,15 @@ const reachOf = ({ requestOptions: { options } }: StatementWork): string =>
 /** Returns the name of a client's user, or null. */
 export type FindUser = (caller: Caller) => string | null | Promise<string | null>;
 
+/** Calls `end` when a token is withdrawn or expires, until the returned function is called. */
+export interface TokenWatch {
+  watch(authorization: string | null, end: () => void): () => void;
+}
+
 /** The operations of this node that transactions use. */
 interface TransactionOperations {
   readonly userOf: FindUser;
+  readonly revocations: TokenWatch | null;
   statements(work: StatementWork, caller: Caller): LocalReply | Promise<LocalReply>;
   readIndex(requester: null, caller: ConnectionInfo): Promise<IndexEnd>;
 }
@@ -81,6 +88,8 @@ interface OpenStream {
   isNew: boolean;
   /** True once rqlite-style requests have used the stream, which then ends with its transaction. */
   isOfOwnApi: boolean;
+  /** The credentials of the last request, because a client may renew its token during a transaction. */
+  watched?: { readonly authorization: string | null; readonly stop: () => void };
 }
 
 /** The clients' open transactions and temporary objects. They exist only on the leader, and end with its term. */
@@ -174,6 +183,11 @@ export class Transactions {
     for (const { transaction } of [...this.#open.values()]) if (transaction.locks(name)) transaction.abort(error);
   }
 
+  /** Rolls back a token's transactions ahead of its withdrawal, which is a write and would have to wait for their lock. */
+  withdrawing(name: string): void {
+    for (const { transaction } of [...this.#open.values()]) if (transaction.user === name) transaction.abort(revoked);
+  }
+
   /** Called when a member's process has died. See `NetworkEvents`. */
   memberStopped(id: NodeId): void {
     const address = memberOf(this.#host.cluster.configuration, id)?.address;
@@ -236,6 +250,7 @@ export class Transactions {
     const place = { term, database, reach: reachOf(work) };
     const stream: OpenStream = { transaction, ...place, id, origin, nextId: id, ...counts, isOfOwnApi: false };
     this.#open.set(id, stream);
+    this.#watchToken(stream, caller);
     this.#host.metrics.transactions.open++;
     const isParallel = this.#limits.isParallel && summary.mayBeParallel;
     // A request that was rerun here leaves a transaction open even though its keywords don't show it.
@@ -258,6 +273,13 @@ export class Transactions {
     if (caller.isClosed(true)) transaction.abort(expired);
     const isUndone = transaction.error === leaderChanged && !leadsIn(this.#host, term) && summary.commits === "never";
     return isUndone && !summary.isPartial ? this.#postponed() : reply;
+  }
+
+  #watchToken(stream: OpenStream, { authorization }: Caller): void {
+    const { revocations } = this.#operations;
+    if (revocations === null || stream.watched?.authorization === authorization) return;
+    stream.watched?.stop();
+    stream.watched = { authorization, stop: revocations.watch(authorization, () => stream.transaction.abort(revoked)) };
   }
 
   /** Waits for the drains, then refuses a first request that had no effect, so that its node retries it on the current leader. */
@@ -299,6 +321,7 @@ export class Transactions {
     this.#answers.forget(transaction.baton);
     transaction.baton = baton;
     stream.origin = caller.remoteAddress;
+    this.#watchToken(stream, caller);
     stream.isNew = transaction.isResting;
     const reply = transaction.isResting
       ? this.#wake(stream, work, summary, caller)
@@ -419,6 +442,7 @@ export class Transactions {
   #closed(stream: OpenStream, error: HranaError | null): void {
     const { id } = stream;
     this.#open.delete(id);
+    stream.watched?.stop();
     this.#answers.end(stream.transaction.baton);
     this.#host.metrics.transactions.open--;
     this.#countEnd(stream, error);

@@ -1,3 +1,4 @@
+import type { NodeCredentials } from "../../auth/mod.ts";
 import { failed } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
@@ -48,6 +49,7 @@ interface NamedContext {
   readonly erasure: Pick<NodeErasure, "isDone" | "unfinished">;
   readonly leases: Pick<Leases, "keeper">;
   readonly tokens: Pick<Tokens, "added"> | null;
+  readonly credentials: Pick<NodeCredentials, "keyed">;
   readonly closing: AbortSignal;
 }
 
@@ -84,7 +86,7 @@ export class NamedDatabases {
     const order = parseOrder(call.body);
     if (!order.ok) return { type: "text", status: 400, message: order.error };
     if ("token" in order.value) {
-      const refusal = await this.#enableFor(order.value);
+      const refusal = await this.#prepareFor(order.value);
       if (refusal !== null) return refusal;
     } else if (!this.#context.settings.current.databases) {
       if (order.value.type === "erase") return nothingToErase;
@@ -133,12 +135,14 @@ export class NamedDatabases {
   /** Validates a catalog operation forwarded by a peer, and enables its feature. Returns the refusal, or null. */
   async refusalOfForwarded(endpoint: StatementEndpoint, body: Uint8Array): Promise<Refusal | null> {
     const order = endpoint === "execute" ? parseOrder(body) : failed("a change of databases is a write");
-    return order.ok ? this.#enableFor(order.value) : { type: "text", status: 400, message: order.error };
+    return order.ok ? this.#prepareFor(order.value) : { type: "text", status: 400, message: order.error };
   }
 
-  async #enableFor({ type }: DatabaseOrder): Promise<Refusal | null> {
-    if (type === "drop-token") return null;
-    return type === "add-token" ? this.#context.settings.useTokens() : this.#context.settings.useDatabases();
+  async #prepareFor(order: DatabaseOrder): Promise<Refusal | null> {
+    const { settings, credentials, local } = this.#context;
+    if (order.type !== "drop-token") return order.type === "add-token" ? settings.useTokens() : settings.useDatabases();
+    if (credentials.keyed?.conflictOf(order.token, null) === null) local.transactions.withdrawing(order.token);
+    return null;
   }
 
   /** Follows up on a catalog operation: clears the state of a freed name, and starts a sweep if needed. */

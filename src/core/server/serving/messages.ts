@@ -86,6 +86,7 @@ export interface MainSide {
     call: RequestOrigin & { readonly permissions: readonly Permission[]; readonly database: string | null },
   ): Promise<{ decision: Decision }>;
   userOf(origin: RequestOrigin): Promise<{ readonly user: string | null }>;
+  isRevoked(origin: RequestOrigin): Promise<{ readonly isRevoked: boolean }>;
   /** Asks for a `view`. The thread has the frames up to `newest`. */
   look(known: { readonly newest: LogIndex }): void;
   answered(request: AnsweredRequest): void;

@@ -9,9 +9,9 @@ import type { ThreadReads } from "./thread-reads.ts";
 
 /** Number of request option objects that both threads cache. */
 const optionsMax = 256;
-/** Limits of the authorization cache. The lifetime matters only for tokens, whose expiry has a minute of leeway anyway. */
+/** Limits of the authorization cache. The lifetime adds to the time until a withdrawn or expired token is refused. */
 const decisionsMax = 1_024;
-const decisionMsMax = 1_000;
+const decisionMsMax = 250;
 
 const originOf = ({ authorization, remoteAddress }: RequestOrigin): RequestOrigin => ({ authorization, remoteAddress });
 
@@ -51,7 +51,7 @@ export function remoteService(link: LinkToMain, reads: ThreadReads, memberUrls: 
   return Object.setPrototypeOf(own, new Proxy({}, { get: (_, method: string) => onMain(method) }));
 }
 
-/** Authorization on a serving thread. The main thread decides, and decisions are cached for a second or until the users change. */
+/** Authorization on a serving thread. The main thread decides, and decisions are cached briefly, or until the users change. */
 export class RemoteUsers {
   readonly #link: LinkToMain;
   readonly #clock: Clock;

@@ -111,6 +111,7 @@ export class ServingThread {
       authorize: async (call) => ({
         decision: (await config.authorizer?.(call, call.permissions, call.database)) ?? "allow",
       }),
+      isRevoked: async (origin) => ({ isRevoked: await config.revocations.isRevoked(origin) }),
       userOf: async (origin) => ({ user: await config.userOf(origin) }),
       look: ({ newest }) => this.link.notify("view", this.#view(newest)),
       answered: (request) => config.answered?.(request),

@@ -1,4 +1,5 @@
 import { createStatementApp } from "../../api/routes/mod.ts";
+import { Revocations } from "../../auth/mod.ts";
 import { present } from "../../base/mod.ts";
 import { createMetrics, Registry, takeChanges } from "../../metrics/mod.ts";
 import type { HttpServer, RuntimePorts, WorkerScope } from "../../ports/mod.ts";
@@ -50,6 +51,7 @@ export function runServing(scope: WorkerScope, ports: ServingPorts): void {
     ...data.api,
     authorizer: data.hasUsers ? users.authorize : null,
     userOf: users.userOf,
+    revocations: new Revocations(async (origin) => (await link.call("isRevoked", origin)).isRevoked, timers),
     temporaryFiles: { open: onMainOnly, freeBytes: onMainOnly },
     clock,
     timers,

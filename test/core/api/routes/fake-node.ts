@@ -1,6 +1,6 @@
 import type { AnsweredRequest, HttpConfig } from "../../../../src/core/api/http/mod.ts";
 import { type App, createApp } from "../../../../src/core/api/routes/mod.ts";
-import type { Authorizer } from "../../../../src/core/auth/mod.ts";
+import { type Authorizer, Revocations } from "../../../../src/core/auth/mod.ts";
 import { createMetrics, Registry } from "../../../../src/core/metrics/mod.ts";
 import { answerRequest, FileError } from "../../../../src/core/ports/mod.ts";
 import type { Service } from "../../../../src/core/service/mod.ts";
@@ -88,6 +88,7 @@ export class FakeNode {
       nodeId: "n1",
       loopback: null,
       authorizer: null,
+      revocations: new Revocations(() => false, { after: () => () => undefined, soon: () => undefined }),
       userOf: () => null,
       takesTokens: false,
       entropy: { fill: (bytes) => void crypto.getRandomValues(bytes) },

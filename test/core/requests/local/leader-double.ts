@@ -69,6 +69,7 @@ export class Leader {
       },
     });
     const operations = {
+      revocations: null,
       userOf: ({ authorization }: Caller) => authorization,
       statements: (work: StatementWork): Reply | Promise<Reply> => {
         this.commits.push(work);

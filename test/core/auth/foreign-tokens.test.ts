@@ -1,0 +1,144 @@
+import { createHmac, generateKeyPairSync, type KeyObject, sign } from "node:crypto";
+import { expect, test } from "vitest";
+import { type ForeignConfig, openForeignTokens } from "../../../src/core/auth/foreign-tokens.ts";
+import { Loopback } from "../peers/transport/loopback.ts";
+import { FewFiles } from "./few-files.ts";
+
+const encode = (part: object): string => Buffer.from(JSON.stringify(part)).toString("base64url");
+const ada = { subject: "ada" };
+
+/** Signs without jose, which would refuse to make malformed tokens. */
+function signer(kid: string, alg: string, pair: { publicKey: KeyObject; privateKey: KeyObject }) {
+  const token = (claims: object = {}, header: object = {}, hash = "sha256"): string => {
+    const text = `${encode({ alg, kid, ...header })}.${encode({ iss: "idp", aud: "db", sub: "ada", exp: 9_000, ...claims })}`;
+    const key = { key: pair.privateKey, dsaEncoding: "ieee-p1363" } as const;
+    return `${text}.${sign(alg === "EdDSA" ? null : hash, Buffer.from(text), key).toString("base64url")}`;
+  };
+  return { token, jwk: { ...pair.publicKey.export({ format: "jwk" }), kid } };
+}
+
+const rsa = signer("r", "RS256", generateKeyPairSync("rsa", { modulusLength: 2048 }));
+const weak = signer("w", "RS256", generateKeyPairSync("rsa", { modulusLength: 1024 }));
+const ec = signer("c", "ES256", generateKeyPairSync("ec", { namedCurve: "P-256" }));
+const ed = signer("e", "EdDSA", generateKeyPairSync("ed25519"));
+
+/** `keys` is what the issuer publishes, or null while it is down. */
+function open(keys: readonly object[] | null, flags: Partial<ForeignConfig> = {}) {
+  const [files, world, logged] = [new FewFiles(), new Loopback(), [] as string[]];
+  const issuer = { keys, fetches: 0, hangs: false };
+  files.put("jwks", JSON.stringify({ keys }));
+  async function request(_: unknown, signal: AbortSignal) {
+    issuer.fetches++;
+    if (issuer.hangs) await new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
+    const body = ReadableStream.from([Buffer.from(JSON.stringify({ keys: issuer.keys }))]);
+    return { status: issuer.keys === null ? 502 : 200, statusText: "", headers: new Map(), body };
+  }
+  let nowMs = 0;
+  const clock = { nowMs: () => nowMs, monotonicMs: () => nowMs };
+  const opened = openForeignTokens(
+    { files, clock, timers: world.timers, httpClient: { request } },
+    { authJwks: "https://idp.test/keys", authIssuer: "idp", authAudience: "db", ...flags },
+    { log: (_, line) => void logged.push(line) },
+  );
+  if (!opened.ok) throw new Error(opened.error);
+  async function pass(ms: number): Promise<void> {
+    await new Promise(setImmediate);
+    nowMs += ms;
+    await world.run(ms);
+    await new Promise(setImmediate);
+  }
+  return { tokens: opened.value, check: (token: string) => opened.value?.check(token), issuer, files, logged, pass };
+}
+
+const symmetric = rsa.token({}, { alg: "HS256", kid: "h" }).replace(/\.[^.]+$/, "");
+
+test.each([
+  ["RS256", rsa.token(), ada],
+  ["ES256", ec.token({}, { typ: "at+jwt" }), ada],
+  ["EdDSA", ed.token({ aud: ["mail", "db"] }), ada],
+  ["no kid", ec.token({}, { kid: undefined }), ada],
+  ["claims of -auth-jwt-key", ec.token({ db: "acme", a: "rw", gid: 7 }), ada],
+  ["a slightly early nbf", ec.token({ nbf: 60 }), ada],
+  ["a later nbf", ec.token({ nbf: 61 }), "immature"],
+  ["no sub", ec.token({ sub: undefined }), "foreign"],
+  ["an empty sub", ec.token({ sub: "" }), "foreign"],
+  ["no exp", ec.token({ exp: undefined }), "foreign"],
+  ["a text as exp", ec.token({ exp: "9000" }), "foreign"],
+  ["another iss", ec.token({ iss: "idp/" }), "foreign"],
+  ["no aud", ec.token({ aud: undefined }), "audience"],
+  ["another aud", ec.token({ aud: "db2" }), "audience"],
+  ["cnf", ec.token({ cnf: { jkt: "x" } }), "foreign"],
+  ["another typ", ec.token({}, { typ: "logout+jwt" }), "foreign"],
+  ["crit", ec.token({}, { crit: ["b64"], b64: true }), "foreign"],
+  ["no signature", ec.token({}, { alg: "none" }).replace(/[^.]+$/, ""), "foreign"],
+  ["an algorithm that is not its key's", rsa.token({}, { alg: "RS512" }, "sha512"), "foreign"],
+  ["a symmetric key", `${symmetric}.${createHmac("sha256", "abc").update(symmetric).digest("base64url")}`, "foreign"],
+  ["a key for encryption", rsa.token({}, { kid: "x" }), "foreign"],
+  ["a short RSA key", weak.token(), "foreign"],
+  ["its own key in the header", ed.token({}, { kid: "r", jwk: ed.jwk }), "foreign"],
+])("a token with %s", async (_, token, expected) => {
+  const others = [weak.jwk, { ...rsa.jwk, kid: "x", use: "enc" }, { kty: "oct", kid: "h", k: "YWJj" }];
+  expect(await open([rsa.jwk, ec.jwk, ed.jwk, ...others]).check(token)).toEqual(expected);
+});
+
+test("a verified token is cached until it expires", async () => {
+  const [{ check, pass, tokens }, token] = [open([ec.jwk]), ec.token({ exp: 5 })];
+  expect([token, ec.token({ iss: "other" }), "a.b.c"].map((one) => tokens?.isOwn(one))).toEqual([true, false, false]);
+  await check(token);
+  expect(check(token)).toEqual(ada);
+  await pass(5_000);
+  expect(check(token)).toBe("expired");
+});
+
+test("unknown keys cause one fetch a minute, and a removed key is distrusted after five", async () => {
+  const { check, pass, issuer } = open([ec.jwk]);
+  await pass(0);
+  expect(await Promise.all([check(ed.token()), check(rsa.token())])).toEqual(["foreign", "foreign"]);
+  issuer.keys = [ec.jwk, ed.jwk];
+  await pass(59_000);
+  expect([await check(ed.token()), issuer.fetches]).toEqual(["foreign", 2]);
+  await pass(1_000);
+  expect([await check(ed.token()), issuer.fetches]).toEqual([ada, 3]);
+  issuer.keys = [ec.jwk];
+  await pass(240_000);
+  expect(await check(ed.token())).toBe("foreign");
+});
+
+test("an outage of the issuer affects only tokens with unknown keys", async () => {
+  const { check, pass, issuer, logged } = open(null);
+  expect(await check(ec.token())).toBe("keyless");
+  issuer.keys = [ec.jwk];
+  await pass(10_000);
+  issuer.hangs = true;
+  const waiting = check(ed.token());
+  expect(await check(ec.token())).toEqual(ada);
+  await pass(5_000);
+  expect(await waiting).toBe("keyless");
+  await pass(600_000);
+  expect(await check(ec.token())).toEqual(ada);
+  expect(logged).toEqual(
+    [/found 502/, /^loaded/, /no answer in time.*: 1$/].map((line) => expect.stringMatching(line)),
+  );
+});
+
+test("a file of keys is reloaded unless it is damaged", async () => {
+  const { check, pass, files, issuer } = open([ed.jwk], { authJwks: "jwks" });
+  files.put("jwks", "{");
+  await pass(1_000);
+  expect(await check(ed.token())).toEqual(ada);
+  files.put("jwks", JSON.stringify({ keys: [ec.jwk] }));
+  await pass(1_000);
+  expect([await check(ed.token()), await check(ec.token()), issuer.fetches]).toEqual(["foreign", ada, 0]);
+});
+
+test.each([
+  [{ authJwks: null }, "must be set together"],
+  [{ authIssuer: null }, "must be set together"],
+  [{ authAudience: null }, "must be set together"],
+  [{ authJwks: "http://localhost.idp.test/keys" }, "only on loopback"],
+  [{ authJwks: "https://ada:pw@idp.test/keys" }, "without credentials"],
+  [{ authJwks: "missing" }, "no such file"],
+  [{ authJwks: "jwks" }, "expected a JSON Web Key Set"],
+])("the flags %j are refused", (flags, message) => {
+  expect(() => open(null, flags)).toThrow(message);
+});
