@@ -41,8 +41,11 @@ async function changeKeys(nodes: readonly MemberProcess[], ...keys: readonly Key
   }
 }
 
-function asAdmin(node: MemberProcess, key: Key, path: string, body?: unknown): Promise<Answer> {
-  const headers = { authorization: `Bearer ${key.adminSecret}`, "content-type": "application/json" };
+const asAdmin = (node: MemberProcess, key: Key, path: string, body?: unknown): Promise<Answer> =>
+  send(node, key.adminSecret, path, body);
+
+function send(node: MemberProcess, secret: string, path: string, body?: unknown): Promise<Answer> {
+  const headers = { authorization: `Bearer ${secret}`, "content-type": "application/json" };
   return ask(node, path, { headers, ...(body !== undefined && { method: "POST", body: JSON.stringify(body) }) });
 }
 
@@ -56,14 +59,17 @@ test.each(runtimeNames)(
     for (const node of cluster.nodes.slice(1))
       await node.start([giveKeys(node, oldKey), "-join", leader.raftAddress, `-raft-non-voter=${node === stale}`]);
     await asAdmin(stale, oldKey, "/db/execute", ["CREATE TABLE foo(id INTEGER PRIMARY KEY)"]);
+    const token = JSON.parse((await asAdmin(leader, oldKey, "/tokens/app", { perms: ["execute"] })).text).secret;
     const load = { key: oldKey, isOn: true, answers: [] as string[] };
     const writers = voters.map(async (node) => {
       for (; load.isOn; await later(5))
-        load.answers.push((await asAdmin(node, load.key, "/db/execute", ["INSERT INTO foo VALUES(NULL)"])).text);
+        for (const secret of [load.key.adminSecret, token])
+          load.answers.push((await send(node, secret, "/db/execute", ["INSERT INTO foo VALUES(NULL)"])).text);
     });
     await changeKeys(voters, oldKey, nextKey);
     load.key = nextKey;
     await changeKeys(voters, nextKey, oldKey);
+    await logs(leader, new RegExp(`using cluster key ${nextKey.fingerprint}.*all tokens are sealed`, "s"));
     await changeKeys(voters, nextKey);
     await logs(leader, `${stale.raftAddress} closed: its cluster key is no longer accepted`);
     await later(3_000);
