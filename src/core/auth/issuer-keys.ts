@@ -57,7 +57,7 @@ export class IssuerKeys {
     if (this.#fetching !== null) return this.#fetching;
     if (nowMs < this.#mayFetchAtMs) return;
     this.#mayFetchAtMs = nowMs + cooldownMs;
-    await this.#fetch();
+    await this.#reload();
   }
 
   #watchFile(): string | null {
@@ -72,12 +72,12 @@ export class IssuerKeys {
   }
 
   async #fetchRegularly(): Promise<void> {
-    await this.#fetch();
+    await this.#reload();
     const pauseMs = this.failure === null ? refreshMs : retryMs;
     this.#ports.timers.after(pauseMs, () => void this.#fetchRegularly(), "background");
   }
 
-  #fetch(): Promise<void> {
+  #reload(): Promise<void> {
     this.#fetching ??= download(this.#ports, this.#source).then((text) => {
       this.#fetching = null;
       this.#adopt(parseKeySet(text));

@@ -5,7 +5,7 @@ import { mayBeRevoked } from "./secrets.ts";
 
 const pollMs = 200;
 
-/** Ends streams, WebSockets and transactions whose token is withdrawn or expires. It has a timer only while one of them is open. */
+/** Ends streams, WebSockets and transactions whose token is withdrawn or expires. Polls only while one of them is open. */
 export class Revocations {
   readonly isRevoked: (origin: RequestOrigin) => boolean | Promise<boolean>;
   readonly #timers: Timers;
