@@ -63,7 +63,6 @@ describe.each(logins)("published clients with %s, on three nodes of which one di
   const tried = clients.filter(({ name }) => !hasToken || /rqlite|^@libsql\/client/.test(name));
 
   test.for(tried)("$name over $scheme", { tags: "gate", timeout: 3 * limitMs }, async (client, { skip }) => {
-    skip(hasToken && client.name.startsWith("pyrqlite"), "pyrqlite can't send more than 57 bytes of name:password");
     let folder = "";
     try {
       folder = await broughtPackage(client);

@@ -4,7 +4,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { readBasicHeader } from "./basic-header.ts";
 import { webTokenOf } from "./web-tokens.ts";
 
-const secretPattern = /^ql[atn]_[0-9a-f]{64}$/;
+const secretPattern = /^ql[atn]_[0-9a-f]{32,64}$/;
 const encoder = new TextEncoder();
 
 /** A secret in an `Authorization` header. `name` is the user for whom it was given as a password, or null. */
@@ -20,7 +20,7 @@ export function secretOf(header: string | null): GivenSecret | null {
   return secretPattern.test(secret) ? { secret, name } : null;
 }
 
-/** A secret has 256 random bits, so a fast hash without salt protects it, and the time of a lookup by that hash reveals nothing. */
+/** A secret has at least 128 random bits, so a fast hash without salt protects it, and the time of a lookup by that hash reveals nothing. */
 export const hashOfSecret = (secret: string): string => bytesToHex(sha256(encoder.encode(secret)));
 
 /** Returns the hash under which the token for another issuer's subject is stored. No secret has the same one. */

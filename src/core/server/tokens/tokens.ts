@@ -20,7 +20,8 @@ import { plainOptions, type TextReply } from "../../sql/results/mod.ts";
 import { shared, TokenCache } from "./token-cache.ts";
 import { isSealed, parseTerms, reportOf, sealOf, tokenNameError } from "./token-terms.ts";
 
-const secretBytes = 32;
+/** No more, because pyrqlite breaks its header when a name and a password have over 57 bytes. */
+const secretBytes = 16;
 const pageLength = { usual: 1_000, max: 10_000 } as const;
 /** Sealing this many tokens occupies the main thread for about 10 ms. */
 const sealsPerWrite = 200;
