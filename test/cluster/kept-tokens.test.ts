@@ -51,7 +51,7 @@ const statusOf = async (node: Node, secret: string, query = "") =>
 function edited(bytes: Uint8Array, sql: string): Buffer {
   const path = join(home, `${crypto.randomUUID()}.sqlite`);
   writeFileSync(path, bytes);
-  const file = new DatabaseSync(path);
+  const file = new DatabaseSync(path, { defensive: false });
   file.exec(sql);
   file.close();
   return readFileSync(path);
@@ -102,6 +102,37 @@ describe("a cluster's tokens", () => {
     await call(node, "DELETE /databases/two");
     await expectAll(secret, 401);
     expect((await call(node, "GET /tokens?db=two")).text).toBe('{"tokens":[],"next":null}');
+  });
+
+  test("don't reach the next database with the same name", gate, async () => {
+    const node = await shared.cluster.leader();
+    for (const name of ["former", "next"]) await call(node, `POST /databases/${name}`);
+    const secret = await create(node, "former", { db: "former" });
+    expect(await statusOf(node, secret)).toBe(200);
+    await call(node, "DELETE /databases/former");
+    await call(node, "PATCH /databases/next", { name: "former" });
+    expect(await statusOf(node, secret)).toBe(401);
+    await call(node, "DELETE /databases/former");
+  });
+
+  test("can be withdrawn although a table hides one of SQLite's functions", gate, async () => {
+    const node = await follower();
+    const secret = await create(node, "stubborn");
+    await call(node, "POST /db/execute", ["CREATE TABLE pragma_table_info(x)"], secret);
+    const { status, text } = await call(node, "DELETE /tokens/stubborn");
+    await call(node, "POST /db/execute", ["DROP TABLE pragma_table_info"]);
+    expect(status, text).toBe(200);
+  });
+
+  test("can't be given another table definition by a loaded file", gate, async () => {
+    const node = await follower();
+    await create(node, "loader");
+    const file = edited(
+      (await call(node, "GET /db/backup")).bytes,
+      `PRAGMA writable_schema=ON; UPDATE sqlite_schema SET tbl_name = tbl_name || char(0),
+        sql = replace(sql, 'seal TEXT', 'seal TEXT CHECK(1)') WHERE name = 'sqlite_tokens'`,
+    );
+    expect((await call(node, "POST /db/load", file, "ada:pw")).text).toContain("not the one that quolite creates");
   });
 
   test("are refused with a reason if the request is wrong", gate, async () => {

@@ -40,8 +40,9 @@ export class TokenCache implements TokenFinder {
   find(hash: string, mayBeNew: boolean): Recognition | Promise<Recognition> {
     const { clock, commitIndex } = this.#source;
     const checked = this.#checked;
-    const isFresh =
-      checked !== null && (checked.index === commitIndex() || clock.monotonicMs() - checked.atMs < lagMsMax);
+    // A bound token must not lag, because the name of its database may already belong to another tenant.
+    const lagMs = this.#tokens.get(hash)?.database === undefined ? lagMsMax : 0;
+    const isFresh = checked !== null && (checked.index === commitIndex() || clock.monotonicMs() - checked.atMs < lagMs);
     return andThen(isFresh || this.#check(), (isValid) =>
       andThen(
         isValid ? (this.#tokens.get(hash) ?? this.#load(hash, mayBeNew)) : "unavailable",

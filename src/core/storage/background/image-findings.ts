@@ -85,8 +85,9 @@ export function findDatabases(connection: SqlConnection): Outcome<boolean> {
 /** Returns an internal table that the file defines differently. The writer would run its expressions without any time limit. */
 export const findAlteredTable = (connection: SqlConnection): string | undefined =>
   Object.entries(ownTables).find(([name, sql]) =>
+    // Unlike `=`, GLOB stops at a NUL character, as SQLite does when it reads the schema.
     connection
-      .firstColumn(`SELECT sql FROM sqlite_schema WHERE lower(tbl_name) = '${name}' AND sql NOT NULL`)
+      .firstColumn(`SELECT sql FROM sqlite_schema WHERE lower(tbl_name) GLOB '${name}' AND sql NOT NULL`)
       .some((found) => found !== sql),
   )?.[0];
 

@@ -10,9 +10,11 @@ const insertSql = "INSERT INTO sqlite_tokens VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)"
 const newEpochSql = "INSERT OR REPLACE INTO sqlite_tokens(name, seal) VALUES('', hex(randomblob(16)))";
 const decoder = new TextDecoder();
 
-/** Whether the cluster has ever had a token. */
+/** Whether the cluster has ever had a token. Avoids `pragma_table_info`, which a client could hide with a table of that name. */
 export const hasTokenTable = (rows: DatabaseRows): boolean =>
-  rows.number("SELECT count(*) FROM pragma_table_info('sqlite_tokens', 'main')") > 0;
+  rows.number(
+    "SELECT count(*) FROM main.sqlite_schema WHERE lower(type) GLOB 'table' AND lower(name) GLOB 'sqlite_tokens'",
+  ) > 0;
 
 function ensureTable(rows: DatabaseRows): void {
   const created = hasTokenTable(rows) ? null : rows.connection.runOnSchema(ownTables.sqlite_tokens);
