@@ -192,6 +192,23 @@ describe("a cluster's tokens", () => {
     expect(output).toMatch(/"values":\[\[1\]\].*"name":"acme-app","perms"/s);
   });
 
+  test("can't exceed their database's time limit by a trigger on its leases", async () => {
+    const node = await follower();
+    await call(node, "POST /databases/slow");
+    const secret = await create(node, "slow", { db: "slow" });
+    const { id } = JSON.parse((await call(node, "POST /db/leases", { ttl: "1h" }, secret)).text);
+    const endless = "SELECT count(*) FROM (WITH c(x) AS (SELECT 1 UNION ALL SELECT 1 FROM c) SELECT x FROM c)";
+    await call(
+      node,
+      "POST /db/execute",
+      [`CREATE TRIGGER t AFTER DELETE ON quolite_leases BEGIN ${endless}; END`],
+      secret,
+    );
+    // The leader must abort the statement before the follower's 30 s are over.
+    const released = await call(node, `DELETE /db/leases/${id}`, undefined, secret);
+    expect(`${released.status} ${released.text}`).toMatch(/db_timeout|timeout_ms|interrupt/);
+  });
+
   test("expire", async () => {
     const node = await follower();
     const secret = await create(node, "brief", { expires: "1s" });

@@ -56,7 +56,7 @@ interface Followed {
 }
 
 export interface KeeperContext {
-  readonly host: Pick<NodeHost, "cluster" | "network" | "metrics" | "isOpen">;
+  readonly host: Pick<NodeHost, "cluster" | "network" | "metrics" | "isOpen" | "store">;
   readonly local: Pick<LocalOperations, "statements">;
   /** Lets an embedded node read without starting a reader thread. Null for other nodes, and if a thread is needed. */
   readDirectly(sql: string): Promise<readonly object[] | null>;
@@ -75,6 +75,8 @@ export class LeaseKeeper {
     this.term = context.host.cluster.term;
     this.#context = context;
     this.#ports = ports;
+    // A new cluster has no leases, and the search would pin a snapshot while the first reader thread starts.
+    if (context.host.isOpen && context.host.store.history.isEmpty) return;
     this.#after(searchDelayMs, () => this.#search());
   }
 
@@ -285,7 +287,8 @@ export class LeaseKeeper {
     database: DatabaseName,
     statement: Statement,
   ): Promise<Outcome<Rows, Failure>> {
-    const options = { ...plainOptions, dbTimeoutMs, ...(database !== undefined && { database }) };
+    // A tenant's triggers must not hold the writer for longer than the tenant's own writes may.
+    const options = { ...plainOptions, dbTimeoutMs, ...(database !== undefined && { database, isConfined: true }) };
     const requestOptions = internalOptions("linearizable", options);
     const results = await resultsOf(
       await this.#run({ endpoint, format: "single", body: bodyOf([statement]), requestOptions }),
