@@ -35,7 +35,7 @@ import type {
   StatementCall,
 } from "../service/mod.ts";
 import type { ClientOrder, LeaseRequest } from "../sql/request/mod.ts";
-import { choiceOf, onceOf, plainOptions } from "../sql/results/mod.ts";
+import { choiceOf, onceOf, plainOptions, withKey } from "../sql/results/mod.ts";
 import { directBytes, directWrite, executionOfDirect } from "./direct-write.ts";
 
 /**
@@ -287,7 +287,7 @@ const callOf = (request: HranaRequest, given: RequestOptions, key?: string): Sta
   endpoint: "request",
   format: formatOf(request),
   body: encode(request),
-  requestOptions: key === undefined ? given : { ...given, options: { ...given.options, once: onceOf("", key, null) } },
+  requestOptions: key === undefined ? given : withKey(given, onceOf("", key, null)),
 });
 
 /** An empty reply means that a direct write has already received its effect. */

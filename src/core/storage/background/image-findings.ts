@@ -71,10 +71,14 @@ export function findMissingParts(connection: SqlConnection): { isEmpty: boolean;
   return { isEmpty: listed.ok && tables.length === 0, warnings };
 }
 
+/** Selects a table with its indexes and triggers. Unlike `=`, GLOB stops at a NUL character, as SQLite does when it reads the schema. */
+const objectsOf = (table: string): string => `sqlite_schema WHERE lower(tbl_name) GLOB '${table}'`;
+
 /** Whether the file has the tables for named databases. The error means that they differ from the ones that quolite creates. */
 export function findDatabases(connection: SqlConnection): Outcome<boolean> {
-  const names = "'sqlite_databases', 'sqlite_pages', 'sqlite_sweeps'";
-  const types = connection.firstColumn(`SELECT type FROM sqlite_schema WHERE lower(tbl_name) IN (${names})`);
+  const types = ["sqlite_databases", "sqlite_pages", "sqlite_sweeps"].flatMap((name) =>
+    connection.firstColumn(`SELECT type FROM ${objectsOf(name)}`),
+  );
   if (types.length === 0) return done(false);
   const columns = "d.id, name, base, settings, p.id, data, s.id, pgno";
   const read = connection.run(`SELECT ${columns} FROM sqlite_databases d, sqlite_pages p, sqlite_sweeps s LIMIT 0`);
@@ -85,10 +89,7 @@ export function findDatabases(connection: SqlConnection): Outcome<boolean> {
 /** Returns an internal table that the file defines differently. The writer would run its expressions without any time limit. */
 export const findAlteredTable = (connection: SqlConnection): string | undefined =>
   Object.entries(ownTables).find(([name, sql]) =>
-    // Unlike `=`, GLOB stops at a NUL character, as SQLite does when it reads the schema.
-    connection
-      .firstColumn(`SELECT sql FROM sqlite_schema WHERE lower(tbl_name) GLOB '${name}' AND sql NOT NULL`)
-      .some((found) => found !== sql),
+    connection.firstColumn(`SELECT sql FROM ${objectsOf(name)} AND sql NOT NULL`).some((found) => found !== sql),
   )?.[0];
 
 /** Prepares statements that need all collations, functions and modules of a table. */

@@ -26,7 +26,6 @@ const tables = `
   CREATE TABLE sqlite_databases(id INTEGER PRIMARY KEY, name TEXT UNIQUE, base INTEGER, settings TEXT, UNIQUE(base, id));
   CREATE TABLE sqlite_pages(id INTEGER PRIMARY KEY, data BLOB NOT NULL);
   CREATE TABLE sqlite_sweeps(id INTEGER PRIMARY KEY, pgno INTEGER NOT NULL)`;
-const hasTablesSql = "SELECT count(*) FROM pragma_table_info('sqlite_pages', 'main')";
 
 /** Page size of a new database: SQLite's default, and the same as in a new default database. */
 const pageSize = 4096;
@@ -76,7 +75,7 @@ export function carryOut(rows: DatabaseRows, order: DatabaseOrder, first: Defaul
     const marked = rows.first(`${markedQuery} AND name = ?1`, [name], () => ({ marked: name }));
     return answered({ ...workLeft(rows, false), ...(vacated !== undefined && { vacated }), ...marked });
   }
-  if (rows.number(hasTablesSql) === 0) return answered({ needsSweep: false });
+  if (!rows.hasTable("sqlite_pages")) return answered({ needsSweep: false });
   if (order.type === "mark") {
     const sql = `UPDATE sqlite_databases SET settings = ${patched("settings", "?2")} WHERE name = ?1`;
     rows.run(sql, order.database, JSON.stringify({ leases: order.hasLeases || null }));
@@ -136,7 +135,7 @@ function change(rows: DatabaseRows, order: ClientOrder): RunResult | null {
 function create(rows: DatabaseRows, { name, from, limits = {} }: DatabaseOrder & { type: "create" }): RunResult | null {
   const changes = JSON.stringify(limits);
   if (from === undefined) {
-    if (rows.number(hasTablesSql) === 0) {
+    if (!rows.hasTable("sqlite_pages")) {
       const made = rows.connection.runOnSchema(tables);
       if (!made.ok) throw unusable(made.error.message);
     }

@@ -76,6 +76,12 @@ export class DatabaseRows {
     return (wanted ?? identity) === identity ? { id, layers: this.layersOf(id, base), limits, identity } : null;
   }
 
+  /** Whether one of quolite's tables exists. Avoids `pragma_table_info`, which a client could hide with a table of that name. */
+  hasTable(name: "sqlite_pages" | "sqlite_tokens"): boolean {
+    const sql = `SELECT 1 FROM main.sqlite_schema WHERE lower(type) GLOB 'table' AND lower(name) GLOB '${name}'`;
+    return this.number(sql) === 1;
+  }
+
   /** `base` is 0 for none. */
   layersOf(id: number, base: number): readonly number[] {
     const layers = [id];

@@ -7,5 +7,5 @@ export { DatabaseRows, orUnusable, pgnoMax, type StoredDatabase, UnusableDatabas
 export { attachedPages, NamedConnection, type ShownDatabase, timeoutMsOf } from "./named-connection.ts";
 export { StoredSchema } from "./stored-schema.ts";
 export { keepPace } from "./sweep.ts";
-export { copyTokens, hasTokenTable } from "./token-rows.ts";
+export { copyTokens } from "./token-rows.ts";
 export { DefaultDatabasePages, pageCleaner } from "./unused-bytes.ts";

@@ -10,14 +10,8 @@ const insertSql = "INSERT INTO sqlite_tokens VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)"
 const newEpochSql = "INSERT OR REPLACE INTO sqlite_tokens(name, seal) VALUES('', hex(randomblob(16)))";
 const decoder = new TextDecoder();
 
-/** Whether the cluster has ever had a token. Avoids `pragma_table_info`, which a client could hide with a table of that name. */
-export const hasTokenTable = (rows: DatabaseRows): boolean =>
-  rows.number(
-    "SELECT count(*) FROM main.sqlite_schema WHERE lower(type) GLOB 'table' AND lower(name) GLOB 'sqlite_tokens'",
-  ) > 0;
-
 function ensureTable(rows: DatabaseRows): void {
-  const created = hasTokenTable(rows) ? null : rows.connection.runOnSchema(ownTables.sqlite_tokens);
+  const created = rows.hasTable("sqlite_tokens") ? null : rows.connection.runOnSchema(ownTables.sqlite_tokens);
   if (created?.ok === false) throw unusable(created.error.message);
 }
 
@@ -59,7 +53,7 @@ export function moveTokens(rows: DatabaseRows, from: string, to: string | null):
 
 /** Runs a statement that takes rights away. Returns whether it has found a token. */
 function revoke(rows: DatabaseRows, sql: string, ...values: readonly string[]): boolean {
-  const isFound = hasTokenTable(rows) && rows.number(`${sql} RETURNING 1`, ...values) === 1;
+  const isFound = rows.hasTable("sqlite_tokens") && rows.number(`${sql} RETURNING 1`, ...values) === 1;
   if (isFound) rows.run(newEpochSql);
   return isFound;
 }

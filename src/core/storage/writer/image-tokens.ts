@@ -1,7 +1,7 @@
 import { done, failed, type Outcome, present } from "../../base/mod.ts";
 import { FileError, type FileHandle } from "../../ports/mod.ts";
 import type { WritablePageStore } from "../../sql/sqlite/mod.ts";
-import { copyTokens, DatabaseRows, hasTokenTable, UnusableDatabase } from "../databases/mod.ts";
+import { copyTokens, DatabaseRows, UnusableDatabase } from "../databases/mod.ts";
 import { type CheckedImage, SumsWriter, sumsChecksum } from "../files/mod.ts";
 import type { FolderPorts } from "../work/mod.ts";
 import type { Writer } from "./writer.ts";
@@ -13,7 +13,8 @@ import type { Writer } from "./writer.ts";
 export function withPresentTokens(writer: Writer, ports: FolderPorts, image: CheckedImage): Outcome<CheckedImage> {
   const current = new DatabaseRows(writer.connection);
   // A load must remain the cure for a database whose schema can't be read.
-  if (!writer.connection.run("SELECT 1 FROM sqlite_schema LIMIT 0").ok || !hasTokenTable(current)) return done(image);
+  if (!writer.connection.run("SELECT 1 FROM sqlite_schema LIMIT 0").ok || !current.hasTable("sqlite_tokens"))
+    return done(image);
   const file = ports.files.open(`${ports.folder}/${image.file}`, "create");
   const pages = new ImageStore(file, image);
   const connection = writer.openOther(pages);
