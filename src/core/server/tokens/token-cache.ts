@@ -20,7 +20,7 @@ interface TokenSource {
 
 type Cached = Identity & { readonly untilMs: number };
 
-/** The tokens in use on this node. Every withdrawal changes the row without a name, so one point read validates them all. */
+/** The tokens in use on this node. Every withdrawal changes the epoch (see `ownTables`), so one point read validates them all. */
 export class TokenCache implements TokenFinder {
   readonly #source: TokenSource;
   /** By hash. It is replaced instead of cleared, so that a lookup from before a withdrawal fills the discarded one. */

@@ -23,7 +23,7 @@ import { isSealed, parseTerms, reportOf, sealOf, tokenNameError } from "./token-
 /** No more, because pyrqlite breaks its header when a name and a password have over 57 bytes. */
 const secretBytes = 16;
 const pageLength = { usual: 1_000, max: 10_000 } as const;
-/** Sealing this many tokens occupies the main thread for about 10 ms. */
+/** Small, because the seals are computed on the main thread. */
 const sealsPerWrite = 200;
 const readMsMax = 5_000;
 const retryMs = 1_000;
