@@ -1,7 +1,10 @@
 /** A token that is withdrawn or expires takes along everything that was opened with it. */
 import { once } from "node:events";
+import { request as httpRequest } from "node:http";
+import { text as textOf } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import type { MemberProcess } from "../support/cluster-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { eventually, idleCluster, later } from "./cluster-fixture.ts";
 import { admin, callWith, createToken, keyedFlags } from "./keyed-calls.ts";
 import { patient } from "./raft-timeouts.ts";
@@ -98,6 +101,56 @@ test("a withdrawn token loses its streams, WebSockets, downloads and transaction
   expect((await callWith(admin, node, "DELETE /tokens/admin")).status).toBe(404);
   expect(await (await callWith(admin, node, `POST /db/query?tx=${tx}&seq=1`, ["SELECT 1"])).text()).toMatch(succeeded);
 });
+
+/** Sends a request except for its body. Returns a function that sends it, chunked unless the path ends with `timings`. */
+function holdBack(token: string, node: MemberProcess, path: string, body: string, type = "application/json") {
+  const length = path.endsWith("timings") ? { "content-length": body.length } : {};
+  const headers = { authorization: `Bearer ${token}`, "content-type": type, ...length };
+  const request = httpRequest(node.url + path, { method: "POST", headers, agent: false });
+  const answered = once(request, "response");
+  request.flushHeaders();
+  return async () => {
+    request.end(body);
+    const [response] = await answered;
+    return `${path} ${response.statusCode} ${await textOf(response)}`;
+  };
+}
+
+test.for(runtimesFor("bun").flatMap((runtime) => [0, 1].map((threads) => [runtime, threads] as const)))(
+  "a body that arrives after its token has lost access is not executed, on %s with %i serving threads",
+  { tags: "gate" },
+  async ([runtime, threads]) => {
+    const cluster = await idleCluster([], [...patient, ...keyedFlags()]);
+    const node = await cluster.add(runtime, ["-http-threads", `${threads}`]);
+    await cluster.formUp();
+    const ask = async (request: string, body?: object) => (await callWith(admin, node, request, body)).text();
+    for (const name of ["shop", "next", "other"]) await ask(`POST /databases/${name}`);
+    const [app, kept] = [await createToken(node, "app", all), await createToken(node, "kept", all)];
+    const tenant = await createToken(node, "tenant", { ...all, db: "shop" });
+    const other = await createToken(node, "other", { ...all, db: "other" });
+    const sql = "CREATE TABLE late(a)";
+    const held = [app, tenant].flatMap((token) => [
+      holdBack(token, node, "/db/execute", JSON.stringify([sql])),
+      holdBack(token, node, "/db/execute?db=shop&timings", JSON.stringify([sql])),
+      holdBack(token, node, "/v1/execute", JSON.stringify({ stmt: { sql } })),
+      holdBack(token, node, "/db/load", `${sql};`, "text/plain"),
+      holdBack(token, node, "/db/import?table=late", "a\n1\n", "text/csv"),
+    ]);
+    held.push(holdBack(app, node, "/tokens/heir", JSON.stringify(all)));
+    const honest = [kept, other].flatMap((token) =>
+      ["/db/query", "/db/query?timings"].map((path) => holdBack(token, node, path, '["SELECT 6 * 7"]')),
+    );
+    await later(500);
+    await withdraw(node, "app");
+    await ask("PATCH /databases/shop", { name: "closed" });
+    await ask("PATCH /databases/next", { name: "shop" });
+    for (const finish of held) expect(await finish()).toMatch(/^\S+ 401 /);
+    for (const finish of honest) expect(await finish()).toContain("[[42]]");
+    for (const query of ["", "?db=shop", "?db=closed"])
+      expect(await ask(`GET /db/tables${query}`)).toBe('{"tables":[]}');
+    expect(await ask("GET /tokens")).not.toContain("heir");
+  },
+);
 
 test("withdrawal and expiry take effect on all nodes, also if the leader is killed", async () => {
   const cluster = await idleCluster(["node", "deno"], [...noTimeouts, ...keyedFlags()]);

@@ -46,6 +46,7 @@ export {
   textError,
 } from "./responses.ts";
 export { untilRevoked } from "./revocable-body.ts";
+export { revocableRequest } from "./revocable-request.ts";
 export { headersFor, standardHeadersOf } from "./standard-headers.ts";
 export {
   bodyFormat,

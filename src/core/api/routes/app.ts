@@ -23,6 +23,8 @@ import { type ImportAs, importWithin } from "./statements.ts";
 /** A Hono app with the fast path and the WebSocket handler that quolite's own servers use. */
 export type App = Hono<ApiEnv> & HttpApp & { readonly webSockets: WebSocketApp; readonly importAs: ImportAs };
 
+const unknownLabel = "other";
+
 /**
  * Creates the HTTP API of a node. Another Hono app can mount it: `host.route("/db1", app)` or
  * `host.mount("/db1", app.fetch)`.
@@ -32,7 +34,7 @@ export function createApp(service: Service, config: HttpConfig): App {
   const app = new Hono<ApiEnv>({ getPath: ({ url }) => api.targets.read(url).route });
   const table = routeTable(api);
   // An app that has mounted this one may have its own routes under the same prefix.
-  const unknown = endpointOf<HonoRoute>(api, "other", {
+  const unknown = endpointOf<HonoRoute>(api, unknownLabel, {
     permissions: null,
     handler: (c, next) => next().then(() => c.res),
   });
@@ -72,9 +74,12 @@ async function serve(api: Api, endpoint: Endpoint<Route>, c: ApiContext, next: N
     if (!admission.ok) return send(c, admission.error);
     const context = admission.value;
     for (const name of Object.keys(context) as (keyof typeof context)[]) c.set(name, context[name]);
+    // An unknown path may be a route of the app that has mounted this one, which needs the original request.
+    if (endpoint.label !== unknownLabel) c.req.raw = exchange.guard(c.req.raw, context);
     return "handler" in route ? route.handler(c, next) : send(c, await route.respond(c.req.raw, context));
   };
-  const response = await respond().catch((error: unknown) => send(c, internalError(error, api.config)));
+  const own = await respond().catch((error: unknown) => send(c, internalError(error, api.config)));
+  const response = exchange.lateRefusal === null ? own : send(c, exchange.lateRefusal);
   exchange.finish(response.status, c.get("hasFailed") === true, c.get("details"));
   return response;
 }

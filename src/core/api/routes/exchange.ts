@@ -15,6 +15,7 @@ import {
   RequestCaller,
   type RouteContext,
   refusalOfKey,
+  revocableRequest,
   standardHeadersOf,
   strayDatabaseWord,
   type Target,
@@ -43,10 +44,18 @@ export type Admission = Outcome<RouteContext, ApiResponse>;
 /** These paths hold no data, so a link on any page may lead there. */
 const consolePage = /^\/(?:console\/?)?$/;
 
+const leastPermissions = ["query"] as const;
+const revokedMeanwhile = textError(
+  401,
+  "unauthorized: the token was withdrawn or expired, or its database was renamed, while the request was being sent",
+);
+
 /** One request, from its arrival until its response begins. Call `admit` before the route runs, and `finish` afterwards. */
 export class Exchange {
   /** The headers that every response to this request gets. Usually the endpoint's own object, so that callers can cache by it. */
   readonly headers: HttpResponse["headers"];
+  /** Replaces the route's response if the caller lost access while the body was arriving. The route sees only an incomplete body. */
+  lateRefusal: ApiResponse | null = null;
   readonly #api: Api;
   readonly #endpoint: Endpoint;
   readonly #request: HttpRequest;
@@ -98,6 +107,14 @@ export class Exchange {
     return andThen(authorize(this.#caller, permissions, config, query.value), (decision) =>
       this.#apply(decision, query.value),
     );
+  }
+
+  /** Returns the request from which an admitted route must read the body. */
+  guard<Request extends HttpRequest>(request: Request, context: RouteContext): Request {
+    // A route that authorizes its requests itself needs at least `query`.
+    return revocableRequest(request, context, this.#endpoint.rules.permissions ?? leastPermissions, () => {
+      this.lateRefusal = revokedMeanwhile;
+    });
   }
 
   /** Records the request in the metrics and the logs. */

@@ -28,7 +28,8 @@ export function fastPathTo(table: RouteTable, api: Api): HttpApp["fastPath"] {
     if (strayDatabaseWord(target.parameters.value, request.headers) !== null) return null;
     const exchange = new Exchange(api, endpoint, request, target, connection, true);
 
-    const finish = ({ status, headers, body, hasFailed = false }: ApiResponse): HttpResponse => {
+    const finish = (response: ApiResponse): HttpResponse => {
+      const { status, headers, body, hasFailed = false } = exchange.lateRefusal ?? response;
       exchange.finish(status, hasFailed);
       if (exchange.headers !== endpoint.headers) return { status, headers: { ...exchange.headers, ...headers }, body };
       let all = endpoint.merged.get(headers);
@@ -42,7 +43,9 @@ export function fastPathTo(table: RouteTable, api: Api): HttpApp["fastPath"] {
 
     try {
       const response = andThen(exchange.admit(), (admission) =>
-        admission.ok ? endpoint.rules.respond(request, admission.value) : admission.error,
+        admission.ok
+          ? endpoint.rules.respond(exchange.guard(request, admission.value), admission.value)
+          : admission.error,
       );
       return response instanceof Promise ? response.then(finish, fail) : finish(response);
     } catch (error) {
