@@ -1,10 +1,11 @@
-import type { Authorizer, Decision, FindUser, RequestOrigin } from "../../auth/mod.ts";
+import { type Authorizer, type Decision, type FindUser, mayBeRevoked, type RequestOrigin } from "../../auth/mod.ts";
 import { isUnchecked } from "../../base/mod.ts";
 import { Deferred } from "../../base/streams/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { isPlainRead, summaryOfWork } from "../../requests/local/mod.ts";
 import type { Caller, Reply, RequestOptions, Service, StatementCall } from "../../service/mod.ts";
-import { type LinkToMain, usersCell } from "./messages.ts";
+import { ringEnd } from "./commit-ring.ts";
+import { type LinkToMain, readsCell, type ServingData, usersCell } from "./messages.ts";
 import type { ThreadReads } from "./thread-reads.ts";
 
 /** Number of request option objects that both threads cache. */
@@ -51,38 +52,52 @@ export function remoteService(link: LinkToMain, reads: ThreadReads, memberUrls: 
   return Object.setPrototypeOf(own, new Proxy({}, { get: (_, method: string) => onMain(method) }));
 }
 
+type UsersData = Pick<ServingData, "versions" | "ring">;
+
+/** A decision, with the end of the commit ring and the value of `readsCell` from before it was made. */
+interface CachedDecision {
+  readonly decision: Decision;
+  /** True for a token that is bound to a database, because any commit may give that database's name to another tenant. */
+  readonly isUntilCommit: boolean;
+  readonly ringAt: number;
+  readonly version: number;
+}
+
 /** Authorization on a serving thread. The main thread decides, and decisions are cached briefly, or until the users change. */
 export class RemoteUsers {
   readonly #link: LinkToMain;
   readonly #clock: Clock;
-  readonly #versions: Int32Array;
-  #decisions = new Map<string, Decision>();
+  readonly #data: UsersData;
+  #decisions = new Map<string, CachedDecision>();
   #version = 0;
   #untilMs = 0;
 
-  constructor(link: LinkToMain, clock: Clock, versions: Int32Array) {
+  constructor(link: LinkToMain, clock: Clock, data: UsersData) {
     this.#link = link;
     this.#clock = clock;
-    this.#versions = versions;
+    this.#data = data;
   }
 
   readonly authorize: Authorizer = (origin, permissions, database = null) => {
     const decisions = this.#current();
     const key = `${permissions} ${database ?? ""} ${origin.authorization ?? ""}`;
-    return (
-      decisions.get(key) ??
-      this.#link.call("authorize", { ...originOf(origin), permissions, database }).then(({ decision }) => {
-        if (!isUnchecked(decision) && decisions.size < decisionsMax) decisions.set(key, decision);
-        return decision;
-      })
-    );
+    const cached = decisions.get(key);
+    const [ringAt, version] = [ringEnd(this.#data.ring), Atomics.load(this.#data.versions, readsCell)];
+    if (cached !== undefined && (!cached.isUntilCommit || (cached.ringAt === ringAt && cached.version === version)))
+      return cached.decision;
+    return this.#link.call("authorize", { ...originOf(origin), permissions, database }).then(({ decision }) => {
+      const isUntilCommit = typeof decision === "object" && mayBeRevoked(origin.authorization);
+      if (!isUnchecked(decision) && decisions.size < decisionsMax)
+        decisions.set(key, { decision, isUntilCommit, ringAt, version });
+      return decision;
+    });
   };
 
   readonly userOf: FindUser = async (origin) => (await this.#link.call("userOf", originOf(origin))).user;
 
   /** Replaces the map instead of clearing it, so that late decisions based on the old users land in the discarded one. */
-  #current(): Map<string, Decision> {
-    const version = Atomics.load(this.#versions, usersCell);
+  #current(): Map<string, CachedDecision> {
+    const version = Atomics.load(this.#data.versions, usersCell);
     const nowMs = this.#clock.monotonicMs();
     if (version !== this.#version || nowMs >= this.#untilMs) {
       this.#decisions = new Map();

@@ -45,7 +45,7 @@ export function runServing(scope: WorkerScope, ports: ServingPorts): void {
     dropVersions: (base) => reads.dropVersions(base),
   });
   const reads = new ThreadReads(ports, data, link, metrics.db);
-  const users = new RemoteUsers(link, clock, data.versions);
+  const users = new RemoteUsers(link, clock, data);
   const service = remoteService(link, reads, () => memberUrls);
   const { fastPath, webSockets } = createStatementApp(service, {
     ...data.api,
