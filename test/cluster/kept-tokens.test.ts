@@ -104,15 +104,41 @@ describe("a cluster's tokens", () => {
     expect((await call(node, "GET /tokens?db=two")).text).toBe('{"tokens":[],"next":null}');
   });
 
-  test("don't reach the next database with the same name", gate, async () => {
-    const node = await shared.cluster.leader();
-    for (const name of ["former", "next"]) await call(node, `POST /databases/${name}`);
-    const secret = await create(node, "former", { db: "former" });
-    expect(await statusOf(node, secret)).toBe(200);
-    await call(node, "DELETE /databases/former");
-    await call(node, "PATCH /databases/next", { name: "former" });
-    expect(await statusOf(node, secret)).toBe(401);
-    await call(node, "DELETE /databases/former");
+  test.for([0, 1])(
+    "don't reach the next database with the same name, with %i serving threads",
+    gate,
+    async (threads) => {
+      const node =
+        threads === 0
+          ? await shared.cluster.leader()
+          : (await startCluster(["bun"], [...flags, "-http-threads", `${threads}`])).node(1);
+      // Several rounds, because a cached decision may happen to expire in one of them.
+      for (let round = 0; round < 4; round++) {
+        for (const name of ["former", "next"]) await call(node, `POST /databases/${name}`);
+        const secret = await create(node, "former", { db: "former" });
+        expect(await statusOf(node, secret)).toBe(200);
+        await call(node, "DELETE /databases/former");
+        await call(node, "PATCH /databases/next", { name: "former" });
+        expect(await statusOf(node, secret)).toBe(401);
+        await call(node, "DELETE /databases/former");
+      }
+    },
+  );
+
+  test("are withdrawn with db= only if they are bound to that database", gate, async () => {
+    const node = await follower();
+    for (const name of ["mine", "yours"]) await call(node, `POST /databases/${name}`);
+    const [bound, unbound] = [await create(node, "yours", { db: "yours" }), await create(node, "unbound")];
+    for (const name of ["yours", "unbound"])
+      expect(await call(node, `DELETE /tokens/${name}?db=mine`)).toMatchObject({
+        status: 404,
+        text: `no such token: ${name} in the database mine\n`,
+      });
+    expect((await call(node, "DELETE /tokens/yours?database=mine")).status).toBe(400);
+    expect([await statusOf(node, bound), await statusOf(node, unbound)]).toEqual([200, 200]);
+    expect((await call(node, "DELETE /tokens/yours?db=yours")).status).toBe(200);
+    await expectAll(bound, 401);
+    for (const name of ["mine", "yours"]) await call(node, `DELETE /databases/${name}`);
   });
 
   test("can be withdrawn although a table hides one of SQLite's functions", gate, async () => {
@@ -227,6 +253,22 @@ describe("a cluster's tokens", () => {
     expect((await call(fresh, "POST /boot", file)).status).toBe(200);
     expect([await statusOf(fresh, honest), await statusOf(fresh, forged)]).toEqual([200, 401]);
     await expect.poll(() => fresh.server.said).toMatch(/tokens restored from a backup: \d+/);
+    const { tokens } = JSON.parse((await call(fresh, "GET /tokens")).text);
+    expect(tokens.filter((token: object) => "invalid" in token)).toMatchObject([{ name: "forged", invalid: true }]);
+  });
+
+  test("are listed as invalid once the key that sealed them is gone", gate, async () => {
+    const file = join(home, "replaced.key");
+    writeFileSync(file, oldKey);
+    const node = (await startCluster(["bun"], ["-cluster-key", file])).node(1);
+    const secret = await create(node, "orphan");
+    writeFileSync(file, newKey);
+    await expect.poll(() => statusOf(node, secret)).toBe(401);
+    const newAdmin = Object(parseClusterKeys(newKey)).value[0].adminSecret;
+    expect(JSON.parse((await call(node, "GET /tokens", undefined, newAdmin)).text).tokens).toMatchObject([
+      { name: "orphan", invalid: true },
+    ]);
+    expect((await call(node, "DELETE /tokens/orphan", undefined, newAdmin)).status).toBe(200);
   });
 
   test("are not needed by an application whose embedded member has the key", async () => {

@@ -32,7 +32,8 @@ async function manage(db: Database): Promise<void> {
   for (const name of [undefined as never, "", "shop?x", secret]) await failsWith("ARGS_INVALID", db.tokens.drop(name));
   const read = () => db.fetch("/db/query?q=SELECT+1", { headers: { Authorization: `Bearer ${secret}` } });
   expect((await read()).status).toBe(200);
-  await db.tokens.drop("shop");
+  await failsWith("NO_SUCH_TOKEN", acme.tokens.drop("pod@k8s"));
+  await acme.tokens.drop("shop");
   await expect.poll(async () => (await read()).status, { timeout: 10_000 }).toBe(401);
   await failsWith("NO_SUCH_TOKEN", db.tokens.drop("shop"));
 }

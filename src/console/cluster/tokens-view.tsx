@@ -9,6 +9,7 @@ interface Token extends Readonly<Record<"db" | "expires" | "subject", string | n
   readonly name: string;
   readonly perms: readonly string[];
   readonly secret?: string;
+  readonly invalid?: true;
 }
 
 const pathOf = (name: string): string => `tokens/${encodeURIComponent(name)}`;
@@ -84,10 +85,10 @@ export function TokensView(): VNode {
             </tr>
           </thead>
           <tbody>
-            {tokens.map(({ name, perms, db, expires, subject }) => (
+            {tokens.map(({ name, perms, db, expires, subject, invalid }) => (
               <tr key={name}>
                 <td>{subject === null ? name : `${name} (${subject})`}</td>
-                <td>{perms.join(", ")}</td>
+                <td>{invalid ? "invalid: not sealed with the cluster key" : perms.join(", ")}</td>
                 <td>{db ?? <span class="quiet">all</span>}</td>
                 <td>{expires === null ? <span class="quiet">never</span> : new Date(expires).toLocaleString()}</td>
                 <td>

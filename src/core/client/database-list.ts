@@ -1,12 +1,12 @@
-import { databaseNameError, isJsonObject } from "../base/mod.ts";
+import { databaseNameError, isJsonObject, type JsonObject } from "../base/mod.ts";
 import {
   type ClientOrder,
+  databaseOrderError,
   isListMissing,
   type LimitChanges,
   type ListRange,
   listedDatabase,
   listQuery,
-  parseOrder,
 } from "../sql/request/mod.ts";
 import type { Database, DatabaseInfo, Databases } from "./database.ts";
 import { failure, fromCall } from "./failure.ts";
@@ -73,9 +73,10 @@ export class DatabaseList implements Databases {
       checkedName(given.name);
       // JSON would turn NaN into null, which removes a limit.
       const text = JSON.stringify(given, (_, value) => (Number.isNaN(value) ? "NaN" : value));
-      const order = parseOrder(new TextEncoder().encode(text));
-      if (!order.ok) throw failure("ARGS_INVALID", order.error);
-      if ("name" in order.value) await this.#send(order.value);
+      const order: JsonObject = JSON.parse(text);
+      const problem = databaseOrderError(order);
+      if (problem !== null) throw failure("ARGS_INVALID", problem);
+      await this.#send(order as ClientOrder);
     } catch (error) {
       throw fromCall(method, error);
     }

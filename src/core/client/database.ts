@@ -295,6 +295,8 @@ export interface TokenInfo {
   /** A time in ISO 8601 format. */
   readonly expires: string | null;
   readonly subject: string | null;
+  /** Present if the token is refused because no current cluster key has sealed it. */
+  readonly invalid?: true;
 }
 
 /** The tokens of a cluster that has a cluster key. A remote client needs the permission `all`. */
@@ -318,7 +320,7 @@ export interface Tokens {
    */
   list(options?: { readonly db?: string | undefined }): AsyncGenerator<TokenInfo, void>;
   /**
-   * Withdraws a token.
+   * Withdraws a token. On a named database, it finds only the tokens that are bound to that database.
    * @example
    * await db.tokens.drop("reports");
    */

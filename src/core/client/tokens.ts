@@ -37,6 +37,6 @@ export function tokensOver(send: (request: TokenRequest) => Promise<unknown>, da
         after = page.next;
       }
     },
-    drop: async (name) => void (await ask({ type: "drop", name })),
+    drop: async (name) => void (await ask({ type: "drop", name, db: database })),
   };
 }

@@ -161,7 +161,7 @@ export type TokenCall = Pick<ForwardCall, "timeoutMs"> &
         readonly after?: string | undefined;
         readonly limit?: number | undefined;
       }
-    | { readonly type: "drop"; readonly name: string }
+    | { readonly type: "drop"; readonly name: string; readonly db?: string | undefined }
   );
 
 /** `value` is the body of the response. */

@@ -207,7 +207,7 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
       also: { 201: json("Token"), 404: text, 409: text, 501: text },
     }),
     "DELETE /tokens/*": op("dropToken", "Withdraw a token", jsonOf(object({ name: string })), {
-      takes: ["token", "timeout"],
+      takes: ["token", "db.tokens", "timeout"],
       also: { 404: text, 501: text },
     }),
   },

@@ -144,7 +144,7 @@ const administration: Members = {
   ),
   Token: object(
     { name: string, perms: listOf(string), db: nullable(string), expires: nullable(string), subject: nullable(string) },
-    { secret: string },
+    { secret: string, invalid: described(boolean, "Present if no current cluster key has sealed this token.") },
   ),
   Tokens: object({ tokens: listOf(ref("Token")), next: nullable(string) }),
   Erasure: object({ erased: boolean }),

@@ -25,8 +25,13 @@ export const createToken: ApiHandler = async (c) => {
 };
 
 /** `DELETE /tokens/NAME` */
-export const dropToken: ApiHandler = (c) =>
-  serve(c, { type: "drop", name: nameOf(c), timeoutMs: c.var.parameters.timeoutMs });
+export const dropToken: ApiHandler = (c) => {
+  const { database, unknownNames, timeoutMs } = c.var.parameters;
+  // Ignoring a misspelled `db` could withdraw another tenant's token.
+  if (unknownNames.length > 0)
+    return send(c, textError(400, `expected the parameter db or timeout, found ${unknownNames.join(", ")}`));
+  return serve(c, { type: "drop", name: nameOf(c), db: database ?? undefined, timeoutMs });
+};
 
 async function serve(c: ApiContext, call: TokenCall): Promise<Response> {
   const { service, parameters, caller } = c.var;

@@ -12,11 +12,11 @@ async function ask<T>(session: Session, request: ApiRequest): Promise<T> {
   return JSON.parse(text);
 }
 
-function lineOf({ name, perms, db, expires, subject }: TokenInfo): string {
+function lineOf({ name, perms, db, expires, subject, invalid }: TokenInfo): string {
   const options = Object.entries({ db, expires, subject }).flatMap((entry) =>
     entry[1] === null ? [] : entry.join("="),
   );
-  return `${[name.padEnd(32), perms.join(), ...options].join(" ")}\n`;
+  return `${[name.padEnd(32), perms.join(), ...options, ...(invalid ? ["invalid"] : [])].join(" ")}\n`;
 }
 
 async function list(session: Session, db: string): Promise<void> {

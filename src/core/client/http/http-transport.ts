@@ -155,11 +155,10 @@ export class HttpTransport implements Transport {
 
   async tokens(request: TokenRequest): Promise<unknown> {
     const encode = encodeURIComponent;
+    const db = request.type === "create" || request.db === undefined ? "" : `db=${encode(request.db)}`;
     const response = await (request.type === "list"
-      ? this.#sendPlain(
-          `/tokens?after=${encode(request.after)}${request.db === undefined ? "" : `&db=${encode(request.db)}`}`,
-        )
-      : this.#sendPlain(`/tokens/${encode(request.name)}`, {
+      ? this.#sendPlain(`/tokens?after=${encode(request.after)}${db && `&${db}`}`)
+      : this.#sendPlain(`/tokens/${encode(request.name)}${db && `?${db}`}`, {
           method: methods[request.type],
           body: JSON.stringify("body" in request ? request.body : undefined),
         }));

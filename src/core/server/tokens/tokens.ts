@@ -101,7 +101,9 @@ export class Tokens {
 
   /** See `Service.tokens`. */
   async serve(call: TokenCall, caller: Caller): Promise<TokenReply> {
-    const error = call.type === "list" ? null : tokenNameError(call.name);
+    const db = call.type === "create" ? undefined : call.db;
+    const error =
+      (call.type === "list" ? null : tokenNameError(call.name)) ?? (db === undefined ? null : databaseNameError(db));
     if (error !== null) return refusal(400, error);
     switch (call.type) {
       case "create":
@@ -109,7 +111,7 @@ export class Tokens {
       case "list":
         return this.#list(call, caller);
       case "drop": {
-        const refused = await this.#order({ type: "drop-token", token: call.name }, call, caller);
+        const refused = await this.#order({ type: "drop-token", token: call.name, db }, call, caller);
         this.#cache.clear();
         return refused ?? { type: "done", value: { name: call.name } };
       }
@@ -137,7 +139,7 @@ export class Tokens {
     { db, after = "", limit = pageLength.usual, timeoutMs }: CallOf<"list">,
     caller: Caller,
   ): Promise<TokenReply> {
-    const error = (db === undefined ? null : databaseNameError(db)) ?? (after === "" ? null : tokenNameError(after));
+    const error = after === "" ? null : tokenNameError(after);
     if (error !== null) return refusal(400, error);
     if (!Number.isInteger(limit) || limit < 1 || limit > pageLength.max)
       return refusal(400, `limit must be a number from 1 to ${pageLength.max}`);
@@ -145,7 +147,10 @@ export class Tokens {
     const rows = await this.#read([sql, db ?? "", after, limit + 1], "linearizable", caller, timeoutMs);
     if (!rows.ok) return rows.error;
     const next = rows.value.length > limit ? rows.value[limit - 1]?.name : null;
-    return { type: "done", value: { tokens: rows.value.slice(0, limit).map(reportOf), next } };
+    const tokens = rows.value
+      .slice(0, limit)
+      .map((row) => ({ ...reportOf(row), ...(!isSealed(this.#keys, row) && { invalid: true }) }));
+    return { type: "done", value: { tokens, next } };
   }
 
   async #order(order: TokenOrder, { timeoutMs }: TokenCall, caller: Caller): Promise<Refusal | null> {

@@ -31,7 +31,8 @@ export interface TokenRow {
 /** A command that changes the cluster's tokens. */
 export type TokenOrder =
   | { readonly type: "add-token"; readonly token: TokenRow }
-  | { readonly type: "drop-token"; readonly token: string }
+  /** With `db`, only a token that is bound to that database is found. */
+  | { readonly type: "drop-token"; readonly token: string; readonly db?: string | undefined }
   | {
       readonly type: "seal-tokens";
       readonly seals: readonly (readonly [name: string, before: string, after: string])[];

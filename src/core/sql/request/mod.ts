@@ -61,7 +61,7 @@ export {
   leaseWaitMs,
   parseLeaseTerms,
 } from "./lease-request.ts";
-export { type ClientOrder, limitRules, limitsOverHttp, parseOrder } from "./parse-order.ts";
+export { type ClientOrder, databaseOrderError, limitRules, limitsOverHttp, parseOrder } from "./parse-order.ts";
 export {
   type BatchPart,
   foreignKeysOf,

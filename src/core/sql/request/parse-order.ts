@@ -55,12 +55,18 @@ export function parseOrder(body: Uint8Array): Outcome<ParsedOrder> {
 
 const unknownOrder = "no such change of databases";
 
-function orderError({ type, ...members }: JsonObject): string | null {
-  const { token, ...others } = members;
-  if (type === "add-token" || type === "drop-token") {
-    const isValid = type === "add-token" ? isJsonObject(token) && isTokenRow(token) : isText(token);
-    return isValid && Object.keys(others).length === 0 ? null : unknownOrder;
-  }
+function orderError(order: JsonObject): string | null {
+  const { type, token, db, ...others } = order;
+  if (type !== "add-token" && type !== "drop-token") return databaseOrderError(order);
+  const isValid =
+    type === "add-token"
+      ? isJsonObject(token) && isTokenRow(token) && db === undefined
+      : isText(token) && (db === undefined || isText(db));
+  return isValid && Object.keys(others).length === 0 ? null : unknownOrder;
+}
+
+/** Validates a command that is not about tokens. The client calls this too, so that it fails without a request. */
+export function databaseOrderError({ type, ...members }: JsonObject): string | null {
   const known = membersByType.get(type);
   if (known === undefined || Object.keys(members).some((name) => !known.includes(name))) return unknownOrder;
   if (known.includes("name") && !("name" in members)) return unknownOrder;

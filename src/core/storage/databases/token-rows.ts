@@ -33,9 +33,12 @@ export function changeTokens(rows: DatabaseRows, order: TokenOrder): TextReply |
       rows.run(insertSql, name, hash, db, perms, expires, subject, seal);
       return null;
     }
-    case "drop-token":
-      if (revoke(rows, "DELETE FROM sqlite_tokens WHERE name = ?1", order.token)) return null;
-      return { type: "text", status: 404, message: `no such token: ${order.token}` };
+    case "drop-token": {
+      const { token, db = null } = order;
+      if (revoke(rows, "DELETE FROM sqlite_tokens WHERE name = ?1 AND (?2 IS NULL OR db = ?2)", token, db)) return null;
+      const where = db === null ? "" : ` in the database ${db}`;
+      return { type: "text", status: 404, message: `no such token: ${token}${where}` };
+    }
     case "seal-tokens":
       for (const [name, before, after] of order.seals)
         rows.run("UPDATE sqlite_tokens SET seal = ?3 WHERE name = ?1 AND seal = ?2", name, before, after);
@@ -52,7 +55,7 @@ export function moveTokens(rows: DatabaseRows, from: string, to: string | null):
 }
 
 /** Runs a statement that takes rights away. Returns whether it has found a token. */
-function revoke(rows: DatabaseRows, sql: string, ...values: readonly string[]): boolean {
+function revoke(rows: DatabaseRows, sql: string, ...values: readonly (string | null)[]): boolean {
   const isFound = rows.hasTable("sqlite_tokens") && rows.number(`${sql} RETURNING 1`, ...values) === 1;
   if (isFound) rows.run(newEpochSql);
   return isFound;
