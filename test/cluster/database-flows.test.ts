@@ -199,7 +199,7 @@ test("streams have one database, and tell its load, rename and drop", async () =
   const [changes, ofFirst] = [await follow("/db/changes?db=shop"), await follow("/db/changes")];
   const results = await follow("/db/watch?db=shop&interval=10ms&q=SELECT sum(v) FROM t");
   const shows = (shown: object) =>
-    eventually(() => expect(results.at(-1)?.["result"] ?? results.at(-1)).toMatchObject(shown));
+    eventually(() => expect(results.at(-1)?.result ?? results.at(-1)).toMatchObject(shown));
   await run("next-door", "UPDATE t SET v = 1");
   await run("shop", "INSERT INTO t VALUES(2, 5)", "CREATE INDEX i ON t(v)");
   await shows({ values: [[105]] });

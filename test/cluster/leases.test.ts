@@ -93,7 +93,7 @@ test("fences never fall, and no two hold a lock, while holders and leaders are k
     const sinceMs = Date.now();
     return eventually(async () => {
       const [turn] = await db.query("SELECT pid FROM turns WHERE held_ms > ? ORDER BY rowid DESC", sinceMs);
-      const holder = holders.find(({ pid }) => pid === turn?.["pid"] && pid !== former?.pid);
+      const holder = holders.find(({ pid }) => pid === turn?.pid && pid !== former?.pid);
       if (holder === undefined) throw new Error("nobody has taken over");
       return holder;
     });

@@ -260,7 +260,7 @@ function relayed(): HttpApp {
   return relayingApp(() => null, caller);
 }
 
-const server = await serveHttp(Number(process.env["QUOLITE_HTTP_THREADS"]) > 0 ? relayed() : app, {
+const server = await serveHttp(Number(process.env.QUOLITE_HTTP_THREADS) > 0 ? relayed() : app, {
   ...options,
   port: 0,
 });

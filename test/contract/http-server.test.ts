@@ -56,7 +56,7 @@ function upload(port: number, path: string, pieces: Iterable<Uint8Array>): Promi
   });
 }
 
-const isRelayed = Number(process.env["QUOLITE_HTTP_THREADS"]) > 0;
+const isRelayed = Number(process.env.QUOLITE_HTTP_THREADS) > 0;
 /** A server's name, its runtime and the fixture's scheme. Deno before 2.8 has another server, and no serving threads. */
 const servers: readonly (readonly [name: string, runtime: Runtime, scheme: string])[] = [
   ...runtimes.map((runtime) => [runtime, runtime, "http"] as const),

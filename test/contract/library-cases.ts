@@ -291,7 +291,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       await db.exec(`CREATE TABLE foo(id INTEGER PRIMARY KEY); -- a comment;
         CREATE TRIGGER more AFTER INSERT ON foo WHEN new.id < 3 BEGIN INSERT INTO foo VALUES(new.id + 1); END;
         PRAGMA foreign_keys = OFF; BEGIN; INSERT INTO foo VALUES(1); COMMIT; -- the end`);
-      const count = async (): Promise<unknown> => (await db.query("SELECT count(*) AS n FROM foo"))[0]?.["n"];
+      const count = async (): Promise<unknown> => (await db.query("SELECT count(*) AS n FROM foo"))[0]?.n;
       assert.equal(await count(), 1 + 1);
       await assert.rejects(db.exec("DELETE FROM foo; DELETE FROM bar"), { message: "no such table: bar" });
       assert.equal(await count(), 0);

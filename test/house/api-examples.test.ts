@@ -36,7 +36,7 @@ test.each(["library", "client"])("%s.d.ts and its examples compile", (name) => {
   expect(spawnSync(tsc, options, { cwd: directory, encoding: "utf8" })).toMatchObject({ status: 0, stdout: "" });
 });
 
-test.each(examplesOf(published["library"]).filter((code) => /\bdb\./.test(code)))("runs: %s", async (code) => {
+test.each(examplesOf(published.library).filter((code) => /\bdb\./.test(code)))("runs: %s", async (code) => {
   const schema = "CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT); INSERT INTO users VALUES (1, 'Ada')";
   const hasTokens = code.includes("db.tokens");
   const db = await open({ memory: true, schema, clusterKey: hasTokens ? keyFile : undefined });

@@ -22,7 +22,7 @@ async function launch(flags: readonly string[]): Promise<ServerProcess> {
   const [current = "", ...words] = commandFor("deno", "src/runtime/deno/main.ts");
   const preload = join(home, "older.mjs");
   writeFileSync(preload, 'import http from "node:http";\ndelete http.setMaxIdleHTTPParsers;\n');
-  const program = [process.env["QUOLITE_OLD_DENO"] ?? current, ...words.toSpliced(1, 0, "--preload", preload)];
+  const program = [process.env.QUOLITE_OLD_DENO ?? current, ...words.toSpliced(1, 0, "--preload", preload)];
   const rest = ["-raft-addr", `localhost:${await freePort()}`, ...flags, join(home, "data")];
   const command = (port: number): string[] => [...program, "-http-addr", `localhost:${port}`, ...rest];
   const server = await ServerProcess.launch({ runtime: "deno", folder: home, command });

@@ -73,7 +73,7 @@ class DescribedClient {
     query: string,
     options: Options,
   ): Promise<Response> {
-    const needed = security[0]?.["password"] ?? [];
+    const needed = security[0]?.password ?? [];
     // The user has no more than the permission that the description names.
     const { user = needed.length > 1 ? "all" : (needed[0] ?? null), url = this.#url } = options;
     const { body = requestBody?.content["application/json"]?.example } = options;

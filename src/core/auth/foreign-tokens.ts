@@ -53,7 +53,7 @@ export class ForeignTokens {
 
   /** Returns whether a token, valid or not, claims to come from this issuer. */
   isOwn(token: string): boolean {
-    return this.#verified.has(token) || payloadOf(token)?.["iss"] === this.#issuer;
+    return this.#verified.has(token) || payloadOf(token)?.iss === this.#issuer;
   }
 
   check(token: string): Checked | Promise<Checked> {

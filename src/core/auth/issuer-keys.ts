@@ -110,12 +110,12 @@ function download({ httpClient, timers }: IssuerPorts, url: string): Promise<Out
 function parseKeySet(text: Outcome<string>): Outcome<IssuerKey[]> {
   if (!text.ok) return text;
   const json = parseJson(text.value);
-  const keys = json.ok && isJsonObject(json.value) ? json.value["keys"] : null;
+  const keys = json.ok && isJsonObject(json.value) ? json.value.keys : null;
   if (!Array.isArray(keys)) return failed('expected a JSON Web Key Set, {"keys":[...]}, as at the issuer\'s jwks_uri');
   return done(
     keys.filter(isJsonObject).flatMap((key) => {
-      const alg = algorithms.get(key["crv"] ?? key["kty"]);
-      const isUsable = (key["alg"] ?? alg) === alg && (key["use"] ?? "sig") === "sig" && !("d" in key);
+      const alg = algorithms.get(key.crv ?? key.kty);
+      const isUsable = (key.alg ?? alg) === alg && (key.use ?? "sig") === "sig" && !("d" in key);
       return alg !== undefined && isUsable ? [{ ...key, alg }] : [];
     }),
   );

@@ -24,7 +24,7 @@ const scopes = { ro: "ro", roa: "ro", rw: "rw", rwa: "rw", ddl: "rw" } as const;
 
 /** Returns whether the claims, valid or not, restrict the token to certain databases. */
 export const restrictsDatabases = (claims: JsonObject): boolean =>
-  claims["db"] !== undefined || ["id", "p", ...unsupportedClaims].some((name) => (claims[name] ?? null) !== null);
+  claims.db !== undefined || ["id", "p", ...unsupportedClaims].some((name) => (claims[name] ?? null) !== null);
 
 /** Interprets the payload of a token. With an `audience`, the claim `aud` must name it. */
 export function readClaims(
@@ -41,7 +41,7 @@ export function readClaims(
   const rights = libsqlRights(claims);
   if (typeof until !== "number" || typeof from !== "number" || rights === null) return "invalid";
   if (unsupportedClaims.some((name) => (claims[name] ?? null) !== null)) return "unsupported";
-  if (audience !== null && ![claims["aud"]].flat().includes(audience)) return "audience";
+  if (audience !== null && ![claims.aud].flat().includes(audience)) return "audience";
   return { subject, from, until, ...rights, ...(database === undefined ? {} : { database }) };
 }
 
@@ -50,7 +50,7 @@ export function readClaims(
  * and a group, and so does a `p` that is not libSQL's list.
  */
 function withoutUnrelated(claims: JsonObject): JsonObject {
-  if (claims["db"] === undefined) return claims;
+  if (claims.db === undefined) return claims;
   const { p = null } = claims;
   return { ...claims, id: null, gid: null, p: isJsonObject(p) ? p : null };
 }
@@ -66,7 +66,7 @@ function libsqlRights({ a, id = null, p = null }: JsonObject): Pick<Claims, "may
   for (const [key, granted] of Object.entries(scopes)) {
     const scope = p[key] ?? {};
     // A scope can also list `tags`. They grant nothing, because no database has any.
-    const names = isJsonObject(scope) ? (scope["ns"] ?? []) : null;
+    const names = isJsonObject(scope) ? (scope.ns ?? []) : null;
     if (!Array.isArray(names) || !names.every((name) => typeof name === "string")) return null;
     for (const name of names) namespaces.set(name, granted);
   }

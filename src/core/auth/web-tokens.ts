@@ -53,7 +53,7 @@ export const webTokenOf = (header: string | null): string | null =>
 /** Returns whether a token, valid or not, restricts its databases or was issued for one of these users (encoded by `byteText`). */
 export function claimsBinding(token: string, bound: ReadonlySet<string>): boolean {
   const claims = payloadOf(token) ?? {};
-  return restrictsDatabases(claims) || (typeof claims["sub"] === "string" && bound.has(byteText(claims["sub"])));
+  return restrictsDatabases(claims) || (typeof claims.sub === "string" && bound.has(byteText(claims.sub)));
 }
 
 /** Checks JSON Web Tokens (RFC 7519) that are signed with Ed25519. */

@@ -15,7 +15,7 @@ export function restartIfSmall(): void {
     const env = Deno.env.toObject();
     if (Object.keys(settings).some((name) => name in env)) return;
     const heapMb = Math.floor(limitBytes / 2 / 1024 / 1024);
-    const options = ["--max-semi-space-size=2", `--max-old-space-size=${heapMb}`, env["DENO_V8_FLAGS"] ?? []].flat();
+    const options = ["--max-semi-space-size=2", `--max-old-space-size=${heapMb}`, env.DENO_V8_FLAGS ?? []].flat();
     execve({ ...env, ...settings, DENO_V8_FLAGS: options.join(",") });
   } catch {
     // Without the restart, the node only needs more memory.

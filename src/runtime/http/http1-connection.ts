@@ -168,7 +168,7 @@ export class Http1Connection implements GuardedResponse {
 
   readonly #send = (response: HttpResponse): void => {
     const { socket } = this;
-    const isLast = this.#head?.isLast === true || response.headers["Connection"] === "close" || this.#isSilent();
+    const isLast = this.#head?.isLast === true || response.headers.Connection === "close" || this.#isSilent();
     const stream = response.body instanceof ReadableStream ? response.body : null;
     const pieces = socket.destroyed ? null : encodeResponse(response, isLast);
     if (pieces === null) {

@@ -6,7 +6,7 @@ import { Inbox, type StartThread } from "../shared/mod.ts";
 const smallLimits = { maxYoungGenerationSizeMb: 4 };
 
 /** Under `node --watch`, threads post the names of their modules among our messages. */
-const isWatched = process.env["WATCH_REPORT_DEPENDENCIES"] !== undefined;
+const isWatched = process.env.WATCH_REPORT_DEPENDENCIES !== undefined;
 const isWatchReport = (message: unknown): boolean =>
   message instanceof Object && ("watch:import" in message || "watch:require" in message);
 

@@ -37,7 +37,7 @@ export class RequestRecorder {
     // These series exist from the start, because Prometheus misses the first increment of a series that is created on demand.
     config.registry.counter("quolite_http_requests_total", "HTTP requests, by outcome", () =>
       outcomes.map((outcome) => {
-        const series = family.series.filter(({ labels }) => labels["outcome"] === outcome);
+        const series = family.series.filter(({ labels }) => labels.outcome === outcome);
         return { labels: { outcome }, value: series.reduce((total, { histogram }) => total + histogram.count, 0) };
       }),
     );
@@ -76,7 +76,7 @@ export class RequestRecorder {
       const about = { remoteAddress, method, path, status, elapsedMs, user: name };
       answered?.(about);
       // A redirect is logged where the client repeats the request.
-      if (details !== null && status !== 301) audited?.(about, { ...details, outcome: details["outcome"] ?? outcome });
+      if (details !== null && status !== 301) audited?.(about, { ...details, outcome: details.outcome ?? outcome });
     });
   }
 }

@@ -17,7 +17,7 @@ export const choice = (...words: readonly string[]): Schema => ({ ...string, enu
 export const listOf = (items: Schema): Schema => ({ type: "array", items });
 export const mapOf = (values: Schema | true): Schema => ({ type: "object", additionalProperties: values });
 const anyOf = (...alternatives: readonly Schema[]): Schema => ({ anyOf: alternatives });
-export const nullable = (schema: Schema): Schema => ({ ...schema, type: [schema["type"], "null"] });
+export const nullable = (schema: Schema): Schema => ({ ...schema, type: [schema.type, "null"] });
 const described = (schema: Schema, description: string): Schema => ({ ...schema, description });
 
 /** Returns the schema of an object. It allows further members. */

@@ -81,7 +81,7 @@ export const createDatabase: ApiHandler = async (c) => {
   const wishes = await wishesOf(c, ["limits"]);
   const from = searchOf(c).get("from") ?? undefined;
   c.set("details", { from });
-  return wishes.ok ? order(c, { type: "create", from, limits: wishes.value["limits"] }, 201) : invalid(c, wishes.error);
+  return wishes.ok ? order(c, { type: "create", from, limits: wishes.value.limits }, 201) : invalid(c, wishes.error);
 };
 
 /** `POST /databases` */
@@ -121,7 +121,7 @@ async function wishesOf(c: ApiContext, members: readonly string[]): Promise<Outc
 
 /** Submits a command for the database in the path. */
 const order = (c: ApiContext, members: JsonObject, status: 200 | 201): Promise<Response> =>
-  submit(c, { ...members, name: nameOf(c) }, { name: members["newName"] ?? nameOf(c) }, status);
+  submit(c, { ...members, name: nameOf(c) }, { name: members.newName ?? nameOf(c) }, status);
 
 async function submit(c: ApiContext, members: JsonObject, response: object, status: 200 | 201): Promise<Response> {
   const { service, parameters, caller } = c.var;

@@ -34,8 +34,8 @@ export class StoredBackups {
     }
     const body = await store.get(idFile, null, signal);
     const parsed = parseJson(body === null ? "" : await new Response(body).text());
-    if (!parsed.ok || !isJsonObject(parsed.value) || parsed.value["checksum"] !== checksumText) return false;
-    const name = String(parsed.value["name"]);
+    if (!parsed.ok || !isJsonObject(parsed.value) || parsed.value.checksum !== checksumText) return false;
+    const name = String(parsed.value.name);
     return (await store.head(name.slice(name.lastIndexOf("/") + 1), signal)) !== null;
   }
 

@@ -246,7 +246,7 @@ export class HranaSession {
       return { type: "commit", body: toReplay === "nothing" ? null : encodeRecord(toReplay), isRecord: true };
     if (pause === "commit") return { type: pause, body: this.#takeChanges() };
     if (this.#isInline) return this.#leave();
-    const timeout = pause === "lock" ? this.#context.connection.settings.changed()["busy_timeout"] : undefined;
+    const timeout = pause === "lock" ? this.#context.connection.settings.changed().busy_timeout : undefined;
     return timeout === undefined ? { type: pause } : { type: "lock", waitMsMax: Number(timeout) };
   }
 

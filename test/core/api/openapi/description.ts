@@ -33,7 +33,7 @@ export function checkValue(schema: JsonObject, value: unknown): void {
   const strict = JSON.parse(JSON.stringify(schema), (_, part) => {
     if (!isJsonObject(part)) return part;
     // Zod's integers end at 2^53.
-    if (part["type"] === "integer") return { ...part, type: "number", multipleOf: 1 };
+    if (part.type === "integer") return { ...part, type: "number", multipleOf: 1 };
     return "properties" in part ? { additionalProperties: false, ...part } : part;
   });
   const { error } = z.fromJSONSchema(strict).safeParse(value);
@@ -50,6 +50,6 @@ export function checkResponse({ responses }: DescribedOperation, status: number,
   if (media === undefined) throw new Error(`the type "${type}" of the status ${status} is not described: ${body}`);
   const { schema, "x-itemSchema": item } = media;
   if (type === "application/json") checkValue(schema, JSON.parse(body));
-  else if (isJsonObject(schema["contentSchema"])) checkValue(schema["contentSchema"], JSON.parse(body));
+  else if (isJsonObject(schema.contentSchema)) checkValue(schema.contentSchema, JSON.parse(body));
   else if (item !== undefined) for (const line of body.trim().split("\n")) checkValue(item, JSON.parse(line));
 }

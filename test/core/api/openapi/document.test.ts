@@ -17,7 +17,7 @@ test("describes exactly the paths and methods of the route table, with their per
   const table = routeTable({} as Api);
   const described = operations.map(({ method, path, security }) => {
     const own = path.replace(/\{\w+\}$/, "*");
-    return { key: `${table[own]?.["*"] === undefined ? method : "*"} ${own}`, needed: security[0]?.["password"] };
+    return { key: `${table[own]?.["*"] === undefined ? method : "*"} ${own}`, needed: security[0]?.password };
   });
   const routes = new Map<string, unknown>(
     Object.entries(table).flatMap(([path, methods]) =>

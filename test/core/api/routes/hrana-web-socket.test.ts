@@ -159,7 +159,7 @@ test("stored texts are the connection's, and are looked up when their user arriv
 test("after a lost transaction nothing runs until the client has ended it, too", async () => {
   const client = new Client([ok(transaction), refused("TRANSACTION_TIMEOUT")]).say({ type: "hello" });
   client.ask(open, execute("BEGIN"), execute("a"), execute("b"), execute("COMMIT"), execute("c"));
-  const codes = (await client.hears(7)).map(({ error }) => (error as Json | undefined)?.["code"]);
+  const codes = (await client.hears(7)).map(({ error }) => (error as Json | undefined)?.code);
   const lost = "TRANSACTION_TIMEOUT";
   expect(codes).toEqual([undefined, undefined, undefined, lost, lost, lost, undefined]);
   expect(client.bodies).toMatchObject([{ baton: null }, { baton: transaction }, { baton: null }]);
@@ -169,7 +169,7 @@ test("a transaction is lost with a response for which there is no memory", async
   const long: Reply = { type: "stream", body: streamOf("x".repeat(200_000)), failed: false, statements: 1 };
   const client = new Client([ok(transaction), long], { bodiesBytesMax: 100_000 }).say({ type: "hello" });
   client.ask(open, execute("BEGIN"), execute("a"), execute("b"), execute("ROLLBACK"), execute("c"));
-  const codes = (await client.hears(7)).map(({ error }) => (error as Json | undefined)?.["code"]);
+  const codes = (await client.hears(7)).map(({ error }) => (error as Json | undefined)?.code);
   const lost = "RESPONSE_TOO_LARGE";
   expect(codes).toEqual([undefined, undefined, undefined, lost, lost, undefined, undefined]);
   expect(client.bodies).toMatchObject([{ baton: null }, { baton: transaction }, { baton: null }]);
@@ -179,7 +179,7 @@ test("a lost transaction can be rolled back", async () => {
   const client = new Client([ok(transaction), refused("TRANSACTION_TIMEOUT"), ok(transaction), refused("SQLITE_BUSY")]);
   client.say({ type: "hello" });
   client.ask(open, execute("BEGIN"), execute("a"), execute("ROLLBACK"), execute("BEGIN"), execute("rollback;"));
-  const codes = (await client.hears(7)).map(({ error }) => (error as Json | undefined)?.["code"]);
+  const codes = (await client.hears(7)).map(({ error }) => (error as Json | undefined)?.code);
   expect(codes).toEqual([undefined, undefined, undefined, "TRANSACTION_TIMEOUT", undefined, undefined, undefined]);
   client.ask(execute("b"));
   await client.hears(8);
@@ -375,7 +375,7 @@ test.each(["/dev/", "/dev/Acme/", "/dev/a/b/", "/dev/acme/?level=wrong"])(
   async (path) => {
     const client = new Client([], {}, "hrana3", path).say({ type: "hello" }).ask(open, execute("a"));
     await expect.poll(() => client.closedWith).toBe(1008);
-    expect([client.received[0]?.["type"], client.node.calls]).toEqual(["hello_error", []]);
+    expect([client.received[0]?.type, client.node.calls]).toEqual(["hello_error", []]);
   },
 );
 

@@ -76,7 +76,7 @@ test("a leader sweeps until nothing is left: when it is elected, after an order,
   ];
   const onlyFrees: boolean[] = [];
   const { time, cluster, history, databases } = setUp(
-    (order) => replies[onlyFrees.push(order["onlyFrees"] === true) - 1] ?? answer(true),
+    (order) => replies[onlyFrees.push(order.onlyFrees === true) - 1] ?? answer(true),
   );
   const sweepsAfter = (ms: number): Promise<number> => time.pass(ms).then(() => onlyFrees.length);
 

@@ -8,7 +8,7 @@ import { DatabasesEngine, fill } from "./databases-fixture.ts";
 const instance = await sqlite();
 const names = ["a", "b", "c", "d", "e"];
 const pageSizes = [4096, 512, 65_536, 1024];
-const seeds = Number(process.env["QUOLITE_DATABASE_SEEDS"] ?? 4);
+const seeds = Number(process.env.QUOLITE_DATABASE_SEEDS ?? 4);
 
 /** Returns a function that draws a number below its argument. */
 function drawing(seed: number): (below: number) => number {

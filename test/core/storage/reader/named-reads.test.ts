@@ -22,7 +22,7 @@ test.each([1, 2, 200])("damage in page %i fails only the requests that read it",
     "SELECT hex(substr(data, 1, 300)) AS head FROM sqlite_pages WHERE id = (1 << 28) + ?",
     pgno,
   );
-  file.writeUInt32BE(0xffff0000, file.indexOf(String(row?.["head"]), 0, "hex"));
+  file.writeUInt32BE(0xffff0000, file.indexOf(String(row?.head), 0, "hex"));
   expect((await db.fetch("/db/load", { method: "POST", body: file })).status).toBe(200);
   for (const name of ["b", "c"]) await create(name);
   const { tx } = JSON.parse(await ask("/db/transaction?db=c", ""));

@@ -68,7 +68,7 @@ test("what happens around a transaction never fails it, and it leaves what the s
       await run("twin", "BEGIN", ...drawn.map(([sql]) => sql), "COMMIT");
       expect(await run("own", content)).toEqual(await run("twin", content));
     }),
-    { numRuns: Number(process.env["QUOLITE_PROPERTY_RUNS"] ?? "12") },
+    { numRuns: Number(process.env.QUOLITE_PROPERTY_RUNS ?? "12") },
   );
   expect(await run("own", "PRAGMA integrity_check")).toEqual([["ok"]]);
 });

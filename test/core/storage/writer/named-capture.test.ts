@@ -58,7 +58,7 @@ test("the changes of each database make the same rows elsewhere, however request
       }
       engine.close();
     }),
-    { numRuns: Number(process.env["QUOLITE_PROPERTY_RUNS"] ?? "25") },
+    { numRuns: Number(process.env.QUOLITE_PROPERTY_RUNS ?? "25") },
   );
 });
 
