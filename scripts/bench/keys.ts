@@ -13,7 +13,9 @@ const rows = [
   { name: "1 node, 1 writer", nodes: 1, writers: 1, tenants: 0 },
   { name: "1 node, 16 writers", nodes: 1, writers: 16, tenants: 0 },
   { name: "3 nodes, 16 writers through a follower", nodes: 3, writers: 16, tenants: 0 },
-  { name: "1 node, 16 writers, 200 tenants of different sizes", nodes: 1, writers: 16, tenants: 200 },
+  { name: "200 tenants, created by the client", nodes: 1, writers: 16, tenants: 200 },
+  { name: "200 tenants that had data before their first key", nodes: 1, writers: 16, tenants: 200, isLate: true },
+  { name: "The same tenants after VACUUM", nodes: 1, writers: 16, tenants: 200, isLate: true, isVacuumed: true },
 ];
 const [warmUpTurns, turns, writesPerTurn] = [5, 9, 1000];
 
@@ -26,7 +28,7 @@ globalThis.fetch = (url, init) => {
 
 /** Starts a cluster, and returns a function that measures the milliseconds per write of its nodes, and of nodes and client. */
 async function prepare(
-  { nodes, writers, tenants }: (typeof rows)[number],
+  { nodes, writers, tenants, isLate = false, isVacuumed = false }: (typeof rows)[number],
   withKeys: boolean,
   stack: AsyncDisposableStack,
 ) {
@@ -35,15 +37,17 @@ async function prepare(
   stack.defer(() => cluster.end());
   const db = await open({ url: (nodes === 1 ? await cluster.leader() : await cluster.follower()).url });
   stack.defer(() => db.close());
-  hasKeys = false;
   const names = Array.from({ length: tenants }, (_, at) => `t${at}`);
   for (const name of names) await db.databases.create(name);
   const databases = tenants === 0 ? [db] : names.map((name) => db.database(name));
-  for (const [at, database] of databases.entries())
-    await database.batch([
-      "CREATE TABLE events(id INTEGER PRIMARY KEY, name)",
-      `INSERT INTO events VALUES(1, zeroblob(${at * 1000}))`,
-    ]);
+  for (const [at, database] of databases.entries()) {
+    hasKeys = withKeys && !isLate;
+    await database.execute("CREATE TABLE events(id INTEGER PRIMARY KEY, name)");
+    await database.execute(`INSERT INTO events VALUES(1, zeroblob(${at * 1000}))`);
+    hasKeys = withKeys;
+    await database.execute("INSERT INTO events(name) VALUES('first')");
+    if (isVacuumed) await database.execute("VACUUM");
+  }
   const nodesMs = (): number => cluster.up.reduce((sum, { server }) => sum + server.usage().cpuMs, 0);
   return async () => {
     hasKeys = withKeys;

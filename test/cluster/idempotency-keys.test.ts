@@ -136,6 +136,24 @@ describe("Idempotency-Key", () => {
     expect(refused).toMatchObject({ status: 400, text: expect.stringContaining("sqlite_requests is not the one") });
   });
 
+  test("VACUUM gives tenants of different sizes the same schema again, and keeps their keys", gate, async () => {
+    const { leader } = await roles();
+    const tenants = ["small", "large"];
+    const inEach = (path: string, sql: string, key?: string) =>
+      Promise.all(tenants.map((name) => post(leader, `${path}?db=${name}`, [sql], key)));
+    const schemaCount = async () =>
+      new Set((await inEach("/db/query", "SELECT * FROM sqlite_schema")).map(({ text }) => text)).size;
+    for (const [at, name] of tenants.entries()) {
+      await post(leader, `/databases/${name}`, undefined);
+      await post(leader, `/db/execute?db=${name}`, [`CREATE TABLE counter AS SELECT 0 n, zeroblob(${at * 9000}) b`]);
+    }
+    await inEach("/db/execute", bump, "first");
+    expect(await schemaCount()).toBe(2);
+    await inEach("/db/execute", "VACUUM");
+    expect(await schemaCount()).toBe(1);
+    expect(await inEach("/db/execute", bump, "first")).toMatchObject([{ isReplayed: true }, { isReplayed: true }]);
+  });
+
   test("browsers may send it", gate, async () => {
     const init = { method: "OPTIONS", headers: { "access-control-request-headers": "idempotency-key" } };
     const { headers } = await fetch(`${(await roles()).leader.url}/db/execute`, init);
