@@ -86,6 +86,7 @@ test("the shell logs in with QUOLITE_TOKEN, and manages tokens", async () => {
   );
   expect(secret).toMatch(/^qlt_[0-9a-f]{32,}\n$/);
   expect(shell(secret, "SELECT 6 * 7", ".tokens")).toMatch(/42.*401 Unauthorized/s);
+  expect(shell(adminSecret, ".use acme", ".tokens drop pod")).toContain("no such token: pod in the database acme");
   expect(
     shell(adminSecret, ".tokens list acme", ".tokens drop shop", ".tokens", ".tokens create x query acme"),
   ).toMatch(/^shop +query,execute db=acme expires=\S+Z\npod +ui subject=a=b\n.*usage: \.tokens/);

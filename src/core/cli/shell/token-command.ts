@@ -37,12 +37,14 @@ export const tokens: Command = {
     const [verb = "list", name = "", perms, ...words] = argument.match(/\S+/g) ?? [];
     const path = `tokens/${encodeURIComponent(name)}`;
     if (verb === "list" && perms === undefined) return list(session, name);
-    if (verb === "drop" && name !== "" && perms === undefined) return ask(session, { method: "DELETE", path });
+    const db = session.client.database ?? undefined;
+    if (verb === "drop" && name !== "" && perms === undefined)
+      return ask(session, { method: "DELETE", path: db ? `${path}?${new URLSearchParams({ db })}` : path });
     const options = words.map((word) => /^(db|expires|subject)=(.+)/.exec(word)?.slice(1) ?? []);
     if (verb !== "create" || perms === undefined || options.some(({ length }) => length === 0))
       throw new CommandError(usage);
     // Somebody who works in a named database would not expect a token for all databases.
-    const given = { perms: perms.split(","), db: session.client.database ?? undefined, ...Object.fromEntries(options) };
+    const given = { perms: perms.split(","), db, ...Object.fromEntries(options) };
     const body = new TextEncoder().encode(JSON.stringify(given));
     const { secret } = await ask<{ secret?: string }>(session, {
       method: "POST",
