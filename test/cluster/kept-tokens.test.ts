@@ -82,6 +82,9 @@ describe("a cluster's tokens", () => {
         expect(readFileSync(join(entry.parentPath, entry.name)).includes(secret.slice(4))).toBe(false);
     expect((await call(node, "DELETE /tokens/app")).status).toBe(200);
     await expectAll(secret, 401);
+    const query = await call(node, "POST /db/query", ["SELECT 1"], secret);
+    const hrana = await call(node, "POST /v1/execute", { stmt: { sql: "SELECT 1" } }, secret);
+    for (const { text } of [query, hrana]) expect(text).toContain("the token is unknown, expired or withdrawn");
     expect(shared.cluster.said).not.toMatch(/ql[atnk]_[0-9a-f]{8}/);
   });
 

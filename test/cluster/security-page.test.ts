@@ -30,6 +30,7 @@ test("the first lines of docs/security.md secure a cluster with a key", async ()
   expect(
     await shell.run(`curl -s -w 'status %{http_code}' --cacert ca.pem https://localhost:${port(4003)}/nodes`),
   ).toContain("status 401");
+  expect(shell.output).toContain("the shell also needs a token in QUOLITE_TOKEN");
   expect(shell.output).not.toMatch(/ql[kan]_/);
 });
 

@@ -19,7 +19,7 @@ export { PasswordChecks } from "./password-checks.ts";
 export { type CheckPassword, type PasswordChecked, startPasswordWorker } from "./password-worker.ts";
 export { clientPermissions, isAboutData, isPermission, type Permission, permissionsOf } from "./permission.ts";
 export { Revocations } from "./revocations.ts";
-export { hashOfSecret, hashOfSubject, mayBeRevoked } from "./secrets.ts";
+export { hashOfSecret, hashOfSubject, mayBeRevoked, secretOf } from "./secrets.ts";
 export { readHttpTls, readNodeTls } from "./tls-files.ts";
 export type { KeyedCredentials, NodeCredentials } from "./watched-credentials.ts";
 export { type TokenRejection, webTokenOf } from "./web-tokens.ts";

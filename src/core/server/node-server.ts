@@ -47,9 +47,12 @@ function addressLines(config: Config, program: Process["program"]): readonly str
   const [name, port] = [host || "localhost", text.slice(text.lastIndexOf(":") + 1)];
   const scheme = url.startsWith("https:") ? "-s https " : "";
   const shell = program === "rqlited" ? "rqlite" : `${program} sql`;
+  const trust =
+    "the shell also needs a token in QUOLITE_TOKEN, and -c FILE with the output of 'quolite key -ca KEY_FILE'";
   return [
     `node HTTP API available at ${url}`,
     `connect using the command-line tool via '${shell} ${scheme}-H ${name} -p ${port}'`,
+    ...(config.httpTls?.keyFile === "" ? [trust] : []),
     `visit the node's console at ${url}/console/`,
   ];
 }

@@ -7,6 +7,7 @@ import {
   admit,
   type Bytes,
   boundText,
+  deniedTokenText,
   markReplay,
   type Parameters,
   type RouteContext,
@@ -96,7 +97,9 @@ function admissionOf(
   if (typeof decision === "object") return failed(errorResponse(401, boundText(decision)));
   if (isUnchecked(decision)) return failed(errorResponse(503, uncheckedTexts[decision]));
   if (decision !== "deny") return failed(errorResponse(401, tokenErrors[decision], tokenCode(decision)));
-  const message = "unauthorized: the token must be name:password of a user with the permission query";
+  const message =
+    deniedTokenText(context.caller, "query") ??
+    "unauthorized: the token must be name:password of a user with the permission query";
   return failed(errorResponse(401, message, refusalCode(context.caller.authorization)));
 }
 

@@ -1,4 +1,4 @@
-import type { Binding, Decision, Permission, TokenRejection } from "../../auth/mod.ts";
+import { type Binding, type Decision, type Permission, secretOf, type TokenRejection } from "../../auth/mod.ts";
 import { andThen, done, failed, isUnchecked, type Outcome, uncheckedTexts } from "../../base/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import type { HttpConfig } from "./config.ts";
@@ -62,11 +62,18 @@ export const tokenErrors: Readonly<Record<TokenRejection | "elsewhere", string>>
   elsewhere: "unauthorized: the token is not valid for this database: name one that its claim id or p lists",
 };
 
+/** Returns the message for a caller whose credential is one of the cluster's tokens, or null for any other. */
+export const deniedTokenText = (caller: Caller, needed: string): string | null =>
+  secretOf(caller.authorization) === null
+    ? null
+    : `unauthorized: the token is unknown, expired or withdrawn, or lacks the permission ${needed}`;
+
 /** Returns the response for a caller who failed authorization. */
-export function deniedResponse(decision: Refused, permissions: readonly Permission[]): ApiResponse {
+export function deniedResponse(decision: Refused, permissions: readonly Permission[], caller?: Caller): ApiResponse {
   if (typeof decision === "object") return textError(401, boundText(decision));
   if (isUnchecked(decision)) return textError(503, uncheckedTexts[decision]);
   if (decision !== "deny") return textError(401, tokenErrors[decision]);
   const needed = permissions.join(" and ");
-  return textError(401, `unauthorized: this takes the name and password of a user with the permission ${needed}`);
+  const usual = `unauthorized: this takes the name and password of a user with the permission ${needed}`;
+  return textError(401, (caller && deniedTokenText(caller, needed)) ?? usual);
 }

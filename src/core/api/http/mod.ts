@@ -1,7 +1,7 @@
 /** api/http: requests and responses: parameters, bodies, errors, permissions. */
 
 export { type Api, createApi } from "./api.ts";
-export { admit, admitted, authorize, boundText, deniedResponse, tokenErrors } from "./authorize.ts";
+export { admit, admitted, authorize, boundText, deniedResponse, deniedTokenText, tokenErrors } from "./authorize.ts";
 export {
   type BodyMemoryLimit,
   type Bytes,

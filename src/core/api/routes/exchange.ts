@@ -149,9 +149,11 @@ export class Exchange {
     const { permissions, isInDatabase } = this.#endpoint.rules;
     if (isInDatabase) {
       const scoped = admitted(decision, parameters);
-      return scoped.ok ? this.#accept(scoped.value) : failed(deniedResponse(scoped.error, permissions ?? []));
+      return scoped.ok
+        ? this.#accept(scoped.value)
+        : failed(deniedResponse(scoped.error, permissions ?? [], this.#caller));
     }
-    if (decision !== "allow") return failed(deniedResponse(decision, permissions ?? []));
+    if (decision !== "allow") return failed(deniedResponse(decision, permissions ?? [], this.#caller));
     if (parameters.database === null || !permissions?.some(isAboutData)) return this.#accept(parameters);
     return failed(textError(400, "db can't be used with this route"));
   }

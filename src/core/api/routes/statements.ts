@@ -93,7 +93,7 @@ export const begin = ownRoute(async (_request, context) => {
   if (sql === undefined) return textError(400, "mode must be deferred, immediate, concurrent, parallel or readonly");
   const endpoint = mode === "readonly" ? "query" : "execute";
   const entry = await admit(context, [endpoint]);
-  if (!entry.ok) return deniedResponse(entry.error, [endpoint]);
+  if (!entry.ok) return deniedResponse(entry.error, [endpoint], context.caller);
   const begun = await runVerb(sql, null, endpoint, { ...context, parameters: entry.value });
   if (!begun.ok) return begun.error;
   return { status: 200, headers: noHeaders, body: JSON.stringify({ tx: tokenOf(begun.value ?? "") }) };
@@ -109,7 +109,7 @@ const endRoute = (sql: "COMMIT" | "ROLLBACK"): FastPathRoute =>
       endpoint = "query";
       entry = await admit(context, [endpoint]);
     }
-    if (!entry.ok) return deniedResponse(entry.error, [endpoint]);
+    if (!entry.ok) return deniedResponse(entry.error, [endpoint], context.caller);
     const ended = await runVerb(sql, baton, endpoint, { ...context, parameters: entry.value });
     return ended.ok ? { status: 200, headers: noHeaders, body: "{}" } : ended.error;
   });

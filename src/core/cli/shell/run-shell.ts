@@ -114,7 +114,9 @@ async function converse(
     const version = await client.send({ method: "GET", path: "status" }, async ({ status, headers, body }) => {
       await body.cancel();
       if (status === 401 && !settings.token && (isRqlite || settings.user === ""))
-        log("this node requires authentication; start the shell with -u USER:PASSWORD");
+        log(
+          `this node requires authentication; start the shell with -u USER:PASSWORD${isRqlite ? "" : ", or set QUOLITE_TOKEN"}`,
+        );
       return headers.get("x-rqlite-version") ?? "unknown";
     });
     if (work.database !== null) await useDatabase(session, work.database);
