@@ -11,7 +11,7 @@ import { application } from "./application.ts";
 const modules = join(import.meta.dirname, "../../node_modules");
 const orms = [
   { name: "drizzle", packages: ["drizzle-orm@0.45.4"] },
-  { name: "kysely", packages: ["kysely@0.29.10"] },
+  ...(isFullTier ? [{ name: "kysely", packages: ["kysely@0.29.10"] }] : []),
   // It takes minutes to install.
   ...(isFullTier ? [{ name: "prisma", packages: ["@prisma/client@7.10.1", "prisma@7.10.1"] }] : []),
 ];

@@ -1,6 +1,7 @@
 // @module-tag gate
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Child, runtimes } from "./child.ts";
+import { runtimesFor } from "../support/tier.ts";
+import { Child } from "./child.ts";
 import { type StoreServers, StoreServices } from "./store-servers.ts";
 import { readVerdicts } from "./verdicts.ts";
 
@@ -11,7 +12,7 @@ beforeAll(async () => {
 }, 900_000);
 afterAll(() => services.close());
 
-describe.each(runtimes)("on %s", (runtime) => {
+describe.each(runtimesFor("bun"))("on %s", (runtime) => {
   test("object stores", async () => {
     const child = new Child(runtime, "fixture.ts", [runtime, "object stores", JSON.stringify(servers)]);
     await child.ended;
