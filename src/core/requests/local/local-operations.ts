@@ -78,9 +78,8 @@ export class LocalOperations {
   statements(asked: StatementWork, caller: Caller): LocalReply | Promise<LocalReply> {
     const summary = summaryOfWork(asked);
     if (hasKey(asked) && needsSession(asked, summary) && !isRetryable(asked, summary)) return keyInSession;
-    const refusal =
-      this.standalonePragmas.check(asked, summary) ??
-      (this.#host.cluster.role === "leader" ? null : leaderOnly(asked, summary));
+    this.standalonePragmas.warn(summary);
+    const refusal = this.#host.cluster.role === "leader" ? null : leaderOnly(asked, summary);
     if (refusal !== null) return refusal;
     const work = this.standalonePragmas.follow(asked, caller, summary);
     if (!(work instanceof Promise)) return this.#route(work, summary, caller);

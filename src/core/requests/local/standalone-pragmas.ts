@@ -1,7 +1,7 @@
 import type { Clock, Logger } from "../../ports/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import type { RequestSummary } from "../../sql/request/mod.ts";
-import { type EarlierKeys, failedReply, isHrana, type JsonReply } from "../../sql/results/mod.ts";
+import type { EarlierKeys } from "../../sql/results/mod.ts";
 import { pragmaRules } from "../../sql/sqlite/mod.ts";
 import type { KeysOff } from "../../storage/log/mod.ts";
 import type { RequestContext } from "./request-context.ts";
@@ -10,12 +10,6 @@ import { summaryOfWork } from "./request-routing.ts";
 
 const endsAtOnce = "it ends with its request or stream, so send it together with the statements that it is meant for";
 const keysAdvice = ". libSQL's clients have foreign keys on, and migrate() turns them off; other clients follow -fk";
-
-/**
- * PRAGMAs that are rejected when turned on in a request of their own, because ignoring them would silently change later results: LIKE would
- * match more rows, and a RENAME would rewrite the references to the table.
- */
-const refusedAlone = ["case_sensitive_like", "legacy_alter_table"];
 
 /** How long `PRAGMA foreign_keys=OFF` stays in effect if no `ON` follows. */
 const keysOffMs = 3_600_000;
@@ -59,8 +53,8 @@ const otherSenders = ({ senders }: Migration, { authorization }: Caller): readon
   senders?.filter((sender) => sender !== (authorization ?? "")) ?? [];
 
 /**
- * Handles PRAGMAs that can't have their usual effect, mainly connection settings sent in a request of their own. Drivers send harmless ones
- * whenever they connect, so those are only logged, once per name.
+ * Handles PRAGMAs that can't have their usual effect, mainly connection settings sent in a request of their own. Applications send them
+ * whenever they connect, so they are only logged, once per name.
  *
  * Migration tools send `PRAGMA foreign_keys=OFF` this way, then copy, drop and rename a table in later requests. That PRAGMA therefore
  * applies to the sender's DROP TABLE, and to nothing else, because other applications may share the credentials. The leader commits it to
@@ -86,19 +80,14 @@ export class StandalonePragmas {
     this.#log = log;
   }
 
-  /** Returns the error if a request must be refused, otherwise null. */
-  check({ format }: StatementWork, { pragmas, isOnlyPragmas }: RequestSummary): JsonReply | null {
-    for (const { name, isOn } of pragmas) {
-      // Applications send `recursive_triggers` through libSQL's clients at startup, and libSQL's server accepts it.
-      const isRefused = name === "recursive_triggers" ? format === "single" : refusedAlone.includes(name);
-      if (isOnlyPragmas && isOn && isRefused && isHrana(format))
-        return failedReply({ code: "SQLITE_MISUSE", message: `PRAGMA ${name} would have no effect: ${endsAtOnce}` });
+  /** Logs the PRAGMAs of a request that have no effect. */
+  warn({ pragmas, isOnlyPragmas }: RequestSummary): void {
+    for (const { name } of pragmas) {
       const reason = this.#logged.has(name) ? null : reasonOf(name, isOnlyPragmas);
       if (reason === null) continue;
       this.#logged.add(name);
       this.#log.log("http", `a client's PRAGMA ${name} ${reason}`);
     }
-    return null;
   }
 
   /** Tracks a request on the leader, and adds the option `earlierKeys` where it applies. `known` is absent for forwarded requests. */

@@ -19,19 +19,14 @@ test("the log names each PRAGMA that can have no effect, once", async () => {
   expect(warnings()).toEqual(["foreign_keys", "synchronous", "recursive_triggers"]);
 });
 
-test("a setting that would change results is refused if it ends at once, and harmless ones are not", async () => {
-  const db = await open({ memory: true });
+test("a setting that ends at once is accepted with a warning", async () => {
+  const lines: string[] = [];
+  const db = await open({ memory: true, log: (line) => lines.push(line) });
   onTestFinished(() => db.close());
-  for (const pragma of ["recursive_triggers = ON", "case_sensitive_like(1)", "main.legacy_alter_table='true'"])
-    await expect(db.execute(`PRAGMA ${pragma}`)).rejects.toMatchObject({
-      code: "SQLITE_MISUSE",
-      message: expect.stringContaining("together"),
-    });
-  for (const pragma of ["legacy_alter_table=OFF", "foreign_keys=ON", "journal_mode=WAL", "busy_timeout=5000"])
-    await db.execute(`PRAGMA ${pragma}`);
-  // Programs send this one through libSQL's client when they start.
-  expect(await new StreamClient(db.fetch).send(execute("PRAGMA recursive_triggers = ON"), close)).toEqual([]);
-  // Without this one, a later statement fails instead of giving other data.
-  expect(await new StreamClient(db.fetch).send(execute("PRAGMA ignore_check_constraints=ON"), close)).toEqual([]);
-  await db.exec("PRAGMA recursive_triggers=ON; CREATE TABLE t(x)");
+  for (const pragma of ["recursive_triggers = ON", "case_sensitive_like(1)", "main.legacy_alter_table='true'"]) {
+    expect(await new StreamClient(db.fetch).send(execute(`PRAGMA ${pragma}`), close)).toEqual([]);
+    const body = JSON.stringify({ stmt: { sql: `PRAGMA ${pragma}` } });
+    expect((await db.fetch("/v1/execute", { method: "POST", body })).status).toBe(200);
+  }
+  expect(lines.filter((line) => line.includes("has no effect: it ends with its request"))).toHaveLength(3);
 });
