@@ -50,7 +50,7 @@ export declare function drizzle<Schema extends Record<string, unknown> = Record<
    */
   transaction<T>(
     work: (tx: Parameters<Parameters<LibSQLDatabase<Schema>["transaction"]>[0]>[0]) => Promise<T>,
-    config: { behavior: TransactionMode },
+    config?: { behavior?: TransactionMode | "exclusive" },
   ): Promise<T>;
 } & LibSQLDatabase<Schema> & { $client: Database };
 `;

@@ -16,6 +16,7 @@ import {
 } from "../mod.ts";
 import { type AdapterOptions, type Connection, Pool } from "./connections.ts";
 
+type Behavior = TransactionMode | "exclusive";
 type Input = SqlInput | Date | ArrayBuffer;
 
 interface Statement {
@@ -42,11 +43,12 @@ export function drizzle(database: Database, { transactionMode, ...config }: Adap
   };
   const orm = construct(client, config);
   const runOnce = orm.transaction.bind(orm);
-  const transaction = async (
-    work: unknown,
-    { behavior = pool.mode }: { behavior?: TransactionMode | "exclusive" } = {},
-  ) =>
-    retryConflicts(behavior === "exclusive" ? "immediate" : checkedMode(behavior), (attempt) => {
+  // Programs write SQLite's default without expecting conflicts, so it means the default mode unless that can't stand in for it.
+  const deferred = pool.mode === "immediate" || pool.mode === "parallel" ? pool.mode : "deferred";
+  const modeOf = (behavior: Behavior = pool.mode): TransactionMode =>
+    behavior === "deferred" ? deferred : behavior === "exclusive" ? "immediate" : checkedMode(behavior);
+  const transaction = async (work: unknown, options?: { readonly behavior?: Behavior } | null) =>
+    retryConflicts(modeOf(options?.behavior), (attempt) => {
       // Drizzle passes no options to `client.transaction`, but calls it synchronously.
       next = attempt;
       return runOnce(work);
