@@ -1,7 +1,6 @@
 import { plainMessage } from "../base/mod.ts";
 import type { DirectResult } from "../sql/executor/mod.ts";
 import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
-import { readTransactionVerb } from "../sql/words/mod.ts";
 import { type BatchResponse, encodeWithBegin, withoutBegin } from "./batch.ts";
 import { type Call, splitCall, untilAborted, withoutKey } from "./call-arguments.ts";
 import type { CallOptions, CallParameters, Execution, Row, Sql, Transaction } from "./database.ts";
@@ -22,16 +21,8 @@ import {
   type StreamRequest,
 } from "./values.ts";
 
-const encoder = new TextEncoder();
 /** These statements can't commit, so a request with a BEGIN and one of them is safe to retry. */
 const rowStatement = /^\s*(?:select|insert|replace|update|delete|with)\b/i;
-const rolledBack = "the transaction was rolled back, because its leader has not answered";
-
-/** If the response to any statement but COMMIT is lost, no COMMIT will follow, so the outcome is a rollback. */
-const isRolledBack = (request: StreamRequest, error: unknown): boolean =>
-  hasCode(error, "OUTCOME_UNKNOWN") &&
-  request.type === "execute" &&
-  readTransactionVerb(encoder.encode(request.stmt.sql))?.type !== "commit";
 
 /** A transaction that stays open between requests. */
 export class ClientTransaction implements Transaction {
@@ -198,11 +189,10 @@ export class ClientTransaction implements Transaction {
     try {
       response = await this.#replay.send({ request, send }, this.#stream.baton, signal);
     } catch (error) {
-      const end = isRolledBack(request, error) ? failure("STREAM_EXPIRED", rolledBack) : error;
-      this.#lost ??= { error: end };
+      this.#lost ??= { error };
       this.#isOpen = false;
       this.#stream.baton = null;
-      throw end;
+      throw error;
     }
     this.#stream.baton = response.baton;
     this.#isOpen = hasOpenTransaction(response.baton ?? "");

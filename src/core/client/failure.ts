@@ -36,6 +36,12 @@ export function refusalCode(status: number, message: string): string {
   return status === 503 ? "UNAVAILABLE" : "FAILED";
 }
 
+/** Returns whether a node has refused a request without any effect, because the leader is changing or overloaded. */
+export const lacksLeader = (message: string): boolean =>
+  /^(?:not leader|leader not found|store not open|raft is already shutdown|timed out enqueuing operation|failed to verify leader: [^;]*)\n?$/.test(
+    message,
+  );
+
 /** Returns whether an error has this code. */
 export const hasCode = (error: unknown, code: string): boolean =>
   error instanceof Error && "code" in error && error.code === code;

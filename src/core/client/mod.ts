@@ -9,6 +9,7 @@ export {
   fromCall,
   type HranaFailure,
   hasCode,
+  lacksLeader,
   refusalCode,
   statementFailure,
 } from "./failure.ts";

@@ -15,6 +15,8 @@ export const beginSql: Readonly<Record<TransactionMode, string>> = {
 
 /** After this many conflicts a parallel transaction takes the write lock, so that it can't starve. */
 const conflictsMax = 3;
+/** With the lock, only a failover makes it run again. */
+const runsMax = 20;
 
 /** Validates a mode that the application has given, and applies the default. */
 export function checkedMode(mode: TransactionMode = "immediate"): TransactionMode {
@@ -26,7 +28,7 @@ export function checkedMode(mode: TransactionMode = "immediate"): TransactionMod
 /** One run of a transaction's function. */
 export interface TransactionAttempt {
   readonly mode: TransactionMode;
-  /** Set by the transaction, because ORMs and applications wrap or replace its errors. */
+  /** Set by the transaction after a conflict or a failover, because ORMs and applications wrap or replace its errors. */
   hasConflict?: true;
 }
 
@@ -40,7 +42,7 @@ export async function retryConflicts<T>(
     try {
       return await run(attempt);
     } catch (error) {
-      if (attempt.mode !== "parallel" || !attempt.hasConflict) throw error;
+      if (mode !== "parallel" || !attempt.hasConflict || conflicts + 1 === runsMax) throw error;
     }
   }
 }

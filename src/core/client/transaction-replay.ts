@@ -1,5 +1,6 @@
-import { hasOpenTransaction, isResting, lostStream } from "../sql/request/mod.ts";
-import { hasCode, statementFailure } from "./failure.ts";
+import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
+import { readTransactionVerb, statementRanges } from "../sql/words/mod.ts";
+import { failure, hasCode, statementFailure } from "./failure.ts";
 import type { Link } from "./link.ts";
 import type { TransactionAttempt } from "./transaction-modes.ts";
 import type { PipelineResponse, StreamRequest } from "./values.ts";
@@ -7,11 +8,21 @@ import type { PipelineResponse, StreamRequest } from "./values.ts";
 /** The characters of statements and results that a transaction keeps for a replay. */
 const journalLengthMax = 1_000_000;
 const replaysMax = 5;
-const leaderChanged = lostStream("1.");
+const encoder = new TextEncoder();
+/** How a node reports that it, or the node in between, has failed or lost its role. */
+const failoverMessage =
+  /^(?:transaction rolled back: (?:the leader has changed|leadership-lost|shutdown|its client has disconnected)|not leader|raft is already shutdown)$/;
 /** A request that fails as a whole with one of these codes has certainly not committed its transaction. */
-const rollbackCodes = ["STREAM_EXPIRED", "SQLITE_BUSY", "TRANSACTION_TIMEOUT"];
-const mayEnd = ({ request }: Step): boolean =>
-  /\b(?:commit|end|rollback)\b/i.test("sql" in request ? request.sql : request.stmt.sql);
+const rollbackCodes = /^(?:STREAM_EXPIRED|SQLITE_BUSY|TRANSACTION_(?:TIMEOUT|BUSY)|ANSWER_TOO_LONG|FAILED)$/;
+const rolledBack = "the transaction was rolled back, because its leader has not answered";
+
+/** A script may also commit by the statements that follow its ROLLBACK. */
+function mayCommit({ request }: Step): boolean {
+  const sql = "sql" in request ? request.sql : request.stmt.sql;
+  if (!/commit|end|rollback/i.test(sql)) return false;
+  const verbs = statementRanges(sql).map((range) => readTransactionVerb(encoder.encode(sql.slice(...range)))?.type);
+  return verbs.includes("commit") || ("sql" in request && verbs.includes("rollback"));
+}
 
 /** A request of a transaction, which can be sent with any baton. */
 export interface Step {
@@ -26,6 +37,14 @@ function observed({ request }: Step, { baton, results: [outcome] }: PipelineResp
   return JSON.stringify([request, hasOpenTransaction(baton ?? ""), seen]);
 }
 
+/** Throws if a failover has ended the transaction, which a node reports as the statement's error while its stream lives on. */
+function unlessLost(response: PipelineResponse): PipelineResponse {
+  const [outcome] = response.results;
+  if (outcome.type === "ok" || hasOpenTransaction(response.baton ?? "") || !failoverMessage.test(outcome.error.message))
+    return response;
+  throw statementFailure(outcome.error);
+}
+
 /**
  * Restores a remote transaction that a node's failure has rolled back, by sending its statements again. If all results are
  * the same, the application would have acted the same, so its function continues and need not run twice.
@@ -36,6 +55,8 @@ export class TransactionReplay {
   readonly #firstBaton: string | null;
   /** Null if the transaction can't be replayed. */
   #journal: (readonly [Step, string])[] | null;
+  /** False if a part may be committed, or if temporary tables from before the transaction would be missing in another run. */
+  #mayRunAgain: boolean;
   #length = 0;
   #failovers: number;
 
@@ -44,37 +65,43 @@ export class TransactionReplay {
     this.#attempt = attempt;
     this.#firstBaton = baton;
     this.#failovers = link.failovers;
-    // Direct statements bypass the journal, and temporary tables are lost with their session.
-    this.#journal = link.direct !== null || isResting(baton ?? "") ? null : [];
+    this.#mayRunAgain = !isResting(baton ?? "");
+    // Direct statements bypass the journal.
+    this.#journal = link.direct === null && this.#mayRunAgain ? [] : null;
   }
 
   async send(step: Step, baton: string | null, signal: AbortSignal | null): Promise<PipelineResponse> {
-    if (step.request.type === "sequence" && mayEnd(step)) this.#journal = null;
-    if (this.#journal === null) return await step.send(baton, signal);
+    if (step.request.type === "sequence" && mayCommit(step)) [this.#journal, this.#mayRunAgain] = [null, false];
     let rollback: unknown;
-    for (let replays = 0; replays <= replaysMax; replays++) {
+    for (let replays = 0; replays <= (this.#journal === null ? 0 : replaysMax); replays++) {
       try {
         const stream = replays === 0 ? { baton } : await this.#replay(signal);
         if (stream === null) break;
-        return this.#record(step, await step.send(stream.baton, signal));
+        return this.#record(step, unlessLost(await step.send(stream.baton, signal)));
       } catch (error) {
-        const hasNodeFailed = this.#link.failovers !== this.#failovers || Object(error).message === leaderChanged;
-        if (!hasNodeFailed || !rollbackCodes.some((code) => hasCode(error, code))) throw error;
+        // No COMMIT will follow a statement without a response, so the outcome is a rollback.
+        if (hasCode(error, "OUTCOME_UNKNOWN") && !mayCommit(step)) {
+          rollback = failure("STREAM_EXPIRED", rolledBack);
+          break;
+        }
+        const { code, message } = Object(error);
+        const hasNodeFailed = this.#link.failovers !== this.#failovers || failoverMessage.test(message);
+        if (!hasNodeFailed || !rollbackCodes.test(code)) throw error;
         this.#failovers = this.#link.failovers;
         rollback = error;
       }
     }
-    this.#attempt.hasConflict = true;
+    if (this.#mayRunAgain) this.#attempt.hasConflict = true;
     throw rollback;
   }
 
   #record(step: Step, response: PipelineResponse): PipelineResponse {
-    const [[outcome], seen] = [response.results, observed(step, response)];
-    const error = outcome.type === "error" ? outcome.error : null;
-    if (error?.message === leaderChanged && response.baton === null) throw statementFailure(error);
+    if (this.#journal === null) return response;
+    const seen = observed(step, response);
     this.#length += seen.length;
     // A COMMIT that has failed might succeed in a replay.
-    if (this.#length > journalLengthMax || (error !== null && mayEnd(step))) this.#journal = null;
+    if (this.#length > journalLengthMax || (response.results[0].type === "error" && mayCommit(step)))
+      this.#journal = null;
     this.#journal?.push([step, seen]);
     return response;
   }
@@ -83,7 +110,7 @@ export class TransactionReplay {
   async #replay(signal: AbortSignal | null): Promise<{ readonly baton: string | null } | null> {
     let baton = this.#firstBaton;
     for (const [step, seen] of this.#journal ?? []) {
-      const response = await step.send(baton, signal);
+      const response = unlessLost(await step.send(baton, signal));
       baton = response.baton;
       if (observed(step, response) === seen) continue;
       await this.#link.sendAlways({ baton, requests: [{ type: "close" }] }).catch(() => undefined);

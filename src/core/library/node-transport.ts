@@ -13,6 +13,7 @@ import {
   type HranaRequest,
   type ImportData,
   type ImportResponse,
+  lacksLeader,
   type NodeEvent,
   refusalCode,
   type SqlParameters,
@@ -21,8 +22,8 @@ import {
   type Transport,
   tokenFailure,
 } from "../client/mod.ts";
-import { withDatabase } from "../client/protocol/mod.ts";
-import type { Logger } from "../ports/mod.ts";
+import { backoffMs, retryMs, withDatabase } from "../client/protocol/mod.ts";
+import { delay, type Logger, type RuntimePorts } from "../ports/mod.ts";
 import type { NodeServer } from "../server/mod.ts";
 import type {
   Caller,
@@ -103,11 +104,13 @@ export type DatabaseNode = Pick<
   readonly service: Pick<Service, "changes" | "lease" | "submit" | "tokens" | "watch">;
 };
 
+type TransportPorts = Pick<RuntimePorts, "clock" | "timers"> & { readonly log: Logger };
+
 /** Sends requests to the node in this process. */
 export class NodeTransport implements Transport {
   readonly #node: DatabaseNode;
   readonly #removeFiles: () => void;
-  readonly #log: Logger;
+  readonly #ports: TransportPorts;
   /** One stream for each event subscription. Closing it ends the subscriber's loop. */
   readonly #subscriptions: Set<TransformStream<Uint8Array, Uint8Array>>;
   /** The transport of the default database, which may be this one. */
@@ -132,11 +135,11 @@ export class NodeTransport implements Transport {
   constructor(
     node: DatabaseNode,
     removeFiles: () => void,
-    log: Logger,
+    ports: TransportPorts,
     named: { readonly name: string; readonly root: NodeTransport } | null = null,
   ) {
     this.#node = node;
-    this.#log = log;
+    this.#ports = ports;
     this.#removeFiles = removeFiles;
     this.#root = named?.root ?? this;
     this.#name = named?.name ?? null;
@@ -150,12 +153,12 @@ export class NodeTransport implements Transport {
   }
 
   inDatabase(name: string): Transport {
-    return new NodeTransport(this.#node, this.#removeFiles, this.#log, { name, root: this });
+    return new NodeTransport(this.#node, this.#removeFiles, this.#ports, { name, root: this });
   }
 
   async order(order: ClientOrder): Promise<void> {
     const reply = await this.#reply(
-      { endpoint: "execute", format: "databases", body: encode(order), requestOptions },
+      () => ({ endpoint: "execute", format: "databases", body: encode(order), requestOptions }),
       null,
     );
     this.#audit(`${order.type} database`, order.name, reply.type === "json" && !reply.failed);
@@ -181,7 +184,7 @@ export class NodeTransport implements Transport {
   }
 
   #audit(action: string, name: string, isDone: boolean): void {
-    this.#log.log("audit", `this process ${action} ${logWord(name)} outcome=${isDone ? "ok" : "error"}`);
+    this.#ports.log.log("audit", `this process ${action} ${logWord(name)} outcome=${isDone ? "ok" : "error"}`);
   }
 
   async lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null> {
@@ -196,11 +199,11 @@ export class NodeTransport implements Transport {
   }
 
   async send(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<unknown> {
-    return JSON.parse(await textOf(await this.#reply(callOf(request, this.#requestOptions, key), signal)));
+    return JSON.parse(await textOf(await this.#reply(() => callOf(request, this.#requestOptions, key), signal)));
   }
 
   async stream(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<ReadableStream<Uint8Array>> {
-    const reply = await this.#reply(callOf(request, this.#requestOptions, key), signal);
+    const reply = await this.#reply(() => callOf(request, this.#requestOptions, key), signal);
     return reply.type === "stream" ? reply.body : new Blob([await textOf(reply)]).stream();
   }
 
@@ -210,15 +213,23 @@ export class NodeTransport implements Transport {
     signal: AbortSignal | null,
   ): Promise<Execution> {
     const request = (): object => ({ stmt: encodeStatement(write.sql, write.values, false) });
-    const reply = await this.#reply(new DirectCall(write, request), signal);
+    const reply = await this.#reply(() => new DirectCall(write, request), signal);
     return isEmpty(reply) ? executionOfDirect(write) : executionOf(JSON.parse(await textOf(reply)).result);
   }
 
-  async #reply(call: StatementCall, signal: AbortSignal | null): Promise<Exclude<Reply, { type: "not-open" }>> {
-    signal?.throwIfAborted();
-    const reply = await this.#node.service.submit(call, this.#callerUntil(signal));
-    if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#root.#closedReason);
-    return reply;
+  /** Retries while the cluster lacks a leader. Each attempt needs a new call, because the node takes ownership of its body. */
+  async #reply(call: () => StatementCall, signal: AbortSignal | null): Promise<Exclude<Reply, { type: "not-open" }>> {
+    const { clock, timers } = this.#ports;
+    for (let failures = 0, endMs = 0; ; failures++) {
+      signal?.throwIfAborted();
+      const reply = await this.#node.service.submit(call(), this.#callerUntil(signal));
+      if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#root.#closedReason);
+      const isRefused = "message" in reply && (reply.code === "UNAVAILABLE" || lacksLeader(reply.message));
+      if (!isRefused && reply.type !== "no-leader") return reply;
+      endMs ||= clock.monotonicMs() + retryMs;
+      if (clock.monotonicMs() >= endMs) return reply;
+      await delay(timers, backoffMs(failures), signal ?? undefined);
+    }
   }
 
   async *events(source: EventSource, signal: AbortSignal | null): AsyncGenerator<readonly NodeEvent[], void> {

@@ -83,7 +83,7 @@ async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: 
       return {
         node,
         databaseOf: (used) =>
-          new ClientDatabase(new NodeTransport(used, removeFiles, log), queue(), new HeldLeases(ports)),
+          new ClientDatabase(new NodeTransport(used, removeFiles, { ...ports, log }), queue(), new HeldLeases(ports)),
       };
     };
     if (!memory) return await openShared(config.dataFolder, flags, start);

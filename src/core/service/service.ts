@@ -246,7 +246,7 @@ export type Reply =
   /** The same, streamed. If the body cannot be completed, the stream errors and the connection is closed. */
   | (Omit<JsonReply, "type" | "body"> & { readonly type: "stream"; readonly body: ReadableStream<Uint8Array> })
   /** The whole request failed: a 200 with `{"results":[],"error":…}`. It had no effect, unless `code` says otherwise. */
-  | { readonly type: "error"; readonly message: string; readonly code?: "OUTCOME_UNKNOWN" | undefined }
+  | { readonly type: "error"; readonly message: string; readonly code?: "OUTCOME_UNKNOWN" | "UNAVAILABLE" | undefined }
   | Refusal;
 
 export type QueueReply =

@@ -121,3 +121,42 @@ export async function checkModes(db, { locking, parallel, reading }) {
     await Promise.all(Array.from({ length: 50 }, () => transaction(increment)));
   assert.deepEqual(await db.query("SELECT n FROM counter"), [{ n: 100 }]);
 }
+
+/** Checks that concurrent transactions which read and then write all commit, each in a single run. Follows `checkModes`. */
+export async function checkAllCommit(db, transaction) {
+  let runs = 0;
+  const increment = async (run) => {
+    runs++;
+    await run(`UPDATE counter SET n = ${Number((await run("SELECT n FROM counter"))[0].n) + 1} RETURNING n`);
+  };
+  await db.execute("UPDATE counter SET n = 0");
+  await Promise.all(Array.from({ length: 20 }, () => transaction(increment)));
+  assert.deepEqual([runs, await db.query("SELECT n FROM counter")], [20, [{ n: 20 }]]);
+}
+
+/** Checks that a parallel transaction outlasts a failover in any of its runs. `transactionOn` returns a way as in `checkModes`. */
+export async function checkFailovers(transactionOn) {
+  const node = await open({ memory: true, schema: "CREATE TABLE counter(n); INSERT INTO counter VALUES(0)" });
+  const interfere = () => node.execute("UPDATE counter SET n = n + 1");
+  let losesCommit = false;
+  /** Answers a COMMIT as a new leader does, after another write has changed the counter. */
+  const fetch = async (url, init) => {
+    if (!losesCommit || !String(init.body).includes("COMMIT")) return node.fetch(url, init);
+    losesCommit = false;
+    await node.fetch(url, { ...init, body: init.body.replace("COMMIT", "ROLLBACK") });
+    await interfere();
+    const message = "transaction rolled back: the leader has changed";
+    return Response.json({ message, error: message, code: "STREAM_EXPIRED" }, { status: 400 });
+  };
+  const db = await connect({ url: "http://localhost:4001", fetch });
+  const transaction = transactionOn(db);
+  let runs = 0;
+  await transaction(async (run) => {
+    await run("SELECT n FROM counter");
+    await run("UPDATE counter SET n = -1 RETURNING n");
+    losesCommit = ++runs < 6;
+  });
+  assert.deepEqual([runs, await db.query("SELECT n FROM counter")], [6, [{ n: -1 }]]);
+  await db.close();
+  await node.close();
+}

@@ -5,7 +5,7 @@ import { eq, relations, sql } from "drizzle-orm";
 import { migrate } from "drizzle-orm/libsql/migrator";
 import { blob, customType, integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
 import { drizzle } from "quolite/drizzle";
-import { checkConnection, checkModes, family, withEach } from "./databases.mjs";
+import { checkAllCommit, checkConnection, checkFailovers, checkModes, family, withEach } from "./databases.mjs";
 
 const users = sqliteTable("users", {
   id: integer().primaryKey(),
@@ -42,6 +42,9 @@ writeFileSync(
 
 const broken = (kind) => (error) => (error.cause ?? error).extendedCode === `SQLITE_CONSTRAINT_${kind}`;
 
+const runOn = (on) => (text) => on.all(sql.raw(text)).catch((error) => Promise.reject(error.cause));
+
+await checkFailovers((db) => (work) => drizzle(db).transaction((tx) => work(runOn(tx)), { behavior: "parallel" }));
 await withEach(async (db) => {
   const orm = drizzle(db, { schema });
   for (const _ of [1, 2]) await migrate(orm, { migrationsFolder: "migrations" });
@@ -85,7 +88,6 @@ await withEach(async (db) => {
   );
 
   await db.exec(family);
-  const runOn = (on) => (text) => on.all(sql.raw(text)).catch((error) => Promise.reject(error.cause));
   await checkConnection(db, runOn(orm), (work) => orm.transaction((tx) => work(runOn(tx))));
   const overlapping = drizzle(db, { transactionMode: "parallel" });
   await checkModes(db, {
@@ -95,9 +97,12 @@ await withEach(async (db) => {
       (work) => orm.transaction((tx) => tx.transaction((inner) => work(runOn(inner))), { behavior: "parallel" }),
     ],
     reading: [
-      (work) => orm.transaction((tx) => work(runOn(tx)), { behavior: "deferred" }),
+      (work) => overlapping.transaction((tx) => work(runOn(tx)), { behavior: "deferred" }),
+      (work) =>
+        drizzle(db, { transactionMode: "deferred" }).transaction((tx) => work(runOn(tx)), { behavior: "deferred" }),
       (work) => orm.transaction((tx) => work(runOn(tx)), { behavior: "readonly" }),
     ],
   });
+  await checkAllCommit(db, (work) => orm.transaction((tx) => work(runOn(tx)), { behavior: "deferred" }));
   assert.throws(() => drizzle(db, Object({ transactionMode: "fast" })), { code: "ARGS_INVALID" });
 });

@@ -5,7 +5,7 @@ import { Kysely, sql } from "kysely";
 import { Migrator } from "kysely/migration";
 import { open } from "quolite";
 import { dialect, transaction } from "quolite/kysely";
-import { checkConnection, checkModes, family, rebuild, withEach } from "./databases.mjs";
+import { checkConnection, checkFailovers, checkModes, family, rebuild, withEach } from "./databases.mjs";
 
 const first = {
   up: (orm) =>
@@ -16,6 +16,11 @@ const first = {
       .execute(),
 };
 
+const runOn = (on) => async (text) => (await sql.raw(text).execute(on)).rows;
+
+await checkFailovers(
+  (db) => (work) => transaction(new Kysely({ dialect: dialect(db) }), (tx) => work(runOn(tx)), "parallel"),
+);
 await withEach(async (db, isRemote) => {
   /** @type {0 extends 1 & ReturnType<typeof dialect> ? never : Kysely<{ users: { id: number | undefined, name: string } }>} */
   const orm = new Kysely({ dialect: dialect(db) });
@@ -62,7 +67,6 @@ await withEach(async (db, isRemote) => {
   assert.deepEqual(names, ["ada", "fiona", "user 2", "user 3", "user 4", "kept"]);
 
   await db.exec(family);
-  const runOn = (on) => async (text) => (await sql.raw(text).execute(on)).rows;
   // The second migration has a transaction of its own.
   const [off, ...steps] = rebuild;
   const migrations = { first };

@@ -4,9 +4,25 @@ import { setTimeout } from "node:timers/promises";
 import { open } from "quolite";
 import { open as connect } from "quolite/client";
 import { adapter, transactions } from "quolite/prisma";
-import { checkConnection, checkModes, family, withEach } from "./databases.mjs";
+import { checkAllCommit, checkConnection, checkFailovers, checkModes, family, withEach } from "./databases.mjs";
 import { Prisma, PrismaClient } from "./generated/client.ts";
 
+const runOn = (on) => (text) => on.$queryRawUnsafe(text);
+const way = (client, options) => (work) => client.$transaction((tx) => work(runOn(tx)), options);
+
+// A program without the extension may name any isolation level, and keeps the write lock.
+const plain = await open({ memory: true, schema: "CREATE TABLE counter(n); INSERT INTO counter VALUES(0)" });
+for (const isolationLevel of ["ReadCommitted", "ReadUncommitted"])
+  await checkAllCommit(plain, way(new PrismaClient({ adapter: adapter(plain) }), { isolationLevel, maxWait: 60_000 }));
+// The extension lifts Prisma's default timeout, but not the application's.
+const limited = (options) =>
+  new PrismaClient({ adapter: adapter(plain), ...options }).$extends(transactions("parallel"));
+const pausing = (ms) => (run) => setTimeout(ms).then(() => run("SELECT 1"));
+await assert.rejects(way(limited({ transactionOptions: { timeout: 50 } }))(pausing(200)), { code: "P2028" });
+await way(limited({}))(pausing(5_200));
+await plain.close();
+
+await checkFailovers((db) => way(new PrismaClient({ adapter: adapter(db) }).$extends(transactions("parallel"))));
 await withEach(async (db) => {
   /** @type {0 extends 1 & ReturnType<typeof adapter> ? never : PrismaClient} */
   const orm = new PrismaClient({ adapter: adapter(db) });
@@ -69,13 +85,11 @@ await withEach(async (db) => {
   await assert.rejects(deferred, { code: "P2003" });
 
   await db.exec(family);
-  const runOn = (on) => (text) => on.$queryRawUnsafe(text);
   await checkConnection(db, runOn(orm), (work) => orm.$transaction((tx) => work(runOn(tx))));
 
   const extended = orm.$extends(transactions());
   const overlapping = new PrismaClient({ adapter: adapter(db, { transactionMode: "parallel" }) });
   const retrying = overlapping.$extends(transactions());
-  const way = (client) => (work) => client.$transaction((tx) => work(runOn(tx)));
   await checkModes(db, {
     locking: way(extended),
     parallel: [

@@ -1,18 +1,20 @@
 import { expect, test } from "vitest";
 import { done } from "../../../src/core/base/mod.ts";
-import { ClientDatabase, HeldLeases, TransactionQueue } from "../../../src/core/client/mod.ts";
+import { ClientDatabase, HeldLeases, rawCalls, TransactionQueue } from "../../../src/core/client/mod.ts";
 import { NodeTransport } from "../../../src/core/library/node-transport.ts";
 import { unknownReply } from "../../../src/core/requests/local/mod.ts";
 import type { Reply, StatementCall } from "../../../src/core/service/mod.ts";
 import { emptyResult } from "../../../src/core/sql/results/mod.ts";
 import { VirtualTime } from "../cdc/virtual-time.ts";
 
-/** A database whose node only notes what it has to do. `committing` is called during a COMMIT. It loses the answer to `lost`. */
-function openNoting(committing: () => void = () => undefined, lost = "") {
+/** A database whose node only notes what it has to do. `committing` is called during a COMMIT. It loses the answer to `lost`, and begins with `refusals`. */
+function openNoting(committing: () => void = () => undefined, lost = "", refusals: Reply[] = []) {
   const seen: string[] = [];
   const submit = async ({ body }: StatementCall): Promise<Reply> => {
     const { stmt, requests = [{ stmt }] } = JSON.parse(new TextDecoder().decode(body));
     const word: string = requests[0].stmt?.sql ?? requests[0].type;
+    const refusal = refusals.shift();
+    if (refusal !== undefined) return refusal;
     if (word === lost) return unknownReply("leadership lost");
     if (word === "COMMIT") {
       await new Promise(setImmediate);
@@ -47,8 +49,9 @@ function openNoting(committing: () => void = () => undefined, lost = "") {
   const queue = new TransactionQueue(time, { openMax: 4, lockMsMax: 5_000 });
   return {
     seen,
+    time,
     db: new ClientDatabase(
-      new NodeTransport(node, () => undefined, { log: unused }),
+      new NodeTransport(node, () => undefined, { log: { log: unused }, clock: time, timers: time }),
       queue,
       new HeldLeases({ clock: time, timers: time }),
     ),
@@ -107,4 +110,24 @@ test("the stack of an error begins with the program's call", async () => {
   const { stack } = reason;
   await expect(db.execute("DROP TABLE foo", { signal: AbortSignal.abort(reason) })).rejects.toBe(reason);
   expect(reason.stack).toBe(stack);
+});
+
+test.for<Reply>([
+  { type: "no-leader" },
+  { type: "error", message: "not leader" },
+  { type: "error", message: "connection refused", code: "UNAVAILABLE" },
+])("a call that is refused with %j is retried, for 10 s", async (refusal) => {
+  for (const [count, expected] of [
+    [5, ["done", ["sequence"]]],
+    [50, ["failed", []]],
+  ] as const) {
+    const { seen, time, db } = openNoting(undefined, "", Array(count).fill(refusal));
+    const raw = db[rawCalls].send({ requests: [{ type: "sequence", sql: "DELETE FROM foo" }] }, null);
+    const outcome = raw.then(
+      () => "done",
+      () => "failed",
+    );
+    await time.pass(12_000);
+    expect([await outcome, seen]).toEqual(expected);
+  }
 });

@@ -41,7 +41,7 @@ const report = (c: ApiContext, value: object): Response =>
 
 const refusal = (c: ApiContext, reply: NoResults): Response =>
   reply.type === "error"
-    ? send(c, textError(reply.code === undefined ? 503 : 500, reply.message))
+    ? send(c, textError(reply.code === "OUTCOME_UNKNOWN" ? 500 : 503, reply.message))
     : refuse(c, reply, { status: 503, message: "store not open" });
 
 const invalid = (c: ApiContext, message: string): Response => send(c, textError(400, message));

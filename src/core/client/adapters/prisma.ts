@@ -157,7 +157,7 @@ export function adapter(
     ...queryable(run, timestampFormat),
     executeScript: async (script: string) => void (await run(encodeScript(script)).catch(rethrow)),
     startTransaction: (level = "") =>
-      startTransaction(pool, { mode: modesByLevel[level] ?? pool.mode }, timestampFormat),
+      startTransaction(pool, { mode: (hasExtension && modesByLevel[level]) || pool.mode }, timestampFormat),
     dispose: () => pool.close(),
   };
   const connect = async (): Promise<object> => {
@@ -181,10 +181,15 @@ const parallelConflict =
   "the transaction conflicts with another: to retry it, use $extends(transactions()) of quolite/prisma";
 /** Replaces Prisma's `maxWait` of 2 s, which a burst of transactions exceeds while they queue for the write lock. */
 const maxWait = 60_000;
+/** Ends the error of a transaction with the write lock that a failover has rolled back. */
+const lostToFailover = " (it can safely run again)";
+/** Without the extension a level is the application's own, for example from its time on PostgreSQL, and names no mode. */
+let hasExtension = false;
 
 interface PrismaClient {
   /** Missing inside a transaction. */
   readonly $connect?: unknown;
+  readonly _engineConfig?: { readonly transactionOptions?: { readonly timeout?: number } };
   $extends(extension: object): object;
   $transaction(work: unknown, options?: { isolationLevel?: string | undefined; maxWait?: number }): Promise<unknown>;
 }
@@ -196,7 +201,13 @@ const onlyReads = (work: unknown): boolean =>
 export function transactions(mode?: keyof typeof levels): (client: PrismaClient) => object {
   if (mode !== undefined && !Object.hasOwn(levels, mode))
     throw failure("ARGS_INVALID", `the mode must be "immediate", "parallel" or "deferred", not ${mode}`);
+  hasExtension = true;
   return (client) => {
+    // Prisma's default of 5 s is too short for a failover. The application's own limit stays.
+    const limits = {
+      maxWait,
+      ...(client._engineConfig?.transactionOptions?.timeout === 5_000 && { timeout: maxWait }),
+    };
     const $transaction: PrismaClient["$transaction"] = function (this: PrismaClient, work, options) {
       // A later use of this extension may have chosen the mode already.
       if (this.$connect === undefined || (options?.isolationLevel ?? "Serializable") !== "Serializable")
@@ -205,10 +216,11 @@ export function transactions(mode?: keyof typeof levels): (client: PrismaClient)
       // Only the adapter knows its default mode, and only a parallel transaction fails with `parallelConflict`.
       return retryConflicts("parallel", (attempt) => {
         const isolationLevel = attempt.mode === "immediate" ? levels.immediate : first && levels[first];
-        return client.$transaction.call(this, work, { maxWait, ...options, isolationLevel }).catch((error) => {
+        return client.$transaction.call(this, work, { ...limits, ...options, isolationLevel }).catch((error) => {
           // Prisma keeps our message in `meta` for a statement, and only in its own message for a COMMIT.
           const message = error?.meta?.driverAdapterError?.cause?.originalMessage ?? error?.message;
-          if (String(message).endsWith(parallelConflict)) attempt.hasConflict = true;
+          if (String(message).endsWith(attempt.mode === "parallel" ? parallelConflict : lostToFailover))
+            attempt.hasConflict = true;
           throw error;
         });
       });
@@ -238,11 +250,13 @@ function queryable(run: (request: StreamRequest) => Promise<HranaResult>, format
 }
 
 async function startTransaction(pool: Pool, attempt: TransactionAttempt, format: TimestampFormat): Promise<object> {
-  const connection = await pool.begin(attempt).catch(rethrow);
   // After a conflict, later statements fail because the transaction has ended.
   const marked = (error: DatabaseError): never => {
-    throw attempt.mode === "parallel" && attempt.hasConflict ? failure("SQLITE_BUSY", parallelConflict) : error;
+    if (!attempt.hasConflict) throw error;
+    if (attempt.mode === "parallel") throw failure("SQLITE_BUSY", parallelConflict);
+    throw attempt.mode === "immediate" ? failure("STREAM_EXPIRED", error.message + lostToFailover) : error;
   };
+  const connection = await pool.begin(attempt).catch(marked).catch(rethrow);
   const run = (request: StreamRequest): Promise<HranaResult> => connection.run(request).catch(marked);
   const savepointCall = (verb: string) => async (name: string) =>
     void (await run(encodeExecution(`${verb} ${sql.identifier(name).text}`, [], false)).catch(rethrow));

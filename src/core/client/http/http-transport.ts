@@ -13,6 +13,7 @@ import {
   type ImportData,
   type ImportResponse,
   type ImportResult,
+  lacksLeader,
   leaseAnswer,
   leaseIdOf,
   leaseRoute,
@@ -62,6 +63,7 @@ const readPlain: Exchange<ImportResponse>["read"] = async (response, node, stop)
   const message = await node.watch(response.text(), stop);
   // A node's 503 means that nothing changed, but a proxy may send one after the commit.
   if (status >= 500 && !headers.has("x-rqlite-version")) throw new Error(`status ${status}`);
+  if (status >= 500 && lacksLeader(message)) throw failure("UNAVAILABLE", message.trim());
   return { status, message };
 };
 

@@ -39,11 +39,11 @@ function changesNothing(sql: string): boolean {
   return ["read", "begin", "commit", "rollback"].includes(type) || new WordReader(bytes).take("explain");
 }
 
-/** Node's and Bun's codes, and Deno's message, for a connection that was never established. */
-const unconnected = /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|ConnectionRefused)$/;
+/** Our code for a refusal, and Node's and Bun's codes and Deno's message for a connection that was never established. */
+const unconnected = /^(?:UNAVAILABLE|ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|ConnectionRefused)$/;
 const unconnectedOnDeno = "client error (Connect)";
 
-/** Returns whether an error of `fetch` proves that no byte was sent. Browsers never tell. */
+/** Returns whether an error proves that a request has not run. A browser's `fetch` never tells. */
 export function isUnsent(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   const isOwn = ("code" in error && unconnected.test(String(error.code))) || error.message.includes(unconnectedOnDeno);

@@ -5,16 +5,15 @@ import {
   type DatabaseError,
   failure,
   type HranaFailure,
+  lacksLeader,
   refusalCode,
   statementFailure,
 } from "../mod.ts";
-import { backoffMs, KeySlots, type Once, withKey } from "../protocol/mod.ts";
+import { backoffMs, KeySlots, type Once, retryMs, withKey } from "../protocol/mod.ts";
 import type { NodeList } from "./node-list.ts";
 import type { RemoteNode, SilenceTimeouts, WebPorts } from "./remote-node.ts";
 import { isUnsent, type RequestKind, sentOnce } from "./retry-rules.ts";
 
-/** How long a call is retried after its first failure. An election or a restart takes far less. */
-const retryMs = 10_000;
 /** Age at which the member list is refreshed: normally, and after a failover. */
 const membersMs = { usual: 60_000, afterFailover: 1_000 };
 /** How long an old node gets writes without keys before the client tries one again. */
@@ -323,10 +322,11 @@ function attemptOf(status: number, text: string, isStatement: boolean): Attempt<
   if (status === 401 || status === 403) return refused(failure("UNAUTHORIZED", message));
   if (status === 414 || status === 431) return refused(failure("FAILED", tooLong));
   if (status === 200) return { type: "lost", reason: foreign };
+  if (known?.code === "UNAVAILABLE" || (known?.code === "FAILED" && lacksLeader(message)))
+    return { type: "unsent", reason: message };
   if (known === null && status >= 500) return { type: "lost", reason: message };
   if (known === null)
     return refused(isStatement ? failure("FAILED", foreign) : failure(refusalCode(status, message), message));
-  if (known.code === "UNAVAILABLE") return { type: "unsent", reason: message };
   if (known.code === "OUTCOME_UNKNOWN") return { type: "lost", reason: message };
   if (known.code === "INVALID_REQUEST" && unknownEnvelope.test(message))
     return refused(failure("IDEMPOTENCY_UNSUPPORTED", tooOld));

@@ -2,6 +2,9 @@
 export const nextNode = <Node>(nodes: readonly Node[], failed: Node): Node =>
   nodes[(nodes.indexOf(failed) + 1) % nodes.length] ?? failed;
 
+/** How long a call is retried after its first failure. An election or a restart takes far less. */
+export const retryMs = 10_000;
+
 /** Returns the delay before a retry. It doubles with each round of failures, counted from 0. */
 export const backoffMs = (rounds: number): number => Math.min(1_000, 50 * 2 ** rounds);
 

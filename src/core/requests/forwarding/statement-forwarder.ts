@@ -31,6 +31,12 @@ import { ReadIndexBatcher } from "./read-index-batcher.ts";
 /** The read index, or a final reply to the read. Null if this node has become leader or is no longer a member. */
 type ReadIndex = LogIndex | null | Reply;
 
+/** Returns the reply after all attempts have failed. Unless the outcome is unknown, its code invites a retry. */
+function unreachedReply(message: string): Reply {
+  const reply = errorReply(message);
+  return reply.type === "error" ? { code: "UNAVAILABLE", ...reply } : reply;
+}
+
 /** Runs statements on the leader, which may be this node. Linearizable reads run here, at an index from the leader. */
 export class StatementForwarder {
   readonly #runners: StatementRunners;
@@ -94,7 +100,7 @@ export class StatementForwarder {
     const timeoutMs = Math.max(0, call.requestOptions.timeoutMs);
     const deadlineMs = host.nowMs() + timeoutMs;
     const retry = async (unanswered: Unanswered | null): Promise<Reply> =>
-      statements.counted(await client.run(statements, task, deadlineMs - host.nowMs(), errorReply, unanswered));
+      statements.counted(await client.run(statements, task, deadlineMs - host.nowMs(), unreachedReply, unanswered));
     if (!mayCall) return retry(null);
     // Fast path: the first attempt nearly always succeeds, so it skips the retry machinery. On a follower with 64 clients this saves 17 %
     // of the CPU time for reads and 22 % for inserts.
@@ -123,7 +129,7 @@ export class StatementForwarder {
     };
     const reply = await local.followerRead(call, linearizableTimeoutMs, caller, async (signal) => {
       const outcome = await retryAtLeader(client.watch, operation, timeoutMs, signal);
-      return outcomeReply(outcome, errorReply) ?? { type: "not-leader", isRead: true };
+      return outcomeReply(outcome, unreachedReply) ?? { type: "not-leader", isRead: true };
     });
     if (reply.type !== "not-leader") return reply;
     // This node leads now, or has been removed, or the request contains a write.

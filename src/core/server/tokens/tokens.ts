@@ -239,5 +239,5 @@ const writeOf = (order: TokenOrder, timeoutMs: number): StatementCall => ({
 
 function refusalOf(reply: Exclude<Reply, { type: "json" }>): Refusal {
   if (reply.type === "stream") return refusal(500, "internal error");
-  return reply.type === "error" ? refusal(reply.code === undefined ? 503 : 500, reply.message) : reply;
+  return reply.type === "error" ? refusal(reply.code === "OUTCOME_UNKNOWN" ? 500 : 503, reply.message) : reply;
 }

@@ -4,7 +4,7 @@ import { connect, type Fetch } from "../../../../src/core/client/http/mod.ts";
 import { VirtualTime } from "../../cdc/virtual-time.ts";
 
 /** `refused` and `reset` are the errors of Node, `opaque` that of a browser. A number is the status of a proxy's page. */
-type Fault = "refused" | "reset" | "opaque" | "silent" | "no leader" | "half" | "no table" | number;
+type Fault = "refused" | "reset" | "opaque" | "silent" | "no leader" | "not leader" | "half" | "no table" | number;
 
 const result = { cols: [], rows: [], affected_row_count: 1, last_insert_rowid: null };
 
@@ -19,6 +19,8 @@ function faultyAnswer(fault: Fault, signal: AbortSignal | null | undefined): Pro
     return Promise.resolve(Response.json({ code: "SQLITE_UNKNOWN", message: fault, error: fault }, { status: 500 }));
   if (fault === "no leader")
     return Promise.resolve(Response.json({ code: "UNAVAILABLE", message: fault, error: fault }, { status: 503 }));
+  if (fault === "not leader")
+    return Promise.resolve(Response.json({ code: "FAILED", message: fault, error: fault }, { status: 500 }));
   const code = { refused: "ECONNREFUSED", reset: "ECONNRESET", opaque: undefined }[fault];
   return Promise.reject(new TypeError("fetch failed", { cause: code && Object.assign(new Error(code), { code }) }));
 }
@@ -87,6 +89,7 @@ async function client(url: string, members: readonly string[] = []) {
 test.for<readonly [Fault, string]>([
   ["refused", "done"],
   ["no leader", "done"],
+  ["not leader", "done"],
   ["reset", "OUTCOME_UNKNOWN"],
   ["opaque", "OUTCOME_UNKNOWN"],
   ["silent", "OUTCOME_UNKNOWN"],
