@@ -2,17 +2,22 @@
  * Records the answers of a release to the corpus (`test/releases/corpus`), or to some of its parts.
  * `node scripts/check/record-corpus.ts PACKAGE [PART…]`, where PACKAGE is the folder `dist/npm` that the release has built.
  */
+import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { writeAnswers } from "../../test/releases/corpus/answers.ts";
 import { answersOf, partNames } from "../../test/releases/corpus/parts.ts";
+import { versions } from "../../test/releases/releases.ts";
 
 const [folder, ...chosen] = process.argv.slice(2);
 if (folder === undefined) throw new Error("usage: node scripts/check/record-corpus.ts PACKAGE [PART…]");
 const packageFolder = resolve(folder);
+const manifest = JSON.parse(readFileSync(join(packageFolder, "package.json"), "utf8"));
+const version = versions.find((known) => known === manifest.version);
+if (version === undefined) throw new Error(`expected a release (${versions.join(", ")}), found ${manifest.version}`);
 const runtime = [process.execPath];
 const subject = { packageFolder, runtime, program: [...runtime, join(packageFolder, "quolite.js")] };
 for (const part of chosen.length > 0 ? chosen : partNames) {
   const answers = await answersOf(part, subject);
-  writeAnswers(part, answers);
+  writeAnswers(version, part, answers);
   console.log(`${part}: ${answers.length} answers`);
 }

@@ -12,6 +12,7 @@ import { dirname, join, resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { gzipSync } from "node:zlib";
+import { adminToken, clusterKey } from "../../test/support/cluster-key.ts";
 import { MemberProcess } from "../../test/support/cluster-process.ts";
 
 /** The members of a cluster find each other only on the ports that they had. Outgoing connections get even ones. */
@@ -36,8 +37,16 @@ const insertItems =
   "INSERT INTO item(name, price, data) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 200) SELECT 'item ' || i, i / 4.0, randomblob(i) FROM n";
 const insertItem = "INSERT INTO item(name, price, data) VALUES('one more', 9007199254740993, x'00ff')";
 
-async function post(node: MemberProcess, path: string, body: unknown, method = "POST"): Promise<string> {
-  const headers = { "content-type": "application/json" };
+type Headers = Readonly<Record<string, string>>;
+
+async function post(
+  node: MemberProcess,
+  path: string,
+  body: unknown,
+  method = "POST",
+  more: Headers = {},
+): Promise<string> {
+  const headers = { "content-type": "application/json", ...more };
   const response = await fetch(node.url + path, { method, headers, body: JSON.stringify(body) });
   const text = await response.text();
   if (!response.ok || text.includes(`"error"`)) throw new Error(`${node.id} ${path}: ${response.status} ${text}`);
@@ -75,14 +84,57 @@ async function databasesOf(node: MemberProcess): Promise<object> {
   return { list: databases, ordersSql, orders };
 }
 
+/** What a test needs to use a node's idempotency keys and leases again. */
+interface Held {
+  readonly writes: { path: string; headers: Headers; body: unknown; answer: string }[];
+  readonly leases: { id: number; name: string; query: string }[];
+}
+
+/** Adds writes with explicit and automatic keys, and leases, in the default database and a named one. */
+async function hold(node: MemberProcess, held: Held, name: string): Promise<void> {
+  const request = ["CREATE TABLE IF NOT EXISTS paid(n)", "INSERT INTO paid VALUES(random()) RETURNING n"];
+  for (const query of ["", "?db=acme"]) {
+    const path = `/db/execute${query}`;
+    const keyed = [
+      { headers: { "idempotency-key": name }, body: request },
+      { headers: { "idempotency-key": `slot-${name}`, "idempotency-seq": "7" }, body: request },
+      { headers: {}, body: { once: [`client-${name}`, 1], request } },
+    ];
+    for (const { headers, body } of keyed)
+      held.writes.push({ path, headers, body, answer: await post(node, path, body, "POST", headers) });
+    const { id } = JSON.parse(await post(node, `/db/leases${query}`, { ttl: "1h", name, holder: "a release" }));
+    held.leases.push({ id, name, query });
+  }
+}
+
 /** Writes a checkpoint and then more entries, which the log keeps as differences of pages. */
-async function fill(node: MemberProcess): Promise<void> {
+async function fill(node: MemberProcess): Promise<Held> {
+  const held: Held = { writes: [], leases: [] };
   await post(node, "/db/execute?transaction", schema);
   await post(node, "/db/execute", [insertItems]);
   await createDatabases(node);
+  await hold(node, held, "in-the-checkpoint");
   await post(node, "/snapshot", []);
   await changeDatabases(node);
+  await hold(node, held, "in-the-log");
   for (let count = 0; count < 20; count++) await post(node, "/db/execute", [insertItem]);
+  return held;
+}
+
+/** Creates tokens before and after a checkpoint, and withdraws one. Returns their secrets. */
+async function createTokens(node: MemberProcess): Promise<Record<string, string>> {
+  const admin = (path: string, body: unknown, method = "POST") =>
+    post(node, path, body, method, { authorization: `Bearer ${adminToken}` });
+  const create = async (name: string, terms: object): Promise<string> =>
+    JSON.parse(await admin(`/tokens/${name}`, terms)).secret;
+  await admin("/databases/acme", {});
+  await admin("/db/execute?db=acme", ["CREATE TABLE orders AS SELECT 'tea' AS item"]);
+  const reader = await create("reader", { perms: ["query"] });
+  const withdrawn = await create("withdrawn", { perms: ["all"] });
+  await admin("/snapshot", []);
+  const tenant = await create("tenant", { perms: ["query", "execute"], db: "acme" });
+  await admin("/tokens/withdrawn", {}, "DELETE");
+  return { reader, tenant, withdrawn };
 }
 
 /** Returns the whole database as one text, except for writes without an answer. */
@@ -125,19 +177,26 @@ async function main(target: string, checkout: string | undefined): Promise<void>
     return node;
   };
   const content: Record<string, string> = {};
+  const held: Record<string, Held> = {};
   try {
     const stopped = await create("stopped");
     await stopped.start();
-    await fill(stopped);
+    held[stopped.id] = await fill(stopped);
     content[stopped.id] = await contentOf(stopped);
     const databases = await databasesOf(stopped);
     await stopped.stop();
 
     const killed = await create("killed");
     await killed.start();
-    await fill(killed);
+    held[killed.id] = await fill(killed);
     content[killed.id] = await contentOf(killed);
     await killBusy(killed);
+
+    const secured = await create("secured");
+    writeFileSync(join(home, "cluster.key"), clusterKey);
+    await secured.start(["-cluster-key", join(home, "cluster.key")]);
+    const tokens = await createTokens(secured);
+    await secured.kill();
 
     const members = [await create("n1"), await create("n2", clusterPorts[1]), await create("n3", clusterPorts[2])];
     const [first, ...others] = members;
@@ -146,7 +205,7 @@ async function main(target: string, checkout: string | undefined): Promise<void>
     for (const node of others) await node.start(["-join", first.raftAddress]);
     while (!members.every(({ server }) => server.said.includes("the log keeps differences of pages")))
       await setTimeout(100);
-    await fill(first);
+    held.cluster = await fill(first);
     content.cluster = await contentOf(first);
     // One follower stops before the leader is killed, one after it.
     await others[0]?.stop();
@@ -156,7 +215,10 @@ async function main(target: string, checkout: string | undefined): Promise<void>
 
     rmSync(target, { recursive: true, force: true });
     for (const node of nodes) save(node.folder, join(target, node.id));
-    writeFileSync(join(target, "content.json"), `${JSON.stringify({ contentSql, content, databases }, null, 2)}\n`);
+    writeFileSync(
+      join(target, "content.json"),
+      `${JSON.stringify({ contentSql, content, databases, held, tokens }, null, 2)}\n`,
+    );
   } finally {
     await Promise.all(nodes.map((node) => node.kill()));
     rmSync(home, { recursive: true, force: true });

@@ -173,12 +173,12 @@ test.skipIf(spawnSync("haproxy", ["-v"]).status !== 0).for([
   }),
 );
 
-describe("a rolling upgrade from the last release", () => {
-  const lastRelease = releaseCheckout("last");
+describe("a rolling upgrade from 0.1.0, which has no keys", () => {
+  const oldRelease = releaseCheckout("0.1.0");
 
   test("doubles no write and loses none, even if nodes are killed", async (context) => {
     const cluster = await idleCluster(["node", "node", "node"], patient);
-    for (const node of cluster.nodes) node.checkout = lastRelease(context);
+    for (const node of cluster.nodes) node.checkout = oldRelease(context);
     await cluster.formUp();
     const schema = "CREATE TABLE IF NOT EXISTS foo(n)";
     const db = await open({ url: cluster.node(1).url, schema });

@@ -158,12 +158,12 @@ test("a client with its own fetch opens no WebSocket", async () => {
   await expectHttp(await proxyTo(shared.cluster.node(1)), { fetch });
 });
 
-describe("a node of the last release", () => {
-  const lastRelease = releaseCheckout("last");
+describe("a node of 0.1.0", () => {
+  const oldRelease = releaseCheckout("0.1.0");
 
   test("runs parallel transactions over HTTP", async (context) => {
     const node = (await idleCluster(["node"])).node(1);
-    node.checkout = lastRelease(context);
+    node.checkout = oldRelease(context);
     await node.start();
     const db = await expectHttp(await proxyTo(node));
     await Promise.all(Array.from({ length: 10 }, () => db.transaction(increment, "parallel")));

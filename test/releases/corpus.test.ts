@@ -1,5 +1,5 @@
 // @module-tag gate
-/** The corpus gets the answers that the last release gave. `scripts/check/record-corpus.ts` has recorded them. */
+/** The corpus gets the answers that each release gave. `scripts/check/record-corpus.ts` has recorded them. */
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -12,18 +12,23 @@ import { commandFor } from "../support/server-process.ts";
 import { runtimesFor } from "../support/tier.ts";
 import { type Answer, readAnswers } from "./corpus/answers.ts";
 import { apiCases, followerCases } from "./corpus/http-cases.ts";
+import { keyCases } from "./corpus/key-cases.ts";
 import { libsqlCases } from "./corpus/libsql-cases.ts";
 import { answersOf, partNames } from "./corpus/parts.ts";
 import { userCases } from "./corpus/user-cases.ts";
+import { lastVersion, versions } from "./releases.ts";
 
 const read = (path: string): string => readFileSync(join(import.meta.dirname, path), "utf8");
 
 const differences = read("corpus/differences.txt")
   .split("\n")
   .filter((line) => line !== "" && !line.startsWith("#"))
-  .map((line) => {
-    const [part = "", name = "", today = "", reason = ""] = line.split(" | ");
-    return { part, name, today, reason };
+  .flatMap((line) => {
+    const [releases = "", part = "", name = "", today = "", reason = ""] = line.split(" | ");
+    return releases.split(" ").map((release) => {
+      const version = versions.find((known) => known === release) ?? expect.unreachable(`unknown release in ${line}`);
+      return { version, part, name, today, reason };
+    });
   });
 
 /** Expects the recorded answer, or its listed differences. In an answer that may grow, each of those stands for one lost line. */
@@ -41,39 +46,41 @@ function expectRecorded(
 }
 
 describe.each(runtimesFor("node"))("on %s", (name) => {
-  test.each(partNames)("the part %s gets the last release's answers", async (part) => {
+  test.each(partNames)("the part %s gets the answers of each release", async (part) => {
     const answers = await answersOf(part, {
       program: commandFor(name, `src/runtime/${name}/main.ts`),
       runtime: commandFor(name, "").slice(0, -1),
       packageFolder: dirname(process.env.QUOLITE_NODE_PROGRAM ?? ""),
     });
-    const recorded = readAnswers(part);
     expect(
       answers.map(({ name }) => name),
       "the cases have changed, so record them again",
-    ).toEqual([...recorded.keys()]);
-    for (const answer of answers) {
-      const listed = differences.filter((difference) => difference.part === part && difference.name === answer.name);
-      expectRecorded(
-        answer,
-        recorded.get(answer.name) ?? [],
-        listed.map(({ today }) => today),
-      );
+    ).toEqual([...readAnswers(lastVersion, part).keys()]);
+    for (const version of versions) {
+      const listed = differences.filter((difference) => difference.version === version && difference.part === part);
+      for (const [name, recorded] of readAnswers(version, part)) {
+        const answer = answers.find((answer) => answer.name === name) ?? expect.unreachable(`the case ${name} is gone`);
+        expectRecorded(
+          { ...answer, name: `${name} (against ${version})` },
+          recorded,
+          listed.filter((difference) => difference.name === name).map(({ today }) => today),
+        );
+      }
     }
   });
 });
 
 test.each(differences)(
-  "the difference in $name has a case, and stands in the changelog",
-  ({ part, name, today, reason }) => {
-    const [, newest = ""] = read("../../CHANGELOG.md").split(/^## /m);
-    expect([...readAnswers(part).keys()]).toContain(name);
+  "the difference from $version in $name has a case, and stands in the changelog",
+  ({ version, part, name, today, reason }) => {
+    const [sinceRelease = ""] = read("../../CHANGELOG.md").split(`\n## ${version} `);
+    expect([...readAnswers(version, part).keys()]).toContain(name);
     expect([today, reason]).not.toContain("");
-    expect(newest.replace(/\s+/g, " ")).toContain(reason);
+    expect(sinceRelease.replace(/\s+/g, " ")).toContain(reason);
   },
 );
 
-const cases = [...apiCases, ...followerCases, ...libsqlCases, ...userCases];
+const cases = [...apiCases, ...followerCases, ...libsqlCases, ...userCases, ...keyCases];
 
 test("every route has a case for each of its methods", () => {
   const table = routeTable({} as Api);

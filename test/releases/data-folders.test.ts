@@ -1,12 +1,13 @@
 // @module-tag gate
 /** Data folders that earlier releases wrote open whole in this one. `scripts/check/save-data-folders.ts` made them. */
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { ask, eventually, execute, numberOf, query, write } from "../cluster/cluster-fixture.ts";
 import { workspace } from "../process/node-fixture.ts";
+import { clusterKey } from "../support/cluster-key.ts";
 import { MemberProcess } from "../support/cluster-process.ts";
 import type { RuntimeName } from "../support/server-process.ts";
 import { runtimesFor } from "../support/tier.ts";
@@ -14,7 +15,22 @@ import { savedFolders, unpack } from "./saved-folders.ts";
 
 const texts = z.record(z.string(), z.string());
 const Databases = z.object({ list: z.array(z.unknown()), ordersSql: z.string(), orders: texts });
-const Content = z.object({ contentSql: z.string(), content: texts, databases: Databases.optional() });
+const Held = z.object({
+  writes: z.array(z.object({ path: z.string(), headers: texts, body: z.unknown(), answer: z.string() })).nonempty(),
+  leases: z.array(z.object({ id: z.number(), name: z.string(), query: z.string() })).nonempty(),
+});
+const Content = z.object({
+  contentSql: z.string(),
+  content: texts,
+  databases: Databases.optional(),
+  held: z.record(z.string(), Held).optional(),
+  tokens: z.object({ reader: z.string(), tenant: z.string(), withdrawn: z.string() }).optional(),
+});
+
+const contentOf = (release: string): z.infer<typeof Content> =>
+  Content.parse(JSON.parse(readFileSync(join(savedFolders, release, "content.json"), "utf8")));
+
+const json = { "content-type": "application/json" };
 
 /** Returns the files of a data folder that hold the row of the dropped database. */
 function filesWithSecret({ folder }: MemberProcess): readonly string[] {
@@ -46,16 +62,32 @@ async function expectDatabases(
   }
 }
 
+/** Expects that a repeated write gets its first answer, which has a random number, and that each lease is still held. */
+async function expectHeld(node: MemberProcess, { writes, leases }: z.infer<typeof Held>): Promise<void> {
+  for (const { path, headers, body, answer } of writes)
+    expect(
+      (await ask(node, path, { method: "POST", headers: { ...json, ...headers }, body: JSON.stringify(body) })).text,
+    ).toBe(answer);
+  for (const query of ["", "?db=acme"])
+    expect(await numberOf(node, "SELECT count(*) FROM paid", query)).toBe(writes.length / 2);
+  for (const { id, name, query } of leases) {
+    const grant = () => ask(node, `/db/leases${query}`, { method: "POST", body: JSON.stringify({ ttl: "1s", name }) });
+    expect(await grant()).toMatchObject({ status: 409, text: expect.stringContaining('"holder":"a release"') });
+    for (const method of ["POST", "DELETE"])
+      expect(await ask(node, `/db/leases/${id}${query}`, { method })).toMatchObject({ status: 200 });
+    expect(await grant()).toMatchObject({ status: 201 });
+  }
+}
+
 /** Expects the saved content, a sound database, and that it takes new writes. */
 async function expectWhole(node: MemberProcess, release: string, name: string): Promise<void> {
-  const { contentSql, content, databases } = Content.parse(
-    JSON.parse(readFileSync(join(savedFolders, release, "content.json"), "utf8")),
-  );
+  const { contentSql, content, databases, held } = contentOf(release);
   const { text } = await query(node, contentSql, "?level=strong");
   const found = JSON.parse(text).results[0].values?.[0]?.[0] ?? text;
   expect(createHash("sha256").update(found).digest("hex"), found.slice(0, 200)).toBe(content[name]);
   expect((await query(node, "PRAGMA integrity_check")).text).toContain(`[["ok"]]`);
   if (databases !== undefined) await expectDatabases(node, databases);
+  if (held !== undefined) await expectHeld(node, Held.parse(held[name]));
   await write(node, "INSERT INTO item(name) VALUES('by a later release')");
   expect(await numberOf(node, "SELECT count(*) FROM item")).toBe(221);
 }
@@ -81,6 +113,28 @@ describe.each(readdirSync(savedFolders))("data folders of %s", (release) => {
       expect(await numberOf(node, "SELECT count(*) FROM item")).toBe(221);
     },
   );
+
+  const { tokens } = contentOf(release);
+  if (tokens !== undefined) {
+    test("a node with a cluster key and tokens", async () => {
+      const home = workspace();
+      unpack(release, "secured", home);
+      writeFileSync(join(home, "cluster.key"), clusterKey);
+      const node = await member("secured", "node", home);
+      await node.start(["-cluster-key", join(home, "cluster.key")]);
+      const send = (secret: string, path: string, sql: string) =>
+        ask(node, path, {
+          method: "POST",
+          headers: { ...json, authorization: `Bearer ${secret}` },
+          body: JSON.stringify([sql]),
+        });
+      const [insert, select] = ["INSERT INTO orders VALUES('milk')", "SELECT item FROM orders"];
+      expect((await send(tokens.tenant, "/db/execute", insert)).text).toContain('"rows_affected":1');
+      expect((await send(tokens.reader, "/db/query?db=acme", select)).text).toContain('[["tea"],["milk"]]');
+      expect((await send(tokens.reader, "/db/execute?db=acme", insert)).status).toBe(401);
+      expect((await send(tokens.withdrawn, "/db/query?db=acme", select)).status).toBe(401);
+    });
+  }
 
   test("three members, of which the leader was killed", async () => {
     const home = workspace();

@@ -18,7 +18,7 @@ import { releaseCheckout } from "./release-checkout.ts";
 /** Limit for a machine that is busy with other things. */
 const startTimeoutMs = 120_000;
 
-const lastCheckoutFor = releaseCheckout("last");
+const tokenlessCheckoutFor = releaseCheckout("0.1.0");
 const checkoutFor = releaseCheckout("second");
 
 test("the first named database waits for the upgrade of all nodes, and then there is no way back", {
@@ -60,7 +60,7 @@ test("the first named database waits for the upgrade of all nodes, and then ther
 });
 
 test("so does the first token, in a cluster that has its own certificates and gains a key", async (context) => {
-  const checkout = lastCheckoutFor(context);
+  const checkout = tokenlessCheckoutFor(context);
   const pem = (name: string) => join(import.meta.dirname, `../fixtures/tls/${name}.pem`);
   const tls = ["-node-cert", pem("node"), "-node-key", pem("node-key"), "-node-ca-cert", pem("authority")];
   const cluster = await idleCluster(["node", "node", "node"], [...tls, ...patient]);

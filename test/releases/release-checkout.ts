@@ -5,12 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, type TestContext } from "vitest";
 import { bundleProgram } from "../support/program-bundle.ts";
+import { lastVersion, releaseCommits } from "./releases.ts";
 
 /**
  * Commits of releases. Their nodes and those of this checkout form one cluster. The first has no row changes and no Hrana, and the
  * second has no named databases and no differences of pages.
  */
-const releases = { first: "9da362d", second: "8fa2261", last: "4db68345" };
+const releases = { first: "9da362d", second: "8fa2261", ...releaseCommits, last: releaseCommits[lastVersion] };
 
 const root = join(import.meta.dirname, "../..");
 
@@ -37,7 +38,7 @@ async function checkOut(commit: string, folder: string): Promise<string | null> 
   if (archive.status !== 0) return `this clone has no commit ${commit}: ${archive.error ?? archive.stderr}`;
   const tar = spawnSync("tar", ["-x", "-C", folder], { input: archive.stdout });
   if (tar.status !== 0) throw new Error(`tar: ${tar.error ?? tar.stderr}`);
-  // Releases share this checkout's packages, so package.json keeps "read-excel-file", which only the last release imports.
+  // Releases share this checkout's packages, so package.json keeps "read-excel-file", which only 0.1.0 imports.
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
   const program = await bundleProgram(folder, "node", join(folder, "bundle"));
   writeFileSync(join(folder, "src/runtime/node/main.ts"), `import ${JSON.stringify(program)};\n`);

@@ -24,6 +24,7 @@ const megabytes = 68;
 const startTimeoutMs = 120_000;
 
 const checkoutFor = releaseCheckout("last");
+const olderCheckoutFor = releaseCheckout("0.1.0");
 const firstCheckoutFor = releaseCheckout("first");
 
 /** Stops a node, if it runs, and starts it from this checkout. */
@@ -49,11 +50,7 @@ async function copyAndDrop(node: MemberProcess, name: string): Promise<void> {
   await expectStatus(`/databases/${name}`, "DELETE", 200, 404);
 }
 
-test("a cluster with named databases is upgraded node by node under load", {
-  tags: "gate",
-  timeout: 400_000,
-}, async (context) => {
-  const checkout = checkoutFor(context);
+async function upgradeUnderLoad(checkout: string): Promise<void> {
   const cluster = await idleCluster(["node", "node", "node"]);
   const [n1, n2, n3] = [cluster.node(1), cluster.node(2), cluster.node(3)];
   for (const node of cluster.nodes) node.checkout = checkout;
@@ -91,7 +88,15 @@ test("a cluster with named databases is upgraded node by node under load", {
   await clients.expectAll();
   const { databases } = JSON.parse((await ask(n5, "/databases")).text);
   expect(databases).toMatchObject([{ name: "acme" }, { name: "copy" }]);
-});
+}
+
+test(
+  "a cluster of the last release is upgraded node by node under load",
+  { tags: "gate", timeout: 400_000 },
+  (context) => upgradeUnderLoad(checkoutFor(context)),
+);
+
+test("so is a cluster of 0.1.0", { timeout: 400_000 }, (context) => upgradeUnderLoad(olderCheckoutFor(context)));
 
 test("database files are loaded through old nodes and new ones", async (context) => {
   const cluster = await idleCluster(["node", "node"], patient);
@@ -130,7 +135,7 @@ test("clients of libSQL write once the leader is upgraded", async (context) => {
 test("leases are granted once all members are upgraded", async (context) => {
   const cluster = await idleCluster(["node", "node"], patient);
   const [oldNode, node] = [cluster.node(1), cluster.node(2)];
-  oldNode.checkout = checkoutFor(context);
+  oldNode.checkout = olderCheckoutFor(context);
   await oldNode.start([], startTimeoutMs);
   await node.start(["-join", oldNode.raftAddress], startTimeoutMs);
   const grant = (): Promise<Answer> => ask(node, "/db/leases", { method: "POST", body: '{"ttl":"1s"}' });

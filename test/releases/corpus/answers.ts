@@ -1,7 +1,8 @@
 /** The answers of a program to the corpus: their form, their files, and the values in them that differ between runs. */
 import { hash } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { releaseCommits, type Version } from "../releases.ts";
 
 export const corpusFolder: string = join(import.meta.dirname, "../../fixtures/corpus");
 
@@ -34,6 +35,9 @@ const masks: readonly (readonly [RegExp, string])[] = [
   [/(id: |"id":")\d+(?:\.\d+)?-[0-9a-f]+/g, "$1POSITION"],
   [/(?<=quolite-login-)\d+/g, "PORT"],
   [/(?<=quolite-login-PORT=)[^;]+/g, "TOKEN"],
+  [/qlt_[0-9a-f]+/g, "SECRET"],
+  [/(?<="id":)\d{16}(?=,"ttl_ms")|(?<=no such lease: )\d{16}/g, "LEASE"],
+  [/(?<="(?:created|expires)":)"[^"]+"/g, "TIME"],
   [/("version": ?"|-version: )[^"\n]+/g, "$1VERSION"],
 ];
 
@@ -62,17 +66,19 @@ export function protobufLine(bytes: Buffer): string {
   return text.join("\\x0a");
 }
 
+const fileOf = (version: Version, part: string): string => join(corpusFolder, releaseCommits[version], `${part}.txt`);
+
 /** Writes the file of a part of the corpus: a heading for each case, and below it the answer behind bars. */
-export function writeAnswers(part: string, answers: readonly Answer[]): void {
+export function writeAnswers(version: Version, part: string, answers: readonly Answer[]): void {
   const texts = answers.map(({ name, lines }) => [`# ${name}`, ...lines.map((line) => `|${line}`), ""].join("\n"));
-  writeFileSync(join(corpusFolder, `${part}.txt`), texts.join("\n"));
+  mkdirSync(dirname(fileOf(version, part)), { recursive: true });
+  writeFileSync(fileOf(version, part), texts.join("\n"));
 }
 
-/** Returns the lines of the recorded answers by the names of their cases. */
-export function readAnswers(part: string): ReadonlyMap<string, readonly string[]> {
-  const texts = readFileSync(join(corpusFolder, `${part}.txt`), "utf8")
-    .slice(0, -1)
-    .split("\n\n");
+/** Returns the lines of the recorded answers by the names of their cases. A release has none for a part that was added later. */
+export function readAnswers(version: Version, part: string): ReadonlyMap<string, readonly string[]> {
+  if (!existsSync(fileOf(version, part))) return new Map();
+  const texts = readFileSync(fileOf(version, part), "utf8").slice(0, -1).split("\n\n");
   return new Map(
     texts.map((text) => {
       const [heading = "", ...lines] = text.split("\n");

@@ -105,6 +105,19 @@ async function use(place: string, db: Database): Promise<void> {
         await connection.executeRaw({ ...query, sql: "DELETE FROM t WHERE id = ?" }),
       ];
     },
+    "an idempotency key": async () => {
+      const insert = () => db.batch(["INSERT INTO d(n) VALUES(9) RETURNING n"], { key: "order-1" });
+      return [await insert(), await insert(), await db.query("SELECT count(*) FROM d WHERE n = 9")];
+    },
+    "a reused key": () => db.batch(["DELETE FROM d"], { key: "order-1" }),
+    "a parallel transaction": () => db.transaction((tx) => tx.execute("UPDATE d SET n = n + 1"), "parallel"),
+    lock: async () => {
+      const lock = await db.lock("billing", { ttl: "1h", holder: "pod-7" });
+      const held = await db.batch([lock.guard, "SELECT name, holder, ttl_ms FROM quolite_leases"]);
+      await lock.release();
+      return [held[1]?.rows, await db.query("SELECT name FROM quolite_leases")];
+    },
+    "tokens without a cluster key": () => db.tokens.create("shop", { perms: ["query"] }),
     close: () => db.close(),
     "a call after close": () => db.query("SELECT 1"),
   };

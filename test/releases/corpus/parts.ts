@@ -1,8 +1,10 @@
-/** The parts of the corpus. Each has nodes of its own, and a file of recorded answers in `test/fixtures/corpus`. */
+/** The parts of the corpus. Each has nodes of its own, and a file of recorded answers for each release in `test/fixtures/corpus`. */
+import { clusterKey } from "../../support/cluster-key.ts";
 import { type Answer, finished, type Subject } from "./answers.ts";
 import { flagAnswers, shellAnswers } from "./command-cases.ts";
 import { apiCases, followerCases } from "./http-cases.ts";
 import { answerOf, type HttpCase, runHttpCases } from "./http-runner.ts";
+import { keyCases } from "./key-cases.ts";
 import { libsqlCases, type SocketCase, socketCases, userSocketCases } from "./libsql-cases.ts";
 import { packageAnswers } from "./package-cases.ts";
 import { rawCases } from "./raw-cases.ts";
@@ -27,6 +29,7 @@ const parts: Readonly<Record<string, (stage: Stage) => Promise<readonly Answer[]
   api: async (stage) => ask(await stage.node("n1"), apiCases),
   libsql: async (stage) => ask(await stage.node("n1"), libsqlCases, socketCases),
   users: async (stage) => ask(await stage.node("n1", stage.authFlags()), userCases, userSocketCases),
+  keys: async (stage) => ask(await stage.node("n1", ["-cluster-key", stage.file("cluster.key", clusterKey)]), keyCases),
   async follower(stage) {
     const { raftAddress } = await stage.node("n1", patient);
     return ask(await stage.node("n2", [...patient, "-join", raftAddress]), followerCases);
