@@ -29,6 +29,7 @@ import { checkedName, DatabaseList } from "./database-list.ts";
 import { closedFailure, failure, fromCall, type HranaFailure, hasCode, statementFailure } from "./failure.ts";
 import { importPath, importResult } from "./file-import.ts";
 import type { HeldLeases } from "./held-leases.ts";
+import { KeptPragmas, pragmasParameter } from "./kept-pragmas.ts";
 import { Link } from "./link.ts";
 import { withLiterals } from "./literals.ts";
 import { changeEvents, encodeCursor, liveResults, rowsOfCursor } from "./streamed-results.ts";
@@ -41,6 +42,7 @@ import {
   encodeScript,
   encodeStatement,
   executionOf,
+  type HranaRequest,
   type HranaResult,
   ownParameters,
   rowsOf,
@@ -69,6 +71,7 @@ export class ClientDatabase implements Database {
   readonly #link: Link;
   readonly #transactions: TransactionQueue;
   readonly #leases: HeldLeases;
+  readonly #pragmas: KeptPragmas;
   readonly #open = new Set<ClientTransaction>();
   /** Null for the default database. */
   readonly #named: Named | null;
@@ -81,6 +84,7 @@ export class ClientDatabase implements Database {
   };
   readonly [rawCalls]: RawDatabase = {
     after: (...timer) => this.#transactions.timers.after(...timer),
+    settings: () => this.#pragmas.of(this.#named?.name),
     send: (request, signal) => this.#link.send(request, signal),
     transaction: (work, attempt, stream) => this.#enqueue(work, attempt, stream),
   };
@@ -90,6 +94,7 @@ export class ClientDatabase implements Database {
     this.#link = new Link(transport, named === null ? null : named.root.#link);
     this.#transactions = transactions;
     this.#leases = leases;
+    this.#pragmas = named === null ? new KeptPragmas() : named.root.#pragmas;
     this.#named = named;
   }
 
@@ -103,11 +108,25 @@ export class ClientDatabase implements Database {
   }
 
   get databases(): Databases {
-    return new DatabaseList(this.#root, (order) => this.#link.run(() => this.#root.#transport.order(order)));
+    return new DatabaseList(this.#root, async (order) => {
+      await this.#link.run(() => this.#root.#transport.order(order));
+      if (order.type !== "create")
+        this.#pragmas.move(order.name, order.type === "change" ? (order.newName ?? order.name) : undefined);
+    });
   }
 
   get #root(): ClientDatabase {
     return this.#named?.root ?? this;
+  }
+
+  /** The baton with which a call begins, to carry the kept PRAGMAs. */
+  get #baton(): string | null {
+    return this.#pragmas.batonOf(this.#named?.name);
+  }
+
+  /** Direct calls share their connection, so they can't have PRAGMAs. */
+  get #direct(): Transport["direct"] {
+    return this.#baton === null ? this.#transport.direct : null;
   }
 
   async execute(sql: string | Sql<object>, ...parameters: CallParameters): Promise<Execution> {
@@ -121,7 +140,7 @@ export class ClientDatabase implements Database {
 
   async #execute({ text, values, signal, key }: Call): Promise<Execution> {
     this.#link.requireOpen();
-    const direct = key === undefined ? (this.#transport.direct?.write(text, values, signal) ?? null) : null;
+    const direct = key === undefined ? (this.#direct?.write(text, values, signal) ?? null) : null;
     if (direct !== null) return this.#link.run(() => direct);
     return executionOf(await this.#run(encodeStatement(text, values, false), signal, key));
   }
@@ -136,14 +155,14 @@ export class ClientDatabase implements Database {
   }
 
   async #query(sql: string, values: SqlParameters, signal: AbortSignal | null, key?: string): Promise<Row[]> {
-    const { direct } = this.#transport;
+    const direct = this.#direct;
     const rows = direct === null ? null : await this.#link.run(() => direct.query(sql, values));
     return rows ?? rowsOf(await this.#run(encodeStatement(sql, values, true), signal, key));
   }
 
   async *iterate<T extends object = Row>(sql: string | Sql<T>, ...parameters: CallParameters): AsyncGenerator<T, void> {
     const { text, values, signal, key } = splitCall(sql, parameters);
-    const request = encodeCursor(encodeStatement(text, values, true));
+    const request = encodeCursor(this.#baton, encodeStatement(text, values, true));
     const body = await untilAborted(signal, () =>
       this.#link.run(() => this.#transport.stream(request, signal, checkedKey(key))),
     );
@@ -164,14 +183,15 @@ export class ClientDatabase implements Database {
     // Let SQLite validate the statement and its values first, because a refused stream carries no error code.
     await untilAborted(signal, () => this.#run({ ...stmt, sql: `EXPLAIN ${text}` }, signal));
     if (this.#link.isClosed) return;
-    const events = this.#transport.events({ type: "watch", sql: withLiterals(stmt) }, this.#subscriptionSignal(signal));
+    const source = { type: "watch", sql: withLiterals(stmt), settings: this[rawCalls].settings() } as const;
+    const events = this.#transport.events(source, this.#subscriptionSignal(signal));
     yield* this.#untilClosed(liveResults(events)) as AsyncGenerator<T[], void>;
   }
 
   async exec(sql: string, options: CallOptions = {}): Promise<void> {
     const { signal, key } = checkedOptions(options);
     try {
-      await this.#exec(sql, signal ?? null, key);
+      await this.#pragmas.run(sql, this.#link, this.#named?.name, (text) => this.#exec(text, signal ?? null, key));
     } catch (error) {
       throw fromCall(this.exec, error);
     }
@@ -179,7 +199,7 @@ export class ClientDatabase implements Database {
 
   async #exec(sql: string, signal: AbortSignal | null, key?: string): Promise<void> {
     const requests = [encodeScript(sql), { type: "get_autocommit" }, { type: "close" }] as const;
-    const sent = (): Promise<ScriptResponse> => this.#link.send({ requests }, signal, key);
+    const sent = (): Promise<ScriptResponse> => this.#send({ requests }, signal, key);
     const [outcome, state] = (await untilAborted(signal, sent)).results;
     if (outcome.type === "error") throw statementFailure(outcome.error);
     if (state.response?.is_autocommit === false)
@@ -193,7 +213,7 @@ export class ClientDatabase implements Database {
     const { signal, key } = checkedOptions(options);
     try {
       const requests = [encodeBatch(statements), { type: "close" }] as const;
-      const sent = (): Promise<BatchResponse> => this.#link.send({ requests }, signal ?? null, key);
+      const sent = (): Promise<BatchResponse> => this.#send({ requests }, signal ?? null, key);
       const results = batchResults(await untilAborted(signal ?? null, sent));
       return results.map((result) => ({ ...executionOf(result), rows: rowsOf(result) }));
     } catch (error) {
@@ -205,7 +225,8 @@ export class ClientDatabase implements Database {
     const signal = options.signal ?? null;
     try {
       const path = importPath(table, data, withoutKey(options));
-      const sent = () => this.#link.run(() => this.#transport.import(path, data, signal));
+      const pragmas = pragmasParameter(this[rawCalls].settings());
+      const sent = () => this.#link.run(() => this.#transport.import(path + pragmas, data, signal));
       return importResult(await untilAborted(signal, sent));
     } catch (error) {
       throw fromCall(this.import, error);
@@ -228,7 +249,7 @@ export class ClientDatabase implements Database {
     stream: BatonHolder | null,
   ): Promise<T> {
     const run = async (): Promise<T> => {
-      const transaction = new ClientTransaction(this.#link, attempt, stream);
+      const transaction = new ClientTransaction(this.#link, attempt, stream ?? { baton: this.#baton }, stream !== null);
       const sets = [this.#open, this.#root.#open];
       for (const open of sets) open.add(transaction);
       return this.#transaction(transaction, work).finally(() => {
@@ -301,10 +322,15 @@ export class ClientDatabase implements Database {
     return this.#closed;
   }
 
+  #send<T>(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<T> {
+    const baton = this.#baton;
+    return this.#link.send(baton === null ? request : { baton, ...request }, signal, key);
+  }
+
   async #run(stmt: EncodedStatement, signal: AbortSignal | null, key?: string): Promise<HranaResult> {
     try {
-      const { result } = await this.#link.send<SingleResponse>({ stmt }, signal, key);
-      return result;
+      const send = (sql: string) => this.#send<SingleResponse>({ stmt: { ...stmt, sql } }, signal, key);
+      return (await this.#pragmas.run(stmt.sql, this.#link, this.#named?.name, send)).result;
     } catch (error) {
       if (!hasCode(error, "TRANSACTION_UNSUPPORTED")) throw error;
       throw failure(

@@ -43,12 +43,12 @@ export class ClientTransaction implements Transaction {
   #lost: { readonly error: unknown } | null = null;
   readonly [rawCalls]: RawRun = (signal, request) => this.#runUntil(signal, request);
 
-  constructor(link: Link, attempt: TransactionAttempt, stream: BatonHolder | null) {
+  constructor(link: Link, attempt: TransactionAttempt, stream: BatonHolder, keepsStream: boolean) {
     this.#link = link;
     this.#attempt = attempt;
-    this.#stream = stream ?? { baton: null };
+    this.#stream = stream;
     this.#replay = new TransactionReplay(link, attempt, this.#stream.baton);
-    this.#keepsStream = stream !== null;
+    this.#keepsStream = keepsStream;
   }
 
   async begin(): Promise<void> {

@@ -14,6 +14,7 @@ export {
   statementFailure,
 } from "./failure.ts";
 export { HeldLeases } from "./held-leases.ts";
+export { pragmasParameter } from "./kept-pragmas.ts";
 export { leaseAnswer, leaseIdOf, leaseRoute } from "./lease-routes.ts";
 export { sql } from "./sql-template.ts";
 export { tokenFailure } from "./tokens.ts";

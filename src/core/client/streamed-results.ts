@@ -17,7 +17,10 @@ type CursorLine =
   | { readonly type?: undefined };
 
 /** Returns a request whose response is a cursor with the rows of the statement. */
-export const encodeCursor = (stmt: EncodedStatement): HranaRequest => ({ baton: null, batch: { steps: [{ stmt }] } });
+export const encodeCursor = (baton: string | null, stmt: EncodedStatement): HranaRequest => ({
+  baton,
+  batch: { steps: [{ stmt }] },
+});
 
 /**
  * Yields the rows of a cursor, and throws the statement's error, possibly after some rows. It awaits `yieldToEventLoop`

@@ -1,7 +1,7 @@
 import type { LeaseId } from "../base/mod.ts";
 import type { Timers } from "../ports/mod.ts";
 import type { DirectResult } from "../sql/executor/mod.ts";
-import type { ClientOrder, LeaseRequest } from "../sql/request/mod.ts";
+import type { ClientOrder, HranaStream, LeaseRequest } from "../sql/request/mod.ts";
 import type { ChangeEvent, Execution, ImportData, ImportResult, Row, SqlParameters } from "./database.ts";
 import { linesOf } from "./protocol/mod.ts";
 import type { TransactionAttempt } from "./transaction-modes.ts";
@@ -11,7 +11,7 @@ import type { HranaRequest, HranaResult, StreamRequest } from "./values.ts";
 export interface Transport {
   /** Null if the node is in another process. */
   readonly direct: DirectCalls | null;
-  /** How often a remote node has failed to answer. */
+  /** How often a remote node has failed to answer, or credentials were renewed. Either may have cost a transaction. */
   readonly failovers?: number;
   /** Returns the parsed response. Rejects if the request has failed as a whole. */
   send(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<unknown>;
@@ -52,7 +52,7 @@ export interface DirectCalls {
 /** The stream of `/db/changes`, or that of `/db/watch` for one query. */
 export type EventSource =
   | { readonly type: "changes"; readonly since: number | null; readonly tables: readonly string[] | null }
-  | { readonly type: "watch"; readonly sql: string };
+  | { readonly type: "watch"; readonly sql: string; readonly settings: HranaStream["settings"] };
 
 /** An event of such a stream, with values in their exact form. */
 export type NodeEvent = { readonly id?: string } & (
@@ -95,6 +95,8 @@ export interface BatonHolder {
 
 /** The low-level calls for adapters, which manage their own streams. */
 export interface RawDatabase extends Pick<Timers, "after"> {
+  /** The PRAGMAs that the database keeps. Its raw calls don't apply them. */
+  settings(): HranaStream["settings"];
   send<T>(request: HranaRequest, signal: AbortSignal | null): Promise<T>;
   /** Runs a transaction on the caller's stream, and leaves the stream open. `work` gets an object with a `RawRun` as `rawCalls`. */
   transaction(

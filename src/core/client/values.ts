@@ -46,8 +46,8 @@ interface HranaBatch {
 
 /** The body of a Hrana request: one statement, a cursor, or a pipeline of requests on a stream. */
 export type HranaRequest =
-  | { readonly stmt: EncodedStatement }
-  | { readonly baton: null; readonly batch: HranaBatch }
+  | { readonly baton?: string; readonly stmt: EncodedStatement }
+  | { readonly baton: string | null; readonly batch: HranaBatch }
   | { readonly baton?: string | null; readonly requests: PipelineRequests };
 
 /** Requests that run on a stream in one round trip. */

@@ -68,6 +68,12 @@ export class ImportRequests {
 
   /** Adds a statement to the next transaction. */
   add(sql: string, span: Span | null = null): void {
+    if (this.#parts.length === 0)
+      for (const name of this.#context.parameters.pragmas) this.#add(`PRAGMA ${name}=1`, null);
+    this.#add(sql, span);
+  }
+
+  #add(sql: string, span: Span | null): void {
     const part = encoder.encode((this.#parts.length === 0 ? "[" : ",") + JSON.stringify(sql));
     this.#budget.take(part.length);
     this.bytes += part.length;

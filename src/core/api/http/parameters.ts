@@ -9,7 +9,7 @@ import {
   resultLimitMax,
 } from "../../base/mod.ts";
 import type { BackupFormat, ReadLevel, RequestOptions } from "../../service/mod.ts";
-import type { StatementEndpoint, StatementOptions } from "../../sql/results/mod.ts";
+import { lastingPragmas, type StatementEndpoint, type StatementOptions } from "../../sql/results/mod.ts";
 import { parseQueryString } from "./query-string.ts";
 
 /** The parameters of a query string. Frozen, and shared by all requests with the same query string. */
@@ -27,6 +27,8 @@ export interface Parameters {
   readonly mode: string;
   readonly noleader: boolean;
   readonly nonvoters: boolean;
+  /** The PRAGMAs that are on in a live query or an import. */
+  readonly pragmas: readonly string[];
   readonly pretty: boolean;
   /** The bytes of `q`; null without it. */
   readonly q: Uint8Array<ArrayBuffer> | null;
@@ -90,6 +92,7 @@ export const knownNames = [
   "norwrandom",
   "norwtime",
   "patch",
+  "pragmas",
   "prefix",
   "pretty",
   "q",
@@ -160,6 +163,9 @@ export function parseParameters(rawQuery: string): Outcome<Parameters> {
   const database = values.get("db");
   const nameError = database === undefined ? null : databaseNameError(database);
   if (nameError !== null) return failed(nameError);
+  const pragmas = commaList(values.get("pragmas"));
+  if (!pragmas.every((name) => lastingPragmas.includes(name)))
+    return failed(`pragmas must be a list of ${lastingPragmas.join(", ")}`);
 
   const timeoutMs = durationsMs.get("timeout") ?? timeoutMsDefault;
   const retries = integers.get("retries") ?? 0;
@@ -218,6 +224,7 @@ export function parseParameters(rawQuery: string): Outcome<Parameters> {
     mode: values.get("mode") ?? "deferred",
     noleader: values.has("noleader"),
     nonvoters: values.has("nonvoters"),
+    pragmas: Object.freeze([...new Set(pragmas)]),
     pretty,
     q,
     queue: values.has("queue"),

@@ -73,7 +73,16 @@ const querying = [
   "bom",
   "lossless",
 ] as const;
-const watching = ["db", "patch", "interval", "refresh", ...values, "qualify_columns", "Last-Event-ID"] as const;
+const watching = [
+  "db",
+  "patch",
+  "interval",
+  "refresh",
+  "pragmas",
+  ...values,
+  "qualify_columns",
+  "Last-Event-ID",
+] as const;
 const guesses = [
   "header",
   "skip",
@@ -85,6 +94,7 @@ const guesses = [
   "encoding",
   "types",
   "sheet",
+  "pragmas",
   "lossless",
 ] as const;
 const once = ["Idempotency-Key", "Idempotency-Seq"] as const;

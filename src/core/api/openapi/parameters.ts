@@ -85,6 +85,10 @@ export const parameters = {
   patch: flag("Sends differences if they are less than half as long as the result."),
   interval: duration("Shortest time between two runs of a query; 100 ms by default, and at least 10 ms."),
   refresh: duration("Runs the queries at this interval even without a commit; at least 1 s."),
+  pragmas: query(
+    { type: "string" },
+    "Turns these on, separated by commas: `case_sensitive_like`, `legacy_alter_table`, `recursive_triggers`.",
+  ),
   since: query({ ...upTo(1e15 - 1), minimum: 0 }, "Begins after this log entry instead of now."),
   row_ids_only: flag("Leaves out `before` and `after`."),
   "Idempotency-Key": {

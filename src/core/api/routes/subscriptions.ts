@@ -3,7 +3,7 @@ import type { Permission } from "../../auth/mod.ts";
 import { done, failed, type LogIndex, logIndex, type Outcome, parseGoDuration } from "../../base/mod.ts";
 import { interleave } from "../../base/streams/mod.ts";
 import type { EventsCall, EventsReply, WatchCall } from "../../service/mod.ts";
-import { choiceOf } from "../../sql/results/mod.ts";
+import { choiceOf, turnedOn } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
@@ -82,7 +82,7 @@ async function watchQueries(
   if (!interval.ok) return invalid(interval.error);
   const refresh = durationOf(search, "refresh", refreshMsMin);
   if (!refresh.ok) return invalid(refresh.error);
-  const { options } = parameters.requestOptions.query;
+  const options = { ...parameters.requestOptions.query.options, settings: turnedOn(parameters.pragmas) };
   return service.watch(
     {
       ...requestOptions,

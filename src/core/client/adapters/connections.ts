@@ -62,7 +62,9 @@ export class Pool {
   readonly database: RawDatabase;
   /** The mode of transactions that name none. */
   readonly mode: TransactionMode;
-  state = newStream;
+  #state = newStream;
+  /** The database's own PRAGMAs, as far as `#state` has taken them over. */
+  #inherited = newStream.settings;
   /** The stream with the temporary objects, or null. Only one connection at a time can use it. */
   session: Stream | null = null;
   readonly #limiter: ConcurrencyLimiter;
@@ -74,6 +76,13 @@ export class Pool {
     if (this.database === undefined)
       throw failure("ARGS_INVALID", "an adapter takes a database: the result of await open(…)");
     this.#limiter = new ConcurrencyLimiter(this.database, sessionLimits);
+  }
+
+  get state(): HranaStream {
+    const [before, now] = [this.#inherited, this.database.settings()];
+    if (now !== before) this.#state = { ...this.#state, settings: merged(this.#state.settings, before, now) };
+    this.#inherited = now;
+    return this.#state;
   }
 
   /** Calls `work` with a connection of its own. */
@@ -109,7 +118,7 @@ export class Pool {
   /** Merges the changes that a stream has made since the state `before`. */
   async merge(stream: Stream, before: HranaStream): Promise<void> {
     const [own, after] = [this.state, stream.state];
-    this.state = {
+    this.#state = {
       ...own,
       counters: merged(own.counters, before.counters, after.counters),
       settings: merged(own.settings, before.settings, after.settings),
@@ -163,7 +172,10 @@ export class Connection {
 
   /** Returns whether a statement gives the same result on the database itself, which has a fast path for reads. */
   isPlainRead(sql: string): boolean {
-    const settings = Object.keys((this.#bound?.stream ?? this.#pool).state.settings);
+    const settings = Object.keys({
+      ...(this.#bound?.stream ?? this.#pool).state.settings,
+      ...this.#pool.database.settings(),
+    });
     return this.#isStatelessRead(sql) && settings.every((name) => name === "foreign_keys" || name === "busy_timeout");
   }
 

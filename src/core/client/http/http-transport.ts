@@ -18,6 +18,7 @@ import {
   leaseIdOf,
   leaseRoute,
   type NodeEvent,
+  pragmasParameter,
   refusalCode,
   type TokenRequest,
   type Transport,
@@ -291,7 +292,8 @@ async function blobOf(data: ImportData, signal: AbortSignal | null): Promise<Blo
 }
 
 function eventsPath(source: EventSource): string {
-  if (source.type === "watch") return `/db/watch?exact&${new URLSearchParams({ q: source.sql })}`;
+  if (source.type === "watch")
+    return `/db/watch?exact&${new URLSearchParams({ q: source.sql })}${pragmasParameter(source.settings)}`;
   const query = new URLSearchParams();
   if (source.since !== null) query.set("since", String(source.since));
   if (source.tables?.some((name) => /,|^\s|\s$/.test(name)) === true)

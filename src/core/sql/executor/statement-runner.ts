@@ -172,7 +172,7 @@ class Run implements ReadRun {
       this.#before = stateOf(connection);
       restoreCounters(connection, hrana.stream);
       if (scope.kind !== "group") connection.settings.change(hrana.stream.settings);
-    }
+    } else if (options.settings !== undefined) connection.settings.change(options.settings);
     context.setLimit(limit);
     context.rows.isStreamed = scope.kind === "read";
     this.#steps =

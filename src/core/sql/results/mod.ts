@@ -28,11 +28,13 @@ export {
   type EarlierKeys,
   type HranaFormat,
   isHrana,
+  lastingPragmas,
   type Once,
   plainOptions,
   type StatementEndpoint,
   type StatementLimits,
   type StatementOptions,
+  turnedOn,
   withKey,
 } from "./options.ts";
 export { ProtobufOutput } from "./protobuf-output.ts";

@@ -22,6 +22,8 @@ export interface StatementOptions {
   readonly protobufRows?: boolean;
   /** Absent if the client has not turned foreign keys off in an earlier request. */
   readonly earlierKeys?: EarlierKeys;
+  /** The PRAGMAs with which a live query runs. They never leave the node. */
+  readonly settings?: Readonly<Record<string, string>>;
   /** Name of the database. Absent for the default database. */
   readonly database?: string;
   /** True if the user may access no other database, in which case ATTACH is rejected. */
@@ -56,6 +58,12 @@ export const choiceOf = ({ database, isConfined = false, identity }: DatabaseCho
 /** Adds an idempotency key, if there is one, to a request's options. */
 export const withKey = <T extends { readonly options: StatementOptions }>(request: T, once: Once | undefined): T =>
   once === undefined ? request : { ...request, options: { once, ...request.options } };
+
+/** Settings that change results, and that applications turn on when they start. The library keeps them for later calls. */
+export const lastingPragmas: readonly string[] = ["case_sensitive_like", "legacy_alter_table", "recursive_triggers"];
+
+export const turnedOn = (names: readonly string[]): Readonly<Record<string, string>> =>
+  Object.fromEntries(names.map((name) => [name, "1"]));
 
 /** Options of a request without a query string. */
 export const plainOptions: StatementOptions = Object.freeze({

@@ -156,6 +156,7 @@ describe("meaning", () => {
       mode: "deferred",
       noleader: false,
       nonvoters: false,
+      pragmas: [],
       pretty: false,
       q: null,
       queue: false,
