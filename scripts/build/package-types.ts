@@ -113,8 +113,8 @@ export function packageTypes(): Readonly<Record<string, string>> {
     library:
       common +
       joined("library/node-options", "library/open-options") +
-      functions("OpenOptions | RemoteOptions", 'dir: "data"'),
-    client: common + functions("RemoteOptions", 'url: "http://localhost:4001"'),
+      functions("OpenOptions | RemoteOptions<string | AuthFunction>", 'dir: "data"'),
+    client: common + functions("RemoteOptions<string | AuthFunction>", 'url: "http://localhost:4001"'),
     drizzle,
     kysely,
     prisma,

@@ -82,12 +82,15 @@ export interface CommonOptions {
   readonly database?: string | undefined;
 }
 
-/** Options for connecting to remote nodes. */
-export interface RemoteOptions extends CommonOptions {
+/** Returns current credentials. It is called again before a JSON Web Token expires, and after a node has refused them. */
+export type AuthFunction = () => string | PromiseLike<string>;
+
+/** Options for connecting to remote nodes. Write `RemoteOptions<AuthFunction>` if `auth` is a function. */
+export interface RemoteOptions<Auth extends string | AuthFunction = string> extends CommonOptions {
   /** URLs of nodes or of a load balancer, as an array or a comma-separated string. */
   readonly url: string | readonly string[];
-  /** `name:password`, or a JSON Web Token. */
-  readonly auth?: string | undefined;
+  /** `name:password`, a token, or a function that returns one of them. */
+  readonly auth?: Auth | undefined;
   /** Replaces the global `fetch`, for example to present a client certificate. The client then opens no WebSocket. */
   readonly fetch?: ((url: string, options: RequestInit) => Promise<Response>) | undefined;
 }

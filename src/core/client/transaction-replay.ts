@@ -13,7 +13,7 @@ const encoder = new TextEncoder();
 const failoverMessage =
   /^(?:transaction rolled back: (?:the leader has changed|leadership-lost|shutdown|its client has disconnected)|not leader|raft is already shutdown)$/;
 /** A request that fails as a whole with one of these codes has certainly not committed its transaction. */
-const rollbackCodes = /^(?:STREAM_EXPIRED|SQLITE_BUSY|TRANSACTION_(?:TIMEOUT|BUSY)|ANSWER_TOO_LONG|FAILED)$/;
+const rollbackCodes = /^(?:STREAM_EXPIRED|SQLITE_(?:BUSY|AUTH)|TRANSACTION_(?:TIMEOUT|BUSY)|ANSWER_TOO_LONG|FAILED)$/;
 const rolledBack = "the transaction was rolled back, because its leader has not answered";
 
 /** A script may also commit by the statements that follow its ROLLBACK. */

@@ -1,6 +1,7 @@
 /** library: a database embedded in the application's process. */
 
 export type {
+  AuthFunction,
   BatchResult,
   BatchStatement,
   CallOptions,

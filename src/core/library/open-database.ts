@@ -1,6 +1,7 @@
 import { withoutSecrets } from "../base/mod.ts";
 import { connect, type Fetch } from "../client/http/mod.ts";
 import {
+  type AuthFunction,
   asOpened,
   ClientDatabase,
   type Database,
@@ -18,8 +19,10 @@ import type { OpenOptions } from "./open-options.ts";
 import { flagsOf, optionError, unknownOption } from "./option-flags.ts";
 import { openShared, type Started } from "./shared-folders.ts";
 
+type Remote = RemoteOptions<string | AuthFunction>;
+
 /** Opens a database. On failure it rejects with a `DatabaseError` and releases everything. */
-export type Open = (options: OpenOptions | RemoteOptions) => Promise<Database>;
+export type Open = (options: OpenOptions | Remote) => Promise<Database>;
 
 /** The functions of `node:fs` and `node:os` for temporary directories. */
 export interface FolderCalls {
@@ -37,7 +40,7 @@ const memoryOptions = { raftLogSegment: 1_048_576, readers: 1 };
 /** Creates the `open` function of the published package. */
 export function createOpen(runtime: RuntimePorts | Promise<RuntimePorts>, folders: FolderCalls, fetch: Fetch): Open {
   // Bun's `captureStackTrace` doesn't find arrow functions in the stack.
-  async function open(options: OpenOptions | RemoteOptions): Promise<Database> {
+  async function open(options: OpenOptions | Remote): Promise<Database> {
     try {
       const ports = await runtime;
       if (isRemote(options))
@@ -50,7 +53,7 @@ export function createOpen(runtime: RuntimePorts | Promise<RuntimePorts>, folder
   return open;
 }
 
-const isRemote = (options: OpenOptions | RemoteOptions): options is RemoteOptions => Object(options).url !== undefined;
+const isRemote = (options: OpenOptions | Remote): options is Remote => Object(options).url !== undefined;
 
 async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: OpenOptions): Promise<Database> {
   // The application's name and command line must not affect the node.

@@ -1,6 +1,6 @@
 /** `quolite/client`: the database without its engine, for browsers and edge functions. */
 import { connect, type WebPorts } from "../../core/client/http/mod.ts";
-import { type Database, fromCall, type RemoteOptions } from "../../core/client/mod.ts";
+import { type AuthFunction, type Database, fromCall, type RemoteOptions } from "../../core/client/mod.ts";
 
 export { sql } from "../../core/client/mod.ts";
 
@@ -10,7 +10,7 @@ const { setTimeout: start, clearTimeout: clear, performance: clock } = globalThi
 const ports: WebPorts = {
   fetch: (url, options) => fetch(url, options),
   entropy: { fill: (into) => void crypto.getRandomValues(into as Uint8Array<ArrayBuffer>) },
-  clock: { monotonicMs: () => clock.now() },
+  clock: { nowMs: Date.now, monotonicMs: () => clock.now() },
   timers: {
     after(delayMs, run, background) {
       const timer = start(run, delayMs);
@@ -23,7 +23,7 @@ const ports: WebPorts = {
 };
 
 /** Opens a database whose nodes run elsewhere. */
-export async function open(options: RemoteOptions): Promise<Database> {
+export async function open(options: RemoteOptions<string | AuthFunction>): Promise<Database> {
   try {
     return await connect(ports, options);
   } catch (error) {

@@ -1,6 +1,6 @@
 import { messageOf } from "../../base/mod.ts";
-import { base64Of } from "../../sql/results/mod.ts";
 import {
+  type AuthFunction,
   asOpened,
   ClientDatabase,
   type Database,
@@ -9,6 +9,7 @@ import {
   type RemoteOptions,
   TransactionQueue,
 } from "../mod.ts";
+import { Credentials } from "./credentials.ts";
 import { HttpTransport } from "./http-transport.ts";
 import { NodeList } from "./node-list.ts";
 import type { WebPorts } from "./remote-node.ts";
@@ -20,11 +21,10 @@ const transactionLimits = { openMax: 32, nodeOpenMax: 256, lockMsMax: 5_000 };
 const refusal = (message: string): Error => failure("OPEN_FAILED", message);
 
 /** Connects to remote nodes. Resolves once one of them has responded to a query. */
-export async function connect(given: WebPorts, options: RemoteOptions): Promise<Database> {
+export async function connect(given: WebPorts, options: RemoteOptions<string | AuthFunction>): Promise<Database> {
   const { url, auth, fetch: send = given.fetch, schema, database, ...rest } = options ?? {};
   const [other] = Object.entries(rest).find(([, value]) => value !== undefined) ?? [];
   if (other !== undefined) throw refusal(`a database with a url has no option ${other}`);
-  if (auth !== undefined && typeof auth !== "string") throw refusal("auth must be a text: name:password, or a token");
   const urls = (Array.isArray(url) ? url : String(url ?? "").split(",")).map(parseUrl);
   const [first, ...others] = urls.map(({ origin, pathname }) => origin + pathname.replace(/\/+$/, ""));
   if (first === undefined) throw refusal("url must name a node");
@@ -32,8 +32,8 @@ export async function connect(given: WebPorts, options: RemoteOptions): Promise<
   const WebSocket = send === given.fetch ? globalThis.WebSocket : undefined;
   // A browser's `fetch` throws if it is called as a method of another object.
   const ports: WebPorts = { WebSocket, ...given, fetch: (address, init) => send(address, init) };
-  const sender = new Sender(ports, new NodeList(ports, first, others), authorizationOf(auth ?? credentialsOf(urls)));
-  const transport = new HttpTransport(sender, ports.timers);
+  const credentials = new Credentials(ports, auth === undefined ? credentialsOf(urls) : auth);
+  const transport = new HttpTransport(new Sender(ports, new NodeList(ports, first, others), credentials), ports.timers);
   try {
     await transport.open();
   } catch (error) {
@@ -65,11 +65,4 @@ function credentialsOf(urls: readonly URL[]): string {
   } catch {
     throw refusal("a % in the url's name or password must be written %25");
   }
-}
-
-function authorizationOf(auth: string): string | null {
-  if (auth === "") return null;
-  if (auth.includes(":")) return `Basic ${base64Of(new TextEncoder().encode(auth))}`;
-  if (/^[!-~]+$/.test(auth.trim())) return `Bearer ${auth.trim()}`;
-  throw refusal("auth must be name:password, or a token");
 }

@@ -51,6 +51,10 @@ const tooOld = "the nodes run a version of quolite without named databases: upgr
 
 const simpleRead: HranaRequest = { stmt: encodeStatement("SELECT 1", [], false) };
 
+/** A stream that ends for its credentials is opened again, which fails unless there are new ones. */
+const isExpiry = (event: NodeEvent): boolean =>
+  event.type === "end" && event.reason === "denied" && event.message?.startsWith("database ") !== true;
+
 const readJson: Exchange<unknown>["read"] = (response, node, stop) => node.watch(response.json(), stop);
 
 /** Buffers the rows of a write, so that it can be retried until they have all arrived. */
@@ -209,18 +213,24 @@ export class HttpTransport implements Transport {
     for (let failures = 0; !sender.isClosed; failures++) {
       try {
         const { body, node, stop } = await this.#openEvents(path, source, lastId, signal);
+        let hasExpired = false;
         for await (const events of eventsOf(body, signal)) {
+          hasExpired ||= events.some(isExpiry);
           // A partitioned node keeps sending heartbeats, but a read on it fails.
           if (lastId !== null && events.length > 0 && events.every(({ type }) => type === "position"))
             void sender.probe(node, exchangeOf(simpleRead, null, readJson), stop);
-          const kept = events.filter((event) => event.type !== "end" || event.reason === "denied");
+          const kept = events.filter(
+            (event) => event.type !== "end" || (event.reason === "denied" && !isExpiry(event)),
+          );
           lastId = kept.findLast(({ id }) => id !== undefined)?.id ?? lastId;
           if (kept.some(({ type }) => type !== "position")) failures = 0;
           // Before the first event, pass errors on: the application would wait forever for a node that can't record
           // changes.
-          yield lastId === null ? events.filter((event) => event.type !== "end" || event.reason !== "stopping") : kept;
+          yield lastId === null
+            ? events.filter((event) => event.type !== "end" || (event.reason !== "stopping" && !isExpiry(event)))
+            : kept;
         }
-        sender.failOver(node);
+        if (!hasExpired) sender.failOver(node);
       } catch (error) {
         signal?.throwIfAborted();
         if (sender.isClosed) return;

@@ -24,7 +24,7 @@ interface Pending {
 
 export interface SocketPorts {
   readonly timers: Pick<Timers, "after">;
-  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly clock: Clock;
   /** Missing if the client must use only `fetch`. */
   readonly WebSocket?: typeof WebSocket | undefined;
 }
@@ -39,6 +39,7 @@ export class NodeSocket {
   #bytesMax = 0;
   /** The requests for the next message. */
   #unsent = "";
+  #authorization = "";
   #requests = 0;
   #usedMs = 0;
   #retryAtMs = 0;
@@ -53,6 +54,11 @@ export class NodeSocket {
   send(path: string, body: string, authorization: string, signal: AbortSignal | null): Promise<SocketResponse> | null {
     // The timer may not have run, for example in a serverless function that was frozen.
     this.#closeIfIdle();
+    // A socket keeps the credentials of its handshake, so it is replaced once its requests have ended.
+    if (this.#socket !== null && authorization !== this.#authorization) {
+      if (this.#pending.size === 0) this.abort();
+      return null;
+    }
     this.#usedMs = this.#ports.clock.monotonicMs();
     const id = 1 + (this.#requests++ % 999_999_999);
     if (this.#socket === null && id > warmUpRequests && this.#usedMs >= this.#retryAtMs) this.#open(authorization);
@@ -107,6 +113,7 @@ export class NodeSocket {
   }
 
   #open(authorization: string): void {
+    this.#authorization = authorization;
     this.#retryAtMs = this.#usedMs + retryMs;
     if (this.#ports.WebSocket === undefined) return;
     try {

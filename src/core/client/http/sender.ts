@@ -10,6 +10,7 @@ import {
   statementFailure,
 } from "../mod.ts";
 import { backoffMs, KeySlots, type Once, retryMs, withKey } from "../protocol/mod.ts";
+import type { Credentials } from "./credentials.ts";
 import type { NodeList } from "./node-list.ts";
 import type { RemoteNode, SilenceTimeouts, WebPorts } from "./remote-node.ts";
 import { isUnsent, type RequestKind, sentOnce } from "./retry-rules.ts";
@@ -50,7 +51,7 @@ type Attempt<T> =
 export class Sender {
   readonly #ports: WebPorts;
   readonly #nodes: NodeList;
-  readonly #authorization: string | null;
+  readonly #credentials: Credentials;
   /** Attempts and backoff delays in progress. */
   readonly #stops = new Set<AbortController>();
   /** Responses whose bodies are still arriving. */
@@ -62,14 +63,14 @@ export class Sender {
   #discoveredMs = Number.POSITIVE_INFINITY;
   isClosed = false;
 
-  constructor(ports: WebPorts, nodes: NodeList, authorization: string | null) {
+  constructor(ports: WebPorts, nodes: NodeList, credentials: Credentials) {
     this.#ports = ports;
     this.#nodes = nodes;
-    this.#authorization = authorization;
+    this.#credentials = credentials;
   }
 
   get failovers(): number {
-    return this.#nodes.failovers;
+    return this.#nodes.failovers + this.#credentials.renewals;
   }
 
   /** Returns the result of the first attempt that has one. */
@@ -100,10 +101,7 @@ export class Sender {
     for (let failures = 1; ; failures++) {
       const node = this.#nodes.current;
       const keyed: Attempt<T> | null = once && (await this.#attemptWithKey(node, exchange, once, lost !== null));
-      const attempt: Attempt<T> =
-        keyed ||
-        (failures === 1 && (await this.#attemptOnSocket(node, exchange))) ||
-        (await this.#attempt(node, exchange));
+      const attempt: Attempt<T> = keyed || (await this.#attemptAsUser(node, exchange, false, failures === 1));
       if (attempt.type === "done") {
         if (clock.monotonicMs() - this.#discoveredMs > (failures > 1 ? membersMs.afterFailover : membersMs.usual))
           void this.discover();
@@ -137,7 +135,7 @@ export class Sender {
     const mayFallBack = !mayHaveRun && key === undefined;
     if (mayFallBack && clock.monotonicMs() < node.keylessUntilMs) return null;
     const init = { ...exchange.init, body: withKey(once, body) };
-    const attempt = await this.#attempt(node, { ...exchange, init }, this.#acceptsKeys);
+    const attempt = await this.#attemptAsUser(node, { ...exchange, init }, this.#acceptsKeys, false);
     if (attempt.type === "done") this.#acceptsKeys = true;
     if (attempt.type !== "refused") return attempt;
     const { code, message } = attempt.error;
@@ -150,11 +148,36 @@ export class Sender {
     return mayHaveRun && !outcomeCodes.test(code) ? { type: "unsent", reason: message } : attempt;
   }
 
+  /** Makes an attempt with current credentials. If the node refuses them, makes one more with new ones. */
+  async #attemptAsUser<T>(
+    node: RemoteNode,
+    exchange: Exchange<T>,
+    isRepeatable: boolean,
+    mayUseSocket: boolean,
+  ): Promise<Attempt<T>> {
+    const { init, signal } = exchange;
+    const credentials = this.#credentials;
+    if (exchange.errors === null && new Headers(init.headers).has("authorization"))
+      return this.#attempt(node, exchange, isRepeatable);
+    for (let mayRenew = true; ; mayRenew = false) {
+      const renewal = credentials.renewal();
+      const error = renewal && (await this.#until(signal, new AbortController(), () => renewal).catch((why) => why));
+      if (error) return { type: "refused", error, isOfTransaction: false };
+      const { renewals } = credentials;
+      const mayRetry = (): boolean =>
+        mayRenew && credentials.refused(renewals) && !(init.body instanceof ReadableStream);
+      const attempt: Attempt<T> =
+        (mayUseSocket && (await this.#attemptOnSocket(node, exchange))) ||
+        (await this.#attempt(node, exchange, isRepeatable, mayRetry));
+      if (attempt.type !== "refused" || !isAboutCredentials(attempt.error) || !mayRetry()) return attempt;
+    }
+  }
+
   /** Returns null if the request has not run, and has to go over HTTP. */
   async #attemptOnSocket<T>(node: RemoteNode, { path, message, signal }: Exchange<T>): Promise<Attempt<T> | null> {
     if (message === undefined || this.isClosed || signal?.aborted) return null;
     try {
-      const sent = node.socket.send(path, message, this.#authorization ?? "", signal);
+      const sent = node.socket.send(path, message, this.#credentials.header ?? "", signal);
       const response = sent && (await node.watch(sent, node.socket));
       if (response === null) return null;
       const { status, text } = response;
@@ -168,6 +191,7 @@ export class Sender {
     node: RemoteNode,
     { path, init, kind, signal, errors, read }: Exchange<T>,
     isRepeatable = false,
+    mayRenew = (): boolean => false,
   ): Promise<Attempt<T>> {
     signal?.throwIfAborted();
     // Check the node first, because a write to one that died a while ago would have an unknown outcome.
@@ -180,7 +204,10 @@ export class Sender {
     const perform = async (): Promise<Attempt<T>> => {
       const options = { ...(kind === "write" ? sentOnce(init) : init), signal: ended };
       const response = await node.watch(this.#request(node, path, options), stop);
-      if (errors === null || (response.status === 200 && !isPage(response)))
+      if (
+        (errors === null && !(response.status === 401 && mayRenew())) ||
+        (response.status === 200 && !isPage(response))
+      )
         return { type: "done", value: await read(response, node, stop) };
       return attemptOf(response.status, await node.watch(response.text(), stop), init.method === "POST");
     };
@@ -195,7 +222,7 @@ export class Sender {
   #request(node: RemoteNode, path: string, init: RequestInit): Promise<Response> {
     const headers = new Headers(init.headers);
     // An empty header marks a request that must not get the client's credentials.
-    const authorization = headers.get("authorization") ?? this.#authorization ?? "";
+    const authorization = headers.get("authorization") ?? this.#credentials.header ?? "";
     if (authorization === "") headers.delete("authorization");
     else headers.set("authorization", authorization);
     // Otherwise a browser would show its password prompt after a 401.
@@ -288,6 +315,7 @@ export class Sender {
     this.#bodies.clear();
     for (const stop of stops) stop.abort(closedFailure());
     this.#nodes.close();
+    this.#credentials.close();
   }
 }
 
@@ -300,6 +328,10 @@ function parseKey(key: string): Once {
   const [, slot, seq] = /^(quolite-[\da-f]{32})#(\d{1,15})$/.exec(key) ?? [];
   return slot === undefined ? [key] : [slot, Number(seq)];
 }
+
+/** A node also ends a transaction whose token expires. Its retry fails again, but renews the token for a replay. */
+const isAboutCredentials = ({ code, message }: DatabaseError): boolean =>
+  code === "UNAUTHORIZED" || message === "transaction rolled back: its token is no longer valid";
 
 const isPage = ({ headers }: Response): boolean => headers.get("content-type")?.startsWith("text/html") === true;
 
