@@ -11,6 +11,8 @@ export interface Page {
   readonly isHidden: boolean;
   /** Whether this sheet, or a part that was read before it, has a wrong checksum. */
   readonly hasWrongChecksum: boolean;
+  /** Whether the workbook refers to a sheet or a style that it doesn't contain. */
+  readonly lacksParts: boolean;
   lines(): Iterable<{ readonly number: number; readonly fields: readonly Cell[] }>;
 }
 
@@ -22,6 +24,7 @@ interface Book {
   epoch: Epoch;
   /** Whether Excel is told to compute all formulas on opening. Libraries set this, and store 0 as each result. */
   isUncomputed: boolean;
+  lacksParts: boolean;
 }
 
 /** A cell as the XML has it. */
@@ -49,7 +52,7 @@ async function relationsOf(parts: Archive, path: string, allowance: Allowance) {
   await visit(chunks, allowance, {
     open(_, attributes) {
       const { Id = "", Type = "", Target } = attributes();
-      const [type] = /(?<=\/)(?:officeDocument|worksheet|styles|sharedStrings)$/.exec(Type) ?? [];
+      const [type] = /(?<=\/)(?:officeDocument|\w+sheet|styles|sharedStrings)$/.exec(Type) ?? [];
       if (type === undefined) return;
       allowance.take(memoryPerRow + path.length);
       const { pathname } = new URL(decoded(Target).toLowerCase(), `file:///${path}`);
@@ -94,6 +97,7 @@ function cellOf({ attributes: { t: type, s: style }, formula, value, inline }: R
   if (type === "b") return { type: "INTEGER", text: isTrue(content) ? "1" : "0" };
   if (book.isUncomputed && formula !== undefined && content === "0" && type !== "s")
     return { type: "INTEGER", text: content, loss: losses.placeholder };
+  book.lacksParts ||= type !== "s" && Number(style) > 0 && Number(style) >= book.formats.length;
   const format = book.formats[Number(style ?? 0)] ?? [];
   const cell =
     type === "s" ? book.strings[Number(content)] : (type === "d" ? isoCell : numberCell)(content, format, book.epoch);
@@ -104,7 +108,7 @@ function cellOf({ attributes: { t: type, s: style }, formula, value, inline }: R
 /** Returns the rows that have cells, by their numbers. A row or cell without an address follows the one before it. */
 async function rowsOf(chunks: Iterable<Uint8Array>, book: Book, allowance: Allowance) {
   const rows = new Map<number, Cell[]>();
-  let [number, place] = [0, 0];
+  let [number, place, isSheet] = [0, 0, false];
   let raw: RawCell = { attributes: {} };
   function store(cell: TypedCell): void {
     if (!Number.isInteger(number) || number < 0 || number > rowsMax || place > placesMax)
@@ -119,6 +123,7 @@ async function rowsOf(chunks: Iterable<Uint8Array>, book: Book, allowance: Allow
   await visit(chunks, allowance, {
     open(name, attributes, parent) {
       if ((name === "row" || name === "c") && parent === "c") throw new Error("a cell is within another one");
+      isSheet ||= name === "sheetData";
       if (name === "row" && parent === "sheetData") [number, place] = [Number(attributes().r ?? number + 1), 0];
       if (name !== "c" || parent !== "row") return;
       raw = { attributes: attributes() };
@@ -135,10 +140,11 @@ async function rowsOf(chunks: Iterable<Uint8Array>, book: Book, allowance: Allow
       if (cell !== "") store(cell);
     },
   });
+  book.lacksParts ||= !isSheet;
   return rows;
 }
 
-function pageOf(facts: Omit<Page, "lines">, rows: ReadonlyMap<number, readonly Cell[]>): Page {
+function pageOf(facts: Omit<Page, "lines" | "lacksParts">, rows: ReadonlyMap<number, readonly Cell[]>) {
   const numbers = Uint32Array.from(rows.keys()).sort();
   const width = numbers.reduce((most, number) => Math.max(most, rows.get(number)?.length ?? 0), 0);
   return {
@@ -159,7 +165,7 @@ export async function readExcel(bytes: ArchiveBytes, allowance: Allowance): Prom
   const roots = [...(await relationsOf(parts, "", allowance)).values()];
   const path = roots.find(({ type }) => type === "officeDocument")?.path ?? "xl/workbook.xml";
   const relations = await relationsOf(parts, path, allowance);
-  const book: Book = { strings: [], formats: [], epoch: 1900, isUncomputed: false };
+  const book: Book = { strings: [], formats: [], epoch: 1900, isUncomputed: false, lacksParts: false };
   const sheets: Readonly<Record<string, string>>[] = [];
   await visit(parts.get(path)?.() ?? [], allowance, {
     open(name, attributes, parent) {
@@ -176,14 +182,19 @@ export async function readExcel(bytes: ArchiveBytes, allowance: Allowance): Prom
     const part = parts.get(named) ?? parts.get(`xl/${kind.toLowerCase()}.xml`);
     if (part !== undefined) await read(part(), book, allowance);
   }
-  const pages: Page[] = [];
+  const pages: Omit<Page, "lacksParts">[] = [];
   for (const sheet of sheets) {
-    const relation = relations.get(Object.entries(sheet).find(([key]) => /(?:^|:)id$/.test(key))?.[1] ?? "");
+    const id = Object.entries(sheet).find(([key]) => /(?:^|:)id$/.test(key))?.[1];
+    const relation = relations.get(id ?? "");
+    // A module of macros has an empty ID.
+    book.lacksParts ||= relation === undefined && id !== "";
     // Sheets with a chart, a dialog or macros have no data.
     if (relation?.type !== "worksheet") continue;
     const rows = await rowsOf(parts.get(relation.path)?.() ?? [], book, allowance);
     const isHidden = /hidden/i.test(sheet.state ?? "");
     if (rows.size > 0) pages.push(pageOf({ name: unescaped(decoded(sheet.name)), isHidden, hasWrongChecksum }, rows));
   }
-  return pages.sort((a, b) => Number(a.isHidden) - Number(b.isHidden));
+  const { lacksParts } = book;
+  if (pages.length === 0 && (lacksParts || hasWrongChecksum)) throw new Error("no sheet is readable");
+  return pages.map((page) => ({ ...page, lacksParts })).sort((a, b) => Number(a.isHidden) - Number(b.isHidden));
 }

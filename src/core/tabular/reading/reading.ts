@@ -154,9 +154,10 @@ function swallowsRows(text: string, place: number, width: number, separator: Sep
 
 /** Reads a whole file to find its table, and yields its rows. `lengthMax` limits a line's characters. Throws an `InvalidFileError`. */
 export function* survey(source: Source, choices: Choices, lengthMax: number): Work<Reading, Line | null> {
-  let isDamaged = false;
+  /** Whether the text so far has characters for which every row must be inspected. */
+  let isSuspect = false;
   const [sheet, used] = yield* openSheet(source, choices, lengthMax, (piece) => {
-    isDamaged ||= piece.includes("\ufffd");
+    isSuspect ||= piece.includes("\ufffd") || piece.includes('\\"') || piece.endsWith("\\");
   });
   const tallies: ColumnTally[] = [];
   let tallyCount = 0;
@@ -169,11 +170,17 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
   const firstRows: Line[] = [];
   const key = new KeyTally();
   const short = new Occurrences();
-  /** Warns about undecodable bytes in a row, and about rows that a stray quote has joined. */
+  /** Warns about undecodable bytes in a row, about quotes with backslashes, and about rows that a stray quote has joined. */
   function inspect({ number, fields }: Line): void {
     for (const [place, text] of fields.map(textIn).entries()) {
       if (text.includes("\ufffd"))
         tallyAt(place).losses.add(`has bytes that are not valid in ${used.encoding}, as in “{}”.`, number, text);
+      if (used.separator !== undefined && !choices.isLossless && /^ *".*\\"/s.test(text))
+        tallyAt(place).losses.add(
+          "has quotes that are escaped with a backslash, as in “{}”. CSV doubles them, so the outer quotes and the backslashes were kept.",
+          number,
+          text,
+        );
       if (
         used.separator !== undefined &&
         /[\r\n]/.test(text) &&
@@ -186,7 +193,7 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
         );
     }
   }
-  let [rowCount, idPlace] = [0, -1];
+  let [rowCount, idPlace, width] = [0, -1, 0];
   let previous: Line | null = null;
   function addRow(row: Line): Line {
     const { number, fields } = row;
@@ -196,18 +203,19 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
       const field = fields[place] ?? "";
       if (field !== "" && (place < columnsMax || textIn(field).trim() !== "")) tallyAt(place).add(field, number);
     }
+    if (fields.length > width) width = fields.length;
     if (idPlace >= 0) key.add(textIn(fields[idPlace]));
     if (fields.length < sheet.heads.length && sheet.heads[fields.length]) short.add(number, "");
     // A row spans several lines only if a gap in the line numbers follows it.
-    if (previous !== null && (isDamaged || number > previous.number + 1)) inspect(previous);
+    if (previous !== null && (isSuspect || number > previous.number + 1)) inspect(previous);
     previous = row;
     return row;
   }
   for (const row of sheet.rows()) yield row && addRow(row);
   if (previous !== null) inspect(previous);
-  const places = Array.from({ length: Math.max(sheet.heads.length, tallies.length) }, (_, place) => place).filter(
-    (place) => sheet.heads[place] || tallies[place]?.isEmpty === false,
-  );
+  const isUsed = (place: number): boolean => Boolean(sheet.heads[place]) || tallies[place]?.isEmpty === false;
+  const allPlaces = Array.from({ length: Math.max(sheet.heads.length, width) }, (_, place) => place);
+  const [places, unused] = [allPlaces.filter(isUsed), allPlaces.filter((place) => !isUsed(place))];
   if (places.length === 0) throw new InvalidFileError("This file is empty.");
   if (places.length >= columnsMax) throw new InvalidFileError(tooManyColumns);
   if ((choices.types?.length ?? 0) > places.length)
@@ -241,7 +249,12 @@ export function* survey(source: Source, choices: Choices, lengthMax: number): Wo
       isWorkbook(source) &&
         source.some((page) => page.hasWrongChecksum) &&
         "This file has a wrong checksum, so it may be damaged. Compare the values with the original.",
+      isWorkbook(source) &&
+        source.some((page) => page.lacksParts) &&
+        "This file is damaged: a sheet or the formats of cells are missing. Compare the values with the original.",
       ...sheet.remarks(),
+      unused.length > 0 &&
+        `Columns without a name and without values were left out. (${unused.length === 1 ? "1 column, at" : `${unused.length} columns, the first at`} position ${(unused[0] ?? 0) + 1})`,
       rowCount === 0 && "This file has only one line, which was read as the names of the columns.",
       ...short.warning("Some lines have fewer values than there are columns.", "line"),
       choices.encoding === undefined &&

@@ -59,7 +59,8 @@ export function* sheetOf(
   );
   const isSure = headChoice !== undefined || (hasHead && !isLikeRow && !first.some(isValue));
   const guess = `Line ${firstNumber} ${first.some(isValue) ? "has numbers or dates" : "looks like a row"}, ${hasHead ? "but was read as the names of the columns. If it is a row, choose no header" : "so the file was read without names. If they are names, choose a header"}.`;
-  let [skipped, skippedText, empty] = [new Occurrences(), "", new Occurrences()];
+  let [skipped, skippedText] = [new Occurrences(), ""];
+  let [empty, blank, trimmed] = [new Occurrences(), new Occurrences(), new Occurrences()];
 
   function leaveOut(line: Line): null {
     skipped.add(line.number, "");
@@ -83,9 +84,13 @@ export function* sheetOf(
     )
       return leaveOut(line);
     if (fields.length < first.length && headChoice !== false && /^#\D/.test(textIn(fields[0]))) return leaveOut(line);
-    return isSpaced
-      ? { number, fields: fields.map((field) => (typeof field === "string" ? field.trim() : field)) }
-      : line;
+    return isSpaced ? { number, fields: fields.map((field) => withoutSpaces(field, number)) } : line;
+  }
+
+  function withoutSpaces(field: Field, number: number): Field {
+    if (typeof field !== "string" || field === field.trim()) return field;
+    trimmed.add(number, field);
+    return field.trim();
   }
 
   /** Returns the place among the last lines from which all are a footer. */
@@ -105,16 +110,25 @@ export function* sheetOf(
     remarks: () => [
       ...skipped.warning(`Left out: ${skippedText.slice(0, 200)}`, "line"),
       ...empty.warning("Empty lines were left out.", "line"),
+      ...blank.warning("Rows with only spaces or empty values were left out.", "line"),
+      ...trimmed.warning(
+        `Spaces around values were removed, because line ${firstNumber} has one after each separator.`,
+      ),
       ...(isSure ? [] : [guess]),
     ],
     *rows() {
-      [skipped, skippedText, empty] = [new Occurrences(), "", new Occurrences()];
+      [skipped, skippedText] = [new Occurrences(), ""];
+      [empty, blank, trimmed] = [new Occurrences(), new Occurrences(), new Occurrences()];
       const last: Line[] = [];
       for (const line of lines()) {
         const isRow = line.number >= firstNumber + (hasHead ? 1 : 0) && line.fields.some(isFilled);
         if (line.number < firstNumber && guessesStart && line.fields.some(isFilled)) leaveOut(line);
-        // In a single column, an empty line may be a NULL.
-        if (!isRow && first.length === 1 && line.number > firstNumber) empty.add(line.number, "");
+        // Without a header, the rows begin with the file.
+        if (!isRow && line.number > (hasHead ? firstNumber : (skip ?? 0)) && !line.fields.some(isFilled)) {
+          // In a single column, an empty line may be a NULL.
+          if (first.length === 1) empty.add(line.number, "");
+          else if (line.fields.length > 1 || /[^ \t]/.test(textIn(line.fields[0]))) blank.add(line.number, "");
+        }
         const row = isRow && last.push(line) > footerLinesMax ? last.shift() : undefined;
         yield row === undefined ? null : rowOf(row);
       }

@@ -340,3 +340,36 @@ test("a workbook with wrong checksums is imported with a warning", async () => {
     warnings: [expect.stringMatching(/wrong checksum/)],
   });
 });
+
+describe.each([
+  ["missing", undefined],
+  ["empty", ""],
+  ["not XML", "garbage"],
+  ["another document", "<other/>"],
+])("a workbook with a part that is %s", (_, content) => {
+  const sheet = rowsXml([[textCell("x")], [numberCell(46023, 1)]]);
+  const damaged = (path: string, sheets: BookForm["sheets"]): Uint8Array => {
+    const { [path]: _whole, ...others } = partsOf({ sheets, formats: [14] });
+    return zipped(content === undefined ? others : { ...others, [path]: content });
+  };
+  const damage = expect.arrayContaining([expect.stringMatching(/^This file is damaged/)]);
+
+  test.each(["xl/worksheets/sheet0.xml", "xl/_rels/workbook.xml.rels", "xl/workbook.xml"])(
+    "is refused as damaged if that is its only sheet or leads to it: %s",
+    async (path) => {
+      expect(await imported(damaged(path, { Data: sheet }))).toMatchObject({ status: 400, warnings: damage });
+    },
+  );
+
+  test.each(["xl/worksheets/sheet0.xml", "xl/styles.xml"])("is called damaged if a sheet is left: %s", async (path) => {
+    expect((await imported(damaged(path, { Data: sheet, More: sheet }))).warnings).toEqual(damage);
+  });
+});
+
+test("a chart sheet is no damage, and a workbook without cells is empty", async () => {
+  const parts = partsOf({ sheets: { Chart: "", Data: rowsXml([[textCell("x")], [numberCell(7)]]) } });
+  const relations = parts["xl/_rels/workbook.xml.rels"]?.replace("/worksheet", "/chartsheet") ?? "";
+  const file = zipped({ ...parts, "xl/_rels/workbook.xml.rels": relations });
+  expect(await imported(file)).toEqual({ status: 200, rows: [[7]], warnings: [] });
+  expect((await imported(zipped(partsOf({ sheets: { Data: "" } })))).warnings).toEqual(["This file is empty.\n"]);
+});

@@ -430,3 +430,40 @@ test.each(["Ann,ann@example.com\nBob,bob@example.com\n", "Ann,Berlin\nBob,Paris\
     expect(imported(text, { hasHead: true })).toHaveLength(2);
   },
 );
+
+describe("a warning tells of", () => {
+  const unnamed = "Columns without a name and without values were left out.";
+  const blank = "Rows with only spaces or empty values were left out.";
+  test.each<[string, string, Choices, string, string]>([
+    [
+      "quotes that are escaped with a backslash",
+      'n,v\na,"say \\"hi\\" now"\nb,"x"\n',
+      {},
+      `('a','"say \\"hi\\" now"'),('b','x')`,
+      'v has quotes that are escaped with a backslash, as in “"say \\"hi\\" now"”. CSV doubles them, so the outer quotes and the backslashes were kept. (1 value, at line 2)',
+    ],
+    ["a row of spaces", "n|v\na|x\n\u3000|\u00a0\nb|y\n", {}, "('a','x'),('b','y')", `${blank} (1 line, at line 3)`],
+    ["rows of NULLs", ",\na,x\n\n,\n", { hasHead: false }, "('a','x')", `${blank} (2 lines, the first at line 1)`],
+    [
+      "spaces after commas",
+      'n, v\na, x\nb," y "\n',
+      {},
+      "('a','x'),('b','y')",
+      "Spaces around values were removed, because line 1 has one after each separator. (2 values, the first at line 2)",
+    ],
+    [
+      "an empty column",
+      "a,,x\nb,,y\n",
+      { hasHead: false },
+      "('a','x'),('b','y')",
+      `${unnamed} (1 column, at position 2)`,
+    ],
+    ["empty last columns", "n,v,\na,x,, \n", {}, "('a','x')", `${unnamed} (2 columns, the first at position 3)`],
+  ])("%s", (_, text, choices, values, warning) => {
+    expect(imported(text, choices).slice(1)).toEqual([values, warning]);
+  });
+
+  test("no backslash in a value whose quotes are doubled, and no blank line", () => {
+    expect(imported('n,v\n"C:\\dir\\","{""a"":""x\\""y""}"\n  \nb,c\n')).toHaveLength(2);
+  });
+});

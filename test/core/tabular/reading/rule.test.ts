@@ -177,3 +177,22 @@ test("a clean table arrives whole and without a warning", () => {
     { seed, numRuns: 300 },
   );
 });
+
+test("a table of spaces, gaps and signs comes back cell by cell, or with a warning", () => {
+  const cell = fc.string({ unit: fc.constantFrom(...'ab  \t\u00a0\u3000\ufeff\\",#\n'), maxLength: 3 });
+  const tables = between(1, 3).chain((width) => {
+    const line = fc.array(cell, { minLength: width, maxLength: width });
+    const names = fc.tuple(...["n", "v", "w"].slice(0, width).map((name) => fc.constantFrom(name, ` ${name}`, "")));
+    return fc.tuple(fc.option(names), fc.array(line, { minLength: 1, maxLength: 4 }));
+  });
+  fc.assert(
+    fc.property(tables, ([head, lines]) => {
+      const all = head === null ? lines : [head, ...lines];
+      // A byte order mark belongs to the encoding, and a header has a name.
+      fc.pre(!all[0]?.[0]?.startsWith("\ufeff") && all[0]?.join("").trim() !== "");
+      const { file, rows, warnings } = imported(all, ",", { hasHead: head !== null, separator: "," });
+      if (warnings.length === 0) expect(rows, file).toEqual(lines.map((line) => line.map((text) => text || null)));
+    }),
+    { seed, numRuns: 2000 },
+  );
+});
