@@ -138,11 +138,12 @@ export class CredentialStore {
   #recognize({ authorization, remoteAddress }: RequestOrigin): Recognition | Promise<Recognition> {
     const issued = this.#issued.recognize(authorization, this.#current, true);
     if (issued !== null) return issued;
-    const token = this.#tokens === null ? null : webTokenOf(authorization);
-    if (this.#tokens !== null && token !== null)
-      return andThen(this.#tokens.check(token), (claims) =>
-        typeof claims === "string" ? claims : this.#current.withClaims(claims),
-      );
+    const token = webTokenOf(authorization);
+    if (token !== null)
+      return andThen(this.#tokens?.check(token) ?? "issuer", (claims) => {
+        if (typeof claims !== "string") return this.#current.withClaims(claims);
+        return claims === "algorithm" && this.#issued.hasIssuer ? "issuer" : claims;
+      });
     const given = readBasicHeader(authorization);
     return given === null || given.username === "" ? "nobody" : this.#current.recognize(given, remoteAddress);
   }

@@ -61,9 +61,17 @@ export class IssuedCredentials {
     }
     const token = this.#foreignIn(authorization);
     if (token === null || this.#foreign === null) return null;
+    // The provider's token has not expired if only its subject's permissions have.
+    const subjectOf = (subject: string): Found =>
+      file.named(subject) ??
+      andThen(stored(hashOfSubject(subject)), (found) => (found === "expired" ? "nobody" : found));
     return andThen(this.#foreign.check(token), (checked) =>
-      typeof checked === "string" ? checked : (file.named(checked.subject) ?? stored(hashOfSubject(checked.subject))),
+      typeof checked === "string" ? checked : subjectOf(checked.subject),
     );
+  }
+
+  get hasIssuer(): boolean {
+    return this.#foreign !== null;
   }
 
   #secretIn(authorization: string | null): GivenSecret | null {

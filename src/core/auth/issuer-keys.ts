@@ -11,11 +11,13 @@ export type IssuerKey = JWK & { readonly alg: string };
 /** By a key's curve or, if it has none, by its type. */
 const algorithms = new Map<unknown, string>(Object.entries({ RSA: "RS256", "P-256": "ES256", Ed25519: "EdDSA" }));
 
+export const isAlgorithm = (alg: unknown): boolean => [...algorithms.values()].some((known) => known === alg);
+
 /** Pause between scheduled fetches, which bounds how long a key stays trusted after the issuer has removed it. */
 const refreshMs = 300_000;
 const retryMs = 10_000;
 /** Shortest interval between fetches that clients cause. */
-const cooldownMs = 60_000;
+const cooldownMs = 10_000;
 const fetchMsMax = 5_000;
 const keySetBytesMax = 1024 * 1024;
 
@@ -31,8 +33,8 @@ export class IssuerKeys {
   readonly #source: string;
   readonly #log: Logger;
   #fetching: Promise<void> | null = null;
-  /** The monotonic time from which a client may cause a fetch. Infinite for a file. */
-  #mayFetchAtMs = Number.POSITIVE_INFINITY;
+  /** The monotonic time from which a client may cause a fetch. */
+  #mayFetchAtMs = 0;
 
   constructor(ports: IssuerPorts, source: string, log: Logger) {
     this.#ports = ports;
@@ -46,18 +48,24 @@ export class IssuerKeys {
     if (!source.includes("://")) return this.#watchFile();
     if (!/^https:\/\/[^\s/@#]+\/[^\s#]*$/.test(source) && !loopbackUrl.test(source))
       return "expected a file, or a URL like https://HOST/PATH without credentials (http:// only on loopback)";
-    this.#mayFetchAtMs = 0;
     void this.#fetchRegularly();
     return null;
   }
 
-  /** Fetches the keys ahead of schedule because a token needs an unknown one, unless that was done recently. */
-  async refresh(): Promise<void> {
+  /** Fetches the keys ahead of schedule, unless that was done recently. Returns whether `current` has every key published before the call. */
+  async refresh(): Promise<boolean> {
+    if (!this.#source.includes("://")) return this.failure === null;
+    // The issuer may have answered a fetch that is under way before it added the key.
+    if (this.#fetching !== null) {
+      const before = this.current;
+      await this.#fetching;
+      if (this.failure !== null || this.current !== before) return false;
+    }
     const nowMs = this.#ports.clock.monotonicMs();
-    if (this.#fetching !== null) return this.#fetching;
-    if (nowMs < this.#mayFetchAtMs) return;
+    if (nowMs < this.#mayFetchAtMs) return false;
     this.#mayFetchAtMs = nowMs + cooldownMs;
     await this.#reload();
+    return this.failure === null;
   }
 
   #watchFile(): string | null {

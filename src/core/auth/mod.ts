@@ -22,4 +22,4 @@ export { Revocations } from "./revocations.ts";
 export { hashOfSecret, hashOfSubject, mayBeRevoked, secretOf } from "./secrets.ts";
 export { readHttpTls, readNodeTls } from "./tls-files.ts";
 export type { KeyedCredentials, NodeCredentials } from "./watched-credentials.ts";
-export { type TokenRejection, webTokenOf } from "./web-tokens.ts";
+export { payloadOf, type TokenRejection, webTokenOf } from "./web-tokens.ts";

@@ -5,11 +5,10 @@ import type { Clock } from "../ports/mod.ts";
 import { byteText, textOfBytes } from "./basic-header.ts";
 import { type Claims, readClaims, restrictsDatabases } from "./token-claims.ts";
 
-/**
- * `immature`: not valid yet. `unsupported`: has a restriction that quolite can't enforce. `audience`: issued for another service.
- * `foreign`: like `invalid`, for a token that claims to come from `-auth-issuer`.
- */
-export type TokenRejection = "invalid" | "expired" | "immature" | "unsupported" | "audience" | "foreign";
+/** Why a token is refused. `tokenErrors` explains each cause. */
+export type TokenRejection =
+  | ("algorithm" | "type" | "extension" | "key" | "signature")
+  | ("issuer" | "audience" | "expired" | "immature" | "incomplete" | "unsupported" | "invalid");
 
 /** Tolerated clock skew between the issuer and this node. */
 export const skewSeconds = 60;
@@ -77,7 +76,12 @@ export class WebTokens {
 
   async #checkNew(token: string): Promise<Claims | TokenRejection> {
     const payload = payloadOf(token);
-    if (payload === null || !(await isSignedBy(token, this.#keys))) return "invalid";
+    const header = headerOf(token);
+    if (payload === null || header === null) return "invalid";
+    if (header.alg !== "EdDSA") return "algorithm";
+    // `crit` lists extensions that the verifier must understand, and quolite supports none.
+    if (header.crit !== undefined) return "extension";
+    if (!(await isSignedBy(token, this.#keys))) return "signature";
     const claims = readClaims(payload, this.#audience);
     if (typeof claims === "string") return claims;
     return this.#atThisTime(remember(this.#valid, token, claims));
@@ -90,7 +94,7 @@ export class WebTokens {
   }
 }
 
-/** Adds a verified token to a cache, and evicts the oldest if the cache is full. */
+/** Adds a token to a cache, and evicts the oldest if the cache is full. */
 export function remember<T>(cache: Map<string, T>, token: string, claims: T): T {
   const [oldest] = cache.keys();
   if (cache.size >= tokensMax && oldest !== undefined) cache.delete(oldest);
@@ -103,8 +107,7 @@ export async function isSignedBy(token: string, keys: readonly JWK[]): Promise<b
   const { compactVerify } = await import("jose/jws/compact/verify");
   for (const key of keys) {
     const verified = await compactVerify(token, key, { algorithms: [key.alg ?? "EdDSA"] }).catch(() => null);
-    // `crit` lists extensions that the verifier must understand, and quolite supports none.
-    if (verified !== null) return verified.protectedHeader.crit === undefined;
+    if (verified !== null) return true;
   }
   return false;
 }

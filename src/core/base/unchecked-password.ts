@@ -5,7 +5,7 @@ export const uncheckedTexts: Readonly<Record<Unchecked, string>> = {
   busy: "too many passwords to check",
   broken: "the thread that checks passwords has failed: try again, and see the node's log for the cause",
   unavailable: "the token can't be checked while this node is starting, overloaded or without a leader: try again",
-  keyless: "the keys of the token's issuer are unavailable: try again, and see the node's log for the cause",
+  keyless: "the token's key is unknown, and its issuer can't be asked now: try again, and see the log if this persists",
 };
 
 export const isUnchecked = (result: unknown): result is Unchecked =>

@@ -60,22 +60,22 @@ test.each([
   ["claims of -auth-jwt-key", ec.token({ db: "acme", a: "rw", gid: 7 }), ada],
   ["a slightly early nbf", ec.token({ nbf: 60 }), ada],
   ["a later nbf", ec.token({ nbf: 61 }), "immature"],
-  ["no sub", ec.token({ sub: undefined }), "foreign"],
-  ["an empty sub", ec.token({ sub: "" }), "foreign"],
-  ["no exp", ec.token({ exp: undefined }), "foreign"],
-  ["a text as exp", ec.token({ exp: "9000" }), "foreign"],
-  ["another iss", ec.token({ iss: "idp/" }), "foreign"],
+  ["no sub", ec.token({ sub: undefined }), "incomplete"],
+  ["an empty sub", ec.token({ sub: "" }), "incomplete"],
+  ["no exp", ec.token({ exp: undefined }), "incomplete"],
+  ["a text as exp", ec.token({ exp: "9000" }), "incomplete"],
+  ["another iss", ec.token({ iss: "idp/" }), "issuer"],
   ["no aud", ec.token({ aud: undefined }), "audience"],
   ["another aud", ec.token({ aud: "db2" }), "audience"],
-  ["cnf", ec.token({ cnf: { jkt: "x" } }), "foreign"],
-  ["another typ", ec.token({}, { typ: "logout+jwt" }), "foreign"],
-  ["crit", ec.token({}, { crit: ["b64"], b64: true }), "foreign"],
-  ["no signature", ec.token({}, { alg: "none" }).replace(/[^.]+$/, ""), "foreign"],
-  ["an algorithm that is not its key's", rsa.token({}, { alg: "RS512" }, "sha512"), "foreign"],
-  ["a symmetric key", `${symmetric}.${createHmac("sha256", "abc").update(symmetric).digest("base64url")}`, "foreign"],
-  ["a key for encryption", rsa.token({}, { kid: "x" }), "foreign"],
-  ["a short RSA key", weak.token(), "foreign"],
-  ["its own key in the header", ed.token({}, { kid: "r", jwk: ed.jwk }), "foreign"],
+  ["cnf", ec.token({ cnf: { jkt: "x" } }), "extension"],
+  ["another typ", ec.token({}, { typ: "logout+jwt" }), "type"],
+  ["crit", ec.token({}, { crit: ["b64"], b64: true }), "extension"],
+  ["no signature", ec.token({}, { alg: "none" }).replace(/[^.]+$/, ""), "algorithm"],
+  ["an algorithm that is not its key's", rsa.token({}, { alg: "RS512" }, "sha512"), "algorithm"],
+  ["a symmetric key", `${symmetric}.${createHmac("sha256", "abc").update(symmetric).digest("base64url")}`, "algorithm"],
+  ["a key for encryption", rsa.token({}, { kid: "x" }), "key"],
+  ["a short RSA key", weak.token(), "signature"],
+  ["its own key in the header", ed.token({}, { kid: "r", jwk: ed.jwk }), "signature"],
 ])("a token with %s", async (_, token, expected) => {
   const others = [weak.jwk, { ...rsa.jwk, kid: "x", use: "enc" }, { kty: "oct", kid: "h", k: "YWJj" }];
   expect(await open([rsa.jwk, ec.jwk, ed.jwk, ...others]).check(token)).toEqual(expected);
@@ -90,18 +90,49 @@ test("a verified token is cached until it expires", async () => {
   expect(check(token)).toBe("expired");
 });
 
-test("unknown keys cause one fetch a minute, and a removed key is distrusted after five", async () => {
+test.each([
+  ["an unsupported algorithm", ed.token({}, { alg: "HS512" })],
+  ["another type", ed.token({}, { typ: "logout+jwt" })],
+  ["an extension", ed.token({}, { crit: ["b64"] })],
+  ["another audience", ed.token({ aud: "mail" })],
+  ["no subject", ed.token({ sub: undefined })],
+  ["an expiry in the past", ed.token({ exp: 0 })],
+  ["a start in the future", ed.token({ nbf: 8_000 })],
+  ["no signature", ed.token().replace(/[^.]+$/, "")],
+  ["a wrong signature of a known key", ed.token({}, { kid: "c" })],
+])("a token with %s leaves the fetch to the issuer's next key", async (_, stray) => {
   const { check, pass, issuer } = open([ec.jwk]);
   await pass(0);
-  expect(await Promise.all([check(ed.token()), check(rsa.token())])).toEqual(["foreign", "foreign"]);
+  expect(await check(stray)).not.toBe("keyless");
+  issuer.keys = [ec.jwk, rsa.jwk];
+  expect([await check(rsa.token()), issuer.fetches]).toEqual([ada, 2]);
+});
+
+test("unknown keys cause one fetch in 10 s, and are undecided in between", async () => {
+  const { check, pass, issuer } = open([ec.jwk]);
+  await pass(0);
+  expect(await Promise.all([check(rsa.token()), check(weak.token())])).toEqual(["key", "keyless"]);
   issuer.keys = [ec.jwk, ed.jwk];
-  await pass(59_000);
-  expect([await check(ed.token()), issuer.fetches]).toEqual(["foreign", 2]);
+  await pass(9_000);
+  expect([await check(ed.token()), issuer.fetches]).toEqual(["keyless", 2]);
   await pass(1_000);
+  expect([await check(rsa.token()), issuer.fetches]).toEqual(["key", 2]);
   expect([await check(ed.token()), issuer.fetches]).toEqual([ada, 3]);
+});
+
+test("a token without kid finds the issuer's next key", async () => {
+  const { check, pass, issuer } = open([ec.jwk]);
+  await pass(0);
+  issuer.keys = [ed.jwk];
+  expect(await check(ed.token({}, { kid: undefined }))).toEqual(ada);
+});
+
+test("a removed key is distrusted after five minutes, and its tokens cause no fetch", async () => {
+  const { check, pass, issuer } = open([ec.jwk, ed.jwk]);
+  expect(await check(ed.token())).toEqual(ada);
   issuer.keys = [ec.jwk];
-  await pass(240_000);
-  expect(await check(ed.token())).toBe("foreign");
+  await pass(300_000);
+  expect([await check(ed.token()), await check(ed.token()), issuer.fetches]).toEqual(["key", "key", 2]);
 });
 
 test("an outage of the issuer affects only tokens with unknown keys", async () => {
@@ -128,7 +159,7 @@ test("a file of keys is reloaded unless it is damaged", async () => {
   expect(await check(ed.token())).toEqual(ada);
   files.put("jwks", JSON.stringify({ keys: [ec.jwk] }));
   await pass(1_000);
-  expect([await check(ed.token()), await check(ec.token()), issuer.fetches]).toEqual(["foreign", ada, 0]);
+  expect([await check(ed.token()), await check(ec.token()), issuer.fetches]).toEqual(["key", ada, 0]);
 });
 
 test.each([

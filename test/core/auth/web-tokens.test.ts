@@ -71,22 +71,27 @@ test("a token works only in its time, also if it has worked before", async () =>
 });
 
 test.each([
-  ["another key", new TokenIssuer().header({ sub: "ada" })],
+  ["another key", new TokenIssuer().header({ sub: "ada" }), "signature"],
   [
     "other claims",
     issuer.header({ sub: "bob" }).replace(/\..*\./, issuer.header({ sub: "ada" }).match(/\..*\./)?.[0] ?? ""),
+    "signature",
   ],
-  ["no signature", issuer.header({ sub: "ada" }).replace(/[\w-]+$/, "")],
-  ["no signature at all", issuer.header({ sub: "ada" }, { alg: "none" })],
-  ["an unknown extension", issuer.header({ sub: "ada" }, { alg: "EdDSA", crit: ["x"] })],
-  ["an extension that only jose knows", issuer.header({ sub: "ada" }, { alg: "EdDSA", crit: ["b64"], b64: true })],
-  ["another name of the algorithm", issuer.header({ sub: "ada" }, { alg: "Ed25519" })],
-  ["an empty name", issuer.header({ sub: "" })],
-  ["an unknown kind of access", issuer.header({ a: "admin" })],
-  ["a time that is none", issuer.header({ exp: "never" })],
-  ["no JSON", "Bearer AAAA.AAAA.AAAA"],
-])("a token with %s is invalid", async (_, header) => {
-  expect(await decide(header)).toBe("invalid");
+  ["no signature", issuer.header({ sub: "ada" }).replace(/[\w-]+$/, ""), "signature"],
+  ["no signature at all", issuer.header({ sub: "ada" }, { alg: "none" }), "algorithm"],
+  ["an unknown extension", issuer.header({ sub: "ada" }, { alg: "EdDSA", crit: ["x"] }), "extension"],
+  [
+    "an extension that only jose knows",
+    issuer.header({ sub: "ada" }, { alg: "EdDSA", crit: ["b64"], b64: true }),
+    "extension",
+  ],
+  ["another name of the algorithm", issuer.header({ sub: "ada" }, { alg: "Ed25519" }), "algorithm"],
+  ["an empty name", issuer.header({ sub: "" }), "invalid"],
+  ["an unknown kind of access", issuer.header({ a: "admin" }), "invalid"],
+  ["a time that is none", issuer.header({ exp: "never" }), "invalid"],
+  ["no JSON", "Bearer AAAA.AAAA.AAAA", "invalid"],
+])("a token with %s is refused", async (_, header, cause) => {
+  expect(await decide(header)).toBe(cause);
 });
 
 test("its user is known by name", async () => {
@@ -106,7 +111,7 @@ test("the file must have the right key, and there must be users", async () => {
   const without = await open(null);
   expect(
     without.ok && without.value.authorizer?.({ authorization: issuer.header({}), remoteAddress: "" }, ["query"]),
-  ).toBe("deny");
+  ).toBe("issuer");
 });
 
 test.each([
@@ -185,7 +190,7 @@ test("every Ed25519 key in the file is accepted, and so is libSQL's bare key", a
   const other = generateKeyPairSync("x25519").publicKey.export({ type: "spki", format: "pem" });
   const node = await open(`${issuer.publicKey}${other}# next\n${next.publicKey}`, undefined, { logged });
   const decisions = [issuer, next, new TokenIssuer()].map((signer) => decideIn(node, signer.header({})));
-  expect(await Promise.all(decisions)).toEqual(["allow", "allow", "invalid"]);
+  expect(await Promise.all(decisions)).toEqual(["allow", "allow", "signature"]);
   expect(logged).toEqual(["key: only 2 of 3 public keys are Ed25519 keys, and the others are ignored"]);
   const bare = await open(`${createPublicKey(next.publicKey).export({ format: "jwk" }).x}\n`);
   expect(await decideIn(bare, next.header({}))).toBe("allow");

@@ -255,7 +255,9 @@ class HranaWebSocket implements WebSocketListener {
       }
       const error = await new ResponseText(access.error.body).whole();
       await this.#send(encoder.encode(`{"type":"hello_error","error":${error}}`));
-      this.#misused("unauthorized");
+      if (access.error.status === 503)
+        this.#peer.close(closing.overloaded, "the token can't be checked yet: try again");
+      else this.#misused("unauthorized");
     };
     this.#greeted = greet().catch(this.#broken);
   }

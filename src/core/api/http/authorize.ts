@@ -1,4 +1,12 @@
-import { type Binding, type Decision, type Permission, secretOf, type TokenRejection } from "../../auth/mod.ts";
+import {
+  type Binding,
+  type Decision,
+  type Permission,
+  payloadOf,
+  secretOf,
+  type TokenRejection,
+  webTokenOf,
+} from "../../auth/mod.ts";
 import { andThen, done, failed, isUnchecked, type Outcome, uncheckedTexts } from "../../base/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import type { HttpConfig } from "./config.ts";
@@ -51,22 +59,33 @@ export const boundText = ({ database }: Binding): string =>
 
 /** Error messages for rejected tokens. */
 export const tokenErrors: Readonly<Record<TokenRejection | "elsewhere", string>> = {
-  invalid:
-    "unauthorized: the token is damaged, or not signed with a key of -auth-jwt-key, or its claim db, sub, a, id, p, exp or nbf has an impossible value",
+  invalid: "unauthorized: the token is damaged, or its claim db, sub, a, id, p, exp or nbf has an impossible value",
+  algorithm:
+    "unauthorized: the token's algorithm must be RS256, ES256 or EdDSA for -auth-jwks, and EdDSA for -auth-jwt-key",
+  type: "unauthorized: the token's header typ must be JWT or at+jwt: send an access token",
+  extension: "unauthorized: the token has the header crit or the claim cnf, which this server can't enforce",
+  key: "unauthorized: the token's key (kid) is not among those of -auth-jwks",
+  signature: "unauthorized: the token is not signed with a key of -auth-jwks or -auth-jwt-key, or the key is too short",
+  issuer: "unauthorized: this node doesn't accept the token's issuer: its claim iss must be the value of -auth-issuer",
+  incomplete: "unauthorized: the token needs a text in its claim sub and a number in exp, and nbf must be a number",
   expired: "unauthorized: the token has expired",
   immature: "unauthorized: the token is not valid yet",
   unsupported: "unauthorized: the token has the claim perm or gid, which this server can't enforce: use db, id or p",
   audience: "unauthorized: the token's claim aud does not include the value of -auth-audience",
-  foreign:
-    "unauthorized: expected a bearer token that is signed with a key of -auth-jwks and has the claims sub and exp",
   elsewhere: "unauthorized: the token is not valid for this database: name one that its claim id or p lists",
 };
 
-/** Returns the message for a caller whose credential is one of the cluster's tokens, or null for any other. */
-export const deniedTokenText = (caller: Caller, needed: string): string | null =>
-  secretOf(caller.authorization) === null
-    ? null
-    : `unauthorized: the token is unknown, expired or withdrawn, or lacks the permission ${needed}`;
+/** Returns the message for a caller whose credential is a token, or null for any other. */
+export function deniedTokenText({ authorization }: Pick<Caller, "authorization">, needed: string): string | null {
+  if (secretOf(authorization) !== null)
+    return `unauthorized: the token is unknown, expired or withdrawn, or lacks the permission ${needed}`;
+  const claims = payloadOf(webTokenOf(authorization) ?? "");
+  if (claims === null) return null;
+  if (typeof claims.sub !== "string") return `unauthorized: the token's claims don't grant the permission ${needed}`;
+  const cure =
+    "grant it in a token with that subject (POST /tokens/NAME) or to a user of -auth, and check that no claim restricts it";
+  return `unauthorized: the token's subject ${JSON.stringify(claims.sub.slice(0, 512))} lacks the permission ${needed}: ${cure}`;
+}
 
 /** Returns the response for a caller who failed authorization. */
 export function deniedResponse(decision: Refused, permissions: readonly Permission[], caller?: Caller): ApiResponse {

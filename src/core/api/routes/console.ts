@@ -17,6 +17,7 @@ import {
   type ApiHandler,
   contentTypes,
   deniedResponse,
+  deniedTokenText,
   type Logins,
   parseJson,
   readBody,
@@ -100,6 +101,8 @@ export const logIn =
     }
     config.metrics.http.auth_fail++;
     if (decision !== "allow" && decision !== "deny") return send(c, deniedResponse(decision, []));
+    const ofToken = webTokenOf(authorization) === null ? null : deniedTokenText(origin, "ui or query");
+    if (ofToken !== null) return send(c, textError(401, ofToken));
     const reason = isKnown ? "this user lacks the permission ui" : "the name, the password or the token is wrong";
     return send(c, textError(401, `unauthorized: ${reason}`));
   };

@@ -1,4 +1,4 @@
-import type { LogIndex } from "../../base/mod.ts";
+import { type LogIndex, uncheckedTexts } from "../../base/mod.ts";
 import type { CallBody, CallResult } from "../../peers/transport/mod.ts";
 import {
   type CallName,
@@ -50,6 +50,9 @@ export function attemptOf<T, N extends CallName>(
     case "unauthorized":
       return { type: "done", value: mapping.unauthorized };
     case "refused":
+      // The leader can't check the client's credentials yet.
+      if (Object.values(uncheckedTexts).includes(error.message) && typeof mapping.unauthorized === "object")
+        return { type: "done", value: { ...mapping.unauthorized, status: 503, message: error.message } };
       return { type: "done", value: mapping.refused(error.message, error.code) };
     case "unsupported":
       return { type: "done", value: mapping.refused(lacksAbility(leader)) };

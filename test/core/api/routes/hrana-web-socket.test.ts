@@ -251,6 +251,14 @@ test("the token of hello counts for every request, and may be renewed", async ()
   expect(client.node.calls[1]?.argument).toMatchObject({ endpoint: "request" });
 });
 
+test("a client whose token can't be checked yet is told to try again", async () => {
+  const client = new Client([], { authorizer: () => "keyless" }).say({ type: "hello", jwt: "a.b.c" });
+  await expect.poll(() => client.closedWith).toBe(1013);
+  expect(client.received).toMatchObject([
+    { type: "hello_error", error: { message: expect.stringContaining("try again") } },
+  ]);
+});
+
 test.each([
   ["{", 1007],
   ["[]", 1007],

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { nodeId } from "../../../../src/core/base/mod.ts";
+import { nodeId, uncheckedTexts } from "../../../../src/core/base/mod.ts";
 import type { CallResult } from "../../../../src/core/peers/transport/call-types.ts";
 import type { CallError } from "../../../../src/core/peers/wire/mod.ts";
 import {
@@ -30,6 +30,15 @@ describe("calls that were not carried out are repeated", () => {
       expect(attemptOf(result, mapping, leader)).toMatchObject({ type: "refused", ...expected });
     }
   });
+});
+
+test("a token that the leader can't check yet gets 503", () => {
+  const message = uncheckedTexts.keyless;
+  for (const mapping of [write, read, transactionMapping])
+    expect(attemptOf(failed({ type: "refused", message }), mapping, leader)).toEqual({
+      type: "done",
+      value: { type: "text", status: 503, message },
+    });
 });
 
 describe("unanswered calls", () => {
