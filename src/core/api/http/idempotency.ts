@@ -7,6 +7,7 @@ import { keyLengthMax, type Once, onceOf } from "../../sql/results/mod.ts";
 import type { Bytes } from "./body.ts";
 import type { RouteContext } from "./context.ts";
 import { type ApiResponse, textError } from "./responses.ts";
+import { exposedHeaders } from "./standard-headers.ts";
 
 /** A key as the client has sent it. */
 interface SentKey extends Once {
@@ -20,7 +21,6 @@ const envelopeStart = new TextEncoder().encode('{"once":[');
 const envelopeBytesMax = 6 * keyLengthMax + 64;
 const [space, closingBrace] = [0x20, 0x7d];
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
-const exposed = "Idempotency-Key, Idempotency-Replayed";
 
 /** Tells the client if a response repeats an earlier one. */
 export const markReplay = (reply: Reply, response: ApiResponse): ApiResponse =>
@@ -64,7 +64,7 @@ export function withOnce(
   if (!isHeader) return response;
   return andThen(response, ({ headers, ...rest }) => ({
     ...rest,
-    headers: { ...headers, "Idempotency-Key": key, "Access-Control-Expose-Headers": exposed },
+    headers: { ...headers, "Idempotency-Key": key, "Access-Control-Expose-Headers": exposedHeaders },
   }));
 }
 

@@ -3,6 +3,15 @@ import type { HttpConfig } from "./config.ts";
 import { hasLoginPage } from "./logins.ts";
 import type { Page } from "./page-guard.ts";
 
+/** A browser hides other response headers from a page of another origin. */
+export const exposedHeaders =
+  "X-Rqlite-Version, X-Rqlite-Served-By, X-Quolite-Warning, Retry-After, Idempotency-Key, Idempotency-Replayed";
+
+const forOtherOrigins = {
+  "Access-Control-Allow-Methods": "OPTIONS, GET, POST, PATCH, DELETE",
+  "Access-Control-Expose-Headers": exposedHeaders,
+};
+
 /** Returns the headers of every response: version, CORS, and the realm if authentication is enabled. */
 export function standardHeadersOf({ versionHeader, allowOrigin, authorizer }: HttpConfig): HttpResponse["headers"] {
   const origin = allowOrigin ?? "";
@@ -17,7 +26,7 @@ export function standardHeadersOf({ versionHeader, allowOrigin, authorizer }: Ht
 }
 
 /**
- * Adjusts the standard headers: pages served by other members get CORS access, and clients with their own login page get no realm. For
+ * Adjusts the standard headers: allowed pages of other origins get CORS access, and clients with their own login page get no realm. For
  * all other requests it returns `standard` itself.
  */
 export function headersFor(
@@ -30,11 +39,12 @@ export function headersFor(
     const { "WWW-Authenticate": _, ...others } = standard;
     headers = others;
   }
+  if (page.type === "named") return { ...headers, ...forOtherOrigins };
   if (page.type !== "member") return headers;
   return {
     ...headers,
+    ...forOtherOrigins,
     "Access-Control-Allow-Origin": page.origin,
-    "Access-Control-Allow-Methods": "OPTIONS, GET, POST, DELETE",
     "Access-Control-Allow-Headers": `${standard["Access-Control-Allow-Headers"]}, X-Quolite-Console`,
     Vary: "Origin",
   };

@@ -106,6 +106,24 @@ test("a link on a foreign page opens the console, and nothing else", async () =>
   expect(await statusOf("/console/", "iframe")).toBe(403);
 });
 
+test.each([evil, "*"])(
+  "a page that -http-allow-origin=%s admits may do all that the client does",
+  async (allowOrigin) => {
+    const node = nodeWith({ allowOrigin });
+    const sent = ["authorization", "content-type", "idempotency-key", "idempotency-seq", "last-event-id"];
+    const listed = ({ headers }: Response, name: string) =>
+      headers.get(`access-control-${name}`)?.toLowerCase().split(", ");
+    const asked = { origin: evil, "access-control-request-headers": sent.join() };
+    const preflight = await node.send("OPTIONS", "/db/leases/7", { headers: asked });
+    expect(listed(preflight, "allow-methods")).toEqual(expect.arrayContaining(["get", "post", "patch", "delete"]));
+    expect(listed(preflight, "allow-headers")).toEqual(expect.arrayContaining(sent));
+    for (const own of [{}, { "idempotency-key": "k" }]) {
+      const response = await node.post("/db/execute", '["DELETE FROM t"]', { origin: evil, ...own });
+      expect(listed(response, "expose-headers")).toEqual(expect.arrayContaining(["x-rqlite-version", "retry-after"]));
+    }
+  },
+);
+
 test.each(["OPTIONS", "POST"])("another member's page may read the answer to %s", async (method) => {
   const origin = "http://localhost:4003";
   const { headers } = await nodeWith().send(method, "/db/query", { headers: { origin }, body: "[]" });
