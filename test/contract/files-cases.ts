@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { statSync } from "node:fs";
+import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FileError, type FileHandle, type Files } from "../../src/core/ports/mod.ts";
 import type { Cases } from "./verdicts.ts";
@@ -150,10 +150,18 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     failsWith("EEXIST", () => files.makeFolder(join(home, "c")));
     if (files.exists("/proc/self")) failsWith("ENOENT", () => files.makeFolder("/proc/none/deep"));
   },
+  "new files and folders are private, unless a file is meant to be shared": () => {
+    const home = join(folder, "private");
+    files.makeFolder(join(home, "inner"));
+    files.open(join(home, "own"), "create").close();
+    files.open(join(home, "shared"), "create-shared").close();
+    writeFileSync(join(home, "usual"), "", { mode: 0o644 });
+    const modeOf = (name: string): number => statSync(join(home, name)).mode & 0o777;
+    assert.deepEqual([".", "inner", "own", "shared"].map(modeOf), [0o700, 0o700, 0o600, modeOf("usual")]);
+  },
   "link gives a second name, unless it is taken": () => {
     const [first, second] = [join(folder, "first"), join(folder, "second")];
-    files.open(first, "create-private").close();
-    assert.equal(statSync(first).mode & 0o777, 0o600);
+    files.open(first, "create").close();
     assert.equal(files.link(first, second), true);
     assert.equal(files.link(first, second), false);
     files.remove(first);

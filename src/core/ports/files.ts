@@ -23,8 +23,8 @@ export interface DiskSpace {
   readonly totalBytes: number;
 }
 
-/** All modes but `read` also allow writing. The last two create a missing file, `create-private` with owner-only permissions. */
-export type OpenMode = "read" | "write" | "create" | "create-private";
+/** All modes but `read` also allow writing. The last two create a missing file: for its owner only, or as the umask allows. */
+export type OpenMode = "read" | "write" | "create" | "create-shared";
 
 export interface Files {
   open(path: string, mode: OpenMode): FileHandle;
@@ -40,7 +40,7 @@ export interface Files {
   rename(from: string, to: string): void;
   /** Creates a hard link. Returns false if `to` exists. */
   link(from: string, to: string): boolean;
-  /** Durably creates a directory and any missing parents. */
+  /** Durably creates a directory and any missing parents, for their owner only. */
   makeFolder(path: string): void;
   /** Returns the size of an existing directory's file system. */
   space(folder: string): DiskSpace;

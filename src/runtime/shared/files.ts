@@ -5,8 +5,9 @@ import { sleep } from "./clock.ts";
 
 type Fs = typeof fs;
 
-const fileMode = 0o644;
+const sharedFileMode = 0o644;
 const privateFileMode = 0o600;
+const privateFolderMode = 0o700;
 /** Each thread keeps this many descriptors in reserve, since a checkpoint opens several files in a row. */
 const sparesMax = 8;
 const retryMs = 10;
@@ -23,7 +24,7 @@ export class PosixFiles implements Files {
 
   open(path: string, mode: OpenMode): FileHandle {
     const flags = mode === "read" ? O_RDONLY : mode === "write" ? O_RDWR : O_RDWR | O_CREAT;
-    const permissions = mode === "create-private" ? privateFileMode : fileMode;
+    const permissions = mode === "create-shared" ? sharedFileMode : privateFileMode;
     const descriptor = attempt(() => this.#withDescriptor(() => this.#fs.openSync(path, flags, permissions)));
     return new PosixFile(this.#fs, descriptor);
   }
@@ -76,7 +77,7 @@ export class PosixFiles implements Files {
     const parent = path.slice(0, path.lastIndexOf("/"));
     // With the option `recursive`, Node's call never returns in a directory that accepts no children, such as /proc.
     if (parent !== "" && !this.exists(parent)) this.makeFolder(parent);
-    attempt(() => this.#fs.mkdirSync(path));
+    attempt(() => this.#fs.mkdirSync(path, privateFolderMode));
     this.syncFolder(parent || "/");
   }
 

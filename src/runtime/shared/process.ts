@@ -104,7 +104,10 @@ const locks = new Set<DatabaseSync>();
 function lockDirectory(directory: string): Outcome<() => void> {
   let database: DatabaseSync | null = null;
   try {
-    database = new (loadSqlite().DatabaseSync)(`${directory}/held`);
+    const path = `${directory}/held`;
+    // SQLite would create the file for everybody to read.
+    if (!fs.existsSync(path)) fs.appendFileSync(path, "", { mode: 0o600 });
+    database = new (loadSqlite().DatabaseSync)(path);
     // A journal in a file would need free space on the disk.
     database.exec("PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=MEMORY; BEGIN EXCLUSIVE");
   } catch (error) {

@@ -34,7 +34,7 @@ export class FileStore implements ObjectStore {
     await this.#removeScratch(files, folder);
     const scratch = `${folder}/${this.#scratch.newName()}`;
     try {
-      const file = await files.open(scratch, "create-private");
+      const file = await files.open(scratch, "create");
       try {
         await writeBody(file, body, signal);
       } finally {

@@ -1,17 +1,24 @@
-import { FileError, type FileHandle, type Files, type HttpClientResponse, type StreamedBody } from "../../ports/mod.ts";
+import {
+  FileError,
+  type FileHandle,
+  type Files,
+  type HttpClientResponse,
+  type OpenMode,
+  type StreamedBody,
+} from "../../ports/mod.ts";
 
 const chunkBytes = 256 * 1024;
 
 /** Empties a file, or creates it. Throws FileError. */
-export function openOutput(files: Files, path: string): FileHandle {
-  const file = files.open(path, "create");
+export function openOutput(files: Files, path: string, mode: OpenMode = "create-shared"): FileHandle {
+  const file = files.open(path, mode);
   file.truncate(0);
   return file;
 }
 
-/** Writes a response's body to a file. Throws FileError. */
+/** Writes a backup to a file that only its owner can read. Throws FileError. */
 export async function saveBody(files: Files, path: string, { body }: HttpClientResponse): Promise<void> {
-  const file = openOutput(files, path);
+  const file = openOutput(files, path, "create");
   try {
     let position = 0;
     const reader = body.getReader();

@@ -13,7 +13,7 @@ export function openNameless(
   folder: string,
 ): FileHandle {
   const path = `${folder}/temporary-${randomHex(entropy, 8)}.tmp`;
-  const file = files.open(path, "create-private");
+  const file = files.open(path, "create");
   files.remove(path);
   return file;
 }
