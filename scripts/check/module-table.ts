@@ -368,7 +368,7 @@ export const table: Readonly<Record<string, Module>> = {
       "server/tokens",
     ],
   },
-  "server/tls": { modules: ["base"], types: ["ports", "auth"] },
+  "server/tls": { modules: ["base"], types: ["ports", "auth"], packages: ["@noble/hashes"] },
   "server/guard": { modules: ["base"], types: ["ports"] },
   "server/serving": {
     modules: [

@@ -1,11 +1,14 @@
-/** Encodes X.509 certificates (RFC 5280) for P-256 keys. Web Crypto does the cryptography. */
-import { joinBytes } from "../../base/mod.ts";
+/** Encodes X.509 certificates (RFC 5280) for P-256 keys. Web Crypto does the arithmetic on the curve. */
+import { hmac } from "@noble/hashes/hmac.js";
+import { sha256, sha512 } from "@noble/hashes/sha2.js";
+import { hexOf, joinBytes } from "../../base/mod.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
 /** A common name with its key pair. */
 export interface Subject {
   readonly name: string;
+  readonly scalar: Uint8Array;
   readonly privateKey: Parameters<typeof crypto.subtle.sign>[1];
   readonly publicKeyInfo: Bytes;
   readonly keyId: Bytes;
@@ -66,10 +69,15 @@ function pem(label: string, bytes: Uint8Array): string {
 }
 
 /** Returns the subject whose private key follows from 32 secret bytes. */
-export async function subjectOf(name: string, seed: Uint8Array): Promise<Subject> {
-  const { subtle } = crypto;
+export const subjectOf = (name: string, seed: Uint8Array): Promise<Subject> =>
   // Without its highest bit, the scalar is always less than the order of the curve.
-  const scalar = seed.map((byte, at) => (at === 0 ? byte & 127 : byte));
+  subjectWith(
+    name,
+    seed.map((byte, at) => (at === 0 ? byte & 127 : byte)),
+  );
+
+async function subjectWith(name: string, scalar: Uint8Array): Promise<Subject> {
+  const { subtle } = crypto;
   const ecPrivateKey = sequence(integer(hex("01")), der(tags.octets, scalar));
   const pkcs8 = sequence(integer(hex("00")), sequence(oids.ecPublicKey, oids.p256), der(tags.octets, ecPrivateKey));
   // Web Crypto reveals the public half of a private key only in a JWK.
@@ -80,7 +88,31 @@ export async function subjectOf(name: string, seed: Uint8Array): Promise<Subject
   const publicKeyInfo = new Uint8Array(await subtle.exportKey("spki", publicKey));
   const keyId = new Uint8Array(await subtle.digest("SHA-256", publicKeyInfo), 0, 16);
   const privateKeyPem = pem("PRIVATE KEY", new Uint8Array(await subtle.exportKey("pkcs8", privateKey)));
-  return { name, privateKey, publicKeyInfo, keyId, privateKeyPem };
+  return { name, scalar, privateKey, publicKeyInfo, keyId, privateKeyPem };
+}
+
+const curveOrder = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n;
+const numberOf = (bytes: Uint8Array): bigint => BigInt(`0x${hexOf(bytes)}`);
+const bytesOf = (value: bigint): Bytes => hex(value.toString(16).padStart(64, "0"));
+
+/** Returns the inverse modulo the curve's order, by Fermat's little theorem. */
+const inverseOf = (value: bigint): bigint =>
+  [...(curveOrder - 2n).toString(2)].reduce(
+    (power, bit) => (power * power * (bit === "1" ? value : 1n)) % curveOrder,
+    1n,
+  );
+
+/**
+ * ECDSA whose nonce is an HMAC of the message, so that the signature is always the same. It is not constant-time, so use it only for a
+ * fixed message.
+ */
+async function signRepeatably({ scalar }: Subject, message: Bytes): Promise<Uint8Array> {
+  const nonce = (numberOf(hmac(sha512, scalar, message)) % (curveOrder - 1n)) + 1n;
+  // The nonce's point on the curve is its public key, which ends with the coordinates x and y.
+  const { publicKeyInfo } = await subjectWith("", bytesOf(nonce));
+  const r = numberOf(publicKeyInfo.subarray(-64, -32)) % curveOrder;
+  const s = (inverseOf(nonce) * (numberOf(sha256(message)) + r * numberOf(scalar))) % curveOrder;
+  return joinBytes([bytesOf(r), bytesOf(s)]);
 }
 
 async function certify(subject: Subject, issuer: Subject, extensions: readonly Bytes[]): Promise<string> {
@@ -99,7 +131,11 @@ async function certify(subject: Subject, issuer: Subject, extensions: readonly B
     subject.publicKeyInfo,
     der(fieldTags.extensions, sequence(...keyIds, ...extensions)),
   );
-  const raw = new Uint8Array(await crypto.subtle.sign(ecdsa, issuer.privateKey, signed));
+  // Deployment tools compare the output of `quolite key -ca`, so an authority's certificate must not change.
+  const raw =
+    subject === issuer
+      ? await signRepeatably(issuer, signed)
+      : new Uint8Array(await crypto.subtle.sign(ecdsa, issuer.privateKey, signed));
   const signature = sequence(integer(raw.subarray(0, 32)), integer(raw.subarray(32)));
   return pem("CERTIFICATE", sequence(signed, algorithm, der(tags.bits, hex("00"), signature)));
 }

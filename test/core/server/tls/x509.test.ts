@@ -15,6 +15,16 @@ test("OpenSSL verifies certificates whatever bytes their numbers begin with", as
   }
 });
 
+test("an authority's certificate is always the same, and OpenSSL verifies its signature", async () => {
+  for (let turn = 0; turn < 100; turn++) {
+    const seed = createHash("sha256").update(String(turn)).digest();
+    const issue = async (): Promise<string> => authorityCertificate(await subjectOf("authority", seed));
+    const certificate = new X509Certificate(await issue());
+    expect(certificate.verify(certificate.publicKey)).toBe(true);
+    expect(await issue()).toBe(certificate.toString());
+  }
+});
+
 test("a certificate has its names and addresses, is no CA, and never expires", async () => {
   const addresses = ["192.0.2.7", "::1", "2001:db8::", "2001:DB8::a:1", "1:2:3:4:5:6:7:8", "::ffff:192.0.2.8"];
   const subject = await subjectOf("node", new Uint8Array(32).fill(1));
