@@ -66,6 +66,8 @@ export const serveHttp: ServeHttp = async (served, options) => {
     if (headerBytes > options.headerBytesMax) return new Response(null, { status: 431 });
     if (asksForWebSocket(request)) return upgrade(request, connection.remoteAddress, webSockets);
     mergeLengths(request);
+    // Over HTTP/2, the host is only in the URL.
+    if (!request.headers.has("host")) replaceHeader(request, "host", request.url.split("/")[2] ?? "");
     return answerRequest(app, request, connection);
   }
 

@@ -52,7 +52,12 @@ export function fetchListener(quirks: HttpQuirks, app: HttpApp, version: "1.1" |
     incoming.url = url === "*" && incoming.method === "OPTIONS" ? "/" : escapeTarget(url);
     // The adapter rejects a host that `URL` would normalize. The app still finds the original among the raw headers.
     if (version === "1.1") headers.host = "localhost";
-    else Object.defineProperty(incoming, "authority", { value: "localhost" });
+    else {
+      // HTTP/2 sends the host as `:authority`, and the adapter hides pseudo-headers.
+      const authority = headers[":authority"];
+      if (headers.host === undefined && typeof authority === "string") incoming.rawHeaders.push("host", authority);
+      Object.defineProperty(incoming, "authority", { value: "localhost" });
+    }
     if (rawBody !== undefined || !(Number(headers["content-length"]) <= collectedBytesMax)) {
       listen(incoming, outgoing);
       return;
