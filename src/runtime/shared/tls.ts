@@ -57,8 +57,8 @@ function casOfClient({ authorities, trustsAnyServer }: ClientTls): string[] | un
   if (trustsAnyServer) return undefined;
   if (authorities !== null) return certificatesIn(authorities);
   const system = nodeTls().getCACertificates("system");
-  // Containers often have no CAs, and the client would then trust no server.
-  return system.length > 0 ? system : undefined;
+  // Containers often have no CAs, and the client would then trust no server. The runtime's own include `NODE_EXTRA_CA_CERTS`.
+  return system.length > 0 ? [...system, ...nodeTls().getCACertificates("extra")] : undefined;
 }
 
 /** A server needs CAs only to verify clients. It sends their names to every client. */
