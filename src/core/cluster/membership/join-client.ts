@@ -99,10 +99,7 @@ export class JoinClient {
         this.log(`successfully joined cluster at ${address}`);
         return { type: "joined" };
       }
-      if (fault.code === "http-server") {
-        const reason = `join address ${address} appears to be serving HTTP when it should be Raft`;
-        return { type: "failed", reason };
-      }
+      if (fault.code === "other-protocol") return { type: "failed", reason: `join address ${fault.reason}` };
       if (fault.code === "other-cluster") foreign++;
       const isUnknown = fault.code === "unauthorized" && this.node.credentials.own === null;
       const hint = isUnknown ? " (did you forget to set -join-as?)" : "";

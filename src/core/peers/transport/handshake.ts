@@ -9,10 +9,10 @@ import {
   encodeHelloReply,
   type HeadValue,
   type Hello,
-  isOtherProtocol,
   type Lane,
   matchPreamble,
   type NodeAddress,
+  otherProtocolOf,
   preamble,
   protocolCheckBytes,
   type ReasonCode,
@@ -20,7 +20,12 @@ import {
 } from "../wire/mod.ts";
 
 /** Failures that callers act on. `no-listener` means "connection refused": the host is up, but nothing listens on the port. */
-export type ConnectionFault = ReasonCode | "http-server" | "no-listener";
+export type ConnectionFault = ReasonCode | "other-protocol" | "no-listener";
+
+const protocolTexts = {
+  http: "appears to be serving HTTP when it should be Raft",
+  tls: "expects TLS: give this node the cluster's -cluster-key, or its -node-cert, and check that this is a Raft address",
+} as const;
 
 /** This node, as it introduces itself. */
 export interface LocalNode extends NodeAddress {
@@ -76,10 +81,9 @@ export function dialHandshake(self: LocalNode, address: string, lane: Lane, to: 
     checkStart(chunk) {
       if (start.length < protocolCheckBytes) {
         start = new Uint8Array([...start, ...chunk.subarray(0, protocolCheckBytes - start.length)]);
-        if (isOtherProtocol(start)) {
-          const reason = `${address} appears to be serving HTTP when it should be Raft`;
-          return failed({ reason, fault: "http-server", by: "other" });
-        }
+        const protocol = otherProtocolOf(start);
+        if (protocol !== null)
+          return failed({ reason: `${address} ${protocolTexts[protocol]}`, fault: "other-protocol", by: "other" });
       }
       return done(chunk);
     },

@@ -39,13 +39,14 @@ export function matchPreamble(seen: number, chunk: Uint8Array): number | null {
 
 const httpStart = new TextEncoder().encode("HTTP/");
 
-/** Number of bytes that `isOtherProtocol` needs. */
+/** Number of bytes that `otherProtocolOf` needs. */
 export const protocolCheckBytes = httpStart.length;
 
-/** Returns whether the first bytes received come from an HTTP server, or are a TLS alert. */
-export function isOtherProtocol(first: Uint8Array): boolean {
-  if (first.length >= httpStart.length && httpStart.every((byte, nth) => byte === first[nth])) return true;
-  return first[0] === 0x15 && first[1] === 0x03 && first[2] !== undefined && first[2] >= 1 && first[2] <= 4;
+/** Tells whether the first bytes received come from an HTTP server, or are a TLS alert. Null if neither. */
+export function otherProtocolOf(first: Uint8Array): "http" | "tls" | null {
+  if (first.length >= httpStart.length && httpStart.every((byte, nth) => byte === first[nth])) return "http";
+  const [type, major, minor = 0] = first;
+  return type === 0x15 && major === 0x03 && minor >= 1 && minor <= 4 ? "tls" : null;
 }
 
 export const encodeHello = ({ lane, clusterId, from, to }: Hello): HeadValue => [

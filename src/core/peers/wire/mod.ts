@@ -42,9 +42,9 @@ export {
   type Hello,
   helloBytesMax,
   helloTimeoutMs,
-  isOtherProtocol,
   type Lane,
   matchPreamble,
+  otherProtocolOf,
   preamble,
   protocolCheckBytes,
 } from "./hello.ts";

@@ -429,7 +429,10 @@ describe("who is let in", () => {
   });
 
   test("HTTP and TLS servers are told from nodes", async () => {
-    for (const answer of [bytesOf("HTTP/1.1 400 Bad Request\r\n\r\n"), new Uint8Array([0x15, 3, 3, 0, 2, 2, 70])]) {
+    for (const [answer, reason] of [
+      [bytesOf("HTTP/1.1 400 Bad Request\r\n\r\n"), /^web:80 appears to be serving HTTP when it should be Raft$/],
+      [new Uint8Array([0x15, 3, 3, 0, 2, 2, 70]), /^web:80 expects TLS: .*-cluster-key/],
+    ] as const) {
       const world = new Loopback();
       world.pieceBytesMax = 3;
       const [a] = await nodesOf(world, "a");
@@ -442,8 +445,8 @@ describe("who is let in", () => {
       await world.run(100);
       expect(result.value).toEqual({
         type: "unsent",
-        reason: "web:80 appears to be serving HTTP when it should be Raft",
-        fault: "http-server",
+        reason: expect.stringMatching(reason),
+        fault: "other-protocol",
       });
     }
   });

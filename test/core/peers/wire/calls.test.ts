@@ -15,8 +15,8 @@ import {
   encodeHelloReply,
   type HeadValue,
   isCallName,
-  isOtherProtocol,
   matchPreamble,
+  otherProtocolOf,
   preamble,
   readArguments,
   readValue,
@@ -318,8 +318,8 @@ test("the preamble is known in any pieces, and a stranger by its first wrong byt
 
 test("HTTP and TLS servers are told from nodes", () => {
   const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
-  expect(isOtherProtocol(bytes("HTTP/1.1 400"))).toBe(true);
-  expect(isOtherProtocol(bytes("HTTP"))).toBe(false);
-  expect(isOtherProtocol(new Uint8Array([0x15, 0x03, 0x03, 0, 2]))).toBe(true);
-  expect(isOtherProtocol(new Uint8Array([0x15, 0x03, 0x00, 0, 2]))).toBe(false);
+  expect(otherProtocolOf(bytes("HTTP/1.1 400"))).toBe("http");
+  expect(otherProtocolOf(bytes("HTTP"))).toBe(null);
+  expect(otherProtocolOf(new Uint8Array([0x15, 0x03, 0x03, 0, 2]))).toBe("tls");
+  expect(otherProtocolOf(new Uint8Array([0x15, 0x03, 0x00, 0, 2]))).toBe(null);
 });
