@@ -94,6 +94,8 @@ export interface StatementCall {
   body: Uint8Array<ArrayBuffer>;
   /** See `StatementWork`. */
   readonly direct?: DirectWrite;
+  /** See `StatementWork`. */
+  readonly isBarrier?: boolean;
   readonly requestOptions: RequestOptions;
 }
 

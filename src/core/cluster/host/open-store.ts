@@ -83,7 +83,8 @@ export class OpenStore {
     this.shortReads = new ShortReads(ports, {
       history: this.history,
       turnMs,
-      load: options.readsInline ? load : null,
+      load,
+      isForNodeOnly: !options.readsInline,
       joined: (through) => dispatch({ type: "reader-joined", reader: mainReader, through }),
       left: () => dispatch({ type: "reader-left", reader: mainReader }),
       released: (through) => dispatch({ type: "reader-released", reader: mainReader, through }),

@@ -15,6 +15,8 @@ export interface StatementWork {
   body: Uint8Array<ArrayBuffer>;
   /** The same request as plain values. `body` is read only if the direct path can't be used. */
   readonly direct?: DirectWrite;
+  /** A read that only waits for its consistency level, and so needs no reader thread. Its reply may be empty. */
+  readonly isBarrier?: boolean;
   readonly requestOptions: Pick<RequestOptions, "options" | "level" | "freshnessMs" | "freshnessStrict"> &
     Partial<Pick<RequestOptions, "timeoutMs">>;
   /** Receives the results of live queries. The reply is empty then. */

@@ -199,8 +199,9 @@ export class StatementTask extends ReadTask {
 
   override read(strongIndex: LogIndex): void {
     if (strongIndex !== 0 && this.#call.requestOptions.options.raftIndex) this.#raftIndex = strongIndex;
-    const answer = this.host.shortReads.read(this.work);
-    if (answer === null) this.startRead();
+    const answer = this.#call.isBarrier ? null : this.host.shortReads.read(this.work);
+    if (this.#call.isBarrier) this.#replied(emptyReply);
+    else if (answer === null) this.startRead();
     else this.result(answer);
   }
 

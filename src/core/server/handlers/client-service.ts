@@ -102,8 +102,8 @@ export class ClientService implements Service {
     this.#sources = sources;
   }
 
-  /** Called when the store begins to open. */
-  attach(services: NodeServices): void {
+  /** Called when the store begins to open, and with null to refuse all further requests. */
+  attach(services: NodeServices | null): void {
     this.#services = services;
   }
 
@@ -297,7 +297,8 @@ export class ClientService implements Service {
     const sizes = host === null || !host.isOpen ? null : await host.sizes.current();
     const vacuums = this.#services?.maintenance.vacuums ?? null;
     const databases = (await this.#open?.databases.count()) ?? null;
-    const state = { sizes, databases, lastBackupMs: this.#lastBackupMs, vacuums, hasBegun: this.#hasBegun };
+    const clusterKey = (await this.#services?.tokens?.keyStatus()) ?? null;
+    const state = { sizes, databases, clusterKey, lastBackupMs: this.#lastBackupMs, vacuums, hasBegun: this.#hasBegun };
     return { type: "status", report: statusReport(this.#sources, host, state) };
   }
 

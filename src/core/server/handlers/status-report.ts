@@ -45,6 +45,8 @@ interface StatusState {
   readonly sizes: FolderSizes | null;
   /** Number of named databases. Null: the cluster has never had any. */
   readonly databases: number | null;
+  /** Null without a cluster key. */
+  readonly clusterKey: PlainObject | null;
   readonly lastBackupMs: number | null;
   readonly vacuums: VacuumTimes | null;
   /** Whether startup has finished. */
@@ -55,7 +57,7 @@ interface StatusState {
 export function statusReport(
   sources: StatusSources,
   host: NodeHost | null,
-  { sizes, databases, lastBackupMs, vacuums, hasBegun }: StatusState,
+  { sizes, databases, clusterKey, lastBackupMs, vacuums, hasBegun }: StatusState,
 ): PlainObject {
   const { config } = sources;
   const disco = sources.discovery();
@@ -72,6 +74,7 @@ export function statusReport(
     os: osReport(sources.process),
     runtime: runtimeReport(sources.process),
     ...(disco === null ? {} : { disco }),
+    ...(clusterKey && { cluster_key: clusterKey }),
     ...sources.monitoring.status,
     ...sources.backups.status,
     ...sources.webhook.status,

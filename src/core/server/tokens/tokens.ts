@@ -6,6 +6,7 @@ import { delay, type Logger, type RuntimePorts, randomHex } from "../../ports/mo
 import { internalOptions, type LocalOperations, ownCaller } from "../../requests/local/mod.ts";
 import type {
   Caller,
+  PlainObject,
   ReadLevel,
   Refusal,
   Reply,
@@ -31,7 +32,7 @@ const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const byName = { ...plainOptions, associative: true };
 
 interface TokensContext {
-  readonly host: Pick<NodeHost, "cluster" | "node" | "isOpen">;
+  readonly host: Pick<NodeHost, "cluster" | "node" | "isOpen" | "shortReads">;
   readonly local: Pick<LocalOperations, "statements">;
   readonly settings: Pick<SharedSettings, "current" | "useTokens">;
   readonly closing: AbortSignal;
@@ -77,11 +78,12 @@ export class Tokens {
       keys,
       clock: ports.clock,
       commitIndex: () => context.host.node.commitIndex,
-      read: async (condition, value) => {
-        const rows = await this.#read([`SELECT * FROM sqlite_tokens WHERE ${condition}`, value], "none");
-        return rows.ok ? rows.value : null;
+      read: (condition, value) => this.#lookUp(`SELECT * FROM sqlite_tokens WHERE ${condition}`, value),
+      catchUp: async () => {
+        const call = { ...queryOf(["SELECT 1"], "linearizable", readMsMax), isBarrier: true };
+        const reply = await service.submit(call, this.#nodeCaller);
+        return reply.type === "json" && !reply.failed;
       },
-      catchUp: async () => (await this.#read(["SELECT 1"], "linearizable")).ok,
     });
     credentials.useTokens({ find: (...wanted) => (context.host.isOpen ? this.#cache.find(...wanted) : "unavailable") });
     keys.onChange(() => this.changed());
@@ -97,6 +99,16 @@ export class Tokens {
   /** Call after a new token, which its node may have sealed with the second key. */
   added(): void {
     if (this.#keys.current.length > 1) void this.#maintain();
+  }
+
+  /** Returns the section `cluster_key` of `/status`. The count is null if it is unknown. */
+  async keyStatus(): Promise<PlainObject> {
+    const [first, ...rest] = this.#keys.current;
+    const others = rest.map(({ fingerprint }) => fingerprint);
+    const sql = "SELECT count(*) AS count FROM sqlite_tokens WHERE name > '' AND instr(?, substr(seal, 1, 8))";
+    const isOpen = this.#context.host.isOpen;
+    const rows = others.length === 0 ? [] : isOpen ? await this.#lookUp<{ count: number }>(sql, others.join()) : null;
+    return { fingerprint: first.fingerprint, also_accepted: others, tokens_to_reseal: rows && (rows[0]?.count ?? 0) };
   }
 
   /** See `Service.tokens`. */
@@ -162,14 +174,28 @@ export class Tokens {
     return reply.failed ? refusal(500, JSON.parse(decoder.decode(reply.body)).error) : null;
   }
 
+  get #nodeCaller(): Caller {
+    return { ...ownCaller, authorization: `Bearer ${this.#keys.current[0].nodeSecret}` };
+  }
+
+  /** Reads this node's rows on the main thread, because clients' reads can occupy every reader thread. Null if that is impossible now. */
+  async #lookUp<Row = TokenRow>(sql: string, value: string): Promise<readonly Row[] | null> {
+    const { shortReads } = this.#context.host;
+    const rows: unknown = await shortReads.urgentQuery(sql, [value]);
+    if (rows !== null) return rows as readonly Row[];
+    // The table comes with the first token.
+    if ((await shortReads.urgentQuery("SELECT 1 FROM pragma_table_info('sqlite_tokens')", []))?.length === 0) return [];
+    const read = await this.#read<Row>([sql, value], "none");
+    return read.ok ? read.value : null;
+  }
+
   async #read<Row = TokenRow>(
     query: Query,
     level: ReadLevel,
-    caller: Caller = { ...ownCaller, authorization: `Bearer ${this.#keys.current[0].nodeSecret}` },
+    caller = this.#nodeCaller,
     timeoutMs = readMsMax,
   ): Promise<Outcome<readonly Row[], Refusal>> {
-    const [body, requestOptions] = [encoder.encode(JSON.stringify([query])), requestOptionsOf(level, timeoutMs)];
-    const reply = await this.#service.submit({ endpoint: "query", format: "json", body, requestOptions }, caller);
+    const reply = await this.#service.submit(queryOf(query, level, timeoutMs), caller);
     if (reply.type !== "json" && reply.type !== "stream") return failed(refusalOf(reply));
     const text =
       reply.type === "json" ? decoder.decode(reply.body) : await new Response(reply.body).text().catch(() => "{}");
@@ -229,6 +255,13 @@ export class Tokens {
     return true;
   }
 }
+
+const queryOf = (query: Query, level: ReadLevel, timeoutMs: number): StatementCall => ({
+  endpoint: "query",
+  format: "json",
+  body: encoder.encode(JSON.stringify([query])),
+  requestOptions: requestOptionsOf(level, timeoutMs),
+});
 
 const writeOf = (order: TokenOrder, timeoutMs: number): StatementCall => ({
   endpoint: "execute",

@@ -18,8 +18,10 @@ export interface ShortReadsParts {
   readonly history: Pick<FrameHistory, "base" | "newest" | "since">;
   /** Time budget for all short reads in one event loop iteration. */
   readonly turnMs: number;
-  /** Loads SQLite and the inline reader into this thread. Null if the thread must not run SQL. */
-  readonly load: (() => Promise<(base: BaseShape) => InlineReadWorker>) | null;
+  /** Loads SQLite and the inline reader into this thread. */
+  readonly load: () => Promise<(base: BaseShape) => InlineReadWorker>;
+  /** Set if memory is too scarce to run clients' SQL here. Only `urgentQuery` then uses the reader. */
+  readonly isForNodeOnly?: boolean;
   /** Registers the reader as needing the page versions after `through`, until `left` is called. */
   joined(through: LogIndex): void;
   left(): void;
@@ -34,6 +36,8 @@ type Answered = (answer: JsonReply | null) => void;
 
 /** Time limit of one read. */
 const readMs = 1;
+/** The same for `urgentQuery`, which may have to read a large schema first. */
+const urgentMs = 1_000;
 /** Time for sessions in one event loop iteration. The more requests it has, the more responses share a write, and commits a group. */
 const sessionTurnMs = 5;
 /** The reader is loaded only after this many reads, because it costs about 40 ms and 5 to 10 MB, which a quiet node can save. */
@@ -116,6 +120,7 @@ export class ShortReads {
   }
 
   #wantReader(): InlineReadWorker | null {
+    if (this.#parts.isForNodeOnly) return null;
     if (this.#state === "unused" && ++this.#readsBefore >= this.#readsNeeded) this.#start();
     return this.#reader;
   }
@@ -176,16 +181,27 @@ export class ShortReads {
 
   /** Loads the reader for `query`. */
   load(): Promise<void> {
-    if (this.#state === "unused") this.#start();
+    if (this.#state === "unused" && !this.#parts.isForNodeOnly) this.#start();
     return this.#loaded;
   }
 
   /** Runs a direct read immediately (see `DirectRunner`). Returns null if a reader thread has to run it. */
   query(sql: string, values: readonly unknown[], limitMs: number): DirectRow[] | null {
+    return this.#parts.isForNodeOnly ? null : this.#query(sql, values, limitMs, false);
+  }
+
+  /** Runs a point read of the node itself, which must not wait for a reader thread. Returns null if it fails. */
+  async urgentQuery(sql: string, values: readonly unknown[]): Promise<DirectRow[] | null> {
+    if (this.#state === "unused") this.#start();
+    await this.#loaded;
+    return this.#query(sql, values, urgentMs, true);
+  }
+
+  #query(sql: string, values: readonly unknown[], limitMs: number, isUrgent: boolean): DirectRow[] | null {
     const reader = this.#reader;
     if (reader === null) return null;
     try {
-      return this.#addFrames(reader) ? reader.query(this.#framesThrough, sql, values, limitMs) : null;
+      return this.#addFrames(reader, isUrgent) ? reader.query(this.#framesThrough, sql, values, limitMs) : null;
     } catch (error) {
       this.#abandon(error);
       return null;
@@ -211,7 +227,6 @@ export class ShortReads {
 
   #start(): void {
     const { load, history } = this.#parts;
-    if (load === null) return;
     this.#state = "loading";
     this.#loaded = load().then(
       (start) => {
@@ -228,7 +243,7 @@ export class ShortReads {
   }
 
   /** Indexes the frames of new commits. Returns false if there were too many, so that the reader is still behind. */
-  #addFrames(reader: InlineReadWorker): boolean {
+  #addFrames(reader: InlineReadWorker, isUrgent = false): boolean {
     const { history } = this.#parts;
     const { newest } = history;
     if (this.#framesThrough === newest) return true;
@@ -237,7 +252,7 @@ export class ShortReads {
     let pages = 0;
     for (const { pgnos } of frames) {
       pages += pgnos.length;
-      if (pages > (count === 0 ? commitPagesMax : newPagesMax)) break;
+      if (!isUrgent && pages > (count === 0 ? commitPagesMax : newPagesMax)) break;
       count++;
     }
     const added = frames.slice(0, count);

@@ -27,21 +27,26 @@ class World implements InlineReadWorker {
   end: "answered" | "passed" | "wasted" | Error = "answered";
   nowMs = 0;
   tookMs = 0;
-  readonly reads = new ShortReads(
-    {
-      clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs },
-      timers: { after: () => () => undefined, soon: (run) => this.#soon.push(run) },
-    },
-    {
-      history: this.history,
-      turnMs: 1,
-      load: async () => () => this,
-      joined: (through) => this.events.push(`joined at ${through}`),
-      left: () => this.events.push("left"),
-      released: (through) => this.events.push(`released ${through}`),
-      failed: () => this.events.push("failed"),
-    },
-  );
+  readonly reads: ShortReads;
+
+  constructor(isForNodeOnly = false) {
+    this.reads = new ShortReads(
+      {
+        clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs },
+        timers: { after: () => () => undefined, soon: (run) => this.#soon.push(run) },
+      },
+      {
+        history: this.history,
+        turnMs: 1,
+        load: async () => () => this,
+        isForNodeOnly,
+        joined: (through) => this.events.push(`joined at ${through}`),
+        left: () => this.events.push("left"),
+        released: (through) => this.events.push(`released ${through}`),
+        failed: () => this.events.push("failed"),
+      },
+    );
+  }
 
   static async loaded(): Promise<World> {
     const world = new World();
@@ -108,6 +113,15 @@ describe("short reads", () => {
     expect(world.events.at(-1)).toBe("released 2");
     expect(world.turn(3, () => world.reads.close())).toBe(1);
     expect(world.told.at(-1)).toBe("closed");
+  });
+
+  test("an urgent one runs after a commit of any size, also where those of clients don't", async () => {
+    const world = new World(true);
+    await world.reads.load();
+    expect([world.turn(20), world.events]).toEqual([0, []]);
+    world.commit(1, 30_000);
+    expect(await world.reads.urgentQuery("SELECT", [])).toEqual([{ at: 1 }]);
+    expect([world.turn(), world.reads.query("SELECT", [], 25), world.reads.sessions()]).toEqual([0, null, null]);
   });
 
   test("the own program's see the newest commit, and need a thread once the reader is broken", async () => {
