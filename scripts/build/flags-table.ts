@@ -22,6 +22,7 @@ Start a node with \`quolite [flags] [DIR]\`. DIR is its data directory, and defa
 - \`-name VALUE\`, \`-name=VALUE\` and \`--name VALUE\` are equivalent. If a flag is repeated, the last value applies.
 - Enable a boolean flag with \`-name\`, and disable it with \`-name=false\`.
 - Write numbers as \`4096\`, \`0x1000\` or \`4_096\`, and durations as \`10s\`, \`1h30m\` or \`50ms\`.
+- \`BYTES\` can have a unit: \`512MiB\`, \`512Mi\` and \`512M\` are powers of 1,024, and \`1.5GB\` is a power of 1,000.
 
 Flags have the same names, meanings and defaults as in rqlite, except for those marked *quolite only*. A node refuses to start with a flag
 marked *not supported*.

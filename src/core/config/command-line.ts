@@ -289,6 +289,7 @@ function buildConfig(
     applyTimeoutMs: toMs(values["raft-apply-timeout"]),
     shutdownStepdown: values["raft-shutdown-stepdown"],
     clusterKeyFile: values["cluster-key"] || null,
+    isKeyWaived: values["without-cluster-key"],
     authFile: values.auth || null,
     authTokenKeyFile: values["auth-jwt-key"] || null,
     authJwks: values["auth-jwks"] || null,

@@ -124,6 +124,8 @@ export interface Config {
   readonly shutdownStepdown: boolean;
   /** File of the cluster's keys; null: they come from the environment, or there are none. */
   readonly clusterKeyFile: string | null;
+  /** Whether a secured data directory may be served without its key. */
+  readonly isKeyWaived: boolean;
   /** File of users and their permissions; null: everybody may do everything. */
   readonly authFile: string | null;
   /** Public keys for JSON Web Tokens; null: there are none. */

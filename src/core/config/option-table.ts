@@ -1,4 +1,4 @@
-import { bool, duration, int, string, uint, type ValuesOf } from "./option.ts";
+import { bool, duration, int, size, string, uint, type ValuesOf } from "./option.ts";
 
 /** Values of `-disco-mode` and `-raft-log-level`. */
 export const discoveryModes = ["consul-kv", "etcd-kv", "dns", "dns-srv"] as const;
@@ -14,9 +14,8 @@ const milli = 1_000_000n;
 
 const node = {
   version: bool(false, "Print the version to stderr and exit."),
-  "memory-max": uint(
+  "memory-max": size(
     0n,
-    "BYTES",
     "Memory limit of the node, which determines its cache sizes; 0 = the machine's or container's memory.",
     { ours: true },
   ),
@@ -42,15 +41,13 @@ const http = {
     "ORIGIN",
     "Origin allowed to make cross-origin requests, or * for any. Sent in the Access-Control-Allow-Origin header.",
   ),
-  "http-body-max": uint(
+  "http-body-max": size(
     268_435_456n,
-    "BYTES",
     "Maximum size of a buffered request body; SQLite files are streamed. The default is lower below 2 GiB of memory.",
     { ours: true },
   ),
-  "http-header-max": uint(
+  "http-header-max": size(
     65_536n,
-    "BYTES",
     "Maximum size of request line and headers; 16 KiB by default below 256 MiB of memory.",
     { ours: true },
   ),
@@ -83,6 +80,9 @@ const security = {
     "File with the secret from quolite key; enables mutual TLS between nodes and makes clients authenticate.",
     { ours: true },
   ),
+  "without-cluster-key": bool(false, "Serve a data directory that a cluster key has secured, without the key.", {
+    ours: true,
+  }),
   auth: string("", "FILE", "JSON file of users, passwords and permissions; without it, all requests are allowed."),
   "auth-jwt-key": string(
     "",
@@ -166,18 +166,16 @@ const cluster = {
 
 const storage = {
   fk: bool(false, "Enforce foreign key constraints. Must be the same on all nodes."),
-  "sql-length-max": uint(268_435_456n, "BYTES", "Maximum length of an SQL statement.", {
+  "sql-length-max": size(268_435_456n, "Maximum length of an SQL statement.", {
     ours: true,
   }),
-  "sql-result-max": uint(
+  "sql-result-max": size(
     67_108_864n,
-    "BYTES",
     "Maximum size of a write request's result, and of any single row. The total size of a read is unlimited.",
     { ours: true },
   ),
-  "sql-memory-max": uint(
+  "sql-memory-max": size(
     536_870_912n,
-    "BYTES",
     "Total memory for all running statements. The default is lower below 2 GiB of memory.",
     { ours: true },
   ),
@@ -185,14 +183,13 @@ const storage = {
     ours: true,
   }),
   "db-max-ro-conns": int(256n, "N", "Maximum number of read-only SQLite connections; 0 or less = no limit."),
-  "raft-log-segment": uint(
+  "raft-log-segment": size(
     0n,
-    "BYTES",
     "Size of a log segment file; an empty database has three. 0 = 16 MiB, or less if under 4 GiB of disk is free.",
     { ours: true },
   ),
   "raft-snap": uint(8192n, "N", "Number of log entries that triggers a checkpoint; 0 = 8192."),
-  "raft-snap-wal-size": uint(4_194_304n, "BYTES", "Log size that triggers a checkpoint; 0 = disabled."),
+  "raft-snap-wal-size": size(4_194_304n, "Log size that triggers a checkpoint; 0 = disabled."),
   "raft-snap-int": duration(
     10n * second,
     "Interval for checking the log size; 0 = every 2m0s, with -raft-snap-wal-size disabled.",
@@ -263,15 +260,13 @@ const backup = {
     ours: true,
   }),
   "cdc-config": string("", "URL|FILE", "Destination for change data capture, which sends every row change."),
-  "cdc-keep": uint(
+  "cdc-keep": size(
     8_589_934_592n,
-    "BYTES",
     "Maximum disk space for row changes that -cdc-config has not yet delivered; at most half of the free space.",
     { ours: true },
   ),
-  "changes-keep": uint(
+  "changes-keep": size(
     268_435_456n,
-    "BYTES",
     "Disk space for row changes, which lets clients resume their streams; at most an eighth of the free space.",
     { ours: true },
   ),

@@ -43,6 +43,16 @@ export function parseGoInt(text: string): Outcome<bigint, ValueError> {
   return inRange ? done(negative ? -magnitude.value : magnitude.value) : failed("value out of range");
 }
 
+/** Parses a number of bytes, which may have a unit. `kB` to `TB` are powers of 1,000, and `KiB`, `Ki` and `K` to `T` powers of 1,024. */
+export function parseSize(text: string): Outcome<bigint, ValueError> {
+  const [, whole, fraction = "", prefix, suffix = ""] = /^(\d+)(?:\.(\d+))? ?(?:b|([kmgt])(b|ib?)?)$/i.exec(text) ?? [];
+  if (whole === undefined) return parseGoUint(text);
+  const power = BigInt(" kmgt".indexOf(prefix?.toLowerCase() ?? " "));
+  const unit = (suffix.toLowerCase() === "b" ? 1000n : 1024n) ** power;
+  const size = (BigInt(whole + fraction) * unit) / 10n ** BigInt(fraction.length);
+  return size < uintLimit ? done(size) : failed("value out of range");
+}
+
 /** Parses a duration into nanoseconds. As in Go, the error is always "parse error". */
 export function parseGoDurationValue(text: string): Outcome<bigint, ValueError> {
   const parsed = parseGoDuration(text);
@@ -123,6 +133,9 @@ const wholeNumber =
 
 export const int = wholeNumber("int", parseGoInt);
 export const uint = wholeNumber("uint", parseGoUint);
+
+export const size = (initialBytes: bigint, sentence: string, details: OptionDetails = {}): Option<bigint> =>
+  wholeNumber("uint", parseSize)(initialBytes, "BYTES", sentence, details);
 
 export const duration = (initialNs: bigint, sentence: string, details: OptionDetails = {}): Option<bigint> => ({
   type: "duration",

@@ -104,6 +104,8 @@ export interface NodeOptions {
   readonly raftReapReadOnlyNodeTimeout?: string | undefined;
   /** `-cluster-key`: File with the secret from quolite key; enables mutual TLS between nodes and makes clients authenticate. */
   readonly clusterKey?: string | undefined;
+  /** `-without-cluster-key`: Serve a data directory that a cluster key has secured, without the key. */
+  readonly withoutClusterKey?: boolean | undefined;
   /** `-auth`: JSON file of users, passwords and permissions; without it, all requests are allowed. */
   readonly auth?: string | undefined;
   /** `-auth-jwt-key`: PEM file of Ed25519 public keys for verifying JSON Web Tokens, which clients can send instead of passwords. */

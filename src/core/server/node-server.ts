@@ -34,6 +34,7 @@ import { CallerThreads } from "./caller-threads.ts";
 import { ChangesWebhook } from "./changes-webhook.ts";
 import { ClientService, DirectReads } from "./handlers/mod.ts";
 import type { ClientListener, HttpApiOptions } from "./http-api.ts";
+import { isMarkedSecured, markSecured, missingKeyError, watchForTokens } from "./missing-key.ts";
 import { Monitoring, Profiles } from "./monitoring/mod.ts";
 import { NodeServices } from "./node-services.ts";
 import { type DataFolder, openDataFolder } from "./open-data-folder.ts";
@@ -133,6 +134,8 @@ export class NodeServer {
   /** Null until the credentials are known. */
   #api: HttpApiOptions | null = null;
   #app: Promise<App> | null = null;
+  /** Set once a node without a key knows that its data is secured. `error` is why it must not serve others, or null. */
+  #missingKey: { readonly error: string | null } | null = null;
   #directReads: DirectReads | null = null;
   #folder: DataFolder | null = null;
   #host: NodeHost | null = null;
@@ -225,7 +228,11 @@ export class NodeServer {
   /** Returns the HTTP API, for the node's own port or an application's server. Available after `start`. */
   httpApp(): Promise<App> {
     const api = present(this.#api, "the node has started");
-    this.#app ??= import("./http-api.ts").then(({ createHttpApi }) => createHttpApi(api));
+    this.#app ??= import("./http-api.ts").then(({ createHttpApi }) => {
+      const error = this.#missingKey?.error ?? null;
+      const app = createHttpApi(api);
+      return error === null ? app : Object.assign(app, { fetch: () => new Response(`${error}\n`, { status: 403 }) });
+    });
     return this.#app;
   }
 
@@ -277,6 +284,8 @@ export class NodeServer {
     const keys: ClusterKeys | null = openedKeys.value;
     const warning = keys === null ? exposureWarning(config) : null;
     if (warning !== null) this.#say(warning);
+    const keyFailure = keys === null && isMarkedSecured(ports.files, config) ? this.#lacksKey() : null;
+    if (keyFailure !== null) return keyFailure;
     const security = await securePeers(ports, config, keys, this.#log);
     if (!security.ok) return { type: "configuration", message: security.error };
     const network = await this.#createNetwork(hasher, security.value);
@@ -301,10 +310,18 @@ export class NodeServer {
     const folder = openDataFolder(ports, config, hasher, this.#log);
     if (!folder.ok) return { type: "data-folder", message: folder.error };
     this.#folder = folder.value;
+    if (keys !== null) markSecured(ports.files, config, this.#log);
     const module = await wasm;
     const code = { wasm: module, extensionFiles: extensions.value };
     if (this.#state === "running") this.#startHost(folder.value.identity, credentials.value, network, hasher, code);
     return null;
+  }
+
+  /** Called when the data turns out to be secured with a key that this node lacks. A node without ports exposes nothing, and goes on. */
+  #lacksKey(): NodeFailure | null {
+    this.#missingKey ??= { error: missingKeyError(this.#config, this.#log) };
+    const { error } = this.#missingKey;
+    return error === null || this.#closedPorts.length === 2 ? null : { type: "configuration", message: error };
   }
 
   async #readExtensions(): Promise<Outcome<Extensions["files"]>> {
@@ -425,6 +442,14 @@ export class NodeServer {
   async #form(): Promise<void> {
     const services = present(this.#services, "the host was started");
     const { statementForwarder, leaderWatch, formation, reaper, maintenance, host, local, joinAddresses } = services;
+    if (services.tokens === null)
+      watchForTokens(host, () => {
+        const failure = this.#lacksKey();
+        if (failure === null) return;
+        // Open connections outlive a failure for a moment.
+        this.#clientService.attach(null);
+        void this.#fail(failure);
+      });
     if (this.#state !== "running") return;
     joinAddresses.report?.(host.cluster, this.#stopping.signal).catch((error) => this.#breakOff(error));
     const { metrics } = this.#monitoring;

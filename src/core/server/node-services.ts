@@ -30,6 +30,7 @@ import {
 } from "./handlers/mod.ts";
 import { Leases } from "./leases/mod.ts";
 import { type MaintainedNode, Maintenance } from "./maintenance.ts";
+import { warnOfLoadedTokens } from "./missing-key.ts";
 import { ClusterWatch } from "./monitoring/mod.ts";
 import { Tokens } from "./tokens/mod.ts";
 
@@ -127,7 +128,9 @@ export class NodeServices {
       sweep: () => this.databases.sweep(),
       replaced: (database) => {
         this.leases.keeper?.replaced(database);
-        if (database === undefined) this.tokens?.changed();
+        if (database !== undefined) return;
+        if (this.tokens === null) void warnOfLoadedTokens(this.local, log);
+        else this.tokens.changed();
       },
     };
     this.local.standalonePragmas.settings = this.settings;

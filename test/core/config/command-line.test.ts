@@ -34,6 +34,13 @@ function exitOf(line: string, program: Program = "rqlited"): Extract<CommandLine
   return parsed;
 }
 
+test("every size takes a unit", () => {
+  const sizes = optionNames.filter((name) => optionTable[name].placeholder === "BYTES");
+  expect(sizes).toHaveLength(10);
+  for (const name of sizes) expect(optionTable[name].parse("512MiB")).toEqual({ ok: true, value: 2n ** 29n });
+  expect(configOf("-memory-max 512MiB data").processBytesMax).toBe(2 ** 29);
+});
+
 /** Returns the message of a `fatal: …` with exit code 1. Fails the test for anything else. */
 function fatalOf(line: string): string {
   const { code, error, logged } = exitOf(line);
@@ -150,7 +157,7 @@ describe("help", () => {
   test("lists every flag once, in alphabetical order", () => {
     const listed = [...exitOf("-h", "quolite").error.matchAll(/^ {2}-([a-z-]+)/gm)].map(([, name]) => name);
     expect(listed).toEqual(Object.keys(optionTable).sort());
-    expect(listed).toHaveLength(104);
+    expect(listed).toHaveLength(105);
   });
   test("shows values, defaults and what is missing", () => {
     const { error } = exitOf("-h", "quolite");
@@ -345,6 +352,7 @@ describe("the settings", () => {
       authFile: null,
       authTokenKeyFile: null,
       clusterKeyFile: null,
+      isKeyWaived: false,
       authJwks: null,
       authIssuer: null,
       authAudience: null,

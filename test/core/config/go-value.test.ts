@@ -1,6 +1,12 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { parseGoBool, parseGoDurationValue, parseGoInt, parseGoUint } from "../../../src/core/config/option.ts";
+import {
+  parseGoBool,
+  parseGoDurationValue,
+  parseGoInt,
+  parseGoUint,
+  parseSize,
+} from "../../../src/core/config/option.ts";
 
 const value = <T>(parsed: { ok: true; value: T } | { ok: false; error: string }): T | string =>
   parsed.ok ? parsed.value : parsed.error;
@@ -15,6 +21,22 @@ describe("bool", () => {
   test.each(["", "yes", "on", "tRUE", "2", " true", "true "])("%j is neither", (text) => {
     expect(value(parseGoBool(text))).toBe("parse error");
   });
+});
+
+test.each<readonly [string, bigint | string]>([
+  ...["2MiB", "2Mi", "2M", "2mib", "2 MiB", "2048KiB", "2097152B", "0x200000"].map(
+    (text) => [text, 2_097_152n] as const,
+  ),
+  ["2MB", 2_000_000n],
+  ["1.5GiB", 1_610_612_736n],
+  ["1.5kB", 1_500n],
+  ["1TiB", 2n ** 40n],
+  ["0x1B", 27n],
+  ["0b1", 1n],
+  ["16777216TiB", "value out of range"],
+  ...["", "MiB", "-1MiB", "1.5", "1MiBs", "1iB", "1e3M"].map((text) => [text, "parse error"] as const),
+])("the size %j is %s", (text, expected) => {
+  expect(value(parseSize(text))).toBe(expected);
 });
 
 describe("uint", () => {

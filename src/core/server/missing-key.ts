@@ -1,0 +1,51 @@
+/** Keeps a node that has lost its cluster key from serving secured data to everybody. */
+import type { NodeHost } from "../cluster/host/mod.ts";
+import type { Config } from "../config/mod.ts";
+import { FileError, type Files, type Logger, replaceText } from "../ports/mod.ts";
+import { internalOptions, type LocalOperations, ownCaller } from "../requests/local/mod.ts";
+
+/** A file of its own, which earlier releases ignore. */
+const markOf = ({ dataFolder }: Config): string => `${dataFolder}/raft/secured`;
+
+const cure = "give the node its key with -cluster-key or QUOLITE_CLUSTER_KEY";
+
+/** Records that the data directory has been served with a key. A full disk must not prevent the start. */
+export function markSecured(files: Files, config: Config, log: Logger): void {
+  try {
+    if (!files.exists(markOf(config))) replaceText(files, markOf(config), "", "synced");
+  } catch (error) {
+    if (!(error instanceof FileError)) throw error;
+    log.log("auth", `failed to record that this node has a cluster key: ${error.message}`);
+  }
+}
+
+export const isMarkedSecured = (files: Files, config: Config): boolean => files.exists(markOf(config));
+
+/** Calls `found` once the log shows that the cluster has tokens. That covers folders without the mark: those of 0.2.0, and wiped ones. */
+export function watchForTokens({ store: { settings } }: NodeHost, found: () => void): void {
+  const check = (): void => {
+    if (!settings.mayHaveTokens) return;
+    unwatch();
+    found();
+  };
+  const unwatch = settings.watch(check);
+  check();
+}
+
+/** For secured data without its key: returns why it must not be served, or null after a warning if it is still protected or meant to be open. */
+export function missingKeyError(config: Config, log: Logger): string | null {
+  const problem = `${config.dataFolder} is secured with a cluster key, but this node has none`;
+  if (config.authFile === null && !config.httpTls?.verifyClient && !config.isKeyWaived)
+    return `${problem}, so it would be open to everyone: ${cure}, or override this with -without-cluster-key`;
+  log.log("auth", `warning: ${problem}, so the cluster's tokens neither work nor protect it`);
+  return null;
+}
+
+/** Warns if a loaded backup has tokens. That is no error, because a copy for development needs no key. */
+export async function warnOfLoadedTokens(local: LocalOperations, log: Logger): Promise<void> {
+  const body = new TextEncoder().encode("SELECT 1 FROM sqlite_tokens LIMIT 1");
+  const requestOptions = internalOptions("none");
+  const reply = await local.statements({ endpoint: "query", format: "text", body, requestOptions }, ownCaller);
+  if (reply.type === "json" && new TextDecoder().decode(reply.body).includes('"values"'))
+    log.log("auth", `warning: the loaded database has tokens, which neither work nor protect it until you ${cure}`);
+}
