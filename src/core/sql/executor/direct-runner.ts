@@ -104,6 +104,7 @@ export class DirectRunner {
       const text = this.#textOf(write.sql);
       // Each write behaves like a request on a new stream, whose counters start at zero.
       connection.restoreCounters(noCounters);
+      connection.rowIds.release();
       const error = this.#run(connection, text, write.values, false);
       if (error === null) {
         const { changes, lastInsertRowid } = connection.counters();

@@ -61,6 +61,7 @@ export class Scope {
     this.connection = context.connection;
     this.kind = kind;
     this.mayWrite = mayWrite;
+    this.connection.rowIds.release();
   }
 
   /** True outside of the client's transaction. */

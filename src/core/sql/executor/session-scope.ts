@@ -206,8 +206,9 @@ export class SessionScope extends Scope {
       return super.change(type);
     }
     const error = super.change("rollback");
-    if (error === null)
-      this.toReplay = this.isAltered || record.totalChanges !== this.connection.totalChanges ? record : "nothing";
+    const mayHaveChanged =
+      record.totalChanges !== this.connection.totalChanges || record.statements.some((one) => one.isFailedWrite);
+    if (error === null) this.toReplay = this.isAltered || mayHaveChanged ? record : "nothing";
     return error;
   }
 

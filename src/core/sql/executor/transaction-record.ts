@@ -8,7 +8,9 @@ import { restoreCounters } from "../request/mod.ts";
 import { isConstraint } from "../results/mod.ts";
 import type {
   ChangeCounters,
+  ChangedValue,
   RecordedStatement,
+  RowChange,
   SqlConnection,
   SqlError,
   SqlResult,
@@ -34,6 +36,7 @@ const recordBytesMax = 1024 * 1024;
 const [statementBytes, valueBytes] = [256, 48];
 /** The hasher copies its input into memory that never shrinks. */
 const hashedBytesMax = 64 * 1024;
+const comparedDigits = 6;
 /** `SQLITE_ERROR`, `SQLITE_TOOBIG` and `SQLITE_MISMATCH`. Like violated constraints, they depend only on the SQL and the data. */
 const repeatableCodes = [1, 18, 20];
 
@@ -56,6 +59,9 @@ export class Tape implements StatementTape {
     generation: 0n,
     steps: 0,
     hash: 0n,
+    effects: null,
+    isLate: false,
+    isFailedWrite: false,
   };
   readonly original: RecordedStatement | undefined;
   /** Estimated size of the transaction's record so far. Infinite once the tape is spoiled. */
@@ -98,8 +104,33 @@ export class Tape implements StatementTape {
     return value;
   }
 
+  /** Hashes what a change does to its row. Of a number that is updated, only the difference counts, because additions commute. */
+  changed(row: RowChange): void {
+    if (!this.isReplayable) return;
+    const { operation, tableName, oldRowId, newRowId } = row;
+    let text = `${operation} ${tableName} ${oldRowId} ${newRowId}`;
+    for (let column = 0, count = row.columnCount; column < count; column++) {
+      const before = this.#comparable(operation === "insert" ? null : row.oldValue(column));
+      const after = this.#comparable(operation === "delete" ? null : row.newValue(column));
+      if (typeof before === "string" || typeof after === "string")
+        text += before === after ? " 0" : ` ${before}>${after}`;
+      else if (typeof before === "bigint" && typeof after === "bigint") text += ` ${after - before}`;
+      // The rounding error of a sum depends on the old value.
+      else text += ` ${Number((Number(after) - Number(before)).toPrecision(comparedDigits))}`;
+    }
+    this.record.effects = this.#hashed(this.record.effects ?? 0n, encoder.encode(text));
+  }
+
+  #comparable(value: ChangedValue | null): bigint | number | string {
+    if (value === null || value.type === StorageClass.null) return "null";
+    if (value.type <= StorageClass.real) return value.type === StorageClass.real ? value.number : value.bigInt;
+    const { type, start, length, memory } = value;
+    return `${type}:${this.#hashed(0n, memory.subarray(start, start + length))}`;
+  }
+
   stepped(statement: SqlStatement, step: "row" | "done" | SqlError): void {
     const isFirst = this.record.steps++ === 0;
+    this.record.isFailedWrite = typeof step === "object" && !statement.readonly;
     if (typeof step === "object") this.#failed(step);
     if (typeof step === "object" || !this.isReplayable) return;
     for (let column = 0, count = statement.columnCount(); column < count; column++) {
@@ -129,29 +160,37 @@ export class Tape implements StatementTape {
   }
 
   #hash(tag: number, bytes: Uint8Array): void {
-    const { record } = this;
     // The hash function adds the length to the seed, so the tag is kept clear of the bits of a length.
-    record.hash ^= BigInt(tag) << 32n;
+    this.record.hash = this.#hashed(this.record.hash ^ (BigInt(tag) << 32n), bytes);
+  }
+
+  #hashed(seed: bigint, bytes: Uint8Array): bigint {
+    let hash = seed;
     for (let at = 0; at === 0 || at < bytes.length; at += hashedBytesMax) {
       const part = bytes.length > hashedBytesMax ? bytes.subarray(at, at + hashedBytesMax) : bytes;
-      record.hash = this.#connection.hasher.hash64(part, record.hash);
+      hash = this.#connection.hasher.hash64(part, hash);
     }
+    return hash;
   }
 }
 
 /**
  * Runs recorded statements in the connection's open transaction. Returns the tape of the first one whose result differs, or null.
  * Reads on the `same` snapshot are not compared, because another query plan may return the same rows in another order.
+ * A transaction whose IDs place it before newer rows must also change what it changed on its snapshot, which lacks those rows.
  */
 export function replay(connection: SqlConnection, record: TransactionRecord, snapshot: "same" | "newer"): Tape | null {
   restoreCounters(connection, record);
+  let [isLate, hasOtherEffects] = [false, false];
   for (const original of record.statements) {
     const tape = new Tape(connection, 0, original);
     const prepared = connection.prepare(original.sql, 0, tape);
     const statement = prepared.ok ? prepared.value.statement : null;
     if (statement !== null) runAgain(statement, original);
     const isSame = tape.record.hash === original.hash || (snapshot === "same" && statement?.readonly === true);
-    if (!isSame || !tape.isReplayable || !connection.inTransaction) return tape;
+    isLate ||= tape.record.isLate;
+    hasOtherEffects ||= tape.record.effects !== original.effects;
+    if (!isSame || (isLate && hasOtherEffects) || !tape.isReplayable || !connection.inTransaction) return tape;
   }
   return null;
 }

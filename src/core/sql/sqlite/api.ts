@@ -126,6 +126,12 @@ export interface RecordedStatement {
   steps: number;
   /** Covers the columns, the typed rows, the number of changes and the last row ID, or the error. */
   hash: bigint;
+  /** A hash of the row changes, also of triggers. Null unless the transaction is parallel and the statement writes. */
+  effects: bigint | null;
+  /** True if it has inserted a reserved ID below a newer one. */
+  isLate: boolean;
+  /** True for a write that has failed. It may have kept rows that `total_changes()` doesn't count. */
+  isFailedWrite: boolean;
 }
 
 /** Is told about everything that goes into one run of a statement, and about everything that comes out. */
@@ -138,6 +144,7 @@ export interface StatementTape {
   bound(index: number, storageClass: number, value: number | bigint | Uint8Array): void;
   /** Returns the value that the first run got from `source` at this point, or else `fresh`. */
   draw<T extends SqlResult>(source: string, fresh: T): T;
+  changed(row: RowChange): void;
   stepped(statement: SqlStatement, step: "row" | "done" | SqlError): void;
   /** Reports that the run can't be replayed. */
   spoil(): void;
@@ -150,6 +157,7 @@ export interface RowIds {
    * which is only allowed for a connection that sees all writes.
    */
   source: "sqlite" | "reserved" | "shared";
+  /** Call between two transactions. */
   release(): void;
 }
 
@@ -290,6 +298,7 @@ export interface RowChange {
   /** Alias of the attached database, or null for the main one. */
   readonly alias: string | null;
   readonly tableName: string;
+  readonly columnCount: number;
   /** Both are 0 in tables without row IDs. An insert has only the new one, a delete only the old one. */
   readonly oldRowId: number | bigint;
   readonly newRowId: number | bigint;

@@ -104,6 +104,7 @@ export class Connection implements NativeConnection {
   #refusal: string | null = null;
   /** True if the statement being prepared sets a PRAGMA of the connection. */
   #setsPragma = false;
+  #hasSelect = false;
   /** True if a PRAGMA may have changed the writer's `temp` database, which all requests share. */
   #isTempChanged = false;
   /** A query to run in place of the PRAGMA being prepared, which the authorizer has turned into a no-op. Null for none. */
@@ -152,8 +153,11 @@ export class Connection implements NativeConnection {
     if (tape !== null && !(this.#define("random") && (this.#options.isShort === true || this.#define("randomblob"))))
       tape.spoil();
     let prepared = this.#prepareGuarded(sql, from);
+    if (prepared.ok && prepared.value.statement !== null && this.#role !== "reader")
+      this.rowIds.note(prepared.value.statement, sql.subarray(from, prepared.value.tail), tape, this.#schemaChanges);
     if (prepared.ok && prepared.value.statement?.countsChanges === true && this.rowIds.watch(tape))
       prepared = this.#withReservedIds(prepared.value, sql.subarray(from, prepared.value.tail), tape);
+    if (prepared.ok && prepared.value.statement?.countsChanges === true) this.rowIds.follow(tape);
     if (tape === null) return prepared;
     tape.prepared(
       sql.subarray(from, prepared.ok ? prepared.value.tail : sql.length),
@@ -445,8 +449,9 @@ export class Connection implements NativeConnection {
 
   /** Caches or finalizes a statement that is idle again. */
   releaseStatement(statement: Statement): void {
-    statement.tape = this.tape = this.rowIds.insert = null;
+    statement.tape = this.tape = null;
     statement.reset();
+    this.rowIds.ended();
     statement.clearBindings();
     for (const out of statement.text.length > 0 ? this.#cache.put(statement) : [statement]) this.#finalize(out);
   }
@@ -458,6 +463,7 @@ export class Connection implements NativeConnection {
       return this.#refuse(`table ${heap.string(first)} has a foreign key to an internal table`);
     if (this.#trusted) return Verdict.ok;
     const rights = this.#rights;
+    this.#hasSelect ||= action === Action.select;
     if (this.observed?.hides(first) === true) return this.#refuse(`no such table: ${savepointTable}`);
     const ownTable = ownTableRefusal(heap, rights, action, first);
     if (ownTable !== null) return this.#refuse(ownTable);
@@ -562,7 +568,7 @@ export class Connection implements NativeConnection {
     let previousError = "";
     for (let place = this.#window.place(sql, from); place !== 0; place = this.#window.grow(sql, from)) {
       this.#refusal = null;
-      this.#setsPragma = false;
+      this.#setsPragma = this.#hasSelect = false;
       this.#answer = null;
       const flags = kept ? preparePersistent : 0;
       this.#guard.begin();
@@ -608,6 +614,7 @@ export class Connection implements NativeConnection {
         guardedChanges,
         schemaChanges: this.#schemaChanges,
       });
+      if (this.#hasSelect && this.#role !== "reader") this.rowIds.queries.add(statement);
       return done({ statement, tail: from + length });
     }
     return failed(noMemory);

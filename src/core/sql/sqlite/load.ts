@@ -160,8 +160,6 @@ class Instance implements Sqlite {
     const { functions = [] } = ports;
     const nowMs = (): number => this.#vfs.nowMs();
     this.#functions = functions.length === 0 ? null : new SqlFunctions(heap, functions, nowMs, shouldInterrupt);
-    const observed = (number: number): ObservedWrites =>
-      present(this.#connection(number).observed, "only observed connections have hooks");
     const stackTop = exports.emscripten_stack_get_current();
     let hooks: WriteHooks | undefined;
     let insertHook: number | undefined;
@@ -195,7 +193,7 @@ class Instance implements Sqlite {
         this.#connections[number]?.watchdog.interrupted();
         return 1;
       }),
-      writeHooks: () => (hooks ??= makeWriteHooks(heap, observed)),
+      writeHooks: () => (hooks ??= makeWriteHooks(heap, (number) => this.#connection(number))),
       createWatchdog: () => new Watchdog(ports.clock, ports.graceMs),
       isolate: (aborted) => {
         if (ports.survivesAborts !== true) return false;

@@ -1,4 +1,4 @@
-import { assert } from "../../base/mod.ts";
+import { assert, present } from "../../base/mod.ts";
 import type { SqlStatement, WriteObserver, WritingStatement } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { Heap } from "./heap.ts";
@@ -19,8 +19,16 @@ const at = {
   ...{ update: 13, begin: 14, commit: 16, rollback: 17, savepoint: 20, rollbackTo: 22 },
 } as const;
 
-/** Creates an instance's hooks. `find` maps a connection's number to its `ObservedWrites`. */
-export function makeWriteHooks(heap: Heap, find: (number: number) => ObservedWrites): WriteHooks {
+/** The parts of a connection that share its pre-update hook. */
+interface Hooked {
+  readonly observed: ObservedWrites | null;
+  readonly rowIds: { rowChanges(operation: number, tableName: number, oldRowId: bigint, newRowId: bigint): void };
+}
+
+/** Creates an instance's hooks. `connectionOf` finds a connection by its number. */
+export function makeWriteHooks(heap: Heap, connectionOf: (number: number) => Hooked): WriteHooks {
+  const find = (number: number): ObservedWrites =>
+    present(connectionOf(number).observed, "only observed connections have these hooks");
   const declaration = heap.permanentString("CREATE TABLE x(a)");
   const hook = (signature: string, work: (...values: never[]) => unknown): number =>
     heap.installGuarded(signature, ResultCode.error, work);
@@ -36,8 +44,11 @@ export function makeWriteHooks(heap: Heap, find: (number: number) => ObservedWri
   return {
     preupdate: hook(
       "v(ppippjj)",
-      (number: number, _: number, action: number, database: number, table: number, oldId: bigint, newId: bigint) =>
-        find(number).rowChanges(action, database, table, oldId, newId),
+      (number: number, _: number, action: number, database: number, table: number, oldId: bigint, newId: bigint) => {
+        const { observed, rowIds } = connectionOf(number);
+        rowIds.rowChanges(action, table, oldId, newId);
+        observed?.rowChanges(action, database, table, oldId, newId);
+      },
     ),
     rollback: hook("v(p)", (number: number) => find(number).rolledBack()),
     name: heap.permanentString(savepointTable),
@@ -89,6 +100,10 @@ export class ObservedWrites {
     assert(code === ResultCode.ok, `SQLite takes the module: ${code}`);
   }
 
+  get isOn(): boolean {
+    return this.#isOn;
+  }
+
   /** Turns reports on or off. SQLite is faster with them off. */
   report(isOn: boolean): void {
     if (this.#isOn === isOn) return;
@@ -134,7 +149,7 @@ export class ObservedWrites {
 
   /** `databaseName` and `tableName` are pointers. */
   rowChanges(operation: number, databaseName: number, tableName: number, oldRowId: bigint, newRowId: bigint): void {
-    if (this.isPaused) return;
+    if (!this.#isOn || this.isPaused) return;
     const { attached, heap } = this.#connection;
     const name = attached.size === 0 ? null : heap.string(databaseName);
     const isMain = name === null ? heap.bytes[databaseName] === mainInitial : name === "main";

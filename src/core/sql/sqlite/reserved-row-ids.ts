@@ -2,19 +2,26 @@ import { joinBytes } from "../../base/mod.ts";
 import { foldCase, type InsertColumns, insertedTable, quotedName, WordReader, withRowIds } from "../words/mod.ts";
 import type { RowIds, SqlStatement, StatementTape } from "./api.ts";
 import type { NativeConnection } from "./instance-state.ts";
+import type { ObservedWrites } from "./observed-writes.ts";
 import type { ParsedSchema } from "./parsed-schema.ts";
+import { HookedRow } from "./row-change.ts";
 import type { RowIdSequence } from "./row-id-sequences.ts";
+import type { Statement } from "./statement.ts";
+import { hasBeforeTrigger, planOf, type StatementPlan } from "./statement-plan.ts";
 import { textRows } from "./text-rows.ts";
 
 /** The SQL function through which a rewritten INSERT passes the ID of each row. */
 export const rowIdFunction = "sqlite_reserved_id";
 /** Longer statements are not rewritten, because SQLite needs much more memory for rows that call a function. */
 const rewrittenBytesMax = 128 * 1024;
+/** A transaction with more statements before the node's first reservation is assumed to depend on the order of all rows. */
+const postponedMax = 256;
 const encoder = new TextEncoder();
+
+type Owner = NativeConnection & { readonly observed: ObservedWrites | null };
 
 /** An ordinary table with row IDs. */
 interface Table extends InsertColumns {
-  readonly isAutoincrement: boolean;
   /** Queries the ID after which SQLite would continue. */
   readonly largestSql: string;
   readonly existsSql: string;
@@ -36,17 +43,24 @@ interface Insert {
   readonly replayed: bigint[];
   /** The IDs that it has from `sequence`. */
   readonly own: Set<bigint>;
+  /** The table's largest ID before the statement, and so far. */
+  readonly previous: bigint;
   largest: bigint;
+  /** True until SQLite has computed the ID that BEFORE INSERT triggers see. It computes the row's ID again afterwards. */
+  isForTrigger: boolean;
 }
 
 /**
  * Takes a connection's new row IDs from shared sequences. SQLite would give the same next ID to all transactions on one snapshot, and
- * clients see that ID, so any two inserts into a table would conflict.
+ * clients see that ID, so any two inserts into a table would conflict. A reserved ID may commit below a newer one, unless a write has
+ * relied on the order of the table's rows in the meantime.
  */
 export class ReservedRowIds implements RowIds {
   source: RowIds["source"] = "sqlite";
   insert: Insert | null = null;
-  readonly #connection: NativeConnection;
+  /** The statements that contain a query, also in a trigger. No others can depend on the order of rows. */
+  readonly queries = new WeakSet<Statement>();
+  readonly #connection: Owner;
   readonly #schema: ParsedSchema;
   /** Describes the tables as of `#tablesVersion`. Null stands for one whose IDs can't be reserved. */
   readonly #tables = new Map<string, Table | null>();
@@ -60,10 +74,86 @@ export class ReservedRowIds implements RowIds {
   readonly #known = new WeakMap<SqlStatement, KnownInsert | null>();
   /** The result of the last `#keyOf`. */
   #lastKey = { name: "", key: 0n };
+  readonly #plans = new WeakMap<Statement, { readonly plan: StatementPlan | null; readonly schemaChanges: number }>();
+  /** The plan of the last statement. */
+  #plan: StatementPlan | null = null;
+  /** The open transaction's statements from before any sequence was in use, which have not been explained yet. */
+  readonly #postponed: Statement[] = [];
+  /** The keys of the tables on whose order the open transaction depends. `#isAllOrdered` is set if they are unknown. */
+  readonly #ordered = new Set<bigint>();
+  #isAllOrdered = false;
+  #hasWritten = false;
+  /** The largest ID that the open transaction has given to a row, by table. */
+  readonly #uncommitted = new Map<string, bigint>();
+  /** Set while the running statement's row changes are followed. */
+  #row: HookedRow | null = null;
 
-  constructor(connection: NativeConnection, schema: ParsedSchema) {
+  constructor(connection: Owner, schema: ParsedSchema) {
     this.#connection = connection;
     this.#schema = schema;
+  }
+
+  /** Call before each statement. `schemaChanges` counts the connection's DDL. */
+  note(statement: Statement, sql: Uint8Array, tape: StatementTape | null, schemaChanges: number): void {
+    this.#hasWritten ||= !statement.readonly;
+    const isParallel = this.#isParallel(tape);
+    const isNeeded =
+      statement.explain === 0 && (this.queries.has(statement) || (isParallel && statement.countsChanges));
+    if (isParallel || this.#connection.shared.sequences.isInUse) {
+      for (const earlier of this.#postponed.splice(0)) this.#explain(earlier, earlier.text, schemaChanges);
+      this.#plan = isNeeded ? this.#explain(statement, sql, schemaChanges) : null;
+    } else if (isNeeded && this.#postponed.length < postponedMax) this.#postponed.push(statement);
+    else this.#isAllOrdered ||= isNeeded;
+  }
+
+  /** Whether a statement belongs to a parallel transaction, or is a write in its replay. */
+  #isParallel(tape: StatementTape | null): boolean {
+    return this.source === "reserved" || typeof tape?.original?.effects === "bigint";
+  }
+
+  #explain(statement: Statement, sql: Uint8Array, schemaChanges: number): StatementPlan | null {
+    const { tenant, attached } = this.#connection;
+    const known = this.#plans.get(statement);
+    const plan = (known?.schemaChanges === schemaChanges ? known.plan : null) ?? planOf(this.#connection, sql);
+    if (plan !== known?.plan) this.#plans.set(statement, { plan, schemaChanges });
+    this.#isAllOrdered ||= this.queries.has(statement) && (plan === null || attached.size > 0);
+    for (const table of plan?.ordered ?? []) this.#ordered.add(this.#keyOf(tenant?.name, table));
+    return plan;
+  }
+
+  /** Call last before a statement that changes rows. Reports the changes of a parallel transaction to its tape. */
+  follow(tape: StatementTape | null): void {
+    if (!this.#isParallel(tape)) return;
+    const { heap, shared, database, number } = this.#connection;
+    if (tape !== null) tape.record.effects = 0n;
+    this.#row = new HookedRow(this.#connection);
+    heap.exports.sqlite3_preupdate_hook(database, shared.writeHooks().preupdate, number);
+  }
+
+  /** SQLite's pre-update hook. `tableName` is a pointer. */
+  rowChanges(operation: number, tableName: number, oldRowId: bigint, newRowId: bigint): void {
+    const row = this.#row;
+    if (row === null) return;
+    row.set(operation, tableName, oldRowId, newRowId);
+    const table = foldCase(row.tableName);
+    const isNew = row.operation === "insert" || oldRowId !== newRowId || table === "sqlite_sequence";
+    if (isNew) this.#gave(table, newRowId);
+    if (this.#plan?.tables.has(table) !== false) this.#connection.tape?.changed(row);
+  }
+
+  #gave(table: string, id: bigint): void {
+    if (id > (this.#uncommitted.get(table) ?? 0n)) this.#uncommitted.set(table, id);
+  }
+
+  /** Call after each statement. */
+  ended(): void {
+    const { heap, shared, database, number, observed, isAborted } = this.#connection;
+    if (this.#row !== null && observed?.isOn !== true && !isAborted)
+      heap.exports.sqlite3_preupdate_hook(database, 0, number);
+    this.insert = this.#row = null;
+    if (!this.#hasWritten) return;
+    for (const key of this.#ordered) shared.sequences.find(key)?.fixOrder();
+    if (this.#isAllOrdered) for (const sequence of this.#watched.values()) sequence?.fixOrder();
   }
 
   /** Call before each statement that changes rows. Returns false if no sequence can concern it. */
@@ -91,7 +181,9 @@ export class ReservedRowIds implements RowIds {
     const { name } = known;
     const key = this.#keyOf(tenant?.name, name);
     let sequence = this.source === "reserved" ? null : shared.sequences.find(key);
-    if (this.source === "shared" && original === undefined && sequence?.isHeld !== true) return null;
+    // A write that depends on the order of the rows may also count on the next ID.
+    const isUsual = sequence?.isHeld !== true || this.#ordered.has(key);
+    if (this.source === "shared" && original === undefined && isUsual) return null;
     const version = this.#integer("PRAGMA main.schema_version");
     const table = version === null ? null : this.#table(name, `${version} ${schemaChanges}`);
     if (table !== known.table) {
@@ -105,13 +197,12 @@ export class ReservedRowIds implements RowIds {
     // Only a connection that sees all writes knows the table's largest ID.
     const voided = this.source === "shared" ? sequence?.voidedThrough(largest) : undefined;
     const isOwn = sequence?.generation === original?.generation;
-    // AUTOINCREMENT also rules out an ID whose row was inserted and deleted in the meantime.
     const isFree = (id: bigint): boolean =>
-      id > largest ||
-      ((!table.isAutoincrement || (isOwn && id > (voided ?? id))) && this.#integer(table.existsSql, id) === 0n);
+      id > largest || (isOwn && id > (voided ?? id) && this.#integer(table.existsSql, id) === 0n);
     const replayed = original?.rowIds.every(isFree) === true ? original.rowIds.toReversed() : [];
     if (tape !== null) tape.record.generation = sequence?.generation ?? 0n;
-    this.insert = { table: name, sequence, tape, replayed, own: new Set(isOwn ? replayed : []), largest };
+    const [own, isForTrigger] = [new Set(isOwn ? replayed : []), table.hasBeforeTrigger];
+    this.insert = { table: name, sequence, tape, replayed, own, previous: largest, largest, isForTrigger };
     return known.sql;
   }
 
@@ -127,13 +218,24 @@ export class ReservedRowIds implements RowIds {
   idOf(given: bigint | null): bigint | null {
     const { insert } = this;
     if (insert === null) return given;
+    if (insert.isForTrigger) {
+      insert.isForTrigger = false;
+      return given;
+    }
     const known = given ?? insert.replayed.pop();
-    const id = known ?? insert.sequence?.next(insert.largest) ?? null;
+    const id = known ?? insert.sequence?.next(insert.largest, this.#isLargestCommitted(insert)) ?? null;
     if (id === null) return null;
+    this.#gave(insert.table, id);
     if (known === undefined) insert.own.add(id);
     if (given === null) insert.tape?.record.rowIds.push(id);
     if (id > insert.largest) insert.largest = id;
     return id;
+  }
+
+  /** Only parallel transactions keep track of the IDs that a rollback would take away. */
+  #isLargestCommitted({ table, largest }: Insert): boolean {
+    const own = this.#uncommitted;
+    return this.source === "reserved" && largest > (own.get(table) ?? 0n) && !own.has("sqlite_sequence");
   }
 
   /** SQLite's update hook for each new row, including those of triggers. The names are pointers. */
@@ -147,11 +249,15 @@ export class ReservedRowIds implements RowIds {
     }
     const { insert } = this;
     if (insert?.sequence?.generation !== sequence?.generation || insert?.own.has(id) !== true) sequence?.taken(id);
+    else if (insert.tape !== null && id < insert.previous) insert.tape.record.isLate = true;
   }
 
   release(): void {
     for (const sequence of this.#held.values()) sequence.hold(-1n);
-    this.#held.clear();
+    // Clearing allocates, and the writer gets here with every request.
+    for (const kept of [this.#held, this.#ordered, this.#uncommitted]) if (kept.size > 0) kept.clear();
+    this.#postponed.length = 0;
+    this.#hasWritten = this.#isAllOrdered = false;
   }
 
   #hold(sequence: RowIdSequence | null): RowIdSequence | null {
@@ -198,6 +304,8 @@ export class ReservedRowIds implements RowIds {
     const isAutoincrement = this.#schema.isAutoincrement(name);
     if (stored.value.length === 0 || isAutoincrement === null || all.some(({ name }) => name === "_rowid_"))
       return null;
+    const isTriggered = hasBeforeTrigger(connection, name);
+    if (isTriggered === null) return undefined;
     // A primary key is the row ID exactly if it needs no index.
     const hasKeyIndex = indexes.value.some(([, , , origin]) => origin === "pk");
     const largest = `SELECT max(_rowid_) FROM main.${quoted}`;
@@ -205,7 +313,7 @@ export class ReservedRowIds implements RowIds {
     return {
       columns: all.filter(({ hidden }) => hidden === "0").map(({ name }) => name),
       key: hasKeyIndex ? null : (all.find(({ key }) => key === "1")?.name ?? null),
-      isAutoincrement,
+      hasBeforeTrigger: isTriggered,
       largestSql: isAutoincrement ? `SELECT max(ifnull((${largest}), 0), ifnull((${given}), 0))` : largest,
       existsSql: `SELECT count(*) FROM main.${quoted} WHERE _rowid_ = ?`,
     };

@@ -53,6 +53,10 @@ export class HookedRow implements RowChange, ChangedValue {
     return this.#nameText;
   }
 
+  get columnCount(): number {
+    return this.#heap.exports.sqlite3_preupdate_count(this.#database);
+  }
+
   oldValue(column: number): ChangedValue | null {
     return this.#read(this.#heap.exports.sqlite3_preupdate_old(this.#database, column, this.#outPointer));
   }

@@ -35,25 +35,33 @@ export class RowIdSequence {
     if (Atomics.load(this.#slot, Field.generation) === this.generation) Atomics.add(this.#slot, Field.holders, change);
   }
 
-  /** Returns an ID above `largest` that nobody else has got, or null if there is none. */
-  next(largest: bigint): bigint | null {
-    if (largest >= idMax) return null;
+  /** Returns an ID above `largest` that nobody else has got, or null if there is none. `isCommitted` refers to `largest`. */
+  next(largest: bigint, isCommitted: boolean): bigint | null {
+    if (largest >= idMax || !(isCommitted || this.#isNear(largest))) return null;
     this.#raise(Field.last, largest);
     return Atomics.add(this.#slot, Field.last, 1n) + 1n;
   }
 
   /** Records that an insert has used an ID without getting it here. It may belong to an open transaction. */
   taken(id: bigint): void {
-    const isNear = id <= Atomics.load(this.#slot, Field.last) + followedMax;
-    if (!isNear || !this.#raise(Field.last, id)) this.#raise(Field.voided, id);
+    if (!this.#isNear(id) || !this.#raise(Field.last, id)) this.#raise(Field.voided, id);
   }
 
-  /** Returns the highest ID that may have been `taken` from its holder. `largest` is the highest that the table has ever had. */
+  /** Records that a write depends on the order of the table's rows, so that no ID given so far may appear below a newer one. */
+  fixOrder(): void {
+    this.#raise(Field.voided, Atomics.load(this.#slot, Field.last));
+  }
+
+  /** Returns the highest ID that may have been `taken`, or whose order is fixed. `largest` is the highest that the table has ever had. */
   voidedThrough(largest: bigint): bigint {
     const voided = Atomics.load(this.#slot, Field.voided);
     if (voided <= largest || voided <= Atomics.load(this.#slot, Field.last)) return voided;
     Atomics.compareExchange(this.#slot, Field.voided, voided, largest);
     return largest;
+  }
+
+  #isNear(id: bigint): boolean {
+    return id <= Atomics.load(this.#slot, Field.last) + followedMax;
   }
 
   /** Returns false if the field had at least this value already. */

@@ -5,6 +5,8 @@ import { WordReader } from "./word-reader.ts";
 export interface InsertColumns {
   readonly columns: readonly string[];
   readonly key: string | null;
+  /** SQLite computes the IDs of several rows before it calls such a trigger, which would then see them instead of -1. */
+  readonly hasBeforeTrigger: boolean;
 }
 
 const rowIdNames = ["rowid", "_rowid_", "oid"];
@@ -28,7 +30,8 @@ export function insertedTable(words: WordReader): string | null {
  * Rewrites a valid `INSERT … VALUES` so that each row's ID passes through the SQL function `call`, as NULL if the row has none.
  * Parameters keep their numbers. Returns the pieces of the new statement, or null for other forms, such as `INSERT … SELECT`.
  */
-export function withRowIds(sql: Uint8Array, { columns, key }: InsertColumns, call: string): Uint8Array[] | null {
+export function withRowIds(sql: Uint8Array, table: InsertColumns, call: string): Uint8Array[] | null {
+  const { columns, key, hasBeforeTrigger } = table;
   const words = new WordReader(sql);
   if (insertedTable(words) === null || bracketedParameter.test(decoder.decode(sql))) return null;
   const pieces: Uint8Array[] = [];
@@ -53,7 +56,7 @@ export function withRowIds(sql: Uint8Array, { columns, key }: InsertColumns, cal
       if (start === undefined || end === undefined) return null;
       if (place >= 0) splice(start, `${call}(`);
       splice(end, place < 0 ? `, ${call}(NULL)` : ")");
-    } while (words.takeSign(","));
+    } while (!hasBeforeTrigger && words.takeSign(","));
   } else return null;
   return words.isAtEnd || words.take("on") || words.take("returning") ? [...pieces, sql.subarray(copied)] : null;
 }

@@ -1,0 +1,249 @@
+/** Draws transactions whose results depend on the order of row IDs, and checks their histories against plain SQLite. */
+import { DatabaseSync } from "node:sqlite";
+import type { Dice } from "../sim/world/dice.ts";
+
+/** One run of a transaction. In `statements`, `$id` stands for the last ID that the client was told. */
+export interface Run {
+  readonly statements: readonly string[];
+  /** The result of each statement; see `toldOf`. */
+  readonly told: readonly string[];
+  readonly calledAt: number;
+  /** Infinite if nobody knows whether it has committed. */
+  readonly returnedAt: number;
+}
+
+type Rows = readonly (readonly unknown[])[];
+
+/** Returns a result as text. IDs are left out, because their numbers may differ. */
+const toldOf = (sql: string, result: Rows | Error): string =>
+  result instanceof Error
+    ? (/UNIQUE|FOREIGN KEY|CHECK|too much/.exec(result.message)?.[0] ?? result.message)
+    : JSON.stringify(sql.endsWith("RETURNING id") ? result.length : result);
+
+/** Runs statements one at a time. Yields each with `$id` replaced, takes its result, and returns what the client was told. */
+export function* interpret(statements: readonly string[]): Generator<string, string[], Rows | Error> {
+  const told: string[] = [];
+  let id: unknown = null;
+  for (const sql of statements) {
+    const result = yield sql.replaceAll("$id", String(id));
+    if (sql.endsWith("RETURNING id")) id = result instanceof Error ? null : (result[0]?.[0] ?? null);
+    told.push(toldOf(sql, result));
+  }
+  return told;
+}
+
+/**
+ * A schema with its transactions. Every row has a unique tag, so that rows can be compared without their IDs.
+ *
+ * If `isOrdered`, statements depend on the order of the IDs, and the stored order must be that of the serial run. A transaction then
+ * has one INSERT with reserved IDs, and reads only values that it also changes, because IDs follow the order of INSERTs that have
+ * nothing to do with each other. Otherwise transactions insert and read freely, and any order of the IDs is right.
+ */
+export class Ledger {
+  readonly schema: readonly string[];
+  /** Queries that return all data, with tags in place of IDs. */
+  readonly dump: readonly string[];
+  readonly #dice: Dice;
+  readonly #suffix: string;
+  readonly #isOrdered: boolean;
+  readonly #isAutoincrement: boolean;
+  #tags = 0;
+
+  /** `suffix` is appended to the names of the tables. */
+  constructor(dice: Dice, suffix = "") {
+    this.#dice = dice;
+    this.#suffix = suffix;
+    this.#isOrdered = dice.chance(0.75);
+    this.#isAutoincrement = dice.chance(0.5);
+    const key = `id INTEGER PRIMARY KEY${this.#isAutoincrement ? " AUTOINCREMENT" : ""}`;
+    const before = `CREATE TRIGGER guard# BEFORE INSERT ON entry# BEGIN
+      INSERT INTO note# SELECT new.tag, new.id WHERE new.kind = 'watched';
+      SELECT RAISE(FAIL, 'too much') WHERE new.value = 'too much'; END`;
+    this.schema = this.#named([
+      `CREATE TABLE entry#(${key}, tag, kind, value, twice AS (tag || tag))`,
+      "CREATE INDEX kinds# ON entry#(kind)",
+      "CREATE TABLE line#(tag PRIMARY KEY, entry REFERENCES entry# ON DELETE CASCADE) WITHOUT ROWID",
+      "CREATE TABLE audit#(id INTEGER PRIMARY KEY, tag, value)",
+      "CREATE TABLE note#(tag PRIMARY KEY, value) WITHOUT ROWID",
+      "CREATE TABLE cell#(name TEXT PRIMARY KEY, value CHECK (value IS NOT 97))",
+      "CREATE TABLE word#(word PRIMARY KEY ON CONFLICT FAIL) WITHOUT ROWID",
+      "CREATE VIEW words# AS SELECT 0 AS list",
+      "CREATE VIEW newest# AS SELECT * FROM entry# ORDER BY id DESC LIMIT 1",
+      "CREATE TRIGGER split# INSTEAD OF INSERT ON words# BEGIN INSERT INTO word# SELECT value FROM json_each(new.list); END",
+      `CREATE TRIGGER counted# AFTER INSERT ON entry# BEGIN
+        UPDATE cell# SET value = value + 1 WHERE name = 'entries';
+        INSERT INTO audit#(tag) SELECT new.tag WHERE new.kind = 'audited'; END`,
+      `CREATE TRIGGER chained# INSTEAD OF INSERT ON newest# BEGIN
+        INSERT INTO note# SELECT new.tag, tag FROM entry# WHERE id = (SELECT max(id) FROM entry#); END`,
+      ...(dice.chance(0.5) ? [before] : []),
+      "INSERT INTO cell# VALUES('entries', 0), ('hits', 0), ('from', 10.5), ('to', 0), ('stock', 100), ('last', '')",
+      "INSERT INTO entry#(tag, kind) VALUES('first', 'a'), ('second', 'b')",
+    ]);
+    const order = this.#isOrdered ? "id" : "tag";
+    this.dump = this.#named([
+      `SELECT tag, kind, value FROM entry# ORDER BY ${order}`,
+      `SELECT tag, value FROM audit# ORDER BY ${order}`,
+      "SELECT tag, (SELECT tag FROM entry# WHERE id = entry) AS parent FROM line# ORDER BY 1",
+      "SELECT * FROM note# ORDER BY 1",
+      "SELECT * FROM cell# ORDER BY 1",
+      "SELECT * FROM word# ORDER BY 1",
+    ]);
+  }
+
+  /** Statements that remove the schema. */
+  get removal(): readonly string[] {
+    const tables = ["line", "entry", "audit", "note", "cell", "word"].map((name) => `DROP TABLE ${name}#`);
+    return this.#named(["DROP VIEW words#", "DROP VIEW newest#", ...tables]);
+  }
+
+  /** Draws a transaction's statements. */
+  draw(): readonly string[] {
+    const dice = this.#dice;
+    const parts = Array.from({ length: dice.below(3) }, () => this.#other());
+    for (let left = dice.chance(0.85) ? dice.within(1, this.#isOrdered ? 1 : 3) : 0; left > 0; left--)
+      parts.splice(dice.below(parts.length + 1), 0, this.#insert());
+    const guarded = (part: readonly string[]) =>
+      dice.chance(0.85) ? part : ["SAVEPOINT s", ...part, ...(dice.chance(0.7) ? ["ROLLBACK TO s"] : []), "RELEASE s"];
+    return this.#named((parts.length > 0 ? parts : [this.#words()]).flatMap(guarded));
+  }
+
+  /** Draws a transaction that must never conflict with another of its kind. */
+  drawIndependent(): readonly string[] {
+    return this.#named([
+      ...this.#blind(),
+      `INSERT INTO entry#(tag, kind) VALUES(${this.#tag()}, 'a') RETURNING id`,
+      "SELECT tag FROM entry# WHERE id = $id LIMIT 1",
+      `INSERT INTO line# VALUES(${this.#tag()}, $id)`,
+      "SELECT tag FROM line# WHERE entry = $id",
+      "SELECT count(*) FROM entry# WHERE kind = 'none'",
+    ]);
+  }
+
+  #insert(): readonly string[] {
+    const dice = this.#dice;
+    const tag = this.#tag();
+    const kind = `'${dice.pick(["a", "a", "b", "audited", "watched"])}'`;
+    const into = `${dice.pick(["INSERT", "INSERT", "REPLACE"])} INTO entry#(tag, kind, value)`;
+    const row = (value: string): string => `${into} VALUES(${tag}, ${kind}, ${value}) RETURNING id`;
+    const line = (id: string): string => `INSERT INTO line# VALUES(${tag}, ${id})`;
+    const stock = "UPDATE cell# SET value = value - 1 WHERE name = 'stock'";
+    const ordered = [
+      [row(`(${this.#byOrder()})`)],
+      [row("0"), line("(SELECT max(id) FROM entry#)")],
+      ...(this.#isAutoincrement ? [[row("0"), line("(SELECT seq FROM sqlite_sequence WHERE name = 'entry#')")]] : []),
+    ];
+    return dice.pick([
+      [row("0")],
+      [row("0")],
+      [row("0"), line(dice.pick(["$id", "last_insert_rowid()"]))],
+      [row("'too much'")],
+      [`${into} VALUES(${tag}, ${kind}, 1), (${this.#tag()}, 'a', 2)`],
+      [`${into} SELECT ${tag}, ${kind}, 3`],
+      [stock, row("(SELECT value FROM cell# WHERE name = 'stock')")],
+      [row("0"), `UPDATE cell# SET value = ${tag} WHERE name = 'last'`],
+      ...(this.#isOrdered ? ordered : [[`INSERT INTO audit#(tag) VALUES(${tag})`]]),
+    ]);
+  }
+
+  #other(): readonly string[] {
+    const dice = this.#dice;
+    const tag = this.#tag();
+    const end = `(SELECT ${dice.pick(["max", "min"])}(id) FROM entry#)`;
+    const ordered = [
+      [this.#byOrder()],
+      [`INSERT INTO note# VALUES(${tag}, (${this.#byOrder()}))`],
+      [`INSERT INTO newest#(tag) VALUES(${tag})`],
+      [`UPDATE entry# SET value = ${tag} WHERE id = ${end}`],
+      [`DELETE FROM entry# WHERE id = ${end} RETURNING tag`],
+    ];
+    const unordered = [
+      ["SELECT value FROM cell# WHERE name IN ('hits', 'entries') ORDER BY name"],
+      [`INSERT INTO note# SELECT ${tag}, count(*) FROM entry#`],
+      ["UPDATE cell# SET value = value * 2 WHERE name = 'hits'"],
+      [`DELETE FROM entry# WHERE kind = '${dice.pick(["b", "watched"])}'`],
+    ];
+    if (dice.chance(0.6)) return dice.chance(0.7) ? this.#blind() : this.#words();
+    return dice.pick([this.#words(), ...(this.#isOrdered ? ordered : unordered)]);
+  }
+
+  #blind(): readonly string[] {
+    const add = (name: string, amount: string): string =>
+      `UPDATE cell# SET value = value ${amount} WHERE name = '${name}'`;
+    return this.#dice.pick<readonly string[]>([
+      [add("hits", "+ 1000")],
+      [add("from", "- 0.1"), add("to", "+ 0.1")],
+      ["INSERT INTO cell# VALUES('hits', 0) ON CONFLICT DO UPDATE SET value = value + 1000"],
+    ]);
+  }
+
+  /** A repeated word fails, and leaves the words before it. */
+  #words(): readonly string[] {
+    const word = this.#tags + this.#dice.below(3);
+    return [`INSERT INTO words# VALUES('[${word}, ${word + this.#dice.below(2)}]')`];
+  }
+
+  /** Draws a query for one value that depends on the order of the entries. */
+  #byOrder(): string {
+    return this.#dice.pick([
+      "SELECT tag FROM entry# ORDER BY id DESC LIMIT 1",
+      "SELECT tag FROM entry# WHERE kind = 'a' ORDER BY id DESC LIMIT 1",
+      "SELECT tag FROM entry# WHERE id = (SELECT max(id) FROM entry#)",
+      "SELECT tag FROM entry# LIMIT 1 OFFSET 2",
+      "SELECT group_concat(tag) FROM entry#",
+      "SELECT tag FROM newest#",
+    ]);
+  }
+
+  #tag(): string {
+    return `'t${++this.#tags}'`;
+  }
+
+  #named(statements: readonly string[]): readonly string[] {
+    return statements.map((sql) => sql.replaceAll("#", this.#suffix));
+  }
+}
+
+/** Runs transactions one at a time in the runtime's own SQLite. */
+export class SerialOracle {
+  readonly #database: DatabaseSync;
+  readonly #dump: readonly string[];
+
+  constructor({ schema, dump }: Ledger, foreignKeys: boolean) {
+    this.#database = new DatabaseSync(":memory:");
+    this.#database.exec(`PRAGMA foreign_keys=${foreignKeys}; ${schema.join(";")}`);
+    this.#dump = dump;
+  }
+
+  /**
+   * Searches for an order of the committed runs that respects real time, tells each the same, and stores the same rows. If there
+   * is one, the oracle continues from its result.
+   */
+  explains(runs: readonly Run[], stored: readonly Rows[]): boolean {
+    const isComplete = runs.every(({ returnedAt }) => returnedAt === Number.POSITIVE_INFINITY);
+    if (isComplete && JSON.stringify(this.#dump.map((sql) => this.#rows(sql))) === JSON.stringify(stored)) return true;
+    return runs.some((run) => {
+      const rest = runs.filter((other) => other !== run);
+      if (rest.some(({ returnedAt }) => returnedAt < run.calledAt)) return false;
+      this.#database.exec("SAVEPOINT attempt");
+      const steps = interpret(run.statements);
+      let step = steps.next();
+      while (!step.done) step = steps.next(this.#rows(step.value));
+      const fits = step.value.join() === run.told.join() && this.explains(rest, stored);
+      this.#database.exec(fits ? "RELEASE attempt" : "ROLLBACK TO attempt; RELEASE attempt");
+      return fits;
+    });
+  }
+
+  close(): void {
+    this.#database.close();
+  }
+
+  #rows(sql: string): Rows | Error {
+    try {
+      return this.#database.prepare(sql).all().map(Object.values);
+    } catch (error) {
+      if (error instanceof Error) return error;
+      throw error;
+    }
+  }
+}
