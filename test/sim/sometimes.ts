@@ -131,6 +131,8 @@ export const sometimes: readonly string[] = [
   "write skew prevented",
   "reserved ID committed",
   "blind writes overlap",
+  "serial order found",
+  "BEGIN IMMEDIATE made parallel",
   "repeated COMMIT: 200",
   "used baton refused",
   "leader leads again during a transaction",

@@ -49,6 +49,8 @@ export interface TransactionOptions {
   readonly openChance: number;
   /** Whether every database has the workloads of `interactive.ts`. */
   readonly isInteractive: boolean;
+  /** Whether the nodes have `-tx-parallel`. */
+  readonly isParallel: boolean;
 }
 
 /** All options of a run that its seed decides in advance. */
@@ -210,6 +212,7 @@ export function drawOptions(
   const { flags: shippingFlags, ...shipping } = drawShipping(others.shipping, wishes);
   const opensOften = others.transactions.chance(0.25) || wishes.opensOften === true;
   const isInteractive = others.transactions.chance(0.4) || wishes.uses?.includes("interactive workloads") === true;
+  const isParallel = others.transactions.chance(0.3);
   const topology = drawTopology(dice, wishes);
   const count = topology.voters + topology.replicas;
   const isCluster = count > 1;
@@ -230,6 +233,7 @@ export function drawOptions(
   const flags = [
     `-readers=${dice.within(1, 2)}`,
     `-fk=${foreignKeys}`,
+    `-tx-parallel=${isParallel}`,
     `-raft-snap=${dice.pick([2, 10, 50, 8192])}`,
     `-raft-snap-wal-size=${dice.pick([0, 32, 256, 4096]) * kibibyte}`,
     `-raft-snap-int=${dice.pick(["50ms", "300ms", "2s", "30s"])}`,
@@ -302,7 +306,7 @@ export function drawOptions(
     },
     foreignKeys,
     clients,
-    transactions: { oneClientOf: opensOften ? 1 : 3, openChance: opensOften ? 0.95 : 0.6, isInteractive },
+    transactions: { oneClientOf: opensOften ? 1 : 3, openChance: opensOften ? 0.95 : 0.6, isInteractive, isParallel },
     thinkMs: dice.pick([0, 3, 30, 200]),
     // Clients work in bursts during the whole time of the faults.
     restChance: isCluster ? 0.2 : 0,

@@ -1,11 +1,14 @@
 /** Workloads whose transactions act on the results of their statements. They test commit by replay. */
 import { type Action, type Client, type Lab, rowsOf, type Statement, textOf, type Workload } from "./lab.ts";
+import { Ledgers } from "./ledgers.ts";
 import { isConflict, type Script, type Steps, writingMode } from "./open-transaction.ts";
 import { Sales } from "./sales.ts";
 
 /** Returns these workloads for one database, if the seed uses them. */
 export const interactiveWorkloads = (lab: Lab): readonly Workload[] =>
-  lab.options.transactions.isInteractive ? [new Doctors(), new Sales(lab), new Visits(), new Drafts()] : [];
+  lab.options.transactions.isInteractive
+    ? [new Doctors(), new Sales(lab), new Visits(), new Drafts(), new Ledgers()]
+    : [];
 
 /** Does nothing once nobody is on call, so that a violation stays visible. */
 const goOnCall = (doctor: number): Statement => ["INSERT INTO duty SELECT ? WHERE EXISTS (SELECT 1 FROM duty)", doctor];

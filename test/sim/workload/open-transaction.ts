@@ -83,6 +83,9 @@ export interface Script {
 /** Draws a mode for a transaction that writes. */
 export const writingMode = ({ dice }: Client): Script["mode"] => dice.pick(writing);
 
+const isParallel = ({ lab }: Client, mode: Script["mode"]): boolean =>
+  mode === "PARALLEL" || (mode === "IMMEDIATE" && lab.options.transactions.isParallel);
+
 /** Returns the script for a fixed list of statements. */
 export function scriptOf(client: Client, statements: readonly Statement[]): Script {
   const drawn = client.dice.pick(statements.every(([sql]) => sql.startsWith("SELECT")) ? reading : writing);
@@ -93,7 +96,7 @@ export function scriptOf(client: Client, statements: readonly Statement[]): Scri
     for (const statement of statements) yield statement;
   }
   return {
-    mode: drawn === "PARALLEL" && needsOrder ? "CONCURRENT" : drawn,
+    mode: isParallel(client, drawn) && needsOrder ? "CONCURRENT" : drawn,
     steps: steps(),
     interfere: async () => trace && client.statements("execute", [trace.interfere]),
     trace,
@@ -136,7 +139,10 @@ export class OpenTransaction {
       if (!isCalm && this.#home !== null && dice.chance(0.05)) await this.#passLeadership(this.#home);
       await lab.world.sleep(dice.below(dice.pick([2, 50])));
     }
-    const end = await (mode === "CONCURRENT" || mode === "PARALLEL" ? this.#commitOptimistic() : this.#commit());
+    const isOptimistic = mode === "CONCURRENT" || isParallel(this.#client, mode);
+    const end = await (isOptimistic ? this.#commitOptimistic() : this.#commit());
+    if (mode === "IMMEDIATE" && end !== null && isConflict(end))
+      lab.world.coverage.hit("BEGIN IMMEDIATE made parallel");
     return end ?? { outcome: "done", results };
   }
 
