@@ -123,9 +123,11 @@ export class SqlDump {
     const virtual = all.filter(({ kind }) => kind === "virtual");
     const ownerOf = ownerFinder(this.#connection, virtual);
     const tables = all.filter(({ name }) => this.#isWanted(name) && ownerOf(name) === undefined);
+    // `sqlite_sequence` outlives the last table that needs it, and then loading the dump would not create it.
+    const hasSequences = all.some(({ sql }) => /\bAUTOINCREMENT\b/i.test(sql));
     return [
       ...tables.filter(({ name }) => !name.startsWith("sqlite_")),
-      ...tables.filter(({ name }) => ownTables.has(name)),
+      ...tables.filter(({ name }) => ownTables.has(name) && (hasSequences || name !== "sqlite_sequence")),
     ];
   }
 

@@ -51,6 +51,10 @@ describe("the text", () => {
     expect(dump(database())).toBe("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCOMMIT;\n");
   });
 
+  test("a database whose only table with AUTOINCREMENT was dropped", () => {
+    expectSame(database("CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT)", "DROP TABLE t"));
+  });
+
   test("a table", () => {
     const source = database("CREATE TABLE foo (name text)", "INSERT INTO foo VALUES('x')");
     expect(dump(source)).toBe(
